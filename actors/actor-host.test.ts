@@ -89,13 +89,13 @@ class Bench {
 
 /** Polls the hosts until no actor has any work. */
 function settle(...hosts: ActorHost[]): void {
-  for (let turns = 0; hosts.some((host) => host.turn()); turns++) {
+  for (let turns = 0; hosts.some((host) => host.poll()); turns++) {
     assert.ok(turns < 10_000, 'the hosts come to rest');
   }
 }
 
 function turnUntil(host: ActorHost, done: () => boolean): void {
-  while (!done()) host.turn();
+  while (!done()) host.poll();
 }
 
 interface Pair {
@@ -141,12 +141,12 @@ actorHost('publishes sent messages on the next flush or poll, and wakes the rece
   const { bench, first, second, anne, atBerta } = pair();
   const heard = bench.threads.prepareToSleep(1);
   send(anne, BERTA, 1);
-  second.turn();
+  second.poll();
   assert.equal(atBerta.values, [], 'it is not published');
   first.flush();
   assert.is(bench.threads.sleepAsync(1, heard, 10_000), undefined, 'it was rung');
-  bench.threads.awake(1);
-  second.turn();
+  bench.threads.markAwake(1);
+  second.poll();
   assert.equal(atBerta.values, [1]);
 });
 
@@ -177,14 +177,14 @@ actorHost('queues messages while a mailbox is full, and delivers them later in o
   const { first, second, anne, atBerta } = pair();
   const count = 10 * FITS;
   for (const value of upTo(count)) send(anne, BERTA, value);
-  assert.is(first.untilTimer(), 1, 'it looks again soon');
-  first.turn();
-  second.turn();
+  assert.is(first.msUntilTimer(), 1, 'it looks again soon');
+  first.poll();
+  second.poll();
   assert.equal(atBerta.values, upTo(FITS));
   send(anne, BERTA, count);
   settle(first, second);
   assert.equal(atBerta.values, upTo(count + 1), 'a later message does not overtake');
-  assert.is(first.untilTimer(), Number.POSITIVE_INFINITY);
+  assert.is(first.msUntilTimer(), Number.POSITIVE_INFINITY);
 });
 
 actorHost(
@@ -219,7 +219,7 @@ actorHost('drops messages to an absent actor', () => {
   send(anne, ABSENT, 1);
   send(anne, ADAM, 1);
   settle(first);
-  assert.is(first.untilTimer(), Number.POSITIVE_INFINITY);
+  assert.is(first.msUntilTimer(), Number.POSITIVE_INFINITY);
 });
 
 actorHost('drops messages to a dead thread, including queued ones', () => {
@@ -227,10 +227,10 @@ actorHost('drops messages to a dead thread, including queued ones', () => {
   for (const value of upTo(3 * FITS)) send(anne, BERTA, value);
   bench.threads.markExited(1, bench.threads.incarnation(1));
   settle(first);
-  assert.is(first.untilTimer(), Number.POSITIVE_INFINITY, 'nothing waits for room any more');
+  assert.is(first.msUntilTimer(), Number.POSITIVE_INFINITY, 'nothing waits for room any more');
   for (const value of upTo(3 * FITS)) send(anne, BERTA, value);
   settle(first);
-  assert.is(first.untilTimer(), Number.POSITIVE_INFINITY);
+  assert.is(first.msUntilTimer(), Number.POSITIVE_INFINITY);
   assert.equal(atBerta.values, []);
 });
 
@@ -250,11 +250,11 @@ actorHost('exchanges messages with a thread that joined later', () => {
 actorHost('reports each change of membership once', () => {
   const { bench, first } = pair();
   const before = bench.membershipCalls;
-  first.turn();
+  first.poll();
   assert.is(bench.membershipCalls, before);
   bench.threads.markExited(1, bench.threads.incarnation(1));
-  first.turn();
-  first.turn();
+  first.poll();
+  first.poll();
   assert.is(bench.membershipCalls, before + 1);
 });
 
@@ -262,7 +262,7 @@ actorHost('retains queued messages when a third thread joins or leaves', () => {
   const { bench, first, second, anne, atBerta } = pair();
   for (const value of upTo(3 * FITS)) send(anne, BERTA, value);
   const third = bench.host(2);
-  first.turn();
+  first.poll();
   bench.threads.release(2);
   settle(first, second);
   assert.equal(atBerta.values, upTo(3 * FITS));
@@ -272,7 +272,7 @@ actorHost('retains queued messages when a third thread joins or leaves', () => {
 actorHost('does not deliver queued messages to the next thread at the same index', () => {
   const { bench, first, anne } = pair();
   for (const value of upTo(3 * FITS)) send(anne, BERTA, value);
-  first.turn();
+  first.poll();
   bench.threads.release(1);
   // The sender does not poll between the exit and the start of the successor.
   const successor = bench.host(1);
@@ -290,20 +290,20 @@ actorHost('fires a timer once, in a poll after it is due', () => {
   const { first, anne, atAnne } = pair();
   anne.after(0, TIMER);
   assert.equal(atAnne.timers, [], 'not within the call');
-  assert.ok(first.untilTimer() <= 0);
+  assert.ok(first.msUntilTimer() <= 0);
   turnUntil(first, () => atAnne.timers.length > 0);
   settle(first);
   assert.equal(atAnne.timers, [TIMER]);
-  assert.is(first.untilTimer(), Number.POSITIVE_INFINITY);
+  assert.is(first.msUntilTimer(), Number.POSITIVE_INFINITY);
 });
 
 actorHost('does not fire a timer before it is due', () => {
   const { first, anne, atAnne } = pair();
   const delayMs = 1_000_000;
   anne.after(delayMs, TIMER);
-  for (let turns = 0; turns < 100; turns++) assert.is(first.turn(), false);
+  for (let turns = 0; turns < 100; turns++) assert.is(first.poll(), false);
   assert.equal(atAnne.timers, []);
-  assert.ok(first.untilTimer() > 0 && first.untilTimer() <= delayMs);
+  assert.ok(first.msUntilTimer() > 0 && first.msUntilTimer() <= delayMs);
 });
 
 actorHost('gives each actor its own timers, in the order they are due', () => {
@@ -331,7 +331,7 @@ actorHost('publishes the replies to a long batch before the batch ends', () => {
   second.add(BERTA + 1, new Watched());
   for (const value of upTo(100)) send(anne, BERTA + 1, value);
   first.flush();
-  second.turn();
+  second.poll();
   assert.is(shown.length, 100, 'it is one batch');
   assert.is(shown[0], false);
   assert.is(shown[99], true);
@@ -359,12 +359,12 @@ actorHost('is in flight from the first message of a poll until its end', () => {
   assert.equal(flights, [true]);
   assert.not(inFlight(bench.threads, 0), 'a turn has an end');
   const before = bench.threads.flight(0);
-  first.turn();
+  first.poll();
   assert.is(bench.threads.flight(0), before, 'looking for work is no flight');
   fails = true;
   send(berta, ADAM, 2);
-  second.turn();
-  assert.throws(() => first.turn(), /broken by a message/);
+  second.poll();
+  assert.throws(() => first.poll(), /broken by a message/);
   assert.not(inFlight(bench.threads, 0));
 });
 

@@ -1,5 +1,5 @@
 /**
- * Runs the actors of one thread. Each call of turn() drains the mailboxes, delivers each message to its
+ * Runs the actors of one thread. Each call of poll() drains the mailboxes, delivers each message to its
  * actor and fires the timers that are due. It then publishes all outgoing messages and wakes each receiver
  * once.
  *
@@ -21,14 +21,14 @@ import { Timers } from './timers.ts';
 
 /** The maximum number of messages read from one mailbox before moving on to the next. */
 const BATCH_MESSAGES_MAX = 256;
-/** Outgoing messages are published after this many incoming ones, without waiting for turn() to finish. */
+/** Outgoing messages are published after this many incoming ones, without waiting for poll() to finish. */
 const PUBLISH_EVERY = 16;
-/** Timers are checked once in this many calls of turn(). A call takes well under a microsecond. */
-const TURNS_PER_CLOCK = 16;
+/** Timers are checked once in this many calls of poll(). A call takes well under a microsecond. */
+const POLLS_PER_CLOCK_READ = 16;
 const ACTOR_IDS = 0x1_0000;
 
 /** Returns the thread that hosts an actor, or NO_THREAD. */
-export type Directory = (actor: ActorId) => ThreadIndex;
+export type HostLookup = (actor: ActorId) => ThreadIndex;
 
 /** This thread's connection to another thread: one mailbox in each direction. */
 interface Peer {
@@ -50,12 +50,12 @@ interface ActorHostOptions {
   readonly thread: ThreadIndex;
   readonly threads: ThreadTable;
   readonly grid: MailboxGrid;
-  readonly directory: Directory;
-  /** This thread's flight. All the work of one turn() runs in a single flight. */
+  readonly directory: HostLookup;
+  /** This thread's flight. All the work of one poll() runs in a single flight. */
   readonly flight: Flight;
   /** Creates an actor when its first message arrives. Returns undefined if this thread cannot host it. */
   readonly adopt?: (id: ActorId) => Actor | undefined;
-  /** Called from turn() after threads have joined or exited. */
+  /** Called from poll() after threads have joined or exited. */
   readonly onMembership?: () => void;
 }
 
@@ -74,10 +74,10 @@ export class ActorHost {
   #peers: Peer[] = [];
   #peerOf: (Peer | undefined)[] = [];
   #membership = -1;
-  #membershipNews = false;
+  #membershipChanged = false;
   #spilled = 0;
-  #flying = false;
-  #turns = 0;
+  #isInFlight = false;
+  #polls = 0;
 
   constructor(options: ActorHostOptions) {
     this.#options = options;
@@ -106,34 +106,34 @@ export class ActorHost {
    * Processes pending messages and timers, and returns true if there were any. The thread is in flight from
    * the first message or timer until the call returns. Calls may nest.
    */
-  turn(): boolean {
-    const outer = this.#flying;
-    this.#flying = false;
+  poll(): boolean {
+    const outer = this.#isInFlight;
+    this.#isInFlight = false;
     try {
-      return this.#turn();
+      return this.#poll();
     } finally {
-      if (this.#flying) this.#flight.leave();
-      this.#flying = outer;
+      if (this.#isInFlight) this.#flight.leave();
+      this.#isInFlight = outer;
     }
   }
 
   /** Enters the flight on first use, so that a poll that finds no work writes nothing to shared memory. */
-  #fly(): void {
-    if (this.#flying) return;
-    this.#flying = true;
+  #enterFlight(): void {
+    if (this.#isInFlight) return;
+    this.#isInFlight = true;
     this.#flight.enter();
   }
 
-  #turn(): boolean {
+  #poll(): boolean {
     if (this.#threads.membershipVersion() !== this.#membership) this.#refreshPeers();
-    if (this.#membershipNews) this.#tellMembership();
+    if (this.#membershipChanged) this.#notifyMembership();
     let worked = false;
     const peers = this.#peers;
     for (let i = 0; i < peers.length; i++) {
       if (this.#drain(peers[i])) worked = true;
     }
     if (this.#drainLocal()) worked = true;
-    if (++this.#turns % TURNS_PER_CLOCK === 0 && this.#fireTimers()) worked = true;
+    if (++this.#polls % POLLS_PER_CLOCK_READ === 0 && this.#fireTimers()) worked = true;
     if (this.#spilled > 0 && this.#retrySpilled()) worked = true;
     this.flush();
     return worked;
@@ -145,11 +145,11 @@ export class ActorHost {
     for (let i = 0; i < peers.length; i++) {
       if (!peers[i].sender.unpublished) continue;
       peers[i].sender.publish();
-      this.#threads.ring(peers[i].thread);
+      this.#threads.wake(peers[i].thread);
     }
   }
 
-  untilTimer(): number {
+  msUntilTimer(): number {
     if (this.#spilled > 0) return 1;
     return this.#timers.nextMs - performance.now();
   }
@@ -186,7 +186,7 @@ export class ActorHost {
   #drainLocal(): boolean {
     let taken = 0;
     for (; this.#local.length > 0 && taken < BATCH_MESSAGES_MAX; taken++) {
-      // Dequeue BEFORE dispatching, because the actor may call turn() recursively.
+      // Dequeue BEFORE dispatching, because the actor may call poll() recursively.
       decodeMessage(this.#message, this.#local.shift()!, 0);
       this.#dispatch(this.#message);
     }
@@ -195,7 +195,7 @@ export class ActorHost {
   }
 
   #dispatch(message: Message): void {
-    this.#fly();
+    this.#enterFlight();
     const index = this.#actorIndex[message.to];
     const hosted = index < 0 ? this.#adopted(message.to) : this.#actors[index];
     // Drop messages for an actor that belonged to a previous thread with this index.
@@ -215,7 +215,7 @@ export class ActorHost {
       const due = this.#timers.take(now);
       if (due === undefined) return fired;
       fired = true;
-      this.#fly();
+      this.#enterFlight();
       const hosted = this.#actors[this.#actorIndex[due.actor]];
       hosted.actor.onTimer?.(due.timer, hosted);
     }
@@ -267,15 +267,15 @@ export class ActorHost {
       this.#peers.push(peer);
       this.#spilled += peer.spill.length;
     }
-    this.#membershipNews = true;
+    this.#membershipChanged = true;
   }
 
-  /** Connects to a thread that has joined since the last turn(). */
+  /** Connects to a thread that has joined since the last poll(). */
   #newPeer(thread: ThreadIndex): Peer | undefined {
     if (this.#threads.membershipVersion() === this.#membership) return undefined;
     const peer = this.#peerAt(thread, undefined);
     if (peer === undefined) return undefined;
-    // Copy the list, because #turn() may be iterating over it. The next turn() refreshes all peers.
+    // Copy the list, because #poll() may be iterating over it. The next poll() refreshes all peers.
     this.#peerOf[thread] = peer;
     this.#peers = [...this.#peers, peer];
     return peer;
@@ -293,10 +293,10 @@ export class ActorHost {
     return { thread: other, incarnation, sender, receiver, spill: [], reclaims: new Set() };
   }
 
-  /** Calls `onMembership`. This happens in turn() and never inside send(), because the callback may send. */
-  #tellMembership(): void {
-    this.#membershipNews = false;
-    this.#fly();
+  /** Calls `onMembership`. This happens in poll() and never inside send(), because the callback may send. */
+  #notifyMembership(): void {
+    this.#membershipChanged = false;
+    this.#enterFlight();
     this.#options.onMembership?.();
   }
 }

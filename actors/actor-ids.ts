@@ -51,11 +51,11 @@ export function clientThreadOf(actor: ActorId): number {
   return actor >= FIRST_CLIENT ? actor - FIRST_CLIENT : -1;
 }
 
-/** The number of words in the HomeTable, which maps units and sequencers to their host threads. */
-export const HOMES = UNIT_MEMORIES_MAX + SEQUENCERS_MAX;
+/** The number of words in the HostTable, which maps units and sequencers to their host threads. */
+export const HOST_TABLE_LENGTH = UNIT_MEMORIES_MAX + SEQUENCERS_MAX;
 
-/** Returns the HomeTable index of a unit's or sequencer's actor. */
-export function homeIndexOf(actor: ActorId): number {
+/** Returns the HostTable index of a unit's or sequencer's actor. */
+export function hostIndexOf(actor: ActorId): number {
   return isUnitActor(actor) ? unitIndexOf(actor) : UNIT_MEMORIES_MAX + actor - FIRST_SEQUENCER;
 }
 

@@ -11,7 +11,7 @@ import { clientActor, sequencerActor, unitActor } from './actor-ids.ts';
 import { ActorSystem } from './actor-system.ts';
 import { allocateLog, type LogBuffers, LogMemory } from './log-memory.ts';
 import { Message, MessageType } from './message.ts';
-import { directoryOf, placeActors, settle } from './placement.ts';
+import { applyPlacement, hostLookupOf, placeActors } from './placement.ts';
 import { firstProjection } from './projection.ts';
 import { type Behaviour, TEST_THREAD, type TestThreadData } from './testing/actor-system-worker.ts';
 
@@ -46,7 +46,7 @@ class Bench {
     const sizes = { ...log, storageUnits: UNITS, spareUnits: 0, replicas: UNITS, actorThreads };
     this.buffers = allocateLog(sizes, { streamsMax: 64 });
     this.memory = new LogMemory(this.buffers);
-    settle(this.memory.homes, placeActors(actorThreads, UNITS));
+    applyPlacement(this.memory.hosts, placeActors(actorThreads, UNITS));
     this.memory.layoutStore.propose(firstProjection(UNITS, UNITS, sequencerActor(0)));
   }
 
@@ -90,7 +90,7 @@ class Bench {
     if (this.#host === undefined) {
       const { threads } = this.memory;
       assert.is(threads.claim(thread, thread + 1), thread);
-      const directory = directoryOf(this.memory.homes);
+      const directory = hostLookupOf(this.memory.hosts);
       const flight = new Flight(threads, thread);
       this.#host = new ActorHost({ thread, threads, grid: this.memory.grid(), directory, flight });
       this.#host.add(clientActor(thread), {
@@ -104,13 +104,13 @@ class Bench {
     message.epoch = 1;
     message.position = position;
     this.#host.send(clientActor(thread), message);
-    this.#host.turn();
+    this.#host.poll();
   }
 
   /** Polls the client's mailboxes until `holds()` returns true. */
   async until(what: string, holds: () => boolean): Promise<void> {
     await until(what, () => {
-      this.#host?.turn();
+      this.#host?.poll();
       return holds();
     });
   }
@@ -235,13 +235,13 @@ inLongRun(actorSystem)(
     for (let round = 1; round <= 3; round++) {
       await within(DEADLINE_MS, 'the kill', system.kill(1));
       await one.until('a successor', () => one.state(1) === ThreadState.ALIVE);
-      await one.until('it takes messages', () => threads.attends(1));
+      await one.until('it takes messages', () => threads.isServing(1));
       one.ask(0, 1 + round);
       await one.until('a reply of the successor', () => one.replies.length === 1 + round);
       assert.is(one.exits.length, round);
     }
     assert.ok(threads.incarnation(1) > before, 'each has an incarnation of its own');
-    assert.not(threads.lives(before));
+    assert.not(threads.isAlive(before));
     assert.is((await system.stats()).length, 3);
     assert.is(workers(), 0, 'a successor does not hold the process either');
   },

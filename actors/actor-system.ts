@@ -6,16 +6,16 @@
  */
 import { existsSync } from 'node:fs';
 import { MessageChannel, type Worker } from 'node:worker_threads';
-import { CAN_END_THREADS, refuseDeno } from '../common/other-runtimes.ts';
+import { CAN_TERMINATE_THREADS, throwIfDeno } from '../common/other-runtimes.ts';
 import { TangoError } from '../common/tango-error.ts';
 import { assert } from '../shared-memory/assert.ts';
 import type { Flight } from '../shared-memory/flight.ts';
 import {
-  apart,
   clearTimeout,
+  inRootContext,
   setTimeout,
   type Timer,
-  unheldDelay,
+  unrefDelay,
 } from '../shared-memory/real-time.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { ActorThreadControl, ActorThreadData, ActorThreadStats } from './actor-thread.ts';
@@ -62,7 +62,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   readonly #options: ActorSystemOptions<Data>;
   readonly #threads: ActorThread[] = [];
   /** For each thread index, the number of consecutive starts that did not become ready. */
-  readonly #stillborn: number[] = [];
+  readonly #failedStarts: number[] = [];
   readonly #respawns = new Set<Promise<void>>();
   /** Aborted on close, which cancels the waits before restarts. Those waits do not keep the process alive. */
   readonly #closing = new AbortController();
@@ -75,7 +75,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   /**
    * Starts all actor threads and waits until they are ready. If that fails, all threads are terminated. If
-   * `waits` is false, returns immediately and leaves it to begin() to start the threads.
+   * `waits` is false, returns immediately and leaves it to startDeferred() to start the threads.
    */
   static async start<Data extends ActorThreadData>(
     options: ActorSystemOptions<Data>,
@@ -87,7 +87,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     for (let thread = 0; thread < actorThreads; thread++) system.#claim(thread);
     // Do not defer under the permission model: threads may be forbidden, and open() must report that.
     if (!waits && process.permission === undefined) {
-      system.#deferred = setTimeout(system.begin, DEFERRED_MS).unref();
+      system.#deferred = setTimeout(system.startDeferred, DEFERRED_MS).unref();
       return system;
     }
     try {
@@ -104,45 +104,46 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   }
 
   /** Starts the deferred threads. A thread that fails is replaced as usual. */
-  readonly begin = (): void => {
+  readonly startDeferred = (): void => {
     if (this.#deferred === undefined) return;
     const { actorThreads } = this.#options.memory.sizes;
     clearTimeout(this.#deferred);
     try {
-      while (this.#threads.length < actorThreads) apart(() => this.#launch(this.#threads.length));
+      while (this.#threads.length < actorThreads)
+        inRootContext(() => this.#launch(this.#threads.length));
       this.#deferred = undefined;
     } catch {
       // The system cannot start a thread at the moment, so retry later.
-      this.#deferred = setTimeout(this.begin, DEFERRED_MS).unref();
+      this.#deferred = setTimeout(this.startDeferred, DEFERRED_MS).unref();
     }
   };
 
   async stats(): Promise<ActorThreadStats[]> {
-    this.begin();
-    const told = await Promise.allSettled(this.#threads.map(({ control }) => control.stats()));
-    return told.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+    this.startDeferred();
+    const results = await Promise.allSettled(this.#threads.map(({ control }) => control.stats()));
+    return results.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
   }
 
   /** Terminates an actor thread immediately, and resolves once it has exited. */
   async kill(thread: ThreadIndex): Promise<void> {
-    refuseDeno('killing a thread of the log');
-    this.begin();
+    throwIfDeno('killing a thread of the log');
+    this.startDeferred();
     // A thread that could not be started yet appears stalled, but there is nothing to terminate.
     if (this.#deferred !== undefined && thread >= this.#threads.length) return;
-    const { worker, exited } = this.#found(thread);
+    const { worker, exited } = this.#threadAt(thread);
     await worker.terminate();
     await exited;
   }
 
   /** Stalls an actor thread for `ms` milliseconds. Resolves when the thread resumes or exits. */
   async stall(thread: ThreadIndex, ms: number): Promise<void> {
-    await this.#found(thread)
+    await this.#threadAt(thread)
       .control.stall(ms)
       .catch(() => {});
   }
 
-  #found(thread: ThreadIndex): ActorThread {
-    this.begin();
+  #threadAt(thread: ThreadIndex): ActorThread {
+    this.startDeferred();
     const found = this.#threads[thread];
     assert(found !== undefined, 'the index must belong to an actor thread');
     return found;
@@ -150,7 +151,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   /** Asks all threads to stop, and terminates those that do not stop in time. */
   async close(): Promise<void> {
-    await this.#endStarts();
+    await this.#cancelStarts();
     // The journal FIRST: the monitor seals the log when a thread exits, and then no hole can be filled.
     const journal = this.#threads[journalThread(this.#options.memory.sizes)];
     journal?.worker.ref();
@@ -159,12 +160,12 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   }
 
   async terminate(): Promise<void> {
-    await this.#endStarts();
+    await this.#cancelStarts();
     await Promise.all(this.#threads.map(({ worker }) => worker.terminate()));
     await Promise.all(this.#threads.map(({ exited }) => exited));
   }
 
-  #endStarts(): Promise<unknown> {
+  #cancelStarts(): Promise<unknown> {
     clearTimeout(this.#deferred);
     this.#deferred = undefined;
     this.#closing.abort();
@@ -183,12 +184,13 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   async #stop({ thread, control, worker, exited }: ActorThread): Promise<void> {
     worker.ref();
     // The journal flushes the end of the log while it stops, and the disk may be slow.
-    const mayTerminate = CAN_END_THREADS && thread !== journalThread(this.#options.memory.sizes);
-    const late = setTimeout(() => mayTerminate && worker.terminate(), STOP_MS_MAX);
+    const mayTerminate =
+      CAN_TERMINATE_THREADS && thread !== journalThread(this.#options.memory.sizes);
+    const timeout = setTimeout(() => mayTerminate && worker.terminate(), STOP_MS_MAX);
     // The call rejects if the thread has already exited, which is fine.
     await control.stop().catch(() => {});
     await exited;
-    clearTimeout(late);
+    clearTimeout(timeout);
   }
 
   #spawn(thread: ThreadIndex): void {
@@ -227,7 +229,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     const { memory, flight, onExit, vacated } = this.#options;
     memory.threads.markExited(thread, incarnation);
     retireChunksOf(memory, flight, incarnation);
-    memory.threads.ringAll();
+    memory.threads.wakeAll();
     if (this.#isClosing) return;
     onExit?.(thread, error);
     if (vacated === undefined) return;
@@ -237,13 +239,13 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   async #respawn(thread: ThreadIndex): Promise<void> {
     const { signal } = this.#closing;
-    const before = this.#stillborn[thread] ?? 0;
+    const before = this.#failedStarts[thread] ?? 0;
     const pauseMs = Math.min(RESPAWN_MS * 2 ** before, RESPAWN_MS_MAX);
-    if (before > 0) await unheldDelay(pauseMs, signal);
+    if (before > 0) await unrefDelay(pauseMs, signal);
     if (!this.#isClosing) await this.#options.vacated?.(thread, signal);
     if (this.#isClosing) return;
     this.#options.memory.threads.release(thread);
-    this.#stillborn[thread] = before + 1;
+    this.#failedStarts[thread] = before + 1;
     this.#claim(thread);
     try {
       this.#launch(thread);
@@ -261,7 +263,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     worker.unref();
     control.ready().then(
       () => {
-        this.#stillborn[thread] = 0;
+        this.#failedStarts[thread] = 0;
       },
       // Terminate a thread that runs but failed to become ready. Its exit is then handled as usual.
       () => void worker.terminate(),

@@ -1,7 +1,7 @@
 /** The main loop of an actor thread. The thread's entry module (a `*-worker.ts`) supplies the actors. */
 import type { MessagePort } from 'node:worker_threads';
 import { Flight } from '../shared-memory/flight.ts';
-import { type Duty, Idle } from '../shared-memory/idle.ts';
+import { Idle, type PollTask } from '../shared-memory/idle.ts';
 import { performance, setImmediate } from '../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { Actor } from './actor.ts';
@@ -9,7 +9,7 @@ import { ActorHost } from './actor-host.ts';
 import { exposeControl } from './control.ts';
 import { type LogBuffers, LogMemory } from './log-memory.ts';
 import type { ActorId } from './message.ts';
-import { directoryOf } from './placement.ts';
+import { hostLookupOf } from './placement.ts';
 import { newTally } from './thread-counters.ts';
 
 /** The `workerData` of an actor thread. The port is transferred, and everything else is cloned. */
@@ -55,9 +55,9 @@ export interface HostedActors {
   /** Called in a flight when the log is closed, BEFORE the thread exits. */
   readonly finish?: () => void;
   /** True if an actor does network I/O, so the event loop must not be blocked. */
-  readonly isForIo?: boolean;
-  /** Receives the host, for actors that send messages or set timers outside of ActorHost.turn(). */
-  readonly hosted?: (host: Pick<ActorHost, 'flush' | 'untilTimer'>) => void;
+  readonly servesIo?: boolean;
+  /** Receives the host, for actors that send messages or set timers outside of ActorHost.poll(). */
+  readonly hosted?: (host: Pick<ActorHost, 'flush' | 'msUntilTimer'>) => void;
 }
 
 /** Starts running this thread's actors, and returns immediately. They run until the owner calls stop(). */
@@ -67,12 +67,12 @@ export function runActorThread(
 ): void {
   const memory = new LogMemory(data.buffers);
   const flight = new Flight(memory.threads, data.thread);
-  const { specs, adopt, watched, finish, hosted, isForIo = false } = actorsOn(memory, flight);
+  const { specs, adopt, watched, finish, hosted, servesIo = false } = actorsOn(memory, flight);
   const host = new ActorHost({
     thread: data.thread,
     threads: memory.threads,
     grid: memory.grid(),
-    directory: directoryOf(memory.homes),
+    directory: hostLookupOf(memory.hosts),
     flight,
     adopt,
     onMembership: () => {
@@ -85,19 +85,19 @@ export function runActorThread(
   hosted?.(host);
   let stopped = false;
   const counters = newTally(memory.counters.recordOf(data.thread));
-  const duty: Duty = {
-    turn: () => {
-      const hasWorked = host.turn();
+  const task: PollTask = {
+    poll: () => {
+      const hasWorked = host.poll();
       if (hasWorked) counters.received = host.received;
       // Beat after any work, so that a busy thread does not seem stalled. An idle one beats when it wakes.
       if (hasWorked) memory.threads.beat(data.thread);
       return hasWorked;
     },
-    wanted: () => !stopped,
-    untilTimer: () => host.untilTimer(),
-    yieldsAfterWork: () => isForIo,
-    isForIo,
-    resting: (isAsleep) => {
+    shouldContinue: () => !stopped,
+    msUntilTimer: () => host.msUntilTimer(),
+    yieldsAfterWork: () => servesIo,
+    servesIo,
+    onSleepChange: (isAsleep) => {
       if (isAsleep) counters.sleeps++;
     },
   };
@@ -117,10 +117,10 @@ export function runActorThread(
         flight.leave();
       }
       stopped = true;
-      memory.threads.ring(data.thread);
+      memory.threads.wake(data.thread);
       setImmediate(() => data.control.close());
     },
   };
   exposeControl(control, data.control);
-  new Idle(memory.threads, data.thread).run(duty);
+  new Idle(memory.threads, data.thread).run(task);
 }

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { Flight } from '../shared-memory/flight.ts';
 import { Quiescence } from '../shared-memory/quiescence.ts';
 import type { Actor, ActorContext } from './actor.ts';
-import { homeIndexOf, sequencerActor, unitActor } from './actor-ids.ts';
+import { hostIndexOf, sequencerActor, unitActor } from './actor-ids.ts';
 import { adoptedActor } from './adoption.ts';
 import { allocateLog, type LogBuffers, LogMemory } from './log-memory.ts';
 import { Message, MessageType } from './message.ts';
@@ -72,7 +72,7 @@ function bench() {
   const memory = new LogMemory(buffers);
   const first = firstProjection(2, 2, sequencerActor(0));
   memory.layoutStore.propose(first);
-  const move = (thread: number): void => memory.homes.move(homeIndexOf(unitActor(UNIT)), thread);
+  const move = (thread: number): void => memory.hosts.move(hostIndexOf(unitActor(UNIT)), thread);
   move(ADA);
   const { slots } = memory.unit(UNIT);
   for (let address = 0; address < WRITTEN; address++) slots.tryJunk(address);

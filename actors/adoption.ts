@@ -2,37 +2,37 @@
 import { Quiescence } from '../shared-memory/quiescence.ts';
 import type { ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { Actor } from './actor.ts';
-import { homeIndexOf, isUnitActor, unitIndexOf } from './actor-ids.ts';
+import { hostIndexOf, isUnitActor, unitIndexOf } from './actor-ids.ts';
 import { LatestProjection } from './layout-store.ts';
 import { capacityOf, type LogMemory } from './log-memory.ts';
 import type { ActorId } from './message.ts';
-import { Sequencer, SequencerSteps } from './sequencer.ts';
+import { Sequencer, SequencerHandler } from './sequencer.ts';
 import { StorageUnit } from './storage-unit.ts';
 
 /** Creates the unit or sequencer actor `id` on `thread`. It serves requests even after moving elsewhere. */
 export function adoptedActor(memory: LogMemory, id: ActorId, thread: ThreadIndex): Actor {
   const latest = new LatestProjection(memory.layoutStore);
   if (isUnitActor(id)) {
-    const tenure = tenureOf(memory, latest, id, thread);
+    const placement = placementOf(memory, latest, id, thread);
     const quiescence = new Quiescence(memory.threads);
-    return new StorageUnit({ memory: memory.unit(unitIndexOf(id)), quiescence, tenure });
+    return new StorageUnit({ memory: memory.unit(unitIndexOf(id)), quiescence, placement });
   }
   return sequencerOf(memory, latest, memory.threads.incarnation(thread));
 }
 
 export function sequencerOf(memory: LogMemory, latest: LatestProjection, incarnation: number) {
   const capacity = capacityOf(memory, () => latest.map());
-  return new Sequencer(new SequencerSteps(memory.sequencer, capacity, incarnation));
+  return new Sequencer(new SequencerHandler(memory.sequencer, capacity, incarnation));
 }
 
 /**
- * Returns a function that identifies the unit's current placement on `thread` (see HomeTable.stay). The
+ * Returns a function that identifies the unit's current placement on `thread` (see HostTable.stay). The
  * function returns 0 if the unit is hosted elsewhere or is not in the latest projection.
  *
  * Call that function in a flight. Before a thread wipes the memory, it stores a projection without the unit
  * and then waits for all flights.
  */
-export function tenureOf(
+export function placementOf(
   memory: LogMemory,
   latest: LatestProjection,
   id: ActorId,
@@ -40,7 +40,7 @@ export function tenureOf(
 ): () => number {
   const index = unitIndexOf(id);
   return () => {
-    const stay = memory.homes.stay(homeIndexOf(id), thread);
-    return stay !== 0 && latest.map().has(memory.unitAt(index)) ? stay : 0;
+    const placementId = memory.hosts.placementId(hostIndexOf(id), thread);
+    return placementId !== 0 && latest.map().has(memory.unitAt(index)) ? placementId : 0;
   };
 }

@@ -1,4 +1,4 @@
-/** Waits for conditions without polling. Code that may have made a condition true calls look(). */
+/** Waits for conditions without polling. Code that may have made a condition true calls check(). */
 import { clearTimeout, setTimeout } from '../shared-memory/real-time.ts';
 
 interface Waiter {
@@ -10,15 +10,15 @@ export class Conditions {
   readonly #waiting = new Set<Waiter>();
   #failure: Error | undefined;
 
-  get isWaitedFor(): boolean {
+  get hasWaiters(): boolean {
     return this.#waiting.size > 0;
   }
 
   /**
-   * Resolves to true once `holds()` returns true, or to false after `timeoutMs`. `isHeld` determines
+   * Resolves to true once `holds()` returns true, or to false after `timeoutMs`. `keepsAlive` determines
    * whether the timeout keeps the thread alive.
    */
-  once(holds: () => boolean, timeoutMs?: number, isHeld = true): Promise<boolean> {
+  once(holds: () => boolean, timeoutMs?: number, keepsAlive = true): Promise<boolean> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (holds()) return Promise.resolve(true);
     return new Promise((resolve, reject) => {
@@ -31,12 +31,12 @@ export class Conditions {
       const waiter = { holds, settle };
       const timer =
         timeoutMs === undefined ? undefined : setTimeout(() => settle(false), timeoutMs);
-      if (!isHeld) timer?.unref();
+      if (!keepsAlive) timer?.unref();
       this.#waiting.add(waiter);
     });
   }
 
-  look(): void {
+  check(): void {
     for (const { holds, settle } of this.#waiting) if (holds()) settle(true);
   }
 

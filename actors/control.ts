@@ -13,7 +13,7 @@ import { requirePackage } from './start-thread.ts';
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 type Method = (...args: unknown[]) => unknown;
-type Answering = (name: string, args: unknown[]) => Promise<Outcome>;
+type Dispatcher = (name: string, args: unknown[]) => Promise<Outcome>;
 
 export type Controlled<T> = {
   [K in keyof T]: T[K] extends (...args: infer A) => infer R
@@ -32,7 +32,7 @@ function endpoint(port: MessagePort): Endpoint {
 
 /** Serves `methods` on `port`. Thrown errors reach the caller with their class and code. */
 export function exposeControl<T extends object>(methods: T, port: MessagePort): void {
-  const answer: Answering = async (name, args) => {
+  const answer: Dispatcher = async (name, args) => {
     try {
       const method = (methods as Record<string, Method>)[name];
       if (typeof method !== 'function') {
@@ -56,22 +56,22 @@ export function exposeControl<T extends object>(methods: T, port: MessagePort): 
  */
 export function connectControl<T extends object>(
   port: MessagePort,
-  who: string,
+  threadName: string,
   exited: Promise<unknown>,
 ): Controlled<T> {
-  const remote = loadComlink().wrap<Answering>(endpoint(port));
+  const remote = loadComlink().wrap<Dispatcher>(endpoint(port));
   // Racing each call against `exited` would retain every result until the thread exits, so use a set.
-  const underWay = new Set<(error: TangoError) => void>();
-  let gone: TangoError | undefined;
+  const pending = new Set<(error: TangoError) => void>();
+  let exitError: TangoError | undefined;
   exited.then((why) => {
-    const text = `the thread has exited: thread=${who}`;
-    gone = why instanceof TangoError ? why : new TangoError('ERR_ACTOR_EXITED', text);
-    for (const reject of underWay) reject(gone);
+    const text = `the thread has exited: thread=${threadName}`;
+    exitError = why instanceof TangoError ? why : new TangoError('ERR_ACTOR_EXITED', text);
+    for (const reject of pending) reject(exitError);
   });
   // The port keeps the calling thread alive only while a call is pending.
   port.unref();
   const callRemote = async (name: string, args: unknown[]): Promise<unknown> => {
-    if (gone !== undefined) throw gone;
+    if (exitError !== undefined) throw exitError;
     let stop: (error: TangoError) => void = () => {};
     const answered = new Promise<Outcome>((resolve, reject) => {
       stop = reject;
@@ -79,8 +79,8 @@ export function connectControl<T extends object>(
         const text = `the arguments and the result of a control call must be cloneable: name=${name}`;
         reject(new TangoError('ERR_INVALID_ARGUMENT', text, { cause }));
       };
-      if (underWay.size === 0) port.ref();
-      underWay.add(stop);
+      if (pending.size === 0) port.ref();
+      pending.add(stop);
       remote(name, args).then((outcome) => resolve(outcome as Outcome), failed);
     });
     try {
@@ -88,8 +88,8 @@ export function connectControl<T extends object>(
       if ('error' in outcome) throw TangoError.from(outcome.error);
       return outcome.value;
     } finally {
-      underWay.delete(stop);
-      if (underWay.size === 0) port.unref();
+      pending.delete(stop);
+      if (pending.size === 0) port.unref();
     }
   };
   return new Proxy({} as Controlled<T>, {

@@ -7,7 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../common/tango-error.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
-import { listen, newAddress, readLine, removeLeftSockets } from './local-socket.ts';
+import { listen, newAddress, readLine, removeStaleSockets } from './local-socket.ts';
 
 const DEADLINE_MS = 5000;
 
@@ -88,7 +88,7 @@ localSocket('removes the files of processes that are gone, and nothing else', as
       await listen(server, join(folder, name));
     }
     writeFileSync(join(folder, note), 'no socket');
-    removeLeftSockets(folder);
+    removeStaleSockets(folder);
     assert.equal(readdirSync(folder).sort(), [foreign, alive, note].sort());
   } finally {
     rmSync(folder, { recursive: true });

@@ -64,8 +64,8 @@ export async function listen(server: Server, path: string): Promise<void> {
 }
 
 /** Removes stale socket files that crashed processes left in `folder`. Errors are ignored. */
-export function removeLeftSockets(folder: string): void {
-  for (const path of leftSockets(folder)) {
+export function removeStaleSockets(folder: string): void {
+  for (const path of staleSockets(folder)) {
     try {
       if (lstatSync(path).isSocket()) unlinkSync(path);
     } catch {
@@ -74,7 +74,7 @@ export function removeLeftSockets(folder: string): void {
   }
 }
 
-function leftSockets(folder: string): string[] {
+function staleSockets(folder: string): string[] {
   try {
     const names = readdirSync(folder).filter((name) => {
       const [, pid] = FILE_NAME.exec(name) ?? [];
@@ -97,7 +97,7 @@ function isRunning(pid: number): boolean {
 }
 
 /** Returns true if connecting failed because the listener's backlog is full, so a retry may succeed. */
-export function isCrowded(error: unknown, path: string): boolean {
+export function isBacklogFull(error: unknown, path: string): boolean {
   const { code } = error as NodeJS.ErrnoException;
   // Some systems report a full backlog as ECONNREFUSED. The socket file shows that a listener exists.
   return code === 'EAGAIN' || (code === 'ECONNREFUSED' && isSocketFile(path));

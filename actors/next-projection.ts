@@ -57,7 +57,7 @@ export interface Rebuild {
 
 /** Returns the same mapping in the next epoch. It follows a seal whose purpose is unknown. */
 export function cloned(current: Projection): Projection {
-  return succeeding(current, current.ranges);
+  return withRanges(current, current.ranges);
 }
 
 /** Returns `next` with a new sequencer, or NO_SEQUENCER. All units of the active range must be sealed. */
@@ -96,7 +96,7 @@ export function grown(current: Projection, chains: readonly UnitId[][], at: numb
   const active = activeOf(current.ranges);
   const { from, extents } = active;
   assert(at >= from, 'a new range must not begin below the active range');
-  checkFresh(current, chains.flat());
+  checkUnused(current, chains.flat());
   const continued = extents.map(({ chain, start }, i) => ({
     chain,
     start: start + rowsBefore(at - from, i, extents.length),
@@ -105,7 +105,7 @@ export function grown(current: Projection, chains: readonly UnitId[][], at: numb
   const added = chains.map((chain) => ({ chain, start: 0 }));
   const ended = at === from ? [] : [{ from, to: at, extents }];
   const earlier = current.ranges.slice(0, -1);
-  return succeeding(current, [...earlier, ...ended, { from: at, extents: [...alive, ...added] }]);
+  return withRanges(current, [...earlier, ...ended, { from: at, extents: [...alive, ...added] }]);
 }
 
 /** Returns the first pending copy, ordered by range and then by chain, or undefined if there is none. */
@@ -136,17 +136,17 @@ export function joined(current: Projection, rebuild: Rebuild): Projection {
     'a rebuild must belong to this projection',
   );
   const extents = range.extents.with(e, { ...extent, chain: [...extent.chain, unit] });
-  return succeeding(current, current.ranges.with(r, { ...range, extents }));
+  return withRanges(current, current.ranges.with(r, { ...range, extents }));
 }
 
 /** Replaces the ranges that end at or below the trimmed `position` with a single range without replicas. */
 export function forgetRanges(ranges: readonly Range[], position: number): readonly Range[] {
-  const kept = ranges.filter(({ to }) => to === undefined || to > position);
-  const to = kept[0].from;
-  return to === 0 ? ranges : [{ from: 0, to, extents: [{ chain: [], start: 0 }] }, ...kept];
+  const retained = ranges.filter(({ to }) => to === undefined || to > position);
+  const to = retained[0].from;
+  return to === 0 ? ranges : [{ from: 0, to, extents: [{ chain: [], start: 0 }] }, ...retained];
 }
 
-function succeeding(current: Projection, ranges: readonly Range[]): Projection {
+function withRanges(current: Projection, ranges: readonly Range[]): Projection {
   const projection = { ...current, epoch: current.epoch + 1, ranges: coalesced(ranges) };
   checkProjection(projection);
   return projection;
@@ -156,7 +156,7 @@ function activeOf(ranges: readonly Range[]): Range {
   return ranges[ranges.length - 1];
 }
 
-function checkFresh(current: Projection, units: readonly UnitId[]): void {
+function checkUnused(current: Projection, units: readonly UnitId[]): void {
   const serving = new Set(new ProjectionMap(current).units());
   assert(
     !units.some((unit) => serving.has(unit)),
@@ -171,12 +171,12 @@ function refilledRanges(
   affected: readonly boolean[],
   { spares, replicas, writtenLimitOf, tail: knownTail = 0 }: Refill,
 ): Refilled {
-  checkFresh(current, spares);
+  checkUnused(current, spares);
   const { from, extents } = activeOf(ranges);
   const chains = extents.map(({ chain }) => [...chain]);
   const short = chains.filter((_, i) => affected[i]);
-  const taken = handOut(spares, short, replicas);
-  if (taken.length === 0) return { projection: succeeding(current, ranges), taken };
+  const taken = assignSpares(spares, short, replicas);
+  if (taken.length === 0) return { projection: withRanges(current, ranges), taken };
 
   // An extent without a survivor may have held any position below the log's tail, and a spare must not
   // report such a position as unwritten. So query all extents, and also use the known tail: the extent may
@@ -192,15 +192,19 @@ function refilledRanges(
   };
   const earlier = ranges.slice(0, -1);
   const ended = rows === 0 ? [] : [{ from, to: split, extents }];
-  return { projection: succeeding(current, [...earlier, ...ended, next]), taken };
+  return { projection: withRanges(current, [...earlier, ...ended, next]), taken };
 }
 
 /** Appends the spares in order, each to the chain that is shortest at that point. */
-function handOut(spares: readonly UnitId[], chains: readonly UnitId[][], most: number): UnitId[] {
+function assignSpares(
+  spares: readonly UnitId[],
+  chains: readonly UnitId[][],
+  chainLengthMax: number,
+): UnitId[] {
   const taken: UnitId[] = [];
   for (const spare of spares) {
-    const shortest = Math.min(most, ...chains.map(({ length }) => length));
-    const chain = chains.find(({ length }) => length === shortest && length < most);
+    const shortest = Math.min(chainLengthMax, ...chains.map(({ length }) => length));
+    const chain = chains.find(({ length }) => length === shortest && length < chainLengthMax);
     if (chain === undefined) break;
     chain.push(spare);
     taken.push(spare);

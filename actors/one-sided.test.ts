@@ -5,7 +5,7 @@ import { clientActor, sequencerActor, unitActor, unitId } from './actor-ids.ts';
 import { allocateLog, LogMemory } from './log-memory.ts';
 import { Message, MessageType } from './message.ts';
 import { OneSided } from './one-sided.ts';
-import { SequencerSteps } from './sequencer.ts';
+import { SequencerHandler } from './sequencer.ts';
 
 const { OK, WRITTEN } = SlotOutcome;
 const INCARNATION = 4;
@@ -26,7 +26,7 @@ function fresh(): { memory: LogMemory; steps: OneSided } {
   const memory = new LogMemory(allocateLog(sizes, { streamsMax: 64 }));
   memory.sequencer.setBuilt(1);
   const capacity = { limit: () => 100 };
-  const sequencer = new SequencerSteps(memory.sequencer, capacity, INCARNATION);
+  const sequencer = new SequencerHandler(memory.sequencer, capacity, INCARNATION);
   return { memory, steps: new OneSided(memory, sequencer) };
 }
 
@@ -42,7 +42,7 @@ function serve(steps: OneSided, to: number, type: number, position = 0): Message
 oneSided('executes a request on the addressed unit', () => {
   const { memory, steps } = fresh();
   assert.is(serve(steps, unitActor(1), MessageType.UNIT_FILL, 5).outcome, OK);
-  const looks = [0, 1, 2].map((unit) => memory.unit(unit).slots.look(5));
+  const looks = [0, 1, 2].map((unit) => memory.unit(unit).slots.stateOf(5));
   assert.equal(looks, [SlotOutcome.UNWRITTEN, SlotOutcome.JUNK, SlotOutcome.UNWRITTEN]);
   assert.is(serve(steps, unitActor(1), MessageType.UNIT_FILL, 5).outcome, SlotOutcome.JUNK);
   memory.unit(2).slots.tryWrite(1, 4096);

@@ -5,14 +5,14 @@
 import { isUnitActor, unitIndexOf } from './actor-ids.ts';
 import type { LogMemory } from './log-memory.ts';
 import type { Message } from './message.ts';
-import type { SequencerSteps } from './sequencer.ts';
+import type { SequencerHandler } from './sequencer.ts';
 import { serveUnit } from './unit-steps.ts';
 
 export class OneSided {
-  readonly sequencer: SequencerSteps;
+  readonly sequencer: SequencerHandler;
   readonly #memory: LogMemory;
 
-  constructor(memory: LogMemory, sequencer: SequencerSteps) {
+  constructor(memory: LogMemory, sequencer: SequencerHandler) {
     this.#memory = memory;
     this.sequencer = sequencer;
   }

@@ -1,15 +1,21 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { allocateHomeTable, HomeTable } from '../shared-memory/home-table.ts';
+import { allocateHostTable, HostTable } from '../shared-memory/home-table.ts';
 import { NO_THREAD } from '../shared-memory/thread-table.ts';
-import { clientActor, HOMES, homeIndexOf, sequencerActor, unitActor } from './actor-ids.ts';
+import {
+  clientActor,
+  HOST_TABLE_LENGTH,
+  hostIndexOf,
+  sequencerActor,
+  unitActor,
+} from './actor-ids.ts';
 import {
   ACTOR_THREADS_MAX,
   actorThreadsFor,
-  directoryOf,
+  applyPlacement,
+  hostLookupOf,
   type Placement,
   placeActors,
-  settle,
 } from './placement.ts';
 import { firstProjection } from './projection.ts';
 
@@ -19,9 +25,9 @@ function unitsOn({ units }: Placement, thread: number): number[] {
   return units.flatMap((home, unit) => (home === thread ? [unit] : []));
 }
 
-function settled(placed: Placement): HomeTable {
-  const homes = new HomeTable(allocateHomeTable(HOMES));
-  settle(homes, placed);
+function settled(placed: Placement): HostTable {
+  const homes = new HostTable(allocateHostTable(HOST_TABLE_LENGTH));
+  applyPlacement(homes, placed);
   return homes;
 }
 
@@ -63,7 +69,7 @@ placement('puts the replicas of a chain on different threads where there are eno
 
 placement('places every unit on the one thread where the directory finds it', () => {
   const placed = placeActors(4, 7);
-  const directory = directoryOf(settled(placed));
+  const directory = hostLookupOf(settled(placed));
   const found: number[] = [];
   for (let thread = 0; thread < placed.actorThreads; thread++) {
     for (const unit of unitsOn(placed, thread)) {
@@ -75,38 +81,38 @@ placement('places every unit on the one thread where the directory finds it', ()
 });
 
 placement('finds the sequencer, and a client on the thread it is named after', () => {
-  const directory = directoryOf(settled(placeActors(2, 1)));
+  const directory = hostLookupOf(settled(placeActors(2, 1)));
   assert.is(directory(sequencerActor(0)), 0);
   for (const thread of [0, 1, 2, 31]) assert.is(directory(clientActor(thread)), thread);
 });
 
 placement('finds no thread for an actor that was not placed', () => {
-  const directory = directoryOf(settled(placeActors(2, 3)));
+  const directory = hostLookupOf(settled(placeActors(2, 3)));
   assert.is(directory(unitActor(3)), NO_THREAD);
   assert.is(directory(sequencerActor(1)), NO_THREAD);
 });
 
 placement('follows an actor that moves, from the next lookup on', () => {
   const homes = settled(placeActors(3, 2));
-  const directory = directoryOf(homes);
+  const directory = hostLookupOf(homes);
   assert.is(directory(unitActor(0)), 1);
-  homes.move(homeIndexOf(unitActor(0)), 2);
+  homes.move(hostIndexOf(unitActor(0)), 2);
   assert.equal(
     [0, 1].map((unit) => directory(unitActor(unit))),
     [2, 2],
   );
-  homes.move(homeIndexOf(sequencerActor(0)), NO_THREAD);
+  homes.move(hostIndexOf(sequencerActor(0)), NO_THREAD);
   assert.is(directory(sequencerActor(0)), NO_THREAD);
 });
 
 placement('maps all units of one memory to one actor, and each sequencer to its own', () => {
   const homes = settled(placeActors(2, 128));
-  const found = new Set([...Array(128).keys()].map((unit) => homeIndexOf(unitActor(unit))));
-  for (let i = 0; i < 16; i++) found.add(homeIndexOf(sequencerActor(i)));
-  assert.is(found.size, HOMES);
-  assert.ok([...found].every((index) => index >= 0 && index < HOMES));
+  const found = new Set([...Array(128).keys()].map((unit) => hostIndexOf(unitActor(unit))));
+  for (let i = 0; i < 16; i++) found.add(hostIndexOf(sequencerActor(i)));
+  assert.is(found.size, HOST_TABLE_LENGTH);
+  assert.ok([...found].every((index) => index >= 0 && index < HOST_TABLE_LENGTH));
   assert.is(unitActor(5 + 128), unitActor(5));
-  assert.is(homes.count, HOMES);
+  assert.is(homes.count, HOST_TABLE_LENGTH);
 });
 
 placement.run();

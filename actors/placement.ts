@@ -1,8 +1,8 @@
-/** Assigns actors to threads when a log is opened. Afterwards the HomeTable in shared memory tracks them. */
-import type { HomeTable } from '../shared-memory/home-table.ts';
+/** Assigns actors to threads when a log is opened. Afterwards the HostTable in shared memory tracks them. */
+import type { HostTable } from '../shared-memory/home-table.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
-import type { Directory } from './actor-host.ts';
-import { clientThreadOf, homeIndexOf, sequencerActor, unitActor } from './actor-ids.ts';
+import type { HostLookup } from './actor-host.ts';
+import { clientThreadOf, hostIndexOf, sequencerActor, unitActor } from './actor-ids.ts';
 import type { ActorId } from './message.ts';
 
 interface ActorThreads {
@@ -27,22 +27,22 @@ export function actorThreadsFor(cores: number): number {
 
 /** Returns the journal's thread, or NO_THREAD if the log is not on disk. */
 export function journalThread(threads: ActorThreads): ThreadIndex {
-  return threads.isKept === true ? outsideThread(threads) : NO_THREAD;
+  return threads.isKept === true ? ioThread(threads) : NO_THREAD;
 }
 
 /** Returns the gateway's thread, or NO_THREAD if the log is not shared by a cluster. */
 export function gatewayThread(threads: ActorThreads): ThreadIndex {
-  return threads.isClustered === true ? outsideThread(threads) : NO_THREAD;
+  return threads.isClustered === true ? ioThread(threads) : NO_THREAD;
 }
 
 /** Returns the thread of the journal or the gateway. It waits for I/O, so it hosts no other actor. */
-export function outsideThread({ actorThreads, isKept, isClustered }: ActorThreads): ThreadIndex {
+export function ioThread({ actorThreads, isKept, isClustered }: ActorThreads): ThreadIndex {
   return isKept === true || isClustered === true ? actorThreads - 2 : NO_THREAD;
 }
 
 /** Returns the number of threads that can host the sequencer and the storage units. */
 export function hostingThreads(threads: ActorThreads): number {
-  return threads.actorThreads - (outsideThread(threads) === NO_THREAD ? 1 : 2);
+  return threads.actorThreads - (ioThread(threads) === NO_THREAD ? 1 : 2);
 }
 
 /**
@@ -56,17 +56,17 @@ export function placeActors(actorThreads: number, units: number): Placement {
   return { actorThreads, sequencer: 0, units: unitThreads };
 }
 
-/** Writes the initial placement to the HomeTable. */
-export function settle(homes: HomeTable, placement: Placement): void {
-  homes.move(homeIndexOf(sequencerActor(0)), placement.sequencer);
+/** Writes the initial placement to the HostTable. */
+export function applyPlacement(hosts: HostTable, placement: Placement): void {
+  hosts.move(hostIndexOf(sequencerActor(0)), placement.sequencer);
   placement.units.forEach((thread, unit) => {
-    homes.move(homeIndexOf(unitActor(unit)), thread);
+    hosts.move(hostIndexOf(unitActor(unit)), thread);
   });
 }
 
-export function directoryOf(homes: HomeTable): Directory {
+export function hostLookupOf(hosts: HostTable): HostLookup {
   return (actor: ActorId): ThreadIndex => {
     const client = clientThreadOf(actor);
-    return client === NO_THREAD ? homes.home(homeIndexOf(actor)) : client;
+    return client === NO_THREAD ? hosts.hostOf(hostIndexOf(actor)) : client;
   };
 }

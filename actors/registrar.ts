@@ -15,16 +15,16 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { TangoError, type TangoErrorCode } from '../common/tango-error.ts';
 import type { Flight } from '../shared-memory/flight.ts';
-import { hasNumbers } from '../shared-memory/process-table.ts';
+import { hasIncarnationsLeft } from '../shared-memory/process-table.ts';
 import { performance, setTimeout } from '../shared-memory/real-time.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import {
   hasPeerClosed,
-  isCrowded,
+  isBacklogFull,
   listen,
   newAddress,
   readLine,
-  removeLeftSockets,
+  removeStaleSockets,
   type SocketAddress,
 } from './local-socket.ts';
 import { type LogMemory, retireChunksOf } from './log-memory.ts';
@@ -34,9 +34,9 @@ interface Registration {
   readonly incarnation: number;
 }
 
-const FOREIGN = 'the handle does not belong to this log';
+const WRONG_SECRET_MESSAGE = 'the handle does not belong to this log';
 /** The delay before retrying a connection when the listener's backlog is full. */
-const CROWDED_MS = 10;
+const BACKLOG_RETRY_MS = 10;
 /** The minimum interval between two system calls that check whether the owner has exited. */
 const PROBE_MS = 100;
 
@@ -73,7 +73,7 @@ export class Registrar {
     const server = createServer();
     const registrar = new Registrar(server, memory, flight, first);
     const { path } = registrar.address;
-    if (path[0] === '/') removeLeftSockets(dirname(path));
+    if (path[0] === '/') removeStaleSockets(dirname(path));
     await listen(server, path);
     return registrar;
   }
@@ -100,36 +100,38 @@ export class Registrar {
     socket.once('close', () => this.#sockets.delete(socket));
     readLine(socket, (line) => {
       const isOurs = line === this.address.secret;
-      const answer = isOurs ? this.#claim() : refusal('ERR_INVALID_ARGUMENT', FOREIGN);
+      const answer = isOurs
+        ? this.#claim()
+        : rejection('ERR_INVALID_ARGUMENT', WRONG_SECRET_MESSAGE);
       const text = `${JSON.stringify(answer)}\n`;
       // Disconnect a rejected peer even if it does not close its own end.
       if ('error' in answer) return void socket.end(text, () => socket.destroy());
       this.#attached++;
-      socket.once('close', () => this.#gone(answer));
+      socket.once('close', () => this.#onDetached(answer));
       socket.write(text);
     });
   }
 
   #claim(): Answer {
     const { threads, processes } = this.#memory;
-    if (processes !== undefined && !hasNumbers(threads.numbered())) {
+    if (processes !== undefined && !hasIncarnationsLeft(threads.lastIncarnation())) {
       const rule = 'this process has used up its thread numbers, so no more threads can attach';
-      return refusal('ERR_TOO_MANY_THREADS', `${rule}; open the log in another process`);
+      return rejection('ERR_TOO_MANY_THREADS', `${rule}; open the log in another process`);
     }
     const thread = threads.claim(this.#firstClient, threads.count);
     if (thread !== NO_THREAD) return { thread, incarnation: threads.incarnation(thread) };
-    const most = threads.count - this.#firstClient + 1;
-    const text = `too many threads are attached: attachMax=${most}, including the owner`;
-    return refusal('ERR_TOO_MANY_THREADS', text);
+    const attachMax = threads.count - this.#firstClient + 1;
+    const text = `too many threads are attached: attachMax=${attachMax}, including the owner`;
+    return rejection('ERR_TOO_MANY_THREADS', text);
   }
 
   /** Cleans up after a thread that has exited or detached, and so no longer writes to shared memory. */
-  #gone({ thread, incarnation }: Registration): void {
+  #onDetached({ thread, incarnation }: Registration): void {
     this.#attached--;
     this.#memory.threads.markExited(thread, incarnation);
     retireChunksOf(this.#memory, this.#flight, incarnation);
     this.#memory.threads.release(thread);
-    this.#memory.threads.ringAll();
+    this.#memory.threads.wakeAll();
   }
 }
 
@@ -219,9 +221,9 @@ async function connected(path: string): Promise<Socket> {
       await once(socket, 'connect');
       return socket;
     } catch (cause) {
-      if (!isCrowded(cause, path)) throw closedError(cause);
+      if (!isBacklogFull(cause, path)) throw closedError(cause);
     }
-    await new Promise<void>((resolve) => setTimeout(resolve, CROWDED_MS));
+    await new Promise<void>((resolve) => setTimeout(resolve, BACKLOG_RETRY_MS));
   }
 }
 
@@ -230,6 +232,6 @@ function closedError(cause: unknown): TangoError {
   return new TangoError('ERR_CLOSED', text, { cause });
 }
 
-function refusal(code: TangoErrorCode, text: string): Answer {
+function rejection(code: TangoErrorCode, text: string): Answer {
   return { error: new TangoError(code, text).toJSON() };
 }

@@ -13,7 +13,7 @@ import {
   REPLACED,
   SEQUENCER_BUSY,
   Sequencer,
-  SequencerSteps,
+  SequencerHandler,
   TOO_MANY_STREAMS,
   URGENT,
 } from './sequencer.ts';
@@ -55,7 +55,7 @@ class Bench implements ActorContext {
   readonly self = SELF;
   readonly memory: SequencerMemory;
   readonly k: number;
-  steps!: SequencerSteps;
+  steps!: SequencerHandler;
   #actor!: Sequencer;
   #reply: Reply | undefined;
   #operation = 0;
@@ -68,7 +68,7 @@ class Bench implements ActorContext {
 
   /** Restarts the sequencer's actor, as a new thread would. */
   serveWith(capacity: LogCapacity, incarnation = SERVER): void {
-    this.steps = new SequencerSteps(this.memory, capacity, incarnation);
+    this.steps = new SequencerHandler(this.memory, capacity, incarnation);
     this.#actor = new Sequencer(this.steps);
   }
 
@@ -258,7 +258,7 @@ sequencer('locks under its incarnation and always unlocks, whatever it replies',
 
 sequencer('gives two threads a single order of positions and streams', () => {
   const bench = new Bench();
-  const other = new SequencerSteps(bench.memory, ROOMY, OTHER);
+  const other = new SequencerHandler(bench.memory, ROOMY, OTHER);
   bench.next([7]);
   const [request, reply] = [new Message(), new Message()];
   request.type = MessageType.SEQUENCER_NEXT;
@@ -282,11 +282,11 @@ sequencer('is full at the last slot, also for urgent entries', () => {
 
 sequencer('on a full disk grants only urgent entries, and none while appends are paused', () => {
   const bench = new Bench();
-  bench.memory.grantBelow(100);
+  bench.memory.raiseGrantLimit(100);
   bench.serveWith(ROOMY);
-  bench.memory.refuse(DISK_FULL);
+  bench.memory.setRejectReason(DISK_FULL);
   assert.equal([bench.next().outcome, bench.next([], URGENT).outcome], [DISK_FULL, OK]);
-  bench.memory.refuse(0);
+  bench.memory.setRejectReason(0);
   bench.memory.pauseUntilDurable(1);
   for (const value of [0, URGENT]) assert.is(bench.next([], value).outcome, SEQUENCER_BUSY);
   bench.memory.raiseDurableMark(1);

@@ -46,12 +46,12 @@ export interface LogCapacity {
 }
 
 /** Executes sequencer requests on shared memory. Both the Sequencer actor and OneSided use it. */
-export class SequencerSteps {
+export class SequencerHandler {
   readonly #memory: SequencerMemory;
   readonly #capacity: LogCapacity;
   readonly #incarnation: number;
   readonly #earlier: Float64Array;
-  readonly #isKept: boolean;
+  readonly #isDurable: boolean;
   /** A cached limit for grants. It is safe to reuse, because the limit never decreases within an epoch. */
   #limitSeen = 0;
   #limitEpoch = 0;
@@ -61,7 +61,7 @@ export class SequencerSteps {
     this.#capacity = capacity;
     this.#incarnation = incarnation;
     this.#earlier = new Float64Array(memory.backpointers);
-    this.#isKept = memory.isKept;
+    this.#isDurable = memory.isDurable;
   }
 
   /** Executes `request` and writes the result to `reply`. The caller must be in flight. Never blocks. */
@@ -73,14 +73,14 @@ export class SequencerSteps {
       reply.outcome = SEQUENCER_BUSY;
       return;
     }
-    this.#memory.isInside = true;
-    reply.outcome = this.#refusal(request);
+    this.#memory.holdsLock = true;
+    reply.outcome = this.#checkRequest(request);
     if (reply.outcome === SlotOutcome.OK) {
       if (request.type === MessageType.SEQUENCER_NEXT) this.#next(request, reply);
       else this.#tails(request, reply);
     }
     this.#memory.unlock();
-    this.#memory.isInside = false;
+    this.#memory.holdsLock = false;
   }
 
   #lock(): boolean {
@@ -95,34 +95,34 @@ export class SequencerSteps {
     if (request.value === REPLACED) this.#memory.requireBuild(request.epoch + 1);
   }
 
-  #refusal(request: Message): number {
+  #checkRequest(request: Message): number {
     const { epoch, extraCount } = request;
     if (!this.#memory.serves(epoch)) {
       return epoch > this.#memory.sealedEpoch() ? SEQUENCER_BUSY : SlotOutcome.SEALED;
     }
     if (request.type !== MessageType.SEQUENCER_NEXT) return SlotOutcome.OK;
-    const refusal = this.#lackOfRoom(this.#memory.tail(), epoch, request.value === URGENT);
-    if (refusal !== SlotOutcome.OK) return refusal;
+    const outcome = this.#checkCapacity(this.#memory.tail(), epoch, request.value === URGENT);
+    if (outcome !== SlotOutcome.OK) return outcome;
     return extraCount > STREAMS_PER_ENTRY_MAX ? TOO_MANY_STREAMS : SlotOutcome.OK;
   }
 
   /** Returns OK if memory and disk have capacity for another position, and otherwise the reason to reject. */
-  #lackOfRoom(tail: number, epoch: number, urgent: boolean): number {
-    const refused = this.#refused();
+  #checkCapacity(tail: number, epoch: number, urgent: boolean): number {
+    const reason = this.#rejectReason();
     // Accept urgent entries on a full disk, because they must be written before space can be freed.
-    if (refused !== 0 && !(urgent && refused === DISK_FULL)) return refused;
-    if (this.#isKept && this.#memory.isPaused()) return SEQUENCER_BUSY;
+    if (reason !== 0 && !(urgent && reason === DISK_FULL)) return reason;
+    if (this.#isDurable && this.#memory.isPaused()) return SEQUENCER_BUSY;
     if (epoch === this.#limitEpoch && tail < this.#limitSeen) return SlotOutcome.OK;
     const limit = this.#capacity.limit();
-    const kept = this.#memory.grantLimit();
-    this.#limitSeen = Math.min(limit, kept);
+    const grantLimit = this.#memory.grantLimit();
+    this.#limitSeen = Math.min(limit, grantLimit);
     this.#limitEpoch = epoch;
     if (tail >= limit) return SlotOutcome.FULL;
-    return tail < kept ? SlotOutcome.OK : SEQUENCER_BUSY;
+    return tail < grantLimit ? SlotOutcome.OK : SEQUENCER_BUSY;
   }
 
-  #refused(): number {
-    return this.#isKept ? this.#memory.refused() : 0;
+  #rejectReason(): number {
+    return this.#isDurable ? this.#memory.rejectReason() : 0;
   }
 
   #next({ extra, extraCount }: Message, reply: Message): void {
@@ -147,7 +147,7 @@ export class SequencerSteps {
     for (let j = 0; j < earlier.length; j++) {
       earlier[j] = record < 0 ? -1 : memory.streamPosition(record, j);
     }
-    if (record < 0) earlier[0] = memory.firstEarlier();
+    if (record < 0) earlier[0] = memory.initialBackpointer();
     reply.position = memory.tail();
     linkIntoStream(reply.extra, 0, { stream: request.extra[0], position: reply.position, earlier });
     reply.extraCount = memory.headerWords;
@@ -157,15 +157,15 @@ export class SequencerSteps {
 /** The sequencer's actor, which serves clients on the mailbox link. */
 export class Sequencer implements Actor {
   readonly role = 'sequencer';
-  readonly #steps: SequencerSteps;
+  readonly #handler: SequencerHandler;
   readonly #reply = new Message();
 
-  constructor(steps: SequencerSteps) {
-    this.#steps = steps;
+  constructor(handler: SequencerHandler) {
+    this.#handler = handler;
   }
 
   receive(message: Message, context: ActorContext): void {
-    this.#steps.serve(message, this.#reply);
+    this.#handler.serve(message, this.#reply);
     context.send(this.#reply);
   }
 }

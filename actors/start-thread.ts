@@ -14,10 +14,10 @@ import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { TangoError } from '../common/tango-error.ts';
 
 /** Matches the options that load application code, and `--input-type`, which is invalid for an entry file. */
-const FOREIGN =
+const APPLICATION_OPTION =
   /^(?:-r|--require|--import|--loader|--experimental[-_]loader|--input[-_]type)(?:=|$)/;
 /** Matches the loaders of Yarn Plug'n'Play, which the log's threads need in order to resolve modules. */
-const FINDS_MODULES = /\.pnp\.(?:cjs|loader\.mjs)$/;
+const PNP_LOADER = /\.pnp\.(?:cjs|loader\.mjs)$/;
 
 /** The cached Node options for the log's threads. */
 let execArgv: string[] | undefined;
@@ -25,7 +25,7 @@ let execArgv: string[] | undefined;
 /** Like `new Worker()`, with filtered options. Throws ERR_UNSUPPORTED if Node forbids threads. */
 export function startThread(entry: URL, options: WorkerOptions): Worker {
   const { NODE_OPTIONS = '', ...env } = process.env;
-  execArgv ??= withoutForeign([...wordsOf(NODE_OPTIONS), ...process.execArgv]);
+  execArgv ??= withoutApplicationOptions([...splitOptions(NODE_OPTIONS), ...process.execArgv]);
   try {
     return new Worker(entry, { ...options, env, execArgv: [...execArgv, ...cwdFallback()] });
   } catch (error) {
@@ -33,9 +33,9 @@ export function startThread(entry: URL, options: WorkerOptions): Worker {
     if (code === 'ERR_ACCESS_DENIED') throw unsupported('may start no threads', error);
     if (code !== 'ERR_WORKER_INVALID_EXEC_ARGV') throw error;
     // Workers inherit process-wide options and reject them in execArgv. Drop those that the error lists.
-    const fitting = execArgv.filter((one) => !message.includes(one));
-    if (fitting.length === execArgv.length) throw error;
-    execArgv = fitting;
+    const accepted = execArgv.filter((one) => !message.includes(one));
+    if (accepted.length === execArgv.length) throw error;
+    execArgv = accepted;
     return startThread(entry, options);
   }
 }
@@ -58,24 +58,24 @@ function unsupported(what: string, cause: unknown): TangoError {
 }
 
 /** Splits NODE_OPTIONS into arguments, following Node's quoting rules. */
-function wordsOf(text: string): string[] {
+function splitOptions(text: string): string[] {
   const words = text.match(/(?:[^ "]|"(?:\\.|[^"\\])*")+/g) ?? [];
   const plain = (_: string, quoted: string): string => quoted.replace(/\\(.)/g, '$1');
   return words.map((word) => word.replace(/"((?:\\.|[^"\\])*)"/g, plain));
 }
 
-function withoutForeign(words: readonly string[]): string[] {
+function withoutApplicationOptions(words: readonly string[]): string[] {
   return words.filter((word, i) => {
     const before = words[i - 1] ?? '';
-    const isOption = FOREIGN.test(word);
-    const isValue = FOREIGN.test(before) && !before.includes('=');
+    const isOption = APPLICATION_OPTION.test(word);
+    const isValue = APPLICATION_OPTION.test(before) && !before.includes('=');
     const value = isOption && !word.includes('=') ? words[i + 1] : word;
-    return !(isOption || isValue) || FINDS_MODULES.test(value);
+    return !(isOption || isValue) || PNP_LOADER.test(value);
   });
 }
 
 /** This module's URL. It is undefined if a bundler has converted the module to CommonJS. */
-const HERE: string | undefined = import.meta.url;
+const MODULE_URL: string | undefined = import.meta.url;
 
 /**
  * Returns the URL of a thread's entry module, such as `runtime/log-worker`. It relies on this module being
@@ -83,8 +83,8 @@ const HERE: string | undefined = import.meta.url;
  * in an application's CommonJS bundle.
  */
 export function threadEntry(name: string): URL {
-  if (HERE === undefined) throw bundledError();
-  return new URL(`../${name}${extname(fileURLToPath(HERE))}`, HERE);
+  if (MODULE_URL === undefined) throw bundledError();
+  return new URL(`../${name}${extname(fileURLToPath(MODULE_URL))}`, MODULE_URL);
 }
 
 /** Like threadEntry(), for a CommonJS file: `.cts` in the sources and `.cjs` in dist. */
@@ -98,9 +98,9 @@ export function commonJsEntry(name: string): string {
  * bundledError() at run time.
  */
 export function requirePackage(name: string): unknown {
-  if (HERE === undefined) throw bundledError();
+  if (MODULE_URL === undefined) throw bundledError();
   try {
-    return createRequire(HERE)(name);
+    return createRequire(MODULE_URL)(name);
   } catch (cause) {
     throw isMissingModule(cause) ? bundledError(cause) : cause;
   }

@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Quiescence } from '../shared-memory/quiescence.ts';
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
-import { announce, leave } from '../shared-memory/testing/flights.ts';
+import { enterFlight, leaveFlight } from '../shared-memory/testing/flights.ts';
 import { allocateThreadTable, ThreadTable } from '../shared-memory/thread-table.ts';
 import { allocateUnit, UnitMemory, type UnitSizes } from '../shared-memory/unit-memory.ts';
 import type { ActorContext } from './actor.ts';
@@ -45,7 +45,7 @@ class Bench implements ActorContext {
   readonly threads = new ThreadTable(allocateThreadTable(3));
   readonly replies: Reply[] = [];
   timers: number[] = [];
-  /** The value that `tenure()` returns: it identifies the unit's placement on this thread. */
+  /** The value that `placement()` returns: it identifies the unit's placement on this thread. */
   stay = 1;
   unit = this.newUnit();
   #operation = 0;
@@ -53,7 +53,7 @@ class Bench implements ActorContext {
   newUnit(): StorageUnit {
     const { memory, threads } = this;
     const quiescence = new Quiescence(threads);
-    return new StorageUnit({ memory, quiescence, tenure: () => this.stay });
+    return new StorageUnit({ memory, quiescence, placement: () => this.stay });
   }
 
   now(): number {
@@ -215,20 +215,20 @@ for (const [state, row] of TABLE) {
       assert.is(reply.outcome, outcome);
       assert.is(reply.position, argument);
       bench.finish();
-      assert.is(bench.memory.slots.look(address), after);
+      assert.is(bench.memory.slots.stateOf(address), after);
     });
     for (const epoch of [3, 2]) {
       storageUnit(`rejects ${kind} ${state} in epoch ${epoch} once epoch 3 is sealed`, () => {
         const bench = new Bench();
         reach(bench);
-        const before = bench.memory.slots.look(address);
+        const before = bench.memory.slots.stateOf(address);
         const watermark = bench.memory.slots.watermark();
         bench.ask(UNIT_SEAL, 0, 3);
         const reply = bench.ask(REQUESTS[kind], argument, epoch);
         assert.is(reply.type, REQUESTS[kind] + 1);
         assert.is(reply.outcome, SEALED);
         assert.is(reply.value, 3, 'the refusal tells the sealed epoch');
-        assert.is(bench.memory.slots.look(address), before);
+        assert.is(bench.memory.slots.stateOf(address), before);
         assert.is(bench.memory.slots.watermark(), watermark);
       });
     }
@@ -240,7 +240,7 @@ for (const [state, row] of TABLE) {
         bench.ask(UNIT_SEAL, 0, 3);
         assert.is(bench.ask(REQUESTS[kind], argument, 9).outcome, outcome);
         bench.finish();
-        assert.is(bench.memory.slots.look(address), after);
+        assert.is(bench.memory.slots.stateOf(address), after);
       },
     );
   }
@@ -308,7 +308,7 @@ storageUnit('rejects the seal of a lower epoch, and returns the sealed epoch', (
 
 storageUnit('answers a seal at once; the sealer waits for what is in flight, then reads', () => {
   const bench = new Bench();
-  announce(bench.threads, ANNE);
+  enterFlight(bench.threads, ANNE);
   const { reply, drained } = bench.seal(1);
   assert.is(reply.outcome, OK);
   assert.is(bench.ask(UNIT_WRITE, 0, 1).outcome, SEALED, 'nothing new is served from then on');
@@ -317,7 +317,7 @@ storageUnit('answers a seal at once; the sealer waits for what is in flight, the
   // The operation in flight decides an address before it leaves.
   bench.memory.slots.tryJunk(30);
   assert.not(drained());
-  leave(bench.threads, ANNE);
+  leaveFlight(bench.threads, ANNE);
   assert.ok(drained());
   assert.is(bench.memory.slots.writtenLimit(), 31, 'the written limit is read after the drain');
   assert.equal(bench.timers, [], 'the unit itself waits for nothing');
@@ -326,28 +326,28 @@ storageUnit('answers a seal at once; the sealer waits for what is in flight, the
 storageUnit('does not make a sealer wait for flights that begin after the seal', () => {
   const bench = new Bench();
   const { drained } = bench.seal(1);
-  announce(bench.threads, ANNE);
+  enterFlight(bench.threads, ANNE);
   assert.ok(drained(), 'it sees the seal');
 });
 
 storageUnit('answers several sealers, each of whom waits for its own moment', () => {
   const bench = new Bench();
-  announce(bench.threads, ANNE);
+  enterFlight(bench.threads, ANNE);
   const first = bench.seal(1);
-  announce(bench.threads, BERTA);
+  enterFlight(bench.threads, BERTA);
   const second = bench.seal(2);
   assert.equal([first.reply.value, second.reply.value], [1, 2]);
-  leave(bench.threads, ANNE);
+  leaveFlight(bench.threads, ANNE);
   assert.ok(first.drained());
   assert.not(second.drained());
-  leave(bench.threads, BERTA);
+  leaveFlight(bench.threads, BERTA);
   assert.ok(second.drained());
 });
 
 storageUnit('lets a sealer continue once the thread that was in flight has exited', () => {
   const bench = new Bench();
   bench.threads.claim(ANNE, ANNE + 1);
-  announce(bench.threads, ANNE);
+  enterFlight(bench.threads, ANNE);
   const { drained } = bench.seal(1);
   assert.not(drained());
   bench.threads.markExited(ANNE, bench.threads.incarnation(ANNE));
@@ -373,7 +373,7 @@ storageUnit('reclaims what is trimmed only after every thread in flight has left
   chunks.setUsedLimit(chunk, 3);
   chunks.retire(chunk);
   bench.ask(UNIT_WRITE, 0);
-  announce(bench.threads, ANNE);
+  enterFlight(bench.threads, ANNE);
   bench.ask(UNIT_TRIM_PREFIX, 3);
   assert.is(slots.watermark(), 3, 'the trim itself does not wait');
   bench.tick();
@@ -381,8 +381,8 @@ storageUnit('reclaims what is trimmed only after every thread in flight has left
   assert.is(slots.load(0), REFERENCE);
   assert.is(chunks.freeCount(), 3);
   // A thread that begins now sees the watermark and is not waited for.
-  announce(bench.threads, BERTA);
-  leave(bench.threads, ANNE);
+  enterFlight(bench.threads, BERTA);
+  leaveFlight(bench.threads, ANNE);
   bench.tick();
   assert.is(slots.addressLimit(), slots.count + 3);
   assert.is(slots.load(0), 0);
@@ -393,11 +393,11 @@ storageUnit('reclaims what is trimmed only after every thread in flight has left
 storageUnit('reclaims what was trimmed while it waited, too', () => {
   const bench = new Bench();
   const { slots } = bench.memory;
-  announce(bench.threads, ANNE);
+  enterFlight(bench.threads, ANNE);
   bench.ask(UNIT_TRIM_PREFIX, 3);
   bench.ask(UNIT_TRIM_PREFIX, 6);
   assert.is(bench.timers.length, 1, 'one wait serves both');
-  leave(bench.threads, ANNE);
+  leaveFlight(bench.threads, ANNE);
   bench.finish();
   assert.is(slots.addressLimit(), slots.count + 6);
 });
@@ -422,13 +422,13 @@ storageUnit('finishes the reclaim of a predecessor that died after the trim', ()
   chunks.setUsedLimit(chunk, 4);
   chunks.retire(chunk);
   bench.ask(UNIT_WRITE, 0);
-  announce(bench.threads, ANNE);
+  enterFlight(bench.threads, ANNE);
   bench.ask(UNIT_TRIM_PREFIX, 4);
   bench.timers = [];
   bench.unit = bench.newUnit();
   bench.unit.start(bench);
   assert.is(slots.addressLimit(), slots.count, 'the successor waits for those in flight as well');
-  leave(bench.threads, ANNE);
+  leaveFlight(bench.threads, ANNE);
   bench.tick();
   assert.is(slots.addressLimit(), slots.count + 4);
   assert.is(chunks.freeCount(), 4);
@@ -481,13 +481,13 @@ storageUnit('reclaims nothing on a thread that is not its host, or after it has 
 storageUnit('reclaims nothing of a memory that was wiped while it waited', () => {
   const bench = new Bench();
   const { slots } = bench.memory;
-  announce(bench.threads, ANNE);
+  enterFlight(bench.threads, ANNE);
   bench.ask(UNIT_TRIM_PREFIX, 40);
   bench.memory.wipe(10, 3);
   const chunk = bench.memory.chunks.lease(1, 64);
   bench.memory.chunks.setUsedLimit(chunk, 20);
   bench.memory.chunks.retire(chunk);
-  leave(bench.threads, ANNE);
+  leaveFlight(bench.threads, ANNE);
   bench.finish();
   assert.is(slots.addressLimit(), slots.count + 10);
   assert.is(bench.memory.chunks.freeCount(), SIZES.chunkCount - 1, 'its bytes are of the new unit');

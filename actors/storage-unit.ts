@@ -18,14 +18,14 @@ interface StorageUnitOptions {
    * Identifies the unit's placement on this thread, or returns 0 if it is elsewhere. Only its host
    * reclaims.
    */
-  readonly tenure: () => number;
+  readonly placement: () => number;
 }
 
 export class StorageUnit implements Actor {
   readonly role = 'storage unit';
   readonly #memory: UnitMemory;
   readonly #quiescence: Quiescence;
-  readonly #tenure: () => number;
+  readonly #placement: () => number;
   readonly #reply = new Message();
   /** The watermark up to which slots and chunks are reclaimed once all earlier flights have ended. */
   #reclaimTo = 0;
@@ -33,13 +33,13 @@ export class StorageUnit implements Actor {
   /** The delay until the next poll. Flights last microseconds, unless their thread is descheduled. */
   #pauseMs = 0;
   /** The placement and the tenancy when the reclaim began. The reclaim is abandoned if either changes. */
-  #stay = 0;
+  #placementId = 0;
   #tenancy = 0;
 
   constructor(options: StorageUnitOptions) {
     this.#memory = options.memory;
     this.#quiescence = options.quiescence;
-    this.#tenure = options.tenure;
+    this.#placement = options.placement;
   }
 
   /** Reclaims at startup, because the previous actor may have died between a trim and its reclaim. */
@@ -63,9 +63,9 @@ export class StorageUnit implements Actor {
    * Begins to reclaim everything below the current watermark. It completes once earlier flights have ended.
    */
   #reclaim(context: ActorContext): void {
-    const stay = this.#tenure();
-    if (this.#reclaiming || stay === 0) return;
-    this.#stay = stay;
+    const placementId = this.#placement();
+    if (this.#reclaiming || placementId === 0) return;
+    this.#placementId = placementId;
     this.#tenancy = this.#memory.tenancy();
     this.#reclaimTo = this.#memory.slots.watermark();
     this.#reclaiming = true;
@@ -84,7 +84,7 @@ export class StorageUnit implements Actor {
     // These checks run in a flight. A thread that wipes the memory waits for this flight, and so does the
     // unit's next host before it reclaims. If the unit moved or was wiped earlier, the wait above may have
     // missed later flights, so give up.
-    if (this.#tenure() !== this.#stay || this.#memory.tenancy() !== this.#tenancy) return;
+    if (this.#placement() !== this.#placementId || this.#memory.tenancy() !== this.#tenancy) return;
     this.#memory.slots.reclaimSlots(this.#reclaimTo);
     this.#memory.chunks.reclaim(this.#reclaimTo);
     // The watermark may have advanced during the wait.

@@ -86,7 +86,7 @@ class SharedTally {
   }
 
   /** Records the duration of a timed append. */
-  timed(this: Tally, ms: number): void {
+  recordAppendTime(this: Tally, ms: number): void {
     this.timedAppends++;
     this.timedAppendNs += Math.round(ms * 1e6);
   }

@@ -62,7 +62,7 @@ unitSteps('decides nothing in a sealed epoch, with every request', () => {
     unit.slots.tryJunk(0);
     serve(unit, UNIT_SEAL, 0, 3);
     assert.equal([serve(unit, type, 0, 3).outcome, reply.value], [SEALED, 3]);
-    assert.is(unit.slots.look(0), SlotOutcome.JUNK);
+    assert.is(unit.slots.stateOf(0), SlotOutcome.JUNK);
     assert.equal([unit.slots.watermark(), unit.slots.writtenLimit()], [0, 1]);
   }
 });

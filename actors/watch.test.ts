@@ -4,7 +4,7 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../shared-memory/testing/amounts.ts';
-import { announce, inFlight } from '../shared-memory/testing/flights.ts';
+import { enterFlight, inFlight } from '../shared-memory/testing/flights.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
 import {
   allocateThreadTable,
@@ -13,7 +13,7 @@ import {
 } from '../shared-memory/thread-table.ts';
 import { ThreadState } from '../shared-memory/thread-table-layout.ts';
 import { newAddress, type SocketAddress } from './local-socket.ts';
-import { type MonitorPlace, Watched, watchThreads } from './watch.ts';
+import { MonitorConnection, type MonitorLocation, watchThreads } from './watch.ts';
 
 const DEADLINE_MS = 10_000;
 const THREADS = 6;
@@ -59,7 +59,7 @@ interface Bench {
   readonly address: SocketAddress;
   readonly buffer: SharedArrayBuffer;
   readonly table: ThreadTable;
-  readonly place: MonitorPlace;
+  readonly place: MonitorLocation;
 }
 
 function fresh(): Bench {
@@ -143,7 +143,7 @@ watching('clears the flight of a dead thread, and wakes sleeping threads', async
   await monitor(bench);
   const victim = await watched(bench, 2);
   await aWhile();
-  announce(table, 2);
+  enterFlight(table, 2);
   claim(bench, 4);
   const sleep = table.sleepAsync(4, table.prepareToSleep(4), DEADLINE_MS);
   await victim.terminate();
@@ -166,7 +166,7 @@ watching('marks only the incarnation that died, not the next thread at its index
   await victim.terminate();
   await aWhile();
   assert.equal([table.state(2), table.incarnation(2)], [ALIVE, next]);
-  assert.not(table.lives(before));
+  assert.not(table.isAlive(before));
 });
 
 watching('reconnects to the current monitor until it has left', async () => {
@@ -178,7 +178,7 @@ watching('reconnects to the current monitor until it has left', async () => {
     socket.on('error', () => {});
   });
   await new Promise<void>((resolve) => server.listen(pathOf(bench), resolve));
-  const own = new Watched(bench.place, 2, claim(bench, 2));
+  const own = new MonitorConnection(bench.place, 2, claim(bench, 2));
   for (let expected = 1; expected <= 3; expected++) {
     await until('a connection', () => connections === expected);
     if (expected < 3) sockets.pop()?.destroy();
@@ -206,7 +206,7 @@ inLongRun(watching)(
   async () => {
     const bench = fresh();
     const victims = [await watched(bench, 2), await watched(bench, 3)];
-    const own = new Watched(bench.place, 4, claim(bench, 4));
+    const own = new MonitorConnection(bench.place, 4, claim(bench, 4));
     await aWhile();
     const first = await monitor(bench);
     await aWhile();
@@ -247,7 +247,7 @@ watching(
 
 watching('does not make a thread that leaves wait for its introduction', async () => {
   const bench = fresh();
-  const own = new Watched(bench.place, 2, claim(bench, 2));
+  const own = new MonitorConnection(bench.place, 2, claim(bench, 2));
   own.leave();
   await within(DEADLINE_MS, 'the end of the introduction', own.introduced);
 });

@@ -29,26 +29,29 @@ interface Introduction {
 }
 
 /** What a thread needs in order to find the monitor's socket. */
-export interface MonitorPlace {
+export interface MonitorLocation {
   readonly address: SocketAddress;
   readonly threads: ThreadTable;
   readonly monitor: ThreadIndex;
 }
 
-export function monitorPlace({ threads, sizes }: LogMemory, address: SocketAddress): MonitorPlace {
+export function monitorLocation(
+  { threads, sizes }: LogMemory,
+  address: SocketAddress,
+): MonitorLocation {
   return { address, threads, monitor: sizes.actorThreads - 1 };
 }
 
 /**
  * Each monitor incarnation has its own path, because Windows frees a path only after all peers disconnect.
  */
-function pathOf({ address, threads, monitor }: MonitorPlace): string {
+function pathOf({ address, threads, monitor }: MonitorLocation): string {
   return `${address.path}-${threads.incarnation(monitor)}`;
 }
 
 /** Runs the monitor's listener until its thread exits. Rejects with ERR_UNSUPPORTED if it cannot listen. */
-export function watchThreads(place: MonitorPlace): Promise<void> {
-  const { address, threads } = place;
+export function watchThreads(location: MonitorLocation): Promise<void> {
+  const { address, threads } = location;
   const server = createServer((socket) => {
     socket.unref();
     socket.on('error', () => socket.destroy());
@@ -58,12 +61,12 @@ export function watchThreads(place: MonitorPlace): Promise<void> {
       socket.once('close', () => {
         const { thread, incarnation } = introduction;
         threads.markExited(thread, incarnation);
-        threads.ringAll();
+        threads.wakeAll();
       });
       socket.resume();
     });
   });
-  return listen(server, pathOf(place));
+  return listen(server, pathOf(location));
 }
 
 function parse(line: string): Introduction | undefined {
@@ -75,14 +78,14 @@ function parse(line: string): Introduction | undefined {
 }
 
 /** A thread's connection to the monitor. It reconnects automatically until leave() is called. */
-export class Watched {
+export class MonitorConnection {
   /**
    * Resolves once this thread's death is guaranteed to be detected, or after leave(). Before then, a
    * monitor that is still starting would miss the death, and so would a blocked owner. The promise does not
    * keep the thread alive.
    */
   readonly introduced: Promise<void>;
-  readonly #place: MonitorPlace;
+  readonly #location: MonitorLocation;
   readonly #thread: ThreadIndex;
   readonly #incarnation: number;
   #socket: Socket | undefined;
@@ -91,8 +94,8 @@ export class Watched {
   #left = false;
   #onIntroduced: () => void = () => {};
 
-  constructor(place: MonitorPlace, thread: ThreadIndex, incarnation: number) {
-    this.#place = place;
+  constructor(location: MonitorLocation, thread: ThreadIndex, incarnation: number) {
+    this.#location = location;
     this.#thread = thread;
     this.#incarnation = incarnation;
     this.introduced = new Promise((resolve) => {
@@ -110,7 +113,7 @@ export class Watched {
   }
 
   #connect(): void {
-    const socket = connect(pathOf(this.#place));
+    const socket = connect(pathOf(this.#location));
     this.#socket = socket;
     socket.unref();
     socket.on('error', () => socket.destroy());
@@ -119,7 +122,7 @@ export class Watched {
       this.#retry = setTimeout(() => this.#connect(), this.#retryMs).unref();
       this.#retryMs = Math.min(2 * this.#retryMs, RECONNECT_MS_MAX);
     });
-    const { secret } = this.#place.address;
+    const { secret } = this.#location.address;
     const own: Introduction = { secret, thread: this.#thread, incarnation: this.#incarnation };
     socket.write(`${JSON.stringify(own)}\n`, (error) => {
       if (error) return;

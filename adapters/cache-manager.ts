@@ -58,7 +58,7 @@ class TangoCacheStore extends CacheStore {
    *   never find a value.
    */
   set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
-    if (this.hasNamespace) return this.keep(key, value, ttlMs || undefined);
+    if (this.hasNamespace) return this.put(key, value, ttlMs || undefined);
     // This throws synchronously, because wrap() of cache-manager 5 ignores a rejected promise.
     checkVersion();
     return Promise.reject(outsideKeyv());

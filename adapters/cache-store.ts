@@ -132,7 +132,7 @@ export abstract class CacheStore extends EventEmitter {
    * Stores a value for `leftMs` milliseconds, or without expiry if `leftMs` is undefined. A value that has
    * already expired deletes the previous value.
    */
-  protected async keep(key: string, value: unknown, leftMs: number | undefined): Promise<boolean> {
+  protected async put(key: string, value: unknown, leftMs: number | undefined): Promise<boolean> {
     if (leftMs !== undefined && leftMs <= 0) await this.delete(key);
     else {
       const options = leftMs === undefined ? undefined : { ttlMs: ttlOf(leftMs) };

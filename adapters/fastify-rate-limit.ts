@@ -70,7 +70,7 @@ class LimitStore implements FastifyRateLimitStore {
 
   incr(client: string, callback: Callback<State>, third: number, fourth: number): void {
     const { windowMs, max } = incrArguments(this.#limit, third, fourth);
-    this.#answer(client, callback, (before, now) => {
+    this.#respond(client, callback, (before, now) => {
       const hits = addHit(before, now, windowMs);
       const { continueExceeding, exponentialBackoff } = this.#limit;
       if (hits.count <= max || !(continueExceeding || exponentialBackoff)) return hits;
@@ -81,11 +81,11 @@ class LimitStore implements FastifyRateLimitStore {
   }
 
   read(client: string, callback: Callback<State>): void {
-    this.#answer(client, callback);
+    this.#respond(client, callback);
   }
 
   decr(client: string, callback: Callback<State>): void {
-    this.#answer(client, callback, refundHit);
+    this.#respond(client, callback, refundHit);
   }
 
   /** Creates the store for a route or group. Every thread derives the same key scope for it. */
@@ -99,7 +99,7 @@ class LimitStore implements FastifyRateLimitStore {
   }
 
   /** Applies `step` to the client's count, or only reads it if there is no `step`, and calls back. */
-  #answer(client: unknown, callback: Callback<State>, step?: Step): void {
+  #respond(client: unknown, callback: Callback<State>, step?: Step): void {
     callBack(callback, async () => {
       const key = this.#scope + clientKeyOf(client);
       return stateOf(await (step ? this.#counts.change(key, step) : this.#counts.get(key)));

@@ -58,11 +58,11 @@ class TangoKeyvStore extends CacheStore {
 
   /** `expiry` is a timestamp in Keyv 6, and a duration in milliseconds in older versions. */
   async set(key: string, value: unknown, expiry?: number): Promise<boolean> {
-    if (this.olderKeyvs > 0) return this.keep(key, value, expiry || undefined);
+    if (this.olderKeyvs > 0) return this.put(key, value, expiry || undefined);
     if (this.#isInCacheManager) throw outsideKeyv();
-    if (typeof expiry !== 'number') return this.keep(key, value, undefined);
+    if (typeof expiry !== 'number') return this.put(key, value, undefined);
     if (expiry < EXPIRES_MIN && this.keyvs() === 0) throw outsideKeyv();
-    return this.keep(key, value, expiry - Date.now());
+    return this.put(key, value, expiry - Date.now());
   }
 
   async setMany(entries: keyv.KeyvStorageEntry<unknown>[]): Promise<boolean[]> {

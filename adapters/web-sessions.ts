@@ -63,7 +63,7 @@ export class WebSessions<Session extends WebSession> {
     const endsAt = this.#endOf(session);
     // Serialize now, because the transaction may run after the caller has changed the cookie again.
     const cookie = session.cookie && JSON.stringify(session.cookie);
-    const hasDeadline = (): boolean => isAsGood(map.expiresAt(key) ?? 0, endsAt);
+    const hasDeadline = (): boolean => isDeadlineCurrent(map.expiresAt(key) ?? 0, endsAt);
     if (!needsSync && hasDeadline() && hasSettings(map.get(key) ?? '', cookie)) {
       return Promise.resolve();
     }
@@ -121,7 +121,7 @@ export class WebSessions<Session extends WebSession> {
  * Returns true if the stored deadline need not be renewed. Cookies expire on whole seconds, so the many
  * requests of one page need only one touch.
  */
-function isAsGood(stored: number, wanted: number): boolean {
+function isDeadlineCurrent(stored: number, wanted: number): boolean {
   const isSameSecond = Math.floor(stored / 1000) === Math.floor(wanted / 1000);
   return isSameSecond && wanted - Date.now() >= MINUTE_MS;
 }

@@ -151,13 +151,15 @@ cli('an interrupt stops the load early, and the finished work is verified', asyn
 });
 
 /** Matches the first progress line or, in a long run, the second, which leaves more to verify. */
-const UNDER_WAY = IS_LONG ? / s {3}direct load .*\n.* s {3}direct load / : / s {3}direct load .*\n/;
+const LOAD_STARTED = IS_LONG
+  ? / s {3}direct load .*\n.* s {3}direct load /
+  : / s {3}direct load .*\n/;
 
 /** Interrupts a run as soon as its load has started. */
 function interrupted(args: readonly string[]): Promise<Ended> {
   let isInterrupted = false;
   return run(args, (seen, child) => {
-    if (isInterrupted || !UNDER_WAY.test(seen)) return;
+    if (isInterrupted || !LOAD_STARTED.test(seen)) return;
     isInterrupted = true;
     child.kill('SIGINT');
   });

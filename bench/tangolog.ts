@@ -3,7 +3,13 @@
 import { realpathSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { EXIT_FAILED, hint, loadedFor, type MakeCommands, runCommands } from '../cli/commands.ts';
+import {
+  type CommandFactory,
+  EXIT_FAILED,
+  hint,
+  loadCommandIfNamed,
+  runCommands,
+} from '../cli/commands.ts';
 import { UsageError } from '../cli/text/option-values.ts';
 import { show } from '../common/arguments.ts';
 import type { BenchOptions } from './experiments/bench-command.ts';
@@ -35,9 +41,9 @@ function onBrokenOutput(error: NodeJS.ErrnoException): void {
 
 /** Runs the command line and resolves to the exit code. Never rejects. */
 export function tangolog(args: readonly string[]): Promise<number> {
-  const more: MakeCommands = async (_args, onExit) => [
+  const more: CommandFactory = async (_args, onExit) => [
     await benchCommandFor(args, onExit),
-    await loadedFor(args, 'compare', 'compare two sweeps', async () => {
+    await loadCommandIfNamed(args, 'compare', 'compare two sweeps', async () => {
       const { compareCommand } = await import('./compare/compare-command.ts');
       return compareCommand();
     }),

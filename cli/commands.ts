@@ -14,7 +14,7 @@ const EXIT_USAGE = 2;
  * Creates additional commands for the given arguments. A command calls `onExit` to set a non-zero exit
  * code.
  */
-export type MakeCommands = (
+export type CommandFactory = (
   args: readonly string[],
   onExit: (code: number) => void,
 ) => Promise<readonly Command[]>;
@@ -22,7 +22,7 @@ export type MakeCommands = (
 /** Parses the arguments and runs the command. Resolves to the exit code, and never rejects. */
 export async function runCommands(
   args: readonly string[],
-  more: MakeCommands = async () => [],
+  extraCommands: CommandFactory = async () => [],
 ): Promise<number> {
   const program = buildProgram();
   let exitCode = 0;
@@ -30,9 +30,9 @@ export async function runCommands(
     exitCode = code;
   };
   try {
-    for (const command of await more(args, onExit)) program.addCommand(command);
+    for (const command of await extraCommands(args, onExit)) program.addCommand(command);
     program.addCommand(
-      await loadedFor(args, 'top', 'watch a running log in the terminal', async () => {
+      await loadCommandIfNamed(args, 'top', 'watch a running log in the terminal', async () => {
         const { topCommand } = await import('./top/top-command.ts');
         return topCommand();
       }),
@@ -49,7 +49,8 @@ export async function runCommands(
     const usage = error instanceof UsageError || error instanceof CommanderError;
     if (!(error instanceof CommanderError)) console.error(messageOf(error));
     // If no command was given, commander has already printed the help.
-    else if (error.code !== 'commander.help') console.error(explain(error, program, args));
+    else if (error.code !== 'commander.help')
+      console.error(describeUsageError(error, program, args));
     return usage ? EXIT_USAGE : EXIT_FAILED;
   }
 }
@@ -71,7 +72,7 @@ function buildProgram(): Command {
  * Loads the command if the arguments name it. Otherwise returns a stub with only its help summary, so that
  * the command's modules are not loaded.
  */
-export async function loadedFor(
+export async function loadCommandIfNamed(
   [asked]: readonly string[],
   name: string,
   summary: string,
@@ -81,7 +82,11 @@ export async function loadedFor(
 }
 
 /** Describes a usage error in one sentence. */
-function explain(error: CommanderError, program: Command, args: readonly string[]): string {
+function describeUsageError(
+  error: CommanderError,
+  program: Command,
+  args: readonly string[],
+): string {
   const [, quoted = ''] = /'([^']*)'/.exec(error.message) ?? [];
   const name = args.find((arg) => !arg.startsWith('-'));
   const command = program.commands.find((one) => one.name() === name) ?? program;
@@ -100,7 +105,7 @@ function explain(error: CommanderError, program: Command, args: readonly string[
       return `${option?.long} needs a value: ${option?.description}`;
     }
     case 'commander.excessArguments':
-      return excess(command);
+      return describeExcessArguments(command);
     case 'commander.missingArgument': {
       const missing = command.registeredArguments.find((one) => one.name() === quoted);
       return `${command.name()} needs an argument: ${missing?.description}`;
@@ -110,7 +115,7 @@ function explain(error: CommanderError, program: Command, args: readonly string[
   }
 }
 
-function excess(command: Command): string {
+function describeExcessArguments(command: Command): string {
   const { length } = command.registeredArguments;
   const given = command.args.map(show).join(' ');
   const most =

@@ -136,7 +136,7 @@ export class TangoError extends Error {
   declare readonly index?: number;
 
   static {
-    keepName(TangoError, 'TangoError');
+    setClassName(TangoError, 'TangoError');
   }
 
   /**
@@ -149,8 +149,10 @@ export class TangoError extends Error {
   constructor(code: TangoErrorCode, message: string, details: TangoErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
-    Object.assign(this, given(details, FIELDS));
-    this.stack = (stackOf(this) ?? `: ${message}`).replace(/^[^\n:]*/, () => headOf(code, details));
+    Object.assign(this, pickDefined(details, FIELDS));
+    this.stack = (stackOf(this) ?? `: ${message}`).replace(/^[^\n:]*/, () =>
+      stackHeader(code, details),
+    );
   }
 
   /**
@@ -159,7 +161,7 @@ export class TangoError extends Error {
    */
   toJSON(): PlainTangoError {
     const { code, message } = this;
-    return { code, message, ...given<PlainTangoError>(this, ['stack', ...FIELDS, 'cause']) };
+    return { code, message, ...pickDefined<PlainTangoError>(this, ['stack', ...FIELDS, 'cause']) };
   }
 
   /**
@@ -190,17 +192,20 @@ export class TangoError extends Error {
 }
 
 /**
- * Appends the call stack of `edge`'s caller to the stack of `error`. Errors are often created in another
+ * Appends the call stack of `entryPoint`'s caller to the stack of `error`. Errors are often created in another
  * event-loop tick or thread, so their own stack does not show the application's call.
  */
-export function withCaller(error: unknown, edge: (...args: never) => void = withCaller): unknown {
+export function withCaller(
+  error: unknown,
+  entryPoint: (...args: never) => void = withCaller,
+): unknown {
   if (!(error instanceof Error)) return error;
   const here: { stack?: unknown } = {};
-  Error.captureStackTrace(here, edge);
+  Error.captureStackTrace(here, entryPoint);
   const stack = stackOf(error) ?? String(error);
   const lines = stackOf(here)?.split('\n').slice(1) ?? [];
-  const further = lines.filter((line) => !stack.includes(line));
-  if (further.length > 0) error.stack = [stack, ...further].join('\n');
+  const callerLines = lines.filter((line) => !stack.includes(line));
+  if (callerLines.length > 0) error.stack = [stack, ...callerLines].join('\n');
   return error;
 }
 
@@ -218,7 +223,7 @@ export function stackOf(error: { readonly stack?: unknown }): string | undefined
  * Fixes the `name` of a class that the bundler may rename, either because two classes share the name or
  * because the class refers to itself.
  */
-export function keepName(named: object, name: string): void {
+export function setClassName(named: object, name: string): void {
   Object.defineProperty(named, 'name', { value: name });
 }
 
@@ -226,7 +231,7 @@ export function keepName(named: object, name: string): void {
  * Encodes the code and the details for the first line of the stack. A structured clone of an error
  * preserves only its message, stack and cause, so fromClone() recovers the other fields from that line.
  */
-function headOf(code: TangoErrorCode, details: TangoErrorDetails): string {
+function stackHeader(code: TangoErrorCode, details: TangoErrorDetails): string {
   const { position, epoch, object, index } = details;
   const key = isShort(details.key) ? details.key : undefined;
   const known = JSON.stringify({ position, epoch, object, key, index });
@@ -240,13 +245,13 @@ function isShort(key: unknown): boolean {
 }
 
 const KEY_LENGTH_MAX = 256;
-const HEAD = /^TangoError \[(ERR_\w+)\](?: (\S+))?:/;
+const STACK_HEADER = /^TangoError \[(ERR_\w+)\](?: (\S+))?:/;
 
 /** Restores a TangoError from its structured clone. Returns undefined for any other value. */
 function fromClone(value: unknown): TangoError | undefined {
   if (!(value instanceof Error)) return undefined;
   const stack = stackOf(value) ?? '';
-  const [, code, known] = HEAD.exec(stack) ?? [];
+  const [, code, known] = STACK_HEADER.exec(stack) ?? [];
   const { message, cause } = value;
   if (code === undefined || !isPlain({ code, message })) return undefined;
   const details = known === undefined ? {} : (JSON.parse(decodeURI(known)) as TangoErrorDetails);
@@ -256,7 +261,7 @@ function fromClone(value: unknown): TangoError | undefined {
 }
 
 /** Returns the properties `names` of `from` that are not undefined. */
-function given<T extends object>(from: T, names: readonly (keyof T)[]): Partial<T> {
+function pickDefined<T extends object>(from: T, names: readonly (keyof T)[]): Partial<T> {
   const known = names.filter((name) => from[name] !== undefined);
   return Object.fromEntries(known.map((name) => [name, from[name]])) as Partial<T>;
 }

@@ -37,7 +37,7 @@ class DoubleBarrier {
   }
 }
 
-async function take(handle: TangoHandle, name: string): Promise<void> {
+async function participate(handle: TangoHandle, name: string): Promise<void> {
   await using tango = await attach(handle);
   const nodes = await tango.namespace('example');
   const steps = await tango.list<string>('steps');
@@ -82,5 +82,5 @@ async function main(): Promise<void> {
 if (isMainThread) void main();
 else {
   const [handle, name] = workerData as [TangoHandle, string];
-  void take(handle, name);
+  void participate(handle, name);
 }

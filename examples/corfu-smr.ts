@@ -50,10 +50,10 @@ class Replica {
   }
 
   /** Executes the commands that were appended since the last call. */
-  async play(told: (position: Position, result: number) => void = () => {}): Promise<void> {
+  async play(onResult: (position: Position, result: number) => void = () => {}): Promise<void> {
     for await (const { position, payload } of this.#log.entries({ from: this.#next })) {
       this.#next = position + 1;
-      told(position, this.machine.execute(Buffer.from(payload).toString()));
+      onResult(position, this.machine.execute(Buffer.from(payload).toString()));
     }
   }
 }

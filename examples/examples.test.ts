@@ -65,7 +65,7 @@ for (const [name, lines] of Object.entries(LINES)) {
   });
 }
 
-async function killAndGoOn(): Promise<void> {
+async function killAndResume(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-jobs-'));
   const first = spawn(process.execPath, [pathOf('job-queue'), directory]);
   await once(first.stdout, 'data');
@@ -77,6 +77,6 @@ async function killAndGoOn(): Promise<void> {
   rmSync(directory, { recursive: true });
 }
 
-if (IS_LONG) examples('job-queue resumes after it was killed', killAndGoOn);
+if (IS_LONG) examples('job-queue resumes after it was killed', killAndResume);
 
 examples.run();

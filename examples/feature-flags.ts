@@ -13,7 +13,7 @@ interface Flag {
 }
 
 const WORKERS = 2;
-const REQUESTS_PER_TURN = 1000;
+const REQUESTS_PER_TICK = 1000;
 
 async function serve(handle: TangoHandle): Promise<void> {
   await using tango = await attach(handle);
@@ -23,7 +23,7 @@ async function serve(handle: TangoHandle): Promise<void> {
   let requests = 0;
   try {
     for (;;) {
-      for (let i = 0; i < REQUESTS_PER_TURN; i++, requests++) {
+      for (let i = 0; i < REQUESTS_PER_TICK; i++, requests++) {
         const flag = flags.get('new checkout');
         if (flag?.isOn && requests % 100 < flag.share) await served.update('new', (n = 0) => n + 1);
       }
@@ -43,7 +43,7 @@ async function follow(tango: Awaited<ReturnType<typeof attach>>): Promise<void> 
       for (const { operation } of updates) parentPort?.postMessage(operation);
     }
   } catch (error) {
-    ended(error);
+    ignoreClosed(error);
   }
 }
 
@@ -58,8 +58,8 @@ async function main(): Promise<void> {
     () => new Worker(new URL(import.meta.url), { workerData: tango.handle }),
   );
   await Promise.all(workers.map((worker) => once(worker, 'message')));
-  let told = 0;
-  for (const worker of workers) worker.on('message', () => told++);
+  let reported = 0;
+  for (const worker of workers) worker.on('message', () => reported++);
 
   console.log(`off: ${served.get('new') ?? 0} requests had the new checkout`);
   await flags.set('new checkout', { isOn: true, share: 10 });
@@ -69,9 +69,9 @@ async function main(): Promise<void> {
   const whenOff = served.get('new') ?? 0;
   await new Promise((resolve) => setTimeout(resolve, 200));
   const since = (served.get('new') ?? 0) - whenOff;
-  await tango.until(() => (told === 2 * WORKERS ? true : undefined));
+  await tango.until(() => (reported === 2 * WORKERS ? true : undefined));
   console.log(`on, and off again: ${whenOff > 100 ? 'some' : 'too few'} requests had it`);
-  console.log(`${since <= WORKERS ? 'none' : since} since, and ${told} changes were reported`);
+  console.log(`${since <= WORKERS ? 'none' : since} since, and ${reported} changes were reported`);
 
   const ends = workers.map((worker) => once(worker, 'exit'));
   await tango.close();
@@ -79,9 +79,9 @@ async function main(): Promise<void> {
 }
 
 /** Ignores ERR_CLOSED, which is how a worker learns that the program is ending. */
-function ended(error: unknown): void {
+function ignoreClosed(error: unknown): void {
   if (!(error instanceof TangoError) || error.code !== 'ERR_CLOSED') throw error;
 }
 
 if (isMainThread) void main();
-else void serve(workerData as TangoHandle).catch(ended);
+else void serve(workerData as TangoHandle).catch(ignoreClosed);

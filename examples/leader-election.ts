@@ -14,7 +14,7 @@ interface Term {
 const CANDIDATES = 4;
 const TERMS = 3;
 
-async function stand(handle: TangoHandle): Promise<void> {
+async function campaign(handle: TangoHandle): Promise<void> {
   await using tango = await attach(handle);
   const lock = await tango.lock('leader');
   const term = await tango.register<Term>('term');
@@ -64,9 +64,9 @@ async function main(): Promise<void> {
 }
 
 /** Ignores ERR_CLOSED, which is how a worker learns that the program is ending. */
-function ended(error: unknown): void {
+function ignoreClosed(error: unknown): void {
   if (!(error instanceof TangoError) || error.code !== 'ERR_CLOSED') throw error;
 }
 
 if (isMainThread) void main();
-else void stand(workerData as TangoHandle).catch(ended);
+else void campaign(workerData as TangoHandle).catch(ignoreClosed);

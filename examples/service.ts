@@ -110,11 +110,11 @@ async function main(directory?: string, port = '0'): Promise<void> {
   await once(server.listen(Number(port), '127.0.0.1'), 'listening');
   const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   console.log(`listening on ${base}`);
-  await (directory === undefined ? tryIt(base, tango, worker) : once(process, 'SIGTERM'));
+  await (directory === undefined ? runDemo(base, tango, worker) : once(process, 'SIGTERM'));
   await (await tango.jobs('mail')).drain({ timeoutMs: 20_000 });
 }
 
-async function tryIt(base: string, tango: Tango, worker: Worker): Promise<void> {
+async function runDemo(base: string, tango: Tango, worker: Worker): Promise<void> {
   const ask = async (method: string, path: string, authorization = ''): Promise<string> => {
     const response = await fetch(base + path, { method, headers: { authorization } });
     return response.ok ? response.text() : `${response.status}`;

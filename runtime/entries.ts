@@ -2,15 +2,21 @@
 
 import { checkKeys, checkPosition, checkSignal, invalid } from '../common/arguments.ts';
 import { TangoError } from '../common/tango-error.ts';
-import { nextTurn } from './log/abort.ts';
+import { yieldToEventLoop } from './log/abort.ts';
 import { checkStreams } from './log/append-arguments.ts';
-import { type FeedBounds, type FeedIterable, type FeedSource, feedIterable, type Reach } from './log/feed.ts';
+import {
+  type FeedBounds,
+  type FeedIterable,
+  type FeedSource,
+  feedIterable,
+  type ReadLimit,
+} from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import type { DataEntry, Position, StreamId } from './log/log-entry.ts';
 import type { Procedure } from './log/procedure.ts';
 import { isPrefixTrimmed, readComplete, readPosition } from './log/read.ts';
 import { StreamReader } from './log/stream-reader.ts';
-import { isTurnOver } from './log/turns.ts';
+import { isSliceOver } from './log/turns.ts';
 
 /** The options of {@link SharedLog.entries}. */
 export interface EntriesOptions {
@@ -42,7 +48,10 @@ export interface EntriesOptions {
 const KEYS = ['from', 'to', 'streams', 'live', 'signal'];
 
 /** Validates the options immediately and reads lazily. Each iterator starts again at `from`. */
-export function readEntries(access: LogAccess, options: EntriesOptions): FeedIterable<DataEntry> {
+export function readEntries(
+  access: EntriesContext,
+  options: EntriesOptions,
+): FeedIterable<DataEntry> {
   checkKeys('entries', options, KEYS);
   const { from, to, live = false } = options;
   if (from !== undefined) checkPosition(from, 'from');
@@ -55,7 +64,7 @@ export function readEntries(access: LogAccess, options: EntriesOptions): FeedIte
     streams === undefined ? new LogSource(access, from) : new StreamSource(access, streams, from);
   const bounds: FeedBounds = {
     to: live ? undefined : (to ?? Number.POSITIVE_INFINITY),
-    isKept: live,
+    isDurableOnly: live,
     signal,
     checkOpen: access.checkOpen,
   };
@@ -64,7 +73,7 @@ export function readEntries(access: LogAccess, options: EntriesOptions): FeedIte
 }
 
 /** What an iteration needs from SharedLog. */
-export interface LogAccess {
+export interface EntriesContext {
   readonly client: LogClient;
   /** Runs a procedure, and translates its errors into the errors of the public API. */
   run<T>(procedure: Procedure<T>): Promise<T>;
@@ -73,10 +82,10 @@ export interface LogAccess {
 
 /** Reads every position of the log in order. */
 class LogSource implements FeedSource<DataEntry> {
-  readonly #access: LogAccess;
+  readonly #access: EntriesContext;
   #next: Position;
 
-  constructor(access: LogAccess, from: Position | undefined) {
+  constructor(access: EntriesContext, from: Position | undefined) {
     this.#access = access;
     this.#next = from ?? oldestPosition(access.client);
   }
@@ -85,15 +94,15 @@ class LogSource implements FeedSource<DataEntry> {
     return this.#next;
   }
 
-  async next(reach: Reach): Promise<DataEntry | undefined> {
+  async next(reach: ReadLimit): Promise<DataEntry | undefined> {
     const { client, run } = this.#access;
     while (this.#next < reach.limit) {
       const position = this.#next;
       const entry = readComplete(client, position) ?? (await run(readPosition(client, position)));
-      if (entry.kind === 'trimmed') checkPassed(client, position, 'the log');
+      if (entry.kind === 'trimmed') checkNotPrefixTrimmed(client, position, 'the log');
       this.#next++;
       if (entry.kind === 'data' && entry.system === undefined) return entry;
-      if (isTurnOver()) await nextTurn();
+      if (isSliceOver()) await yieldToEventLoop();
     }
     return undefined;
   }
@@ -101,13 +110,13 @@ class LogSource implements FeedSource<DataEntry> {
 
 /** Reads several streams and merges their entries by position. */
 class StreamSource implements FeedSource<DataEntry> {
-  readonly #access: LogAccess;
+  readonly #access: EntriesContext;
   readonly #readers: readonly StreamReader[];
   readonly #from: Position;
   /** The position up to which every stream has been synced. */
   #synced: Position = -1;
 
-  constructor(access: LogAccess, streams: readonly StreamId[], from: Position | undefined) {
+  constructor(access: EntriesContext, streams: readonly StreamId[], from: Position | undefined) {
     this.#access = access;
     this.#readers = streams.map((stream) => new StreamReader(access.client, stream, from));
     this.#from = from ?? access.client.memory.sequencer.trimMark();
@@ -117,7 +126,7 @@ class StreamSource implements FeedSource<DataEntry> {
     return Math.max(this.#from, Math.min(this.#synced, this.#lowest()));
   }
 
-  async next(reach: Reach): Promise<DataEntry | undefined> {
+  async next(reach: ReadLimit): Promise<DataEntry | undefined> {
     for (;;) {
       const position = this.#lowest();
       const { limit } = reach;
@@ -127,9 +136,9 @@ class StreamSource implements FeedSource<DataEntry> {
         this.#synced = limit;
         continue;
       }
-      const entry = await this.#take(position);
+      const entry = await this.#readAndAdvance(position);
       if (entry !== undefined) return entry;
-      if (isTurnOver()) await nextTurn();
+      if (isSliceOver()) await yieldToEventLoop();
     }
   }
 
@@ -138,17 +147,17 @@ class StreamSource implements FeedSource<DataEntry> {
   }
 
   /** Reads `position` and moves every stream past it. Returns undefined if the position holds no data. */
-  async #take(position: Position): Promise<DataEntry | undefined> {
+  async #readAndAdvance(position: Position): Promise<DataEntry | undefined> {
     const { client, run } = this.#access;
     const entry = readComplete(client, position) ?? (await run(readPosition(client, position)));
     for (const reader of this.#readers) reader.skipTo(position + 1);
-    if (entry.kind === 'trimmed') checkPassed(client, position, 'a stream');
+    if (entry.kind === 'trimmed') checkNotPrefixTrimmed(client, position, 'a stream');
     return entry.kind === 'data' ? entry : undefined;
   }
 }
 
 /** Throws ERR_TRIMMED if a prefix trim has removed the position. */
-function checkPassed(client: LogClient, position: Position, what: string): void {
+function checkNotPrefixTrimmed(client: LogClient, position: Position, what: string): void {
   if (!isPrefixTrimmed(client, position)) return;
   const text = `${what} was trimmed beyond the reader: position=${position}`;
   throw new TangoError('ERR_TRIMMED', text, { position });

@@ -7,8 +7,8 @@ import { adoptedActor } from '../actors/adoption.ts';
 import type { SocketAddress } from '../actors/local-socket.ts';
 import { LogMemory } from '../actors/log-memory.ts';
 import type { ActorId } from '../actors/message.ts';
-import { outsideThread } from '../actors/placement.ts';
-import { monitorPlace, Watched, watchThreads } from '../actors/watch.ts';
+import { ioThread } from '../actors/placement.ts';
+import { MonitorConnection, monitorLocation, watchThreads } from '../actors/watch.ts';
 import type { Flight } from '../shared-memory/flight.ts';
 import { NO_THREAD } from '../shared-memory/thread-table.ts';
 import type { BackendThreadData } from './backends/backend.ts';
@@ -24,7 +24,7 @@ export interface LogThreadData extends ActorThreadData {
 
 const data = workerData as LogThreadData;
 const isHousekeeper = data.thread === data.buffers.sizes.actorThreads - 1;
-const isBackendThread = data.thread === outsideThread(data.buffers.sizes);
+const isBackendThread = data.thread === ioThread(data.buffers.sizes);
 void start();
 
 /**
@@ -33,25 +33,25 @@ void start();
  */
 async function start(): Promise<void> {
   const memory = new LogMemory(data.buffers);
-  const monitor = monitorPlace(memory, data.watch);
+  const monitor = monitorLocation(memory, data.watch);
   // Listen FIRST: the other threads are trying to connect, and open() waits until they have.
   const listening = isHousekeeper ? watchThreads(monitor) : Promise.resolve();
   const incarnation = memory.threads.incarnation(data.thread);
-  const watched = new Watched(monitor, data.thread, incarnation);
-  const known = listening.then(() => watched.introduced);
+  const watched = new MonitorConnection(monitor, data.thread, incarnation);
+  const registered = listening.then(() => watched.introduced);
   // A failure is reported to the owner later, when the owner asks whether this thread is ready.
-  known.catch(() => {});
+  registered.catch(() => {});
   // Only the thread that needs a module loads it: loading modules is a third of a thread's startup time.
   const housekeeping = isHousekeeper ? await import('./recovery/housekeeper.ts') : undefined;
   const backendActor =
     isBackendThread && data.backend ? await loadBackendActor(data.backend, data) : undefined;
   const hasClient = isHousekeeper || isBackendThread;
-  const reading =
+  const fileReader =
     hasClient && memory.sizes.hasWindow ? await import('./journal/file-reader.ts') : undefined;
   runActorThread(data, (memory, flight) => {
-    reading?.readFromStore(memory);
+    fileReader?.readFromStore(memory);
     const hosted = backendActor?.(memory, flight) ?? actorsOn(memory, flight, housekeeping);
-    return { ...hosted, watched: known.then(() => hosted.watched) };
+    return { ...hosted, watched: registered.then(() => hosted.watched) };
   });
 }
 

@@ -10,7 +10,7 @@ import { TangoError } from '../common/tango-error.ts';
 import { inLongRun, someOf } from '../shared-memory/testing/amounts.ts';
 import { within } from '../shared-memory/testing/within.ts';
 import { attach, open } from './open.ts';
-import { checkOpenOptions, type OpenOptions, usualThreads } from './options/open-options.ts';
+import { checkOpenOptions, defaultAttachMax, type OpenOptions } from './options/open-options.ts';
 import { Tango } from './tango.ts';
 import { openLight } from './testing/in-thread-log.ts';
 
@@ -29,12 +29,12 @@ async function openLog(options: OpenOptions = SMALL): Promise<Tango> {
   return tango;
 }
 
-function soon<T>(what: string, promise: Promise<T>): Promise<T> {
+function withinDeadline<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
 }
 
 async function failed(promise: Promise<unknown>): Promise<TangoError> {
-  const thrown = await soon('a rejection', promise).then(
+  const thrown = await withinDeadline('a rejection', promise).then(
     () => undefined,
     (error: unknown) => error,
   );
@@ -50,7 +50,7 @@ function resources(): string[] {
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 opening.after.each(async () => {
-  for (const tango of opened.splice(0)) await soon('a close', tango.close());
+  for (const tango of opened.splice(0)) await withinDeadline('a close', tango.close());
 });
 
 /** The number of actor threads in addition to those that the `actorThreads` option asks for. */
@@ -93,7 +93,7 @@ inLongRun(opening)('names the option to lower if memory runs out', async () => {
 opening(
   'allows more threads than there are cores, and the largest thread counts fit the mailboxes',
   () => {
-    for (const cores of [1, 2, 96, 384]) assert.ok(usualThreads(cores) > cores);
+    for (const cores of [1, 2, 96, 384]) assert.ok(defaultAttachMax(cores) > cores);
     const sizes = checkOpenOptions({ attachMax: 1024, actorThreads: 64 });
     // All mailboxes share one Int32Array, which has at most 2 ** 32 - 1 elements.
     assert.ok(mailboxBytes(sizes) / 4 < 2 ** 32);
@@ -365,9 +365,9 @@ inLongRun(opening)('completes the appends in progress before it closes', async (
     const tango = await openLog({ ...SMALL, logBytes: 8 * MIB });
     const appends = Array.from({ length: count }, (_, i) => tango.log.append(bytes(`${i}`)));
     const closing = tango.close();
-    const positions = await soon('the appends', Promise.all(appends));
+    const positions = await withinDeadline('the appends', Promise.all(appends));
     assert.is(new Set(positions).size, count);
-    await soon('the close', closing);
+    await withinDeadline('the close', closing);
   }
 });
 
@@ -393,8 +393,8 @@ opening('settles every kind of pending operation when it closes', async () => {
     cursor.sync(),
     cursor.readnext(),
   ].map((one) => Promise.resolve(one).catch((error: unknown) => (error as TangoError).code));
-  await soon('the close', tango.close());
-  const codes = await soon('everything settled', Promise.all(works));
+  await withinDeadline('the close', tango.close());
+  const codes = await withinDeadline('everything settled', Promise.all(works));
   assert.is(codes[0], undefined, 'closing ends a live iteration without an error');
   assert.is(codes[1], 50);
   assert.is(codes[4], 'ERR_UNWRITTEN');
@@ -419,7 +419,7 @@ async function runScript(script: string): Promise<string> {
   });
   const ended = new Promise<number | null>((resolve) => child.once('close', resolve));
   try {
-    const code = await soon(`the process ends by itself; so far: ${output}`, ended);
+    const code = await withinDeadline(`the process ends by itself; so far: ${output}`, ended);
     assert.is(code, 0, output);
     return output;
   } finally {
@@ -516,7 +516,7 @@ opening('has no side effects on import', async () => {
   assert.is(await runScript(script), 'true true\n');
 });
 
-const NEEDS: Record<string, (tango: Tango) => unknown> = {
+const TRIGGERS: Record<string, (tango: Tango) => unknown> = {
   'its handle is read': (tango) => ({ ...tango }).handle,
   'it is trimmed': ({ log }) => log.trimPrefix(1),
   'it begins to fill': ({ log }) => {
@@ -525,7 +525,7 @@ const NEEDS: Record<string, (tango: Tango) => unknown> = {
   'actor statistics are read': (tango) => tango.actorStats(),
 };
 
-for (const [when, need] of Object.entries(NEEDS)) {
+for (const [when, need] of Object.entries(TRIGGERS)) {
   opening(`starts the actor threads when ${when}`, async () => {
     let started = 0;
     const count = (): void => void started++;

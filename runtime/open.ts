@@ -6,13 +6,13 @@ import { sequencerActor } from '../actors/actor-ids.ts';
 import { ActorSystem } from '../actors/actor-system.ts';
 import { newAddress, type SocketAddress } from '../actors/local-socket.ts';
 import { LogMemory } from '../actors/log-memory.ts';
-import { hostingThreads, placeActors, settle } from '../actors/placement.ts';
+import { applyPlacement, hostingThreads, placeActors } from '../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER } from '../actors/projection.ts';
 import { Attachment, Registrar } from '../actors/registrar.ts';
 import { threadEntry } from '../actors/start-thread.ts';
-import { monitorPlace, Watched } from '../actors/watch.ts';
+import { MonitorConnection, monitorLocation } from '../actors/watch.ts';
 import { abortedError, checkKeys } from '../common/arguments.ts';
-import { refuseBun } from '../common/other-runtimes.ts';
+import { throwIfBun } from '../common/other-runtimes.ts';
 import { TangoError } from '../common/tango-error.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
@@ -57,7 +57,7 @@ export async function open(options: OpenOptions = {}): Promise<Tango> {
 
 /** Like open(), for a subclass of Tango. */
 export async function openAs<T extends Tango>(Type: ClassOf<T>, options: OpenOptions): Promise<T> {
-  refuseBun();
+  throwIfBun();
   const backend = await openBackend(options, async (source, etcd) => {
     const tango = await openWith(Type, source);
     try {
@@ -91,7 +91,7 @@ function installFirstProjection({ memory, options, startsEmpty }: Backend): void
   assert(installed === 'written', 'the layout store of a new log must be empty');
   // The sequencer of any other log is built from the existing entries, in continueLog().
   if (options.sequencer && startsEmpty) memory.sequencer.setBuilt(1);
-  settle(memory.homes, placeActors(hostingThreads(options), storageUnits));
+  applyPlacement(memory.hosts, placeActors(hostingThreads(options), storageUnits));
 }
 
 /** Makes the calling thread the owner of a loaded log, and starts the actor threads. */
@@ -114,7 +114,7 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
     const own = { memory, kind, flight, thread, incarnation, times };
     const { link, watched } = linkThread(own, backendClient, watch, cleanups);
     supervision.begin(system, link);
-    link.client.needsActors = system.begin;
+    link.client.startActors = system.startDeferred;
     if (!backend.startsEmpty) await link.run(continueLog(link.client));
     const shared = { buffers, link: kind, times, compactAt, watch, registrar: registrar.address };
     const tango = new Type({
@@ -185,10 +185,14 @@ function linkThread(
   { linkOptions }: BackendClient,
   watch: SocketAddress,
   cleanups: Cleanups,
-): { readonly link: MailboxLink; readonly watched: Watched } {
+): { readonly link: MailboxLink; readonly watched: MonitorConnection } {
   const link = new MailboxLink({ ...own, ...linkOptions, repair });
   cleanups.push(() => link.leave());
-  const watched = new Watched(monitorPlace(own.memory, watch), own.thread, own.incarnation);
+  const watched = new MonitorConnection(
+    monitorLocation(own.memory, watch),
+    own.thread,
+    own.incarnation,
+  );
   cleanups.push(() => watched.leave());
   return { link, watched };
 }
@@ -227,7 +231,7 @@ export async function attachAs<T extends Tango>(
     stopWaiting = () => watched.leave();
     // The monitor must know this thread BEFORE another thread may have to wait for it. Otherwise its exit in
     // the middle of a step would go unnoticed.
-    await link.holding(watched.introduced);
+    await link.keepAliveUntil(watched.introduced);
     const { isOwnerGone } = attachment;
     const closeShared = (): Promise<void> => attachment.leave();
     tango = new Type({ handle, memory, link, backendClient, watched, isOwnerGone, closeShared });

@@ -1,6 +1,6 @@
 /** Finds the thread that hosts a component of the log, for `tango.kill()` and `tango.stall()`. */
 
-import { homeIndexOf, unitActor } from '../actors/actor-ids.ts';
+import { hostIndexOf, unitActor } from '../actors/actor-ids.ts';
 import { gatewayThread, journalThread } from '../actors/placement.ts';
 import { NO_SEQUENCER } from '../actors/projection.ts';
 import { invalid } from '../common/arguments.ts';
@@ -19,18 +19,18 @@ export type ServedBy = 'sequencer' | 'housekeeper' | 'journal' | 'gateway' | num
  * Returns the thread that hosts `what`, and the actor system that can stop the thread. Throws
  * ERR_UNSUPPORTED in any thread but the owner, and ERR_INVALID_ARGUMENT if no thread hosts `what`.
  */
-export function serving({ link, system }: TangoParts, what: ServedBy) {
-  if (system === undefined) throw notOwner();
+export function hostOf({ link, system }: TangoParts, what: ServedBy) {
+  if (system === undefined) throw notOwnerError();
   link.client.refreshProjection();
-  return { system, thread: threadServing(link.client, what) };
+  return { system, thread: hostThreadOf(link.client, what) };
 }
 
-export function notOwner(): TangoError {
+export function notOwnerError(): TangoError {
   return new TangoError('ERR_UNSUPPORTED', 'only the thread that opened the log can do that');
 }
 
-function threadServing({ map, memory }: LogAccess, what: ServedBy): ThreadIndex {
-  const { sizes, homes } = memory;
+function hostThreadOf({ map, memory }: LogAccess, what: ServedBy): ThreadIndex {
+  const { sizes, hosts } = memory;
   if (what === 'housekeeper') return sizes.actorThreads - 1;
   const own = { journal: journalThread(sizes), gateway: gatewayThread(sizes) };
   if ((what === 'journal' || what === 'gateway') && own[what] !== NO_THREAD) return own[what];
@@ -39,10 +39,10 @@ function threadServing({ map, memory }: LogAccess, what: ServedBy): ThreadIndex 
       ? map.sequencer
       : typeof what === 'number' && map.has(what) && unitActor(what);
   if (!actor) {
-    const served = "'sequencer', 'housekeeper', 'journal', 'gateway' or a storage unit";
-    throw invalid('what', what, `${served} that this log has`);
+    const expected = "'sequencer', 'housekeeper', 'journal', 'gateway' or a storage unit";
+    throw invalid('what', what, `${expected} that this log has`);
   }
-  const thread = homes.home(homeIndexOf(actor));
+  const thread = hosts.hostOf(hostIndexOf(actor));
   if (thread < 0) throw invalid('what', what, 'served by a thread just now');
   return thread;
 }

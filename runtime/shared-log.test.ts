@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { LatestProjection } from '../actors/layout-store.ts';
 import { capacityOf, LogMemory } from '../actors/log-memory.ts';
 import { Message, MessageType } from '../actors/message.ts';
-import { SequencerSteps } from '../actors/sequencer.ts';
+import { SequencerHandler } from '../actors/sequencer.ts';
 import { TangoError } from '../common/tango-error.ts';
 import { someOf } from '../shared-memory/testing/amounts.ts';
 import { within } from '../shared-memory/testing/within.ts';
@@ -37,12 +37,12 @@ async function openLog(options: OpenOptions = SMALL): Promise<SharedLog> {
   return tango.log;
 }
 
-function soon<T>(what: string, promise: Promise<T>): Promise<T> {
+function withinDeadline<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
 }
 
 async function failed(promise: Promise<unknown>): Promise<TangoError> {
-  const thrown = await soon('a rejection', promise).then(
+  const thrown = await withinDeadline('a rejection', promise).then(
     () => undefined,
     (error: unknown) => error,
   );
@@ -51,7 +51,7 @@ async function failed(promise: Promise<unknown>): Promise<TangoError> {
 }
 
 /** Asserts that every call, whether async or blocking, fails with the error `code`. */
-async function refused(code: string, ...calls: (() => unknown)[]): Promise<void> {
+async function assertFails(code: string, ...calls: (() => unknown)[]): Promise<void> {
   for (const call of calls) {
     const error = await failed(new Promise((resolve) => resolve(call())));
     assert.is(error.code, code, `${call}: ${error.message}`);
@@ -63,7 +63,7 @@ function takeToken({ handle }: Tango, stream: number): void {
   const memory = new LogMemory(handle.buffers);
   const latest = new LatestProjection(memory.layoutStore);
   const absent = 1_000_000;
-  const steps = new SequencerSteps(
+  const steps = new SequencerHandler(
     memory.sequencer,
     capacityOf(memory, () => latest.map()),
     absent,
@@ -89,12 +89,12 @@ async function collect(log: SharedLog, options?: EntriesOptions): Promise<string
 
 async function fill(log: SharedLog, count: number, options?: AppendOptions): Promise<Position[]> {
   const appends = Array.from({ length: count }, (_, i) => log.append(bytes(`${i}`), options));
-  return soon('appends', Promise.all(appends));
+  return withinDeadline('appends', Promise.all(appends));
 }
 
 sharedLog.after.each(async () => {
   for (const worker of workers.splice(0)) await worker.terminate();
-  for (const tango of opened.splice(0)) await soon('a close', tango.close());
+  for (const tango of opened.splice(0)) await withinDeadline('a close', tango.close());
 });
 
 sharedLog('rejects an invalid position in every call, and appends nothing', async () => {
@@ -103,7 +103,7 @@ sharedLog('rejects an invalid position in every call, and appends nothing', asyn
   wrong.push('0', '', null, undefined, true, 0n, {}, [], [0], new Date(0), () => 0);
   for (const value of wrong) {
     const position = value as Position;
-    await refused(
+    await assertFails(
       'ERR_INVALID_ARGUMENT',
       () => log.read(position),
       () => log.readSync(position),
@@ -115,7 +115,7 @@ sharedLog('rejects an invalid position in every call, and appends nothing', asyn
       () => log.trimPrefixSync(position),
     );
     if (value === undefined) continue;
-    await refused(
+    await assertFails(
       'ERR_INVALID_ARGUMENT',
       () => log.entries({ from: position }),
       () => log.entries({ to: position }),
@@ -136,14 +136,14 @@ sharedLog('rejects invalid payloads and appends nothing', async () => {
   wrong.push(new DataView(new ArrayBuffer(4)), new Uint16Array(2), { length: 4 }, detached);
   wrong.push(new SharedArrayBuffer(4), new Int8Array(2), new Uint8ClampedArray(2));
   for (const payload of wrong) {
-    await refused(
+    await assertFails(
       'ERR_INVALID_ARGUMENT',
       () => log.append(payload as Uint8Array),
       () => log.appendSync(payload as Uint8Array),
     );
   }
   for (const length of [MAX + 1, 2 * MAX, 100 * MAX]) {
-    await refused(
+    await assertFails(
       'ERR_ENTRY_TOO_LARGE',
       () => log.append(new Uint8Array(length)),
       () => log.appendSync(new Uint8Array(length)),
@@ -163,23 +163,23 @@ sharedLog('rejects invalid streams and options and appends nothing', async () =>
   streams.push(...ids.map((id) => [id]), [1, 1], [0, 1, 2, 0]);
   for (const one of streams) {
     const options = { streams: one } as AppendOptions;
-    await refused(
+    await assertFails(
       'ERR_INVALID_ARGUMENT',
       () => log.append(payload, options),
       () => log.appendSync(payload, options),
       () => log.entries(options),
     );
   }
-  for (const id of ids) await refused('ERR_INVALID_ARGUMENT', () => log.stream(id as number));
+  for (const id of ids) await assertFails('ERR_INVALID_ARGUMENT', () => log.stream(id as number));
   const many = { streams: Array.from({ length: 33 }, (_, i) => i) };
-  await refused(
+  await assertFails(
     'ERR_TOO_MANY_STREAMS',
     () => log.append(payload, many),
     () => log.appendSync(payload, many),
   );
   const wrong: unknown[] = [null, 5, 'streams', { stream: [1] }, { signal: 1 }, { signal: {} }];
   for (const options of wrong as AppendOptions[]) {
-    await refused(
+    await assertFails(
       'ERR_INVALID_ARGUMENT',
       () => log.append(payload, options),
       () => log.appendSync(payload, options),
@@ -191,7 +191,7 @@ sharedLog('rejects invalid streams and options and appends nothing', async () =>
   );
   for (const options of [null, 1, { fast: true }, { slow: 1 }, { slow: 'yes' }]) {
     const wrongTail = options as { slow?: boolean };
-    await refused(
+    await assertFails(
       'ERR_INVALID_ARGUMENT',
       () => log.tail(wrongTail),
       () => log.tailSync(wrongTail),
@@ -199,10 +199,10 @@ sharedLog('rejects invalid streams and options and appends nothing', async () =>
   }
   const iterations: unknown[] = [null, 1, { upTo: 3 }, { live: 1 }, { live: true, to: 3 }];
   for (const options of iterations as EntriesOptions[]) {
-    await refused('ERR_INVALID_ARGUMENT', () => log.entries(options));
+    await assertFails('ERR_INVALID_ARGUMENT', () => log.entries(options));
   }
   const aborted = { signal: AbortSignal.abort() };
-  await refused(
+  await assertFails(
     'ERR_ABORTED',
     () => log.append(payload, aborted),
     () => log.appendSync(payload, aborted),
@@ -252,7 +252,7 @@ sharedLog('copies the payload and the streams before append returns', async () =
       const appends = Array.from({ length: 20 }, () => log.append(payload, { streams }));
       payload.fill(2);
       streams[0] = 3;
-      for (const position of await soon('appends', Promise.all(appends))) {
+      for (const position of await withinDeadline('appends', Promise.all(appends))) {
         const entry = await log.read(position);
         if (entry.kind !== 'data') throw new Error(entry.kind);
         assert.ok(
@@ -282,7 +282,7 @@ sharedLog('throws ERR_UNWRITTEN at and beyond the tail, and leaves the position 
   const log = await openLog();
   for (let tail = 0; tail < 3; tail++) {
     for (const position of [tail, tail + 1, tail + 5000, 2 ** 32 + tail, 2 ** 53 - 1]) {
-      await refused(
+      await assertFails(
         'ERR_UNWRITTEN',
         () => log.read(position),
         () => log.readSync(position),
@@ -291,7 +291,7 @@ sharedLog('throws ERR_UNWRITTEN at and beyond the tail, and leaves the position 
         () => log.trim(position),
         () => log.trimSync(position),
       );
-      await refused(
+      await assertFails(
         'ERR_UNWRITTEN',
         () => log.trimPrefix(position + (position === tail ? 1 : 0)),
         () => log.trimPrefixSync(position + (position === tail ? 1 : 0)),
@@ -479,7 +479,7 @@ sharedLog('keeps a thousand streams separate', async () => {
     const streams = [(i % count) * stride, 2 ** 31 - 1 - (i % count)];
     return log.append(bytes(`${i % count}`), { streams });
   });
-  await soon('appends', Promise.all(appends));
+  await withinDeadline('appends', Promise.all(appends));
   for (let i = 0; i < count; i += 37) {
     for (const stream of [i * stride, 2 ** 31 - 1 - i]) {
       const cursor = log.stream(stream);
@@ -501,7 +501,7 @@ sharedLog('fails a cursor whose unread entries have been trimmed', async () => {
   assert.is(textOf(await cursor.readnext()), '0');
   await log.trimPrefix(20);
   assert.is((await failed(cursor.readnext())).code, 'ERR_TRIMMED');
-  await refused(
+  await assertFails(
     'ERR_TRIMMED',
     () => cursor.readnextSync(),
     () => cursor.playSync(() => {}),
@@ -519,7 +519,7 @@ sharedLog('completes the next append after others were aborted', async () => {
     log.append(bytes('x'), { signal: controller.signal }).catch((error: unknown) => error),
   );
   controller.abort(new Error('why'));
-  for (const outcome of await soon('appends', Promise.all(appends))) {
+  for (const outcome of await withinDeadline('appends', Promise.all(appends))) {
     if (typeof outcome === 'number') continue;
     assert.is((outcome as TangoError).code, 'ERR_ABORTED');
   }
@@ -548,7 +548,7 @@ sharedLog('allows blocking calls while async operations are in progress', async 
     assert.is(cursor.syncSync(), position);
     if (round % 10 === 0) await new Promise((resolve) => setImmediate(resolve));
   }
-  await soon('appends', Promise.all(pending));
+  await withinDeadline('appends', Promise.all(pending));
   assert.is(expected.size, 60 * 21);
   const all = [...expected].toSorted(([a], [b]) => a - b).map(([at, text]) => `${at}:${text}`);
   assert.equal(await collect(log), all);
@@ -585,8 +585,8 @@ for (const link of ['mailbox', 'direct'] as const) {
       });
       assert.equal([played, derived], [2, [0, 3, 2, 4]]);
       // Sealing waits for every flight to end, so this hangs if playback has left the thread in flight.
-      await soon('a new sequencer', log.reconfigure({ sequencer: 'replace' }));
-      assert.is(await soon('an append', log.append(bytes('after'))), 5);
+      await withinDeadline('a new sequencer', log.reconfigure({ sequencer: 'replace' }));
+      assert.is(await withinDeadline('an append', log.append(bytes('after'))), 5);
     },
   );
 }

@@ -2,7 +2,7 @@
 import { slowTailOf } from '../actors/log-memory.ts';
 import type { Projection } from '../actors/projection.ts';
 import { checkKeys, checkPosition, checkSignal, invalid } from '../common/arguments.ts';
-import { type EntriesOptions, type LogAccess, readEntries } from './entries.ts';
+import { type EntriesContext, type EntriesOptions, readEntries } from './entries.ts';
 import { unlessAborted } from './log/abort.ts';
 import { checkPayload, checkStreams } from './log/append-arguments.ts';
 import { trimBelow, trimEntry } from './log/asked-trim.ts';
@@ -13,17 +13,21 @@ import {
   type LogEntry,
   type Position,
   type StreamId,
-  shown,
+  toPublicEntry,
 } from './log/log-entry.ts';
 import type { MailboxLink } from './log/mailbox-link.ts';
 import type { OpenGate } from './log/open-gate.ts';
 import type { PlayedEntry } from './log/played-entry.ts';
 import type { Procedure } from './log/procedure.ts';
-import { decidePosition, readComplete, readPosition, unwritten } from './log/read.ts';
+import { decidePosition, readComplete, readPosition, unwrittenError } from './log/read.ts';
 import { Settled } from './log/settled.ts';
 import { StreamReader } from './log/stream-reader.ts';
-import { inTurns, runInTurns } from './log/turns.ts';
-import { changeAsAsked, checkChange, type ProjectionChange } from './recovery/asked-change.ts';
+import { runTimeSliced, timeSliced } from './log/turns.ts';
+import {
+  applyProjectionChange,
+  checkChange,
+  type ProjectionChange,
+} from './recovery/asked-change.ts';
 
 /** The options of {@link SharedLog.append}. */
 export interface AppendOptions {
@@ -123,7 +127,7 @@ export interface StreamCursor {
 export class SharedLog {
   readonly #link: MailboxLink;
   readonly #gate: OpenGate;
-  #underWay = new UnderWay();
+  #pending = new PendingAppends();
 
   /** @internal Use `open` or `attach`. */
   constructor(link: MailboxLink, gate: OpenGate) {
@@ -157,32 +161,34 @@ export class SharedLog {
       const streams = checkStreams(options.streams);
       const signal = checkSignal(options.signal);
       const appended = new Promise<Position>((resolve) => {
-        const underWay = this.#underWay;
+        const pending = this.#pending;
         const done = (position: Position): void => {
-          underWay.end();
+          pending.end();
           resolve(position);
         };
         const failed = (error: unknown): void => {
-          underWay.end();
+          pending.end();
           resolve(this.#gate.failed(error));
         };
-        const told = this.#link.kept?.after({ done, failed }) ?? { done, failed };
-        this.#link.client.append(bytes, streams, false, told);
+        const completion = this.#link.durableResults?.wrap({ done, failed }) ?? { done, failed };
+        this.#link.client.append(bytes, streams, false, completion);
         // If the append has already completed, this cancels out the decrement in end().
-        underWay.count++;
+        pending.count++;
       });
       this.#link.kick();
-      return this.#link.inTurns(signal === undefined ? appended : unlessAborted(appended, signal));
+      return this.#link.timeSliced(
+        signal === undefined ? appended : unlessAborted(appended, signal),
+      );
     } catch (error) {
-      return inTurns(Promise.reject(error));
+      return timeSliced(Promise.reject(error));
     }
   }
 
   /** @internal Resolves once every earlier append() has completed, whether or not it was awaited. */
   async settled(): Promise<void> {
-    const before = this.#underWay;
+    const before = this.#pending;
     if (before.count === 0) return;
-    this.#underWay = new UnderWay();
+    this.#pending = new PendingAppends();
     await new Promise<void>((resolve) => {
       before.onEnd = resolve;
     });
@@ -197,7 +203,7 @@ export class SharedLog {
     outcome.begin();
     this.#link.client.append(bytes, streams, false, outcome);
     this.#link.drive(outcome.isSettled);
-    return this.#gate.runSync(() => this.#link.takeKept(outcome, this.#link.kept));
+    return this.#gate.runSync(() => this.#link.takeWhenDurable(outcome, this.#link.durableResults));
   }
 
   /**
@@ -212,7 +218,7 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   read(position: Position): Promise<LogEntry> {
-    return inTurns(this.#read(position));
+    return timeSliced(this.#read(position));
   }
 
   /**
@@ -222,7 +228,7 @@ export class SharedLog {
   readSync(position: Position): LogEntry {
     this.#gate.check();
     checkPosition(position);
-    return shown(this.#runSync(readPosition(this.#link.client, position)));
+    return toPublicEntry(this.#runSync(readPosition(this.#link.client, position)));
   }
 
   /**
@@ -232,7 +238,7 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   tail(options: TailOptions = {}): Promise<Position> {
-    return runInTurns(async () => this.tailSync(options));
+    return runTimeSliced(async () => this.tailSync(options));
   }
 
   /** Returns the next free position. It only reads shared memory, and never blocks. See {@link tail}. */
@@ -259,14 +265,14 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   fill(position: Position): Promise<LogEntry> {
-    return runInTurns(async () =>
-      shown(await this.#run(this.#belowTail(position, decidePosition))),
+    return runTimeSliced(async () =>
+      toPublicEntry(await this.#run(this.#belowTail(position, decidePosition))),
     );
   }
 
   /** Decides the contents of a position, and blocks the thread until that is done. See {@link fill}. */
   fillSync(position: Position): LogEntry {
-    return shown(this.#runSync(this.#belowTail(position, decidePosition)));
+    return toPublicEntry(this.#runSync(this.#belowTail(position, decidePosition)));
   }
 
   /**
@@ -280,7 +286,7 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   trim(position: Position): Promise<void> {
-    return runInTurns(async () => this.#run(this.#belowTail(position, trimEntry)));
+    return runTimeSliced(async () => this.#run(this.#belowTail(position, trimEntry)));
   }
 
   /** Removes the entry at one position, and blocks the thread until that is done. See {@link trim}. */
@@ -302,7 +308,7 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   trimPrefix(position: Position): Promise<void> {
-    return runInTurns(async () => this.#run(this.#prefix(position)));
+    return runTimeSliced(async () => this.#run(this.#prefix(position)));
   }
 
   /** Removes every entry below a position, and blocks until that is done. See {@link trimPrefix}. */
@@ -335,7 +341,7 @@ export class SharedLog {
    */
   entries(options: EntriesOptions = {}): FeedIterable<DataEntry> {
     this.#gate.check();
-    const access: LogAccess = {
+    const access: EntriesContext = {
       client: this.#link.client,
       run: (procedure) => this.#run(procedure),
       checkOpen: () => this.#gate.check(),
@@ -365,9 +371,9 @@ export class SharedLog {
     const reader = new StreamReader(this.#link.client, stream, from);
     return {
       stream,
-      sync: () => inTurns(this.#run(reader.sync())),
+      sync: () => timeSliced(this.#run(reader.sync())),
       syncSync: () => this.#runSync(reader.sync()),
-      readnext: () => inTurns(this.#run(reader.next())),
+      readnext: () => timeSliced(this.#run(reader.next())),
       readnextSync: () => this.#runSync(reader.next()),
       playSync: (handler) => {
         if (typeof handler !== 'function') throw invalid('handler', handler, 'a function');
@@ -407,10 +413,10 @@ export class SharedLog {
    * ```
    */
   reconfigure(change: ProjectionChange): Promise<Projection> {
-    return runInTurns(async () => {
+    return runTimeSliced(async () => {
       this.#gate.check();
       checkChange(this.#link.client, change);
-      return structuredClone(await this.#run(changeAsAsked(this.#link.client, change)));
+      return structuredClone(await this.#run(applyProjectionChange(this.#link.client, change)));
     });
   }
 
@@ -422,9 +428,9 @@ export class SharedLog {
     checkPosition(position);
     const { client } = this.#link;
     const entry = readComplete(client, position);
-    if (entry === undefined) return shown(await this.#run(readPosition(client, position)));
+    if (entry === undefined) return toPublicEntry(await this.#run(readPosition(client, position)));
     client.counters.reads++;
-    return shown(entry);
+    return toPublicEntry(entry);
   }
 
   #checkAppend(payload: Uint8Array, options: AppendOptions): Uint8Array {
@@ -440,7 +446,7 @@ export class SharedLog {
     this.#gate.check();
     checkPosition(position);
     const { client } = this.#link;
-    if (position >= client.tail()) throw unwritten(position);
+    if (position >= client.tail()) throw unwrittenError(position);
     return procedure(client, position);
   }
 
@@ -448,7 +454,7 @@ export class SharedLog {
     this.#gate.check();
     checkPosition(position);
     const { client } = this.#link;
-    if (position > client.tail()) throw unwritten(position);
+    if (position > client.tail()) throw unwrittenError(position);
     return trimBelow(client, position);
   }
 
@@ -464,7 +470,7 @@ export class SharedLog {
 }
 
 /** Counts the appends that have started and not yet completed. */
-class UnderWay {
+class PendingAppends {
   count = 0;
   onEnd: (() => void) | undefined;
 

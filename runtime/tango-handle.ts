@@ -3,7 +3,7 @@ import { types } from 'node:util';
 import type { ActorSystem } from '../actors/actor-system.ts';
 import type { SocketAddress } from '../actors/local-socket.ts';
 import type { LogBuffers, LogMemory } from '../actors/log-memory.ts';
-import type { Watched } from '../actors/watch.ts';
+import type { MonitorConnection } from '../actors/watch.ts';
 import { invalid } from '../common/arguments.ts';
 import type { Backend, BackendClient, BackendHandle } from './backends/backend.ts';
 import type { ClientTimes, LinkKind } from './log/client-options.ts';
@@ -49,7 +49,7 @@ const BUFFERS = [
 /** Throws ERR_INVALID_ARGUMENT unless `handle` has the shape of a handle. Also detects a JSON copy. */
 export function checkHandle(handle: unknown): asserts handle is TangoHandle {
   const { tangolog, buffers, times, registrar, watch } = (handle ?? {}) as Partial<TangoHandle>;
-  const whole =
+  const isValid =
     tangolog === 1 &&
     Array.isArray(buffers?.units) &&
     BUFFERS.flatMap((name) => buffers[name]).every(types.isSharedArrayBuffer) &&
@@ -57,10 +57,10 @@ export function checkHandle(handle: unknown): asserts handle is TangoHandle {
     typeof registrar?.path === 'string' &&
     typeof registrar.secret === 'string' &&
     typeof watch?.path === 'string';
-  if (!whole) throw invalid('handle', handle, `the handle of an open log (${adviceOn(handle)})`);
+  if (!isValid) throw invalid('handle', handle, `the handle of an open log (${hintFor(handle)})`);
 }
 
-function adviceOn(handle: unknown): string {
+function hintFor(handle: unknown): string {
   const { tangolog, handle: inner } = (handle ?? {}) as { tangolog?: unknown; handle?: unknown };
   if (inner !== undefined) return 'did you mean its property `handle`?';
   if (tangolog === undefined) return 'pass `tango.handle`, for example in `workerData`';
@@ -82,7 +82,7 @@ export interface TangoParts {
     /** Opens another log as an instance of the same class, after a migration. */
     readonly reopen: (options: OpenOptions) => Promise<unknown>;
   };
-  readonly watched: Watched;
+  readonly watched: MonitorConnection;
   /** Returns whether the owner has exited. Only attached threads have it. It works in a blocked thread. */
   readonly isOwnerGone?: () => boolean;
   /** Stops the log if this thread is the owner, and otherwise gives up the thread's index. */

@@ -4,7 +4,7 @@ import type { ActorThreadStats } from '../actors/actor-thread.ts';
 import type { ThreadCounter } from '../actors/thread-counters.ts';
 import { asSignal, checkFunction, checkInteger, checkKeys } from '../common/arguments.ts';
 import { TangoError } from '../common/tango-error.ts';
-import { apart } from '../shared-memory/real-time.ts';
+import { inRootContext } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashboard.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
@@ -12,7 +12,7 @@ import type { FeedIterable } from './log/feed.ts';
 import { OpenGate } from './log/open-gate.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
-import { inTurns, runInTurns } from './log/turns.ts';
+import { runTimeSliced, timeSliced } from './log/turns.ts';
 import type { ObjectType } from './objects/base/object-type.ts';
 import type {
   AsyncBody,
@@ -26,11 +26,11 @@ import { Follower } from './objects/playback/follower.ts';
 import { Views } from './objects/views.ts';
 import type { MigrateOptions, UntilOptions } from './options/call-options.ts';
 import { checkDirectory, type OpenOptions } from './options/open-options.ts';
-import { notOwner, type ServedBy, serving } from './served-by.ts';
+import { hostOf, notOwnerError, type ServedBy } from './served-by.ts';
 import { SharedLog } from './shared-log.ts';
 import { StateSizes } from './stats/state-sizes.ts';
 import {
-  attachedTo,
+  countAttached,
   difference,
   type TangoStats,
   unitStats,
@@ -55,14 +55,14 @@ export class Tango implements AsyncDisposable {
   readonly #follower: Follower;
   /** @internal */
   protected readonly stateSizes: StateSizes;
-  readonly #waiting: WaitingClient;
+  readonly #waitingClient: WaitingClient;
   /** The counters left by earlier threads with this thread's index. stats() subtracts them. */
-  readonly #countedBefore: Readonly<Record<ThreadCounter, number>>;
+  readonly #counterBaseline: Readonly<Record<ThreadCounter, number>>;
   #closed: Promise<void> | undefined;
   /** Set if the owner has closed or migrated the log, so that pending operations cannot complete. */
-  #hasEnded = false;
+  #hasLogEnded = false;
   /** The number of multi-step calls in progress. Between two steps, the log client looks idle. */
-  #stepping = 0;
+  #multiStepCalls = 0;
   readonly #left = new AbortController();
 
   /** @internal Use `open` or `attach`. */
@@ -72,23 +72,23 @@ export class Tango implements AsyncDisposable {
     // Reading the handle starts the actor threads, because threads that attach need the monitor. It is an
     // own property because programs copy and spread the instance.
     const get = (): TangoHandle => {
-      parts.system?.begin();
+      parts.system?.startDeferred();
       return handle;
     };
     Object.defineProperty(this, 'handle', { get, enumerable: true, configurable: true });
-    this.#countedBefore = memory.counters.read(link.thread);
+    this.#counterBaseline = memory.counters.read(link.thread);
     this.#gate = new OpenGate(memory.threads);
     this.log = new SharedLog(link, this.#gate);
     this.#views = new Views({ link, gate: this.#gate, compactAt: handle.compactAt, types });
     this.#follower = new Follower(link.client, this.#views);
     this.stateSizes = new StateSizes(this.#views);
-    this.#waiting = {
+    this.#waitingClient = {
       log: handle.registrar.path,
-      attached: () => attachedTo(memory),
-      held: () => attachedTo(memory, (thread) => memory.threads.isHeld(thread)),
-      setHeld: (isHeld) => memory.threads.setHeld(link.thread, isHeld),
+      attached: () => countAttached(memory),
+      held: () => countAttached(memory, (thread) => memory.threads.isOnlyWaiting(thread)),
+      setHeld: (isHeld) => memory.threads.setOnlyWaiting(link.thread, isHeld),
     };
-    addClient(this.#waiting);
+    addClient(this.#waitingClient);
     const { isOwnerGone } = parts;
     if (isOwnerGone) pollOwnerWhileBlocked(link, this.#gate, isOwnerGone, () => this.ownerClosed());
   }
@@ -114,7 +114,7 @@ export class Tango implements AsyncDisposable {
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     this.#follower.begin();
-    return inTurns(this.#views.object(type, name, options));
+    return timeSliced(this.#views.object(type, name, options));
   }
 
   /**
@@ -212,7 +212,7 @@ export class Tango implements AsyncDisposable {
   until<T>(read: () => T | undefined, options: UntilOptions = {}): Promise<T> {
     checkFunction('read', read);
     checkKeys('until', options, ['signal']);
-    return inTurns(this.#views.until(read, asSignal(options.signal)));
+    return timeSliced(this.#views.until(read, asSignal(options.signal)));
   }
 
   /**
@@ -225,7 +225,7 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   at(position: number): Promise<ObjectsAt> {
-    return inTurns(Snapshot.at(this.#views, position));
+    return timeSliced(Snapshot.at(this.#views, position));
   }
 
   /**
@@ -272,7 +272,7 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   checkpoint(): Promise<number> {
-    return inTurns(this.#views.checkpoint());
+    return timeSliced(this.#views.checkpoint());
   }
 
   /**
@@ -294,14 +294,14 @@ export class Tango implements AsyncDisposable {
    * ```
    */
   forget(position: number): Promise<void> {
-    return inTurns(this.#views.forget(position));
+    return timeSliced(this.#views.forget(position));
   }
 
   /** @internal Resolves once every earlier call has taken effect or failed, awaited or not. */
   async settled(): Promise<void> {
-    const { line } = this.#views;
-    if (line.isPending) {
-      await new Promise((done, failed) => line.call(nothing(), { done, failed }));
+    const { calls } = this.#views;
+    if (calls.isPending) {
+      await new Promise((done, failed) => calls.call(noOp(), { done, failed }));
     }
     await this.log.settled();
   }
@@ -315,11 +315,11 @@ export class Tango implements AsyncDisposable {
    */
   flush(): Promise<void> {
     const { client } = this.#parts.link;
-    const flushed = this.#inSteps(async () => {
+    const flushed = this.#trackMultiStep(async () => {
       await this.settled();
-      await this.#step(this.#parts.backendClient.flush(client));
+      await this.#runStep(this.#parts.backendClient.flush(client));
     });
-    return inTurns(flushed);
+    return timeSliced(flushed);
   }
 
   /**
@@ -343,15 +343,15 @@ export class Tango implements AsyncDisposable {
    * ```
    */
   backup(directory: string): Promise<number> {
-    return inTurns(this.#backup(directory));
+    return timeSliced(this.#backup(directory));
   }
 
   async #backup(directory: string): Promise<number> {
     const to = checkDirectory(directory);
-    return this.#inSteps(async () => {
+    return this.#trackMultiStep(async () => {
       await this.settled();
-      const { backUp } = await apart(() => import('./journal/backup.ts'));
-      return backUp({ ...this.#copied(), backend: this.#parts.backendClient }, to);
+      const { backUp } = await inRootContext(() => import('./journal/backup.ts'));
+      return backUp({ ...this.#copyContext(), backend: this.#parts.backendClient }, to);
     });
   }
 
@@ -372,7 +372,7 @@ export class Tango implements AsyncDisposable {
    *   that has moved, call {@link open} with `etcd`, and with `directory` if the log had one.
    */
   migrate(to: MigrateOptions): Promise<this> {
-    return inTurns(this.#migrate(to));
+    return timeSliced(this.#migrate(to));
   }
 
   async #migrate(to: MigrateOptions): Promise<this> {
@@ -390,15 +390,15 @@ export class Tango implements AsyncDisposable {
   async moveTo(etcd: EtcdOptions): Promise<OpenOptions> {
     const { owner } = this.#parts;
     this.#gate.check();
-    if (owner === undefined) throw notOwner();
-    const { migrate } = await apart(() => import('./cluster/migrate.ts'));
+    if (owner === undefined) throw notOwnerError();
+    const { migrate } = await inRootContext(() => import('./cluster/migrate.ts'));
     const { backend } = owner;
-    const next = await this.#inSteps(() =>
-      migrate(this.#copied(), backend.migrationOptions(), etcd),
+    const next = await this.#trackMultiStep(() =>
+      migrate(this.#copyContext(), backend.migrationOptions(), etcd),
     );
-    this.#hasEnded = true;
+    this.#hasLogEnded = true;
     // BEFORE this thread leaves the log, because other threads may then break its sequencer lock.
-    this.#parts.memory.sequencer.lockForEver();
+    this.#parts.memory.sequencer.lockPermanently();
     // A failed flush does not matter: etcd has every entry.
     await this.close().catch(() => {});
     return next;
@@ -410,25 +410,25 @@ export class Tango implements AsyncDisposable {
   }
 
   /** Returns what a backup or a migration needs from this thread. */
-  #copied() {
+  #copyContext() {
     const { client } = this.#parts.link;
-    return { client, run: <T>(one: Procedure<T>) => this.#step(one), holds: this.#views.holds };
+    return { client, run: <T>(one: Procedure<T>) => this.#runStep(one), holds: this.#views.holds };
   }
 
   /** Runs a call that consists of several procedures, and makes close() wait for all of it. */
-  async #inSteps<T>(call: () => Promise<T>): Promise<T> {
+  async #trackMultiStep<T>(call: () => Promise<T>): Promise<T> {
     this.#gate.check();
-    this.#stepping++;
+    this.#multiStepCalls++;
     try {
       return await call();
     } finally {
-      this.#stepping--;
+      this.#multiStepCalls--;
     }
   }
 
-  async #step<T>(procedure: Procedure<T>): Promise<T> {
+  async #runStep<T>(procedure: Procedure<T>): Promise<T> {
     // Once this thread has left the log, a procedure would never complete.
-    if (this.#left.signal.aborted) throw this.#gate.closed();
+    if (this.#left.signal.aborted) throw this.#gate.closedError();
     return this.#gate.run(this.#parts.link.run(procedure));
   }
 
@@ -457,11 +457,11 @@ export class Tango implements AsyncDisposable {
         streams: sequencer.streamsKnown,
         units: client.map.units().map((unit) => unitStats(memory, unit)),
       },
-      thread: difference(memory.counters.read(link.thread), this.#countedBefore),
+      thread: difference(memory.counters.read(link.thread), this.#counterBaseline),
       all: memory.counters.sum(),
       views: { position: this.#views.position, objects: this.#views.hosted.byId.size },
       busy: client.busy,
-      attached: attachedTo(memory),
+      attached: countAttached(memory),
       ...this.#parts.backendClient.stats(),
     };
     return withMemory(others, client, this.stateSizes);
@@ -475,12 +475,14 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   dashboard(options: DashboardOptions = {}): Promise<Dashboard> {
-    return runInTurns(async () => {
+    return runTimeSliced(async () => {
       this.#gate.check();
-      const { openDashboard } = await apart(() => import('./dashboard/dashboard.ts'));
-      const closed = (): TangoError => this.#gate.closed();
-      const objects = await apart(() => this.objectPages?.());
-      return apart(() => openDashboard(this.#parts, options, this.#left.signal, closed, objects));
+      const { openDashboard } = await inRootContext(() => import('./dashboard/dashboard.ts'));
+      const closed = (): TangoError => this.#gate.closedError();
+      const objects = await inRootContext(() => this.objectPages?.());
+      return inRootContext(() =>
+        openDashboard(this.#parts, options, this.#left.signal, closed, objects),
+      );
     });
   }
 
@@ -489,7 +491,7 @@ export class Tango implements AsyncDisposable {
 
   /** Resolves to the statistics of each actor thread. In an attached thread, the array is empty. */
   actorStats(): Promise<readonly ActorThreadStats[]> {
-    return runInTurns(async () => (await this.#parts.system?.stats()) ?? []);
+    return runTimeSliced(async () => (await this.#parts.system?.stats()) ?? []);
   }
 
   /**
@@ -507,9 +509,9 @@ export class Tango implements AsyncDisposable {
    * ```
    */
   kill(what: ServedBy): Promise<void> {
-    return runInTurns(async () => {
+    return runTimeSliced(async () => {
       this.#gate.check();
-      const { system, thread } = serving(this.#parts, what);
+      const { system, thread } = hostOf(this.#parts, what);
       await system.kill(thread);
     });
   }
@@ -524,10 +526,10 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   stall(what: ServedBy, ms: number): Promise<void> {
-    return runInTurns(async () => {
+    return runTimeSliced(async () => {
       checkInteger('ms', ms, 1, 60_000);
       this.#gate.check();
-      const { system, thread } = serving(this.#parts, what);
+      const { system, thread } = hostOf(this.#parts, what);
       await system.stall(thread, ms);
     });
   }
@@ -544,11 +546,11 @@ export class Tango implements AsyncDisposable {
    */
   close(): Promise<void> {
     if (this.#closed === undefined) {
-      this.#closed = apart(() => this.#close());
+      this.#closed = inRootContext(() => this.#close());
       // AFTER #close() has sent the changes that were made in this event-loop tick.
       this.#gate.close();
     }
-    return this.#left.signal.aborted ? inTurns(this.#closed) : this.#closed;
+    return this.#left.signal.aborted ? timeSliced(this.#closed) : this.#closed;
   }
 
   /** Closes the log at the end of an `await using` block. See {@link close}. */
@@ -558,8 +560,8 @@ export class Tango implements AsyncDisposable {
 
   /** @internal Called when the owner has closed the log or exited. Fails pending calls with ERR_CLOSED. */
   ownerClosed(): void {
-    this.#hasEnded = true;
-    removeClient(this.#waiting);
+    this.#hasLogEnded = true;
+    removeClient(this.#waitingClient);
     this.#gate.ownerEnded();
     this.#leave();
     this.#views.sessions.logEnded();
@@ -567,17 +569,18 @@ export class Tango implements AsyncDisposable {
 
   async #close(): Promise<void> {
     const { memory, link, owner, backendClient, closeShared } = this.#parts;
-    removeClient(this.#waiting);
+    removeClient(this.#waitingClient);
     // Changes made in this event-loop tick count as in progress, so the drain below waits for them.
     this.#follower.end();
     this.stateSizes.end();
     this.#views.close();
     if (owner !== undefined) memory.threads.markClosed();
-    if (!this.#hasEnded) owner?.backend.beginClose(this.#views);
+    if (!this.#hasLogEnded) owner?.backend.beginClose(this.#views);
     const isBackendReady = () => owner?.backend.isReadyToClose() ?? true;
-    const isDone = () => !this.#views.line.isPending && this.#stepping === 0 && isBackendReady();
-    if (!this.#hasEnded) await link.drained(DRAIN_MS_MAX, isDone);
-    if (!this.#hasEnded) await owner?.backend.afterDrain(link);
+    const isDone = () =>
+      !this.#views.calls.isPending && this.#multiStepCalls === 0 && isBackendReady();
+    if (!this.#hasLogEnded) await link.drained(DRAIN_MS_MAX, isDone);
+    if (!this.#hasLogEnded) await owner?.backend.afterDrain(link);
     const lost = owner === undefined ? await backendClient.beforeDetach(link) : undefined;
     this.#leave();
     await closeShared();
@@ -587,10 +590,10 @@ export class Tango implements AsyncDisposable {
   #leave(): void {
     this.#left.abort();
     this.#follower.end();
-    this.#views.line.leave(this.#gate.closed());
+    this.#views.calls.leave(this.#gate.closedError());
     this.#parts.link.leave();
     this.#parts.watched.leave();
   }
 }
 
-function* nothing(): CallSteps<void> {}
+function* noOp(): CallSteps<void> {}

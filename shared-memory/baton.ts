@@ -1,6 +1,6 @@
 /**
  * A shared word that lets two threads alternate; benchmarks use it to measure the latency between threads.
- * The threads either block with pass() and take(), or spin with hand() and isTurnOf().
+ * The threads either block with pass() and waitFor(), or spin with passWithoutNotify() and isTurnOf().
  */
 import { assert } from './assert.ts';
 
@@ -16,26 +16,26 @@ export class Baton {
   }
 
   pass(turn: number): void {
-    // Publishes this thread's earlier writes. Pairs with the load in take().
+    // Publishes this thread's earlier writes. Pairs with the load in waitFor().
     Atomics.store(this.#words, this.#index, turn);
     Atomics.notify(this.#words, this.#index);
   }
 
-  /** Blocks until the word equals `turn`. Throws if a wait lasts longer than `latestMs`. */
-  take(turn: number, latestMs: number): void {
+  /** Blocks until the word equals `turn`. Throws if a wait lasts longer than `timeoutMs`. */
+  waitFor(turn: number, timeoutMs: number): void {
     for (;;) {
       const now = Atomics.load(this.#words, this.#index);
       if (now === turn) return;
-      const woken = Atomics.wait(this.#words, this.#index, now, latestMs);
+      const woken = Atomics.wait(this.#words, this.#index, now, timeoutMs);
       assert(
         woken !== 'timed-out',
-        `the baton must be passed in time: turn=${turn}, timeoutMs=${latestMs}`,
+        `the baton must be passed in time: turn=${turn}, timeoutMs=${timeoutMs}`,
       );
     }
   }
 
   /** Sets the word without waking the other thread. Pairs with the load in isTurnOf(). */
-  hand(turn: number): void {
+  passWithoutNotify(turn: number): void {
     Atomics.store(this.#words, this.#index, turn);
   }
 

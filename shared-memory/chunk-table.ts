@@ -169,7 +169,7 @@ export class ChunkTable {
   reclaim(watermark: number): number {
     let freed = 0;
     for (let chunk = 0, end = this.allocated(); chunk < end; chunk++) {
-      if (!this.#takeToReclaim(chunk, watermark)) continue;
+      if (!this.#tryBeginReclaim(chunk, watermark)) continue;
       this.#clear(chunk);
       freed++;
     }
@@ -222,25 +222,25 @@ export class ChunkTable {
 
   #tryLease(chunk: number, tenant: number, bytes: number): boolean {
     const state = Atomics.load(this.#words, STATE + chunk * RECORD_WORDS);
-    if (state === ChunkState.FREE) return this.#take(chunk, ChunkState.FREE, tenant);
-    if (state !== ChunkState.PARTIAL || !this.#hasRoom(chunk, bytes)) return false;
-    if (!this.#take(chunk, ChunkState.PARTIAL, tenant)) return false;
-    if (this.#hasRoom(chunk, bytes)) return true;
+    if (state === ChunkState.FREE) return this.#trySetState(chunk, ChunkState.FREE, tenant);
+    if (state !== ChunkState.PARTIAL || !this.#hasSpace(chunk, bytes)) return false;
+    if (!this.#trySetState(chunk, ChunkState.PARTIAL, tenant)) return false;
+    if (this.#hasSpace(chunk, bytes)) return true;
     // Another tenant leased and retired the chunk between the two checks, and left too little space.
     this.retire(chunk);
     return false;
   }
 
-  #hasRoom(chunk: number, bytes: number): boolean {
+  #hasSpace(chunk: number, bytes: number): boolean {
     return this.used(chunk) + bytes <= this.chunkBytes;
   }
 
-  #takeToReclaim(chunk: number, watermark: number): boolean {
+  #tryBeginReclaim(chunk: number, watermark: number): boolean {
     const state = Atomics.load(this.#words, STATE + chunk * RECORD_WORDS);
     // A chunk is already RECLAIMING if the previous actor died while reclaiming it.
     if (state !== ChunkState.RECLAIMING) {
       if (state !== ChunkState.PARTIAL || this.usedLimit(chunk) > watermark) return false;
-      if (!this.#take(chunk, ChunkState.PARTIAL, ChunkState.RECLAIMING)) return false;
+      if (!this.#trySetState(chunk, ChunkState.PARTIAL, ChunkState.RECLAIMING)) return false;
     }
     // Check again: a tenant may have leased the chunk, raised the limit and retired it in the meantime.
     if (this.usedLimit(chunk) <= watermark) return true;
@@ -248,7 +248,7 @@ export class ChunkTable {
     return false;
   }
 
-  #take(chunk: number, from: number, to: number): boolean {
+  #trySetState(chunk: number, from: number, to: number): boolean {
     return Atomics.compareExchange(this.#words, STATE + chunk * RECORD_WORDS, from, to) === from;
   }
 

@@ -35,7 +35,7 @@ import { joinWords, TWO_TO_32, WORD_BYTES } from './words.ts';
 const ATTEMPTS_MAX = 3;
 
 /** The part of Slots that the reader needs. The reader of the store's file implements it too. */
-export type EntrySlots = Pick<Slots, 'load' | 'look' | 'watermark' | 'addressLimit'>;
+export type EntrySlots = Pick<Slots, 'load' | 'stateOf' | 'watermark' | 'addressLimit'>;
 
 export class EntryReader {
   readonly #slots: EntrySlots;
@@ -84,7 +84,7 @@ export class EntryReader {
     if (address >= this.#slots.addressLimit()) return SlotOutcome.UNWRITTEN;
     for (let attempt = 0; ; attempt++) {
       if (this.find(address, position)) return SlotOutcome.WRITTEN;
-      const outcome = this.#slots.look(address);
+      const outcome = this.#slots.stateOf(address);
       if (outcome !== SlotOutcome.WRITTEN) return outcome;
       if (!this.#sameTenancy()) return SlotOutcome.UNWRITTEN;
       // The slot was written after find() loaded it, or find() saw a reference from the previous lap.
@@ -147,7 +147,7 @@ export class EntryReader {
     return this.words[this.#base + TOKEN_EPOCH_WORD];
   }
 
-  isOfAny(streams: StreamSet): boolean {
+  belongsToAny(streams: StreamSet): boolean {
     let at = this.#base + ENTRY_HEADER_WORDS;
     for (let i = 0; i < this.streamCount; i++, at += this.#headerWords) {
       if (streams.has(this.words[at] & STREAM_MASK)) return true;

@@ -66,7 +66,7 @@ flights('suspends the flight for application code, and restores its depth afterw
   const quiescence = new Quiescence(table);
   for (let i = 0; i < 3; i++) flight.enter();
   quiescence.begin();
-  const value = flight.outside(() => {
+  const value = flight.runOutside(() => {
     assert.equal([flight.depth > 0, inFlight(table, THREAD)], [false, false]);
     assert.ok(quiescence.passed(), 'no thread waits for foreign code');
     return 42;
@@ -85,9 +85,9 @@ flights('resumes after application code that throws or enters its own flight', (
   const broken = (): never => {
     throw new Error('foreign');
   };
-  assert.throws(() => flight.outside(broken), /foreign/);
+  assert.throws(() => flight.runOutside(broken), /foreign/);
   assert.ok(inFlight(table, THREAD));
-  flight.outside(() => {
+  flight.runOutside(() => {
     flight.enter();
     assert.ok(inFlight(table, THREAD));
     flight.leave();
@@ -95,22 +95,22 @@ flights('resumes after application code that throws or enters its own flight', (
   });
   assert.ok(inFlight(table, THREAD));
   flight.leave();
-  flight.outside(() => assert.not(inFlight(table, THREAD)));
+  flight.runOutside(() => assert.not(inFlight(table, THREAD)));
   assert.not(inFlight(table, THREAD), 'a thread on the ground stays there');
 });
 
 flights('stops writing to the thread table after end()', () => {
   const { table, flight } = fresh();
   flight.enter();
-  flight.end();
+  flight.detach();
   assert.not(inFlight(table, THREAD), 'the end is a leave');
   const next = new Flight(table, THREAD);
   next.enter();
   const count = table.flight(THREAD);
   flight.leave();
   flight.enter();
-  flight.outside(() => {});
-  flight.end();
+  flight.runOutside(() => {});
+  flight.detach();
   assert.is(table.flight(THREAD), count, 'the index has another tenant');
   next.leave();
   assert.not(inFlight(table, THREAD));

@@ -33,7 +33,7 @@ export class GrantRing {
   /**
    * Records that `position` is granted to the first `count` of `streams`. Pairs with the load in nextOf().
    */
-  note(position: number, streams: ArrayLike<number>, count: number): void {
+  record(position: number, streams: ArrayLike<number>, count: number): void {
     let word = NO_STREAM;
     if (count > 0) word = count === 1 ? (streams[0] + 1) | 0 : UNKNOWN;
     Atomics.store(this.#words, position & this.#mask, word);
@@ -49,12 +49,12 @@ export class GrantRing {
   /** Implements SequencerMemory.nextOf(), which also validates the result against the tail. */
   nextOf(streams: StreamSet, from: number, to: number): number {
     // Remember the last stream skipped, because consecutive positions often belong to the same stream.
-    let passed = NO_STREAM;
+    let skipped = NO_STREAM;
     for (let at = from; at < to; at++) {
       const word = Atomics.load(this.#words, at & this.#mask);
-      if (word === passed || word === NO_STREAM) continue;
+      if (word === skipped || word === NO_STREAM) continue;
       if (word === UNKNOWN || streams.has((word - 1) & STREAM_MASK)) return at;
-      passed = word;
+      skipped = word;
     }
     return to;
   }

@@ -10,11 +10,11 @@ import { WORD_BYTES } from './words.ts';
 const THREAD_BITS = 12;
 const THREAD_MASK = (1 << THREAD_BITS) - 1;
 
-export function allocateHomeTable(actors: number): SharedArrayBuffer {
+export function allocateHostTable(actors: number): SharedArrayBuffer {
   return new SharedArrayBuffer(actors * WORD_BYTES);
 }
 
-export class HomeTable {
+export class HostTable {
   readonly count: number;
   readonly #words: Int32Array;
 
@@ -24,12 +24,12 @@ export class HomeTable {
   }
 
   /** Returns the thread that hosts the actor, or NO_THREAD. */
-  home(index: number): ThreadIndex {
+  hostOf(index: number): ThreadIndex {
     return (Atomics.load(this.#words, index) & THREAD_MASK) - 1;
   }
 
   /** Returns a number that changes each time the actor moves to `thread`, or 0 if it is hosted elsewhere. */
-  stay(index: number, thread: ThreadIndex): number {
+  placementId(index: number, thread: ThreadIndex): number {
     const word = Atomics.load(this.#words, index);
     return (word & THREAD_MASK) - 1 === thread ? word : 0;
   }

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Duty, Idle } from './idle.ts';
+import { Idle, type PollTask } from './idle.ts';
 import { within } from './testing/within.ts';
 import { allocateThreadTable, ThreadTable } from './thread-table.ts';
 import { DOORBELL_OFFSET, THREAD_TABLE_HEADER_BYTES } from './thread-table-layout.ts';
@@ -21,7 +21,7 @@ const SLEEPS = 20;
 const idle = suite('idle');
 
 /** A Duty that is idle by default, and records the calls that it receives. */
-class TestDuty implements Duty {
+class TestDuty implements PollTask {
   turns = 0;
   rests = 0;
   turnsAsleep = 0;
@@ -33,21 +33,21 @@ class TestDuty implements Duty {
   timerMs = Number.POSITIVE_INFINITY;
   onRest = (): void => {};
 
-  turn(): boolean {
+  poll(): boolean {
     this.turns++;
     if (this.asleep) this.turnsAsleep++;
     return this.work();
   }
 
-  wanted(): boolean {
+  shouldContinue(): boolean {
     return !this.stopped;
   }
 
-  untilTimer(): number {
+  msUntilTimer(): number {
     return this.timerMs;
   }
 
-  resting(asleep: boolean): void {
+  onSleepChange(asleep: boolean): void {
     this.asleep = asleep;
     if (!asleep) return;
     this.rests++;
@@ -69,7 +69,7 @@ function fresh(): Bench {
 }
 
 /** Resolves when the duty goes to sleep for the `rest`-th time. */
-function atRest(duty: TestDuty, rest: number): Promise<void> {
+function atSleep(duty: TestDuty, rest: number): Promise<void> {
   return within(
     LATEST_MS,
     `rest ${rest}`,
@@ -82,9 +82,9 @@ function atRest(duty: TestDuty, rest: number): Promise<void> {
   );
 }
 
-function drive(loop: Idle, duty: Duty, done: () => boolean): void {
+function drive(loop: Idle, duty: PollTask, done: () => boolean): void {
   const latest = performance.now() + LATEST_MS;
-  loop.drive(duty, () => done() || performance.now() > latest);
+  loop.runSync(duty, () => done() || performance.now() > latest);
   assert.ok(done(), 'drive() ends');
 }
 
@@ -93,7 +93,7 @@ async function stop({ threads, loop, duty }: Bench): Promise<void> {
   duty.stopped = true;
   const latest = performance.now() + LATEST_MS;
   while (loop.running) {
-    threads.ring(THREAD);
+    threads.wake(THREAD);
     assert.ok(performance.now() < latest, 'run() ends');
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -149,8 +149,8 @@ idle('sleeps in drive() when there is no work', () => {
   assert.is(duty.turnsAsleep, 0);
   assert.is(duty.asleep, false);
   const heard = threads.prepareToSleep(THREAD);
-  threads.awake(THREAD);
-  threads.ring(THREAD);
+  threads.markAwake(THREAD);
+  threads.wake(THREAD);
   assert.is(threads.prepareToSleep(THREAD), heard, 'it is left awake');
 });
 
@@ -197,7 +197,7 @@ idle('runs a single loop on the event loop until the duty stops it', async () =>
   loop.run(duty);
   assert.is(loop.running, true);
   assert.is(duty.turns, 0, 'run() itself takes no turn');
-  await atRest(duty, 1);
+  await atSleep(duty, 1);
   assert.ok(loop.asleep);
   await stop(bench);
   assert.is(loop.running, false);
@@ -210,12 +210,12 @@ idle('runs a single loop on the event loop until the duty stops it', async () =>
 idle('may run again after it has ended', async () => {
   const bench = fresh();
   bench.loop.run(bench.duty);
-  await atRest(bench.duty, 1);
+  await atSleep(bench.duty, 1);
   await stop(bench);
   const { turns } = bench.duty;
   bench.duty.stopped = false;
   bench.loop.run(bench.duty);
-  await atRest(bench.duty, bench.duty.rests + 1);
+  await atSleep(bench.duty, bench.duty.rests + 1);
   assert.ok(bench.duty.turns > turns);
   await stop(bench);
 });
@@ -224,7 +224,7 @@ idle('does not poll while it sleeps', async () => {
   const bench = fresh();
   const { loop, duty } = bench;
   loop.run(duty);
-  await atRest(duty, 1);
+  await atSleep(duty, 1);
   for (let look = 0; look < 20; look++) {
     const { turns, rests } = duty;
     assert.is(loop.asleep, duty.asleep);
@@ -259,7 +259,7 @@ idle('wakes from each sleep when a timer is due', async () => {
   const bench = fresh();
   bench.duty.timerMs = 1;
   bench.loop.run(bench.duty);
-  await atRest(bench.duty, SLEEPS);
+  await atSleep(bench.duty, SLEEPS);
   await stop(bench);
 });
 
@@ -275,7 +275,7 @@ idle('yields to the event loop after work if the duty asks for that', async () =
     return true;
   };
   loop.run(duty);
-  await atRest(duty, 1);
+  await atSleep(duty, 1);
   assert.equal(order, ['turn', 'other', 'turn', 'other', 'turn', 'other']);
   await stop(bench);
 });
@@ -298,10 +298,10 @@ idle('yields to the event loop during continuous work', async () => {
 idle('frees its core while it waits, for machines with more busy threads than cores', async () => {
   const cores = availableParallelism();
   const threads = new ThreadTable(allocateThreadTable(cores + 2));
-  for (let other = 1; other < cores + 2; other++) threads.setTurning(other, true);
+  for (let other = 1; other < cores + 2; other++) threads.setActive(other, true);
   const [loop, duty] = [new Idle(threads, THREAD), new TestDuty()];
   loop.run(duty);
-  await atRest(duty, 1);
+  await atSleep(duty, 1);
   // Spinning would make thousands of polls by then. A slow machine only lowers the number.
   assert.ok(duty.turns < 500, `${duty.turns} turns until its first sleep`);
   duty.turns = 0;
@@ -316,15 +316,15 @@ idle('still wakes run() after drive() has polled in between', async () => {
   const doorbell = (THREAD_TABLE_HEADER_BYTES + DOORBELL_OFFSET) / WORD_BYTES;
   const rings = (): number => Atomics.load(new Int32Array(buffer), doorbell);
   loop.run(duty);
-  await atRest(duty, 1);
+  await atSleep(duty, 1);
   const driven = new TestDuty();
   driven.timerMs = 1;
   drive(loop, driven, () => driven.rests > 0);
   assert.ok(loop.asleep, 'run() rests on');
   const before = rings();
-  threads.ring(THREAD);
+  threads.wake(THREAD);
   assert.is(rings(), before + 1, 'it is known to sleep');
-  await atRest(duty, 2);
+  await atSleep(duty, 2);
   await stop(bench);
 });
 

@@ -15,21 +15,21 @@
 import { performance, setImmediate } from './real-time.ts';
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
 
-export interface Duty {
+export interface PollTask {
   /** Does all work that is possible without blocking. Returns true if there was any. */
-  turn(): boolean;
+  poll(): boolean;
   /** Returns whether run() should continue. */
-  wanted(): boolean;
+  shouldContinue(): boolean;
   /** Returns the milliseconds until the next timer is due, or Infinity if there is no timer. */
-  untilTimer(): number;
+  msUntilTimer(): number;
   /**
    * Returns true if run() should yield to the event loop after work, because other code awaits the result.
    */
   yieldsAfterWork(): boolean;
   /** True if the event loop serves latency-sensitive I/O, so run() must not block it even briefly. */
-  readonly isForIo?: boolean;
+  readonly servesIo?: boolean;
   /** Called with true before a sleep and with false after it. It is not called for a doze. */
-  resting?(asleep: boolean): void;
+  onSleepChange?(asleep: boolean): void;
 }
 
 /** The timeout of a sleep, which bounds the delay that a lost wake-up can cause. */
@@ -39,7 +39,7 @@ const YIELD_MS = 0.5;
 /** A thread without work for this long goes to sleep. */
 const DOZE_MS = 2;
 /** The number of idle polls between two reads of the clock. */
-const TURNS_PER_CLOCK = 32;
+const POLLS_PER_CLOCK_READ = 32;
 const SPIN_MS = 0.05;
 
 const NEVER = (): boolean => false;
@@ -50,10 +50,10 @@ export class Idle {
   running = false;
   /**
    * True while run() sleeps. Only a ring wakes run(), so the thread must stay marked as sleeping even if
-   * drive() polls in the meantime.
+   * runSync() polls in the meantime.
    */
   asleep = false;
-  #left = false;
+  #isDetached = false;
   #workedMs = 0;
 
   constructor(threads: ThreadTable, thread: ThreadIndex) {
@@ -62,27 +62,27 @@ export class Idle {
   }
 
   /** Stops writing to the thread table, so that the thread's index can be reused. */
-  leave(): void {
-    this.#left = true;
+  detach(): void {
+    this.#isDetached = true;
   }
 
-  /** Polls `duty` on the event loop until `duty.wanted()` returns false. Returns immediately. */
-  run(duty: Duty): void {
+  /** Polls `task` on the event loop until `duty.shouldContinue()` returns false. Returns immediately. */
+  run(task: PollTask): void {
     if (this.running) return;
     this.running = true;
     this.#workedMs = performance.now();
-    this.#threads.setTurning(this.#thread, true);
-    setImmediate(() => this.#spin(duty));
+    this.#threads.setActive(this.#thread, true);
+    setImmediate(() => this.#spin(task));
   }
 
-  /** Blocks the thread and polls `duty` until `done()` returns true. */
-  drive(duty: Duty, done: () => boolean): void {
-    this.#threads.setTurning(this.#thread, true);
+  /** Blocks the thread and polls `task` until `done()` returns true. */
+  runSync(task: PollTask, done: () => boolean): void {
+    this.#threads.setActive(this.#thread, true);
     let workedMs = performance.now();
     let working = false;
-    for (let turns = 1; !done(); turns++) {
-      if (duty.turn()) working = true;
-      if (turns % TURNS_PER_CLOCK !== 0) continue;
+    for (let polls = 1; !done(); polls++) {
+      if (task.poll()) working = true;
+      if (polls % POLLS_PER_CLOCK_READ !== 0) continue;
       const now = performance.now();
       if (working) workedMs = now;
       working = false;
@@ -90,81 +90,81 @@ export class Idle {
       if (idleMs < SPIN_MS) continue;
       const dozes = idleMs < DOZE_MS;
       const untilMs = now + (dozes ? DOZE_MS : SLEEP_MS_MAX);
-      if (this.#block(duty, done, untilMs, dozes)) workedMs = performance.now();
+      if (this.#block(task, done, untilMs, dozes)) workedMs = performance.now();
     }
-    if (!this.running || this.asleep) this.#threads.setTurning(this.#thread, false);
+    if (!this.running || this.asleep) this.#threads.setActive(this.#thread, false);
   }
 
   /**
    * Blocks until the doorbell rings, a timer is due or the clock reaches `untilMs`. Returns true if it
    * found work instead. A dozing thread still counts as busy.
    */
-  #block(duty: Duty, done: () => boolean, untilMs: number, dozes: boolean): boolean {
-    const heard = this.#threads.prepareToSleep(this.#thread);
+  #block(task: PollTask, done: () => boolean, untilMs: number, dozes: boolean): boolean {
+    const doorbellValue = this.#threads.prepareToSleep(this.#thread);
     // The thread is marked as sleeping BEFORE this last poll: a sender sees the mark, or we see its work.
-    const worked = duty.turn();
-    const restMs = Math.min(duty.untilTimer(), untilMs - performance.now());
-    if (!worked && !done() && restMs > 0) {
-      if (!dozes) this.#rest(duty, true);
-      this.#threads.sleep(this.#thread, heard, restMs);
-      if (!dozes) this.#rest(duty, false);
+    const worked = task.poll();
+    const waitMs = Math.min(task.msUntilTimer(), untilMs - performance.now());
+    if (!worked && !done() && waitMs > 0) {
+      if (!dozes) this.#setSleeping(task, true);
+      this.#threads.sleep(this.#thread, doorbellValue, waitMs);
+      if (!dozes) this.#setSleeping(task, false);
       this.#threads.beat(this.#thread);
     }
-    if (!this.asleep) this.#threads.awake(this.#thread);
+    if (!this.asleep) this.#threads.markAwake(this.#thread);
     return worked;
   }
 
-  #spin(duty: Duty): void {
+  #spin(task: PollTask): void {
     const start = performance.now();
-    for (let turns = 0; duty.wanted(); ) {
-      const worked = duty.turn();
-      if (!worked && ++turns % TURNS_PER_CLOCK !== 0) continue;
+    for (let polls = 0; task.shouldContinue(); ) {
+      const worked = task.poll();
+      if (!worked && ++polls % POLLS_PER_CLOCK_READ !== 0) continue;
       const now = performance.now();
       if (worked) this.#workedMs = now;
-      if (now - start >= YIELD_MS || (worked && duty.yieldsAfterWork())) break;
+      if (now - start >= YIELD_MS || (worked && task.yieldsAfterWork())) break;
       if (worked) continue;
       const idleMs = now - this.#workedMs;
-      if (idleMs >= DOZE_MS || duty.isForIo) return this.#sleep(duty);
-      if (idleMs < SPIN_MS || !this.#block(duty, NEVER, start + YIELD_MS, true)) continue;
+      if (idleMs >= DOZE_MS || task.servesIo) return this.#sleep(task);
+      if (idleMs < SPIN_MS || !this.#block(task, NEVER, start + YIELD_MS, true)) continue;
       this.#workedMs = performance.now();
-      if (duty.yieldsAfterWork()) break;
+      if (task.yieldsAfterWork()) break;
     }
-    if (duty.wanted()) {
-      setImmediate(() => this.#spin(duty));
+    if (task.shouldContinue()) {
+      setImmediate(() => this.#spin(task));
     } else {
       this.running = false;
-      if (!this.#left) this.#threads.setTurning(this.#thread, false);
+      if (!this.#isDetached) this.#threads.setActive(this.#thread, false);
     }
   }
 
-  #rest(duty: Duty, asleep: boolean): void {
-    this.#threads.setTurning(this.#thread, !asleep);
-    duty.resting?.(asleep);
+  #setSleeping(task: PollTask, asleep: boolean): void {
+    this.#threads.setActive(this.#thread, !asleep);
+    task.onSleepChange?.(asleep);
   }
 
-  #sleep(duty: Duty): void {
-    const heard = this.#threads.prepareToSleep(this.#thread);
+  #sleep(task: PollTask): void {
+    const doorbellValue = this.#threads.prepareToSleep(this.#thread);
     // As in #block(), poll once more after the mark. The poll may set a timer, so read the timeout
     // afterwards.
-    const worked = duty.turn();
-    const timeoutMs = Math.min(duty.untilTimer(), SLEEP_MS_MAX);
-    if (worked || timeoutMs <= 0) return this.#wake(duty);
-    const rung = this.#threads.sleepAsync(this.#thread, heard, timeoutMs);
-    if (rung === undefined) return this.#wake(duty);
+    const worked = task.poll();
+    const timeoutMs = Math.min(task.msUntilTimer(), SLEEP_MS_MAX);
+    if (worked || timeoutMs <= 0) return this.#wake(task);
+    const woken = this.#threads.sleepAsync(this.#thread, doorbellValue, timeoutMs);
+    if (woken === undefined) return this.#wake(task);
     this.asleep = true;
-    this.#rest(duty, true);
-    rung.then(() => {
+    this.#setSleeping(task, true);
+    woken.then(() => {
       this.asleep = false;
-      if (this.#left) return;
-      this.#rest(duty, false);
+      if (this.#isDetached) return;
+      this.#setSleeping(task, false);
       this.#threads.beat(this.#thread);
-      this.#wake(duty);
+      this.#wake(task);
     });
   }
 
-  #wake(duty: Duty): void {
-    this.#threads.awake(this.#thread);
+  #wake(task: PollTask): void {
+    this.#threads.markAwake(this.#thread);
     this.#workedMs = performance.now();
-    this.#spin(duty);
+    this.#spin(task);
   }
 }

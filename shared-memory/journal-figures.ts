@@ -1,19 +1,19 @@
 /** The journal's statistics in shared memory. The holder of the write lock updates them for all threads. */
-import { JOURNAL_FIGURES_OFFSET } from './sequencer-layout.ts';
+import { JOURNAL_STATS_OFFSET } from './sequencer-layout.ts';
 
 /** Indexes into the statistics array. */
-export const Figure = {
+export const JournalStat = {
   SYNCS: 0,
   BYTES: 1,
   SLOWEST_MS: 2,
   FILE_BYTES: 3,
   /** The reason why the last entries of a closed log are not on disk, such as DISK_FULL, or 0 if they are. */
-  LACKS_END: 4,
+  FINAL_FLUSH_FAILURE: 4,
   /** Set to 1 by any thread, BEFORE its first change that does not wait for the disk. */
-  TOLD_EARLY: 5,
+  ACKNOWLEDGED_EARLY: 5,
   LAST_MS: 6,
 } as const;
 
-export function journalFiguresIn(sequencer: SharedArrayBuffer): Float64Array {
-  return new Float64Array(sequencer, JOURNAL_FIGURES_OFFSET, Object.keys(Figure).length);
+export function journalStatsIn(sequencer: SharedArrayBuffer): Float64Array {
+  return new Float64Array(sequencer, JOURNAL_STATS_OFFSET, Object.keys(JournalStat).length);
 }

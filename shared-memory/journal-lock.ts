@@ -11,16 +11,22 @@
  *   JOURNAL ◀──▶ FREE ◀──▶ a caller's incarnation ──▶ DROPPED, or its thread dies ──▶ JOURNAL
  *                                    └────────────▶ SYNC_FAILED, REPLACED (both final)
  */
-import { JOURNAL_PEN_OFFSET } from './sequencer-layout.ts';
+import { WRITE_LOCK_OFFSET } from './sequencer-layout.ts';
 import { LONG_BYTES } from './words.ts';
 
 /**
  * The states of the lock other than a holder's incarnation, which is at least 1. After DROPPED, the stored
  * end is invalid and must be recovered from the file.
  */
-export const Pen = { JOURNAL: 0, FREE: -1, DROPPED: -2, SYNC_FAILED: -3, REPLACED: -4 } as const;
+export const WriteLockState = {
+  JOURNAL: 0,
+  FREE: -1,
+  DROPPED: -2,
+  SYNC_FAILED: -3,
+  REPLACED: -4,
+} as const;
 
-const [PEN, WANTED] = [0, 1];
+const [HOLDER, WANTED] = [0, 1];
 const [END, WINDOW, SEGMENT, SEGMENTS, COUNT] = [0, 6, 7, 8, 9];
 
 /** The end of the file, where the next batch is appended. */
@@ -37,36 +43,36 @@ export interface BatchEnd {
   readonly trimMark: number;
 }
 
-export class JournalPen {
+export class WriteLock {
   readonly #words: Int32Array;
   readonly #end: Float64Array;
 
   /** `buffer` is the sequencer's buffer. */
   constructor(buffer: SharedArrayBuffer) {
-    this.#words = new Int32Array(buffer, JOURNAL_PEN_OFFSET, 2);
-    this.#end = new Float64Array(buffer, JOURNAL_PEN_OFFSET + LONG_BYTES, COUNT);
+    this.#words = new Int32Array(buffer, WRITE_LOCK_OFFSET, 2);
+    this.#end = new Float64Array(buffer, WRITE_LOCK_OFFSET + LONG_BYTES, COUNT);
   }
 
   holder(): number {
-    return Atomics.load(this.#words, PEN);
+    return Atomics.load(this.#words, HOLDER);
   }
 
   /**
    * Transfers the lock, and returns false if `from` does not hold it. This publishes the end of the file,
-   * and pairs with the next holder's pass().
+   * and pairs with the next holder's transfer().
    */
-  pass(from: number, to: number): boolean {
-    return Atomics.compareExchange(this.#words, PEN, from, to) === from;
+  transfer(from: number, to: number): boolean {
+    return Atomics.compareExchange(this.#words, HOLDER, from, to) === from;
   }
 
   /** Sets a hint that the journal is waiting. Without it, a busy caller could starve the journal. */
-  want(isWanted: boolean): void {
+  setWanted(isWanted: boolean): void {
     Atomics.store(this.#words, WANTED, isWanted ? 1 : 0);
   }
 
   /** True if the lock is free and the journal is not waiting for it, so a caller may take it. */
-  get isOffered(): boolean {
-    return this.holder() === Pen.FREE && Atomics.load(this.#words, WANTED) === 0;
+  get isAvailable(): boolean {
+    return this.holder() === WriteLockState.FREE && Atomics.load(this.#words, WANTED) === 0;
   }
 
   // The members below use plain accesses, so the caller must hold the lock.

@@ -52,10 +52,10 @@ class Bench {
     this.lane = new Lane(thread, { epoch: 3, from: FROM, chains: range }, 8);
     sequencer.setBuilt(1);
     sequencer.setTail(FROM);
-    this.look();
+    this.reopen();
   }
 
-  look(limit = FROM + 60): void {
+  reopen(limit = FROM + 60): void {
     this.lane.open(this.threads.notices(), limit);
   }
 
@@ -115,11 +115,11 @@ lanes(
     const bench = new Bench();
     bench.threads.notice();
     assert.is(bench.append('one', [7]), DECLINED);
-    bench.look(FROM);
+    bench.reopen(FROM);
     assert.is(bench.append('one', [7]), DECLINED);
     bench.lane.close();
     assert.is(bench.append('one', [7]), DECLINED);
-    bench.look();
+    bench.reopen();
     assert.equal([bench.sequencer.tail(), bench.sequencer.streamsKnown], [FROM, 0]);
     let appended = 0;
     while (bench.append('x'.repeat(1000)) !== DECLINED) appended++;
@@ -138,9 +138,9 @@ lanes('declines positions below its range, which are written elsewhere', () => {
 
 lanes('declines once the disk rejects entries', () => {
   const bench = new Bench();
-  bench.sequencer.refuse(0);
+  bench.sequencer.setRejectReason(0);
   assert.is(bench.append('one'), FROM, 'it has taken them all the time');
-  bench.sequencer.refuse(34);
+  bench.sequencer.setRejectReason(34);
   assert.is(bench.append('two'), DECLINED);
 });
 

@@ -60,7 +60,7 @@ logUsage('adds to a measurement what has changed since it began', () => {
   const usage = usageOf(10);
   usage.noteBulkRemoval();
   assert.ok(usage.data().hasBulkRemovals);
-  const moment = usage.moment();
+  const moment = usage.snapshot();
   usage.add(300, 10);
   usage.track(40, 100);
   usage.setMeasured(5000, moment);

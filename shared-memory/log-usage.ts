@@ -38,7 +38,7 @@ const SAMPLES = 2 ** 16;
  */
 export const SAMPLES_UNBOUNDED = 2 ** 22;
 /** The largest step must stay below the window and the backlog, which are measured in steps. */
-const [STEP_MIN, STEP_USUAL, STEP_MAX] = [256, 256 * 1024, 1024 * 1024];
+const [STEP_MIN, STEP_DEFAULT, STEP_MAX] = [256, 256 * 1024, 1024 * 1024];
 const STEPS_PER_LIMIT = 256;
 /** The ring covers several times the history, since checkpoints lie between the changes. */
 const HISTORIES_PER_RING = 8;
@@ -54,14 +54,14 @@ export function allocateUsage(
   const forHistory = Number.isFinite(historyBytes)
     ? (historyBytes * HISTORIES_PER_RING) / samples
     : 0;
-  const step = Math.min(limit / STEPS_PER_LIMIT, STEP_MAX, Math.max(STEP_USUAL, forHistory));
+  const step = Math.min(limit / STEPS_PER_LIMIT, STEP_MAX, Math.max(STEP_DEFAULT, forHistory));
   storeLong(longs, STEP, ceilPowerOfTwo(Math.max(STEP_MIN, step)));
   storeLong(longs, LIMIT, Number.isFinite(limit) ? limit : 0);
   return buffer;
 }
 
 /** A snapshot of the counters, taken at the moment that a measurement of the data refers to. */
-export interface UsageMoment {
+export interface UsageSnapshot {
   readonly total: number;
   readonly growth: number;
   readonly bytes: number;
@@ -175,7 +175,7 @@ export class LogUsage {
     Atomics.add(this.#longs, BULK_REMOVALS, 1n);
   }
 
-  moment(): UsageMoment {
+  snapshot(): UsageSnapshot {
     return {
       total: this.total(),
       growth: loadLong(this.#longs, TRACKED_GROWTH),
@@ -184,16 +184,16 @@ export class LogUsage {
     };
   }
 
-  /** Records that the data occupied `dataBytes` at `moment`. Among concurrent calls, the last one wins. */
-  setMeasured(dataBytes: number, moment: UsageMoment): void {
-    storeLong(this.#longs, BASE_DATA, Math.round(dataBytes) - moment.growth);
-    storeLong(this.#longs, BASE_BYTES, moment.total - moment.bytes);
-    storeLong(this.#longs, BASE_REMOVALS, moment.removals);
-    storeLong(this.#longs, MEASURED_TOTAL, moment.total);
+  /** Records that the data occupied `dataBytes` at `snapshot`. Among concurrent calls, the last one wins. */
+  setMeasured(dataBytes: number, snapshot: UsageSnapshot): void {
+    storeLong(this.#longs, BASE_DATA, Math.round(dataBytes) - snapshot.growth);
+    storeLong(this.#longs, BASE_BYTES, snapshot.total - snapshot.bytes);
+    storeLong(this.#longs, BASE_REMOVALS, snapshot.removals);
+    storeLong(this.#longs, MEASURED_TOTAL, snapshot.total);
   }
 
   data(): DataEstimate {
-    const { total, growth, bytes, removals } = this.moment();
+    const { total, growth, bytes, removals } = this.snapshot();
     return {
       bytes: Math.max(0, loadLong(this.#longs, BASE_DATA) + growth),
       untrackedBytes: Math.max(0, total - bytes - loadLong(this.#longs, BASE_BYTES)),

@@ -15,7 +15,7 @@ export class PayloadCopy {
   /** Allocated by the first load(), because many passes over the log load nothing. */
   bytes: Buffer = Buffer.allocUnsafeSlow(0);
   fields = new DataView(this.bytes.buffer);
-  /** The range of the payload loaded last. The next load() overwrites it unless keep() was called. */
+  /** The range of the payload loaded last. The next load() overwrites it unless retain() was called. */
   start = 0;
   end = 0;
   /** The offset for the next payload. The bytes below it belong to retained payloads. */
@@ -46,8 +46,8 @@ export class PayloadCopy {
     if (payloadBytes > this.#bytesMax) return false;
     const length = Math.max(0, Math.min(end, payloadBytes) - start);
     if (this.#next + length > this.bytes.length) {
-      const roomy = Math.min(2 * length, this.#bytesMax);
-      this.bytes = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, roomy));
+      const capacity = Math.min(2 * length, this.#bytesMax);
+      this.bytes = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, capacity));
       this.fields = new DataView(this.bytes.buffer);
       this.#next = 0;
     }
@@ -62,7 +62,7 @@ export class PayloadCopy {
    * Protects the bytes of the payload loaded last from being overwritten. The result may be this object, so
    * read its fields before the next load().
    */
-  keep(): Payload {
+  retain(): Payload {
     const length = this.end - this.start;
     if (length <= CHUNK_BYTES / 4) {
       // Keep the next payload aligned like the entries in shared memory, which makes copying faster.

@@ -3,9 +3,9 @@ import * as assert from 'uvu/assert';
 import {
   allocateProcessTable,
   firstIncarnation,
+  type LivenessReport,
   PROCESS_NUMBERS,
   ProcessTable,
-  type Survivors,
 } from './process-table.ts';
 
 const processTable = suite('process table');
@@ -17,21 +17,21 @@ processTable('reports the live processes, their count, and the highest number ev
   const [gateway, thread] = [new ProcessTable(buffer), new ProcessTable(buffer)];
   assert.equal([thread.count(), thread.highest()], [0, 0]);
   for (const living of [[1, 31, 32, HIGHEST], [32, 33], []]) {
-    gateway.setLiving(new Map(living.map((process) => [process, undefined])));
+    gateway.setLiveProcesses(new Map(living.map((process) => [process, undefined])));
     const found = Array.from({ length: PROCESS_NUMBERS }, (_, i) => i).filter(
-      (process) => thread.lifeOf(firstIncarnation(process) + 1, 0) === 'alive',
+      (process) => thread.sessionState(firstIncarnation(process) + 1, 0) === 'alive',
     );
     assert.equal([found, thread.count(), thread.highest()], [living, living.length, HIGHEST]);
   }
 });
 
-type Said = readonly [process: number, upTo?: number, living?: Survivors['living']];
+type Said = readonly [process: number, upTo?: number, living?: LivenessReport['living']];
 
 /** Threads are numbered within their process here. */
 function tables() {
   const buffer = allocateProcessTable();
   const [gateway, reader] = [new ProcessTable(buffer), new ProcessTable(buffer)];
-  const survivorsOf = ([process, upTo, living = []]: Said): Survivors | undefined => {
+  const survivorsOf = ([process, upTo, living = []]: Said): LivenessReport | undefined => {
     const first = firstIncarnation(process);
     if (upTo === undefined) return undefined;
     return {
@@ -41,9 +41,9 @@ function tables() {
   };
   return {
     say: (...all: Said[]) =>
-      gateway.setLiving(new Map(all.map((said) => [said[0], survivorsOf(said)]))),
+      gateway.setLiveProcesses(new Map(all.map((said) => [said[0], survivorsOf(said)]))),
     lifeOf: (process: number, thread: number, session = 0) =>
-      reader.lifeOf(firstIncarnation(process) + thread, session),
+      reader.sessionState(firstIncarnation(process) + thread, session),
   };
 }
 

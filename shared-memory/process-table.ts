@@ -19,7 +19,7 @@ import { isEarlierSession } from './view-table.ts';
 import { CACHE_LINE_BYTES, loadLong, storeLong, WORD_BYTES } from './words.ts';
 
 /** A process's report of its live threads. An outdated report is incomplete, but never wrong. */
-export interface Survivors {
+export interface LivenessReport {
   /** The highest incarnation that the report covers. A covered thread is alive only if it is in `living`. */
   readonly upTo: number;
   /** Each live thread with the number of its current session. All its earlier sessions have ended. */
@@ -30,13 +30,13 @@ export interface Survivors {
  * 'ended' means that the session has ended but its thread is alive. 'dead' means that the thread has
  * exited.
  */
-export type SessionLife = 'alive' | 'ended' | 'dead';
+export type SessionState = 'alive' | 'ended' | 'dead';
 
 export const PROCESS_NUMBERS = 2 ** 15;
 /** The low bits of an incarnation, which number the threads that a process starts during one run. */
 const THREAD_BITS = 16;
 /** Incarnations reserved for actor threads that replace dead ones. */
-const SPARE_NUMBERS = 2 ** 10;
+const RESERVED_INCARNATIONS = 2 ** 10;
 
 const VERSION = 2;
 const HIGHEST = 3;
@@ -45,7 +45,7 @@ const PROCESS_WORDS = 3;
 /** The maximum number of threads in a list, across all processes. */
 const THREADS_MAX = 2 ** 15;
 const LIST_WORDS = 1 + PROCESS_WORDS * PROCESS_NUMBERS + 2 * THREADS_MAX;
-const NOTHING_SAID: Survivors = { upTo: -1, living: [] };
+const EMPTY_REPORT: LivenessReport = { upTo: -1, living: [] };
 
 /** Maps a process number to its `upTo` and to the current session of each live thread. */
 type Known = Map<number, readonly [upTo: number, sessions: ReadonlyMap<number, number>]>;
@@ -59,8 +59,8 @@ export function firstIncarnation(process: number): number {
  * Returns whether another thread may attach after `numbered` incarnations were issued. Beyond that limit,
  * incarnations would overflow into the next process number.
  */
-export function hasNumbers(numbered: number): boolean {
-  return numbered % 2 ** THREAD_BITS < 2 ** THREAD_BITS - SPARE_NUMBERS;
+export function hasIncarnationsLeft(numbered: number): boolean {
+  return numbered % 2 ** THREAD_BITS < 2 ** THREAD_BITS - RESERVED_INCARNATIONS;
 }
 
 export function processOf(incarnation: number): number {
@@ -92,7 +92,7 @@ export class ProcessTable {
   }
 
   /** Returns the state of a thread's session, according to the reports received so far. */
-  lifeOf(incarnation: number, session: number): SessionLife {
+  sessionState(incarnation: number, session: number): SessionState {
     const known = this.#read().get(processOf(incarnation));
     if (known === undefined) return 'dead';
     const [upTo, sessions] = known;
@@ -110,13 +110,14 @@ export class ProcessTable {
    * Publishes the live processes and their reports. A report that does not fit is treated as absent. Only
    * the gateway may call it.
    */
-  setLiving(processes: ReadonlyMap<number, Survivors | undefined>): void {
+  setLiveProcesses(processes: ReadonlyMap<number, LivenessReport | undefined>): void {
     const version = (Atomics.load(this.#words, VERSION) + 1) | 0;
     const first = listAt(version);
-    let [at, room] = [first, THREADS_MAX];
-    for (const [process, said] of processes) {
-      const { upTo, living } = said && said.living.length <= room ? said : NOTHING_SAID;
-      room -= living.length;
+    let [at, capacityLeft] = [first, THREADS_MAX];
+    for (const [process, report] of processes) {
+      const { upTo, living } =
+        report && report.living.length <= capacityLeft ? report : EMPTY_REPORT;
+      capacityLeft -= living.length;
       const words = [process, upTo, living.length, ...living.flat()];
       for (const word of words) Atomics.store(this.#words, ++at, word);
     }
@@ -136,7 +137,7 @@ export class ProcessTable {
   }
 
   /** Records until when this process's lease is safe, in monotonicMs() time. Only the gateway may call it. */
-  livesUntil(ms: number): void {
+  setSafeUntil(ms: number): void {
     storeLong(this.#longs, 0, Math.floor(ms * 1000));
   }
 

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Quiescence } from './quiescence.ts';
-import { announce, inFlight, leave } from './testing/flights.ts';
+import { enterFlight, inFlight, leaveFlight } from './testing/flights.ts';
 import { allocateThreadTable, ThreadTable } from './thread-table.ts';
 
 const THREADS = 4;
@@ -17,29 +17,29 @@ function fresh(): [Quiescence, ThreadTable] {
 quiescence('has passed when no thread was in flight', () => {
   const [wait, table] = fresh();
   wait.begin();
-  announce(table, 0);
+  enterFlight(table, 0);
   assert.ok(wait.passed(), 'later flights are not waited for');
 });
 
 quiescence('waits for every thread that was in flight', () => {
   const [wait, table] = fresh();
-  announce(table, 0);
-  announce(table, 3);
+  enterFlight(table, 0);
+  enterFlight(table, 3);
   wait.begin();
   assert.not.ok(wait.passed());
-  leave(table, 0);
+  leaveFlight(table, 0);
   assert.not.ok(wait.passed());
-  leave(table, 3);
+  leaveFlight(table, 3);
   assert.ok(wait.passed());
 });
 
 quiescence('does not wait for the next operation of the same thread', () => {
   const [wait, table] = fresh();
-  announce(table, 2);
+  enterFlight(table, 2);
   wait.begin();
   assert.not.ok(wait.passed());
-  leave(table, 2);
-  announce(table, 2);
+  leaveFlight(table, 2);
+  enterFlight(table, 2);
   assert.ok(wait.passed());
 });
 
@@ -47,7 +47,7 @@ quiescence('stays passed until begin() is called again', () => {
   const [wait, table] = fresh();
   wait.begin();
   assert.ok(wait.passed());
-  announce(table, 1);
+  enterFlight(table, 1);
   assert.ok(wait.passed());
   wait.begin();
   assert.not.ok(wait.passed());
@@ -56,7 +56,7 @@ quiescence('stays passed until begin() is called again', () => {
 quiescence('does not wait for a thread that died in flight', () => {
   const [wait, table] = fresh();
   table.claim(1, 2);
-  announce(table, 1);
+  enterFlight(table, 1);
   wait.begin();
   assert.not.ok(wait.passed());
   table.markExited(1, table.incarnation(1));
@@ -66,23 +66,23 @@ quiescence('does not wait for a thread that died in flight', () => {
 quiescence('does not wait for the next tenant of an index whose thread died in flight', () => {
   const [wait, table] = fresh();
   table.claim(1, 2);
-  announce(table, 1);
+  enterFlight(table, 1);
   wait.begin();
   table.release(1);
   table.claim(1, 2);
-  announce(table, 1);
+  enterFlight(table, 1);
   assert.ok(wait.passed());
 });
 
 quiescence('waits again from now when it is begun again', () => {
   const [wait, table] = fresh();
-  announce(table, 0);
+  enterFlight(table, 0);
   wait.begin();
-  leave(table, 0);
-  announce(table, 1);
+  leaveFlight(table, 0);
+  enterFlight(table, 1);
   wait.begin();
   assert.not.ok(wait.passed());
-  leave(table, 1);
+  leaveFlight(table, 1);
   assert.ok(wait.passed());
 });
 
@@ -103,9 +103,9 @@ quiescence('passes exactly when the flights at the time of begin() have ended', 
         } else if (step === 'look') {
           assert.is(wait.passed(), awaited.size === 0);
         } else if (!inFlight(table, thread)) {
-          announce(table, thread);
+          enterFlight(table, thread);
         } else {
-          leave(table, thread);
+          leaveFlight(table, thread);
           awaited.delete(thread);
         }
       }

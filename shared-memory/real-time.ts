@@ -103,35 +103,35 @@ export const { clearTimeout, clearTimeout: clearInterval } = timers;
 const ownContext = new AsyncResource('tangolog');
 
 /** Runs `begin` in this module's own async context. Use it to start work that outlives its caller. */
-export function apart<T>(begin: () => T): T {
+export function inRootContext<T>(begin: () => T): T {
   return ownContext.runInAsyncScope(begin);
 }
 
 export function setTimeout(callback: Callback, ms: number): Timer {
-  return apart(() => timers.setTimeout(callback, ms));
+  return inRootContext(() => timers.setTimeout(callback, ms));
 }
 
 export function setInterval(callback: Callback, ms: number): Timer {
-  return apart(() => timers.setInterval(callback, ms));
+  return inRootContext(() => timers.setInterval(callback, ms));
 }
 
 export function setImmediate(callback: Callback): void {
-  apart(() => timers.setImmediate(callback));
+  inRootContext(() => timers.setImmediate(callback));
 }
 
-/** The time of the first call of turnMs() in the current event-loop tick. */
-let turnBeganMs: number | undefined;
+/** The time of the first call of tickElapsedMs() in the current event-loop tick. */
+let tickStartMs: number | undefined;
 
 /** Returns the milliseconds since the first call of this function in the current event-loop tick. */
-export function turnMs(): number {
+export function tickElapsedMs(): number {
   const now = performance.now();
-  if (turnBeganMs === undefined) {
-    turnBeganMs = now;
+  if (tickStartMs === undefined) {
+    tickStartMs = now;
     setImmediate(() => {
-      turnBeganMs = undefined;
+      tickStartMs = undefined;
     });
   }
-  return now - turnBeganMs;
+  return now - tickStartMs;
 }
 
 const settled = Promise.resolve();
@@ -141,7 +141,7 @@ export function queueMicrotask(task: Callback): void {
 }
 
 /** Resolves after `ms`, or as soon as the signal is aborted. The timer does not keep the thread alive. */
-export function unheldDelay(ms: number, signal: AbortSignal): Promise<void> {
+export function unrefDelay(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();
     const done = (): void => {

@@ -127,7 +127,7 @@ sequencer('keeps the lock of a dead owner until it is broken with that incarnati
 sequencer('stays locked forever after the log is migrated', () => {
   const memory = fresh();
   memory.tryLock(7);
-  memory.lockForEver();
+  memory.lockPermanently();
   assert.not(memory.breakLock(7));
   assert.not(memory.breakLock(memory.lockOwner()));
   assert.not(memory.tryLock(8));
@@ -208,8 +208,8 @@ sequencer('has capacity for the configured number of streams', () => {
   for (const streamsMax of [1, 2, 3, 48, 100]) {
     const memory = fresh(streamsMax);
     for (let stream = 0; stream < streamsMax; stream++) {
-      assert.ok(memory.hasRoomFor(streamsMax - stream));
-      assert.not(memory.hasRoomFor(streamsMax - stream + 1));
+      assert.ok(memory.hasCapacityFor(streamsMax - stream));
+      assert.not(memory.hasCapacityFor(streamsMax - stream + 1));
       assert.is(memory.findStream(stream, true), stream);
     }
     assert.is(memory.findStream(streamsMax, true), -1, 'full');
@@ -235,10 +235,10 @@ sequencer('distinguishes streams that share a bucket', () => {
 
 sequencer('starts unknown and new streams at the position before the history start', () => {
   const memory = fresh();
-  assert.is(memory.firstEarlier(), -1);
+  assert.is(memory.initialBackpointer(), -1);
   assert.equal(positionsOf(memory, add(memory, 1)), NONE);
   memory.resetStreams(2 ** 35);
-  assert.is(memory.firstEarlier(), 2 ** 35 - 1);
+  assert.is(memory.initialBackpointer(), 2 ** 35 - 1);
   const record = add(memory, 1);
   assert.equal(positionsOf(memory, record), [2 ** 35 - 1, -1, -1, -1]);
   grant(memory, 1, 2 ** 35 + 4);
@@ -252,7 +252,7 @@ sequencer('forgets every stream on a reset, and uses its memory again', () => {
   for (let stream = 0; stream < 6; stream++) add(memory, stream, stream);
   memory.resetStreams(0);
   assert.is(memory.streamsKnown, 0);
-  assert.ok(memory.hasRoomFor(6));
+  assert.ok(memory.hasCapacityFor(6));
   for (let stream = 0; stream < 6; stream++) assert.is(memory.findStream(stream, false), -1);
   // Add the same streams in another order, so that old records get different buckets.
   const again = [5, 3, 1, 0, 2, 4];
@@ -375,7 +375,7 @@ sequencer('behaves like a Map for any sequence of operations', () => {
         for (const step of steps) {
           take(memory, model, step);
           assert.is(memory.streamsKnown, model.streams.size);
-          assert.is(memory.firstEarlier(), Math.max(-1, model.historyStart - 1));
+          assert.is(memory.initialBackpointer(), Math.max(-1, model.historyStart - 1));
         }
         [...model.streams].forEach(([stream, positions], record) => {
           assert.is(memory.findStream(stream, false), record);

@@ -11,23 +11,23 @@ interface SequencerSizes {
   readonly backpointers: number;
   readonly streamsMax: number;
   /** The length of the grant ring (grant-ring.ts). Must be a power of two. */
-  readonly grantsKept?: number;
+  readonly grantRingLength?: number;
 }
 
 export function allocateSequencer(sizes: SequencerSizes): SharedArrayBuffer {
-  const { backpointers: k, streamsMax, grantsKept = 2 ** 16 } = sizes;
+  const { backpointers: k, streamsMax, grantRingLength = 2 ** 16 } = sizes;
   assert(
     k >= layout.BACKPOINTERS_MIN && k <= layout.BACKPOINTERS_MAX && k % 4 === 0,
     'the number of backpointers must be 4, 8, 12 or 16',
   );
   const indexCapacity = ceilPowerOfTwo(Math.max(2, Math.ceil(streamsMax / LOAD_FACTOR)));
   const { grantsOffset } = sequencerParts(indexCapacity, streamsMax, k);
-  const buffer = new SharedArrayBuffer(grantsOffset + grantsKept * WORD_BYTES);
+  const buffer = new SharedArrayBuffer(grantsOffset + grantRingLength * WORD_BYTES);
   const words = new Int32Array(buffer);
   words[layout.BACKPOINTERS] = k;
   words[layout.STREAM_CAPACITY] = streamsMax;
   words[layout.INDEX_CAPACITY] = indexCapacity;
-  words[layout.GRANTS_KEPT] = grantsKept;
+  words[layout.GRANT_RING_LENGTH] = grantRingLength;
   return buffer;
 }
 

@@ -52,7 +52,7 @@ export class SharedFile {
   /**
    * Records that the durable batch `number`, which starts at position `first`, may trim earlier positions.
    */
-  noteTrims(number: number, first: number): void {
+  recordTrims(number: number, first: number): void {
     raiseLong(this.#longs, TRIMS_BATCH, number);
     // Stored LAST, because readers load the position first.
     raiseLong(this.#longs, TRIMS_END, first);

@@ -45,7 +45,7 @@ function withAfterLoad<T>(moment: number, other: () => void, work: () => T): T {
 slots('are unwritten in fresh memory', () => {
   const unit = freshSlots();
   assert.is(unit.load(0), SlotWord.UNWRITTEN);
-  assert.is(unit.look(0), SlotOutcome.UNWRITTEN);
+  assert.is(unit.stateOf(0), SlotOutcome.UNWRITTEN);
   assert.is(unit.watermark(), 0);
   assert.is(unit.writtenLimit(), 0);
   assert.is(unit.addressLimit(), unit.count);
@@ -58,7 +58,7 @@ slots('do not overwrite a written slot', () => {
   assert.is(unit.tryWrite(3, REFERENCE + 1), SlotOutcome.WRITTEN);
   assert.is(unit.tryJunk(3), SlotOutcome.WRITTEN);
   assert.is(unit.load(3), REFERENCE);
-  assert.is(unit.look(3), SlotOutcome.WRITTEN);
+  assert.is(unit.stateOf(3), SlotOutcome.WRITTEN);
 });
 
 slots('reject a write or a second fill of a junk slot', () => {
@@ -66,7 +66,7 @@ slots('reject a write or a second fill of a junk slot', () => {
   assert.is(unit.tryJunk(3), SlotOutcome.OK);
   assert.is(unit.tryWrite(3, REFERENCE), SlotOutcome.JUNK);
   assert.is(unit.tryJunk(3), SlotOutcome.JUNK);
-  assert.is(unit.look(3), SlotOutcome.JUNK);
+  assert.is(unit.stateOf(3), SlotOutcome.JUNK);
 });
 
 slots('trim a value or junk permanently', () => {
@@ -76,7 +76,7 @@ slots('trim a value or junk permanently', () => {
   for (const address of [1, 2]) {
     assert.is(unit.tryTrim(address), SlotOutcome.OK);
     assert.is(unit.tryTrim(address), SlotOutcome.OK);
-    assert.is(unit.look(address), SlotOutcome.TRIMMED);
+    assert.is(unit.stateOf(address), SlotOutcome.TRIMMED);
     assert.is(unit.tryWrite(address, REFERENCE), SlotOutcome.TRIMMED);
     assert.is(unit.tryJunk(address), SlotOutcome.TRIMMED);
   }
@@ -100,7 +100,7 @@ slots('reject every address below the watermark', () => {
   unit.tryWrite(1, REFERENCE);
   unit.raiseWatermark(4);
   for (const address of [0, 1, 3]) {
-    assert.is(unit.look(address), SlotOutcome.TRIMMED);
+    assert.is(unit.stateOf(address), SlotOutcome.TRIMMED);
     assert.is(unit.tryWrite(address, REFERENCE), SlotOutcome.TRIMMED);
     assert.is(unit.tryJunk(address), SlotOutcome.TRIMMED);
     assert.is(unit.tryTrim(address), SlotOutcome.OK);
@@ -120,7 +120,7 @@ slots('are full one lap above the reclaimed limit', () => {
   assert.is(unit.tryWrite(unit.count - 1, REFERENCE), SlotOutcome.OK);
   assert.is(unit.tryWrite(unit.count, REFERENCE), SlotOutcome.FULL);
   assert.is(unit.tryJunk(unit.count), SlotOutcome.FULL);
-  assert.is(unit.look(unit.count), SlotOutcome.UNWRITTEN);
+  assert.is(unit.stateOf(unit.count), SlotOutcome.UNWRITTEN);
   assert.is(unit.writtenLimit(), unit.count, 'a refused address was not claimed');
   // The watermark alone frees nothing: someone may still be reading below it.
   unit.raiseWatermark(1);
@@ -134,16 +134,16 @@ slots('serve the next lap after they were reclaimed', () => {
   unit.reclaimSlots(3);
   assert.is(unit.addressLimit(), unit.count + 3);
   for (let address = unit.count; address < unit.count + 3; address++) {
-    assert.is(unit.look(address), SlotOutcome.UNWRITTEN);
+    assert.is(unit.stateOf(address), SlotOutcome.UNWRITTEN);
     assert.is(unit.tryWrite(address, REFERENCE + 1), SlotOutcome.OK);
-    assert.is(unit.look(address - unit.count), SlotOutcome.TRIMMED, 'the old lap stays trimmed');
+    assert.is(unit.stateOf(address - unit.count), SlotOutcome.TRIMMED, 'the old lap stays trimmed');
   }
   assert.is(unit.tryWrite(unit.count + 3, REFERENCE), SlotOutcome.FULL);
   assert.is(unit.load(3), REFERENCE, 'an address at the limit keeps its slot');
 });
 
 slots('never show a new address the word of the old lap', () => {
-  // Another thread reclaims right after any one of the loads that look() makes.
+  // Another thread reclaims right after any one of the loads that stateOf() makes.
   for (let moment = 0; moment < 3; moment++) {
     const unit = freshSlots();
     for (let address = 0; address < unit.count; address++) unit.tryWrite(address, REFERENCE);
@@ -151,7 +151,7 @@ slots('never show a new address the word of the old lap', () => {
     const outcome = withAfterLoad(
       moment,
       () => unit.reclaimSlots(1),
-      () => unit.look(unit.count),
+      () => unit.stateOf(unit.count),
     );
     assert.is(outcome, SlotOutcome.UNWRITTEN);
   }
@@ -169,7 +169,7 @@ slots('are reclaimed across the end of the array, and only up to the watermark',
   unit.reclaimSlots(start + 1);
   assert.is(unit.addressLimit(), start + 4 + unit.count, 'a lower limit changes nothing');
   for (let address = start; address < start + 4; address++) assert.is(unit.load(address), 0);
-  assert.is(unit.look(start + 4), SlotOutcome.WRITTEN);
+  assert.is(unit.stateOf(start + 4), SlotOutcome.WRITTEN);
 });
 
 slots('end the trimmed run after its last trimmed address', () => {
@@ -267,7 +267,7 @@ for (const start of [2 ** 31 - 3, 2 ** 32 - 3, 2 ** 40 - 3, 2 ** 52]) {
     }
     assert.is(unit.trimmedRunEnd(), start + 6);
     assert.is(unit.writtenLimit(), start + 6);
-    assert.is(unit.look(start - 1), SlotOutcome.TRIMMED);
+    assert.is(unit.stateOf(start - 1), SlotOutcome.TRIMMED);
     assert.is(unit.tryWrite(start + unit.count - 1, REFERENCE), SlotOutcome.OK);
     assert.is(unit.tryWrite(start + unit.count, REFERENCE), SlotOutcome.FULL);
   });
@@ -289,7 +289,7 @@ slots('forget an address permanently, whether or not it is written', () => {
   for (const address of [0, 1, 2]) {
     assert.is(unit.forget(address), SlotOutcome.OK);
     assert.is(unit.forget(address), SlotOutcome.OK);
-    assert.is(unit.look(address), SlotOutcome.TRIMMED);
+    assert.is(unit.stateOf(address), SlotOutcome.TRIMMED);
     assert.is(unit.tryWrite(address, REFERENCE), SlotOutcome.TRIMMED, 'a copy that comes late');
     assert.is(unit.tryJunk(address), SlotOutcome.TRIMMED);
   }
@@ -302,7 +302,7 @@ slots('forget nothing beyond the address limit, and succeed below the watermark'
   assert.is(unit.forget(8 + unit.count), SlotOutcome.FULL);
   assert.is(unit.writtenLimit(), 8);
   assert.is(unit.forget(7), SlotOutcome.OK);
-  assert.is(unit.look(7), SlotOutcome.TRIMMED);
+  assert.is(unit.stateOf(7), SlotOutcome.TRIMMED);
 });
 
 slots('forget a value that is written concurrently', () => {
@@ -318,7 +318,7 @@ slots('forget a value that is written concurrently', () => {
   } finally {
     Atomics.compareExchange = compareExchange;
   }
-  assert.is(unit.look(4), SlotOutcome.TRIMMED);
+  assert.is(unit.stateOf(4), SlotOutcome.TRIMMED);
 });
 
 slots('keep the highest of racing seals, whichever comes last', () => {
@@ -350,13 +350,13 @@ slots('keep the highest of racing seals, whichever comes last', () => {
 
 slots('report a pending reclaim from the trim until the reclaim', () => {
   const unit = freshSlots();
-  assert.not(unit.owesReclaim);
+  assert.not(unit.needsReclaim);
   unit.raiseWatermark(3);
-  assert.ok(unit.owesReclaim);
+  assert.ok(unit.needsReclaim);
   unit.reclaimSlots(2);
-  assert.ok(unit.owesReclaim);
+  assert.ok(unit.needsReclaim);
   unit.reclaimSlots(3);
-  assert.not(unit.owesReclaim);
+  assert.not(unit.needsReclaim);
 });
 
 /** Wipes from various states: the watermark before the wipe, and the watermark after it. */
@@ -380,11 +380,11 @@ for (const [before, after] of [
     unit.wipe(after);
     assert.equal([unit.watermark(), unit.writtenLimit()], [after, after]);
     assert.is(unit.addressLimit(), after + unit.count);
-    assert.not(unit.owesReclaim);
+    assert.not(unit.needsReclaim);
     for (let i = 0; i < unit.count; i++) {
-      assert.is(unit.look(after + i), SlotOutcome.UNWRITTEN, `address ${i} above the watermark`);
+      assert.is(unit.stateOf(after + i), SlotOutcome.UNWRITTEN, `address ${i} above the watermark`);
     }
-    if (after > 0) assert.is(unit.look(after - 1), SlotOutcome.TRIMMED);
+    if (after > 0) assert.is(unit.stateOf(after - 1), SlotOutcome.TRIMMED);
     assert.is(unit.tryWrite(after + unit.count - 1, REFERENCE), SlotOutcome.OK);
   });
 }
@@ -408,7 +408,7 @@ slots('are unwritten after a wipe that was interrupted anywhere and then repeate
     assert.equal([unit.watermark(), unit.writtenLimit()], [500, 500]);
     assert.is(unit.addressLimit(), 500 + unit.count);
     for (let i = 0; i < unit.count; i++) {
-      assert.is(unit.look(500 + i), SlotOutcome.UNWRITTEN, `died at store ${survives}: ${i}`);
+      assert.is(unit.stateOf(500 + i), SlotOutcome.UNWRITTEN, `died at store ${survives}: ${i}`);
     }
   }
 });
@@ -416,7 +416,7 @@ slots('are unwritten after a wipe that was interrupted anywhere and then repeate
 slots('are the same through every view on the buffer', () => {
   const buffer = allocateUnit(unitSizes(256 * 1024, 4096));
   new UnitMemory(buffer).slots.tryWrite(5, REFERENCE);
-  assert.is(new UnitMemory(buffer).slots.look(5), SlotOutcome.WRITTEN);
+  assert.is(new UnitMemory(buffer).slots.stateOf(5), SlotOutcome.WRITTEN);
 });
 
 slots.run();

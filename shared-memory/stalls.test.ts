@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { actorStalls, type Stalls, sessionStalls } from './stalls.ts';
+import { actorStallDetector, type StallDetector, sessionStallDetector } from './stalls.ts';
 import { allocateThreadTable, ThreadTable } from './thread-table.ts';
 import { allocateViewTable, ViewTable } from './view-table.ts';
 
@@ -8,19 +8,19 @@ const THREAD = 2;
 const ANNE = 7;
 const BERTA = 8;
 /** The number of polls in a session timeout, at 10 ms each. */
-const LOOKS = 20;
+const POLLS = 20;
 
 const stalls = suite('stalls');
 
 function watched(): {
   views: ViewTable;
-  looker: Stalls;
+  looker: StallDetector;
   look(times: number, who?: number): boolean;
 } {
   const views = new ViewTable(allocateViewTable(4));
-  const looker = sessionStalls(views, 200);
+  const looker = sessionStallDetector(views, 200);
   const look = (times: number, who = ANNE): boolean => {
-    for (let i = 0; i < times; i++) looker.look(THREAD, who);
+    for (let i = 0; i < times; i++) looker.poll(THREAD, who);
     return looker.stalledAt(THREAD, who) !== undefined;
   };
   return { views, looker, look };
@@ -30,35 +30,35 @@ stalls('a thread without a heartbeat for a whole session timeout is stalled', ()
   const { views, looker, look } = watched();
   const session = views.beginSession(THREAD);
   views.beat(THREAD, session);
-  assert.is(look(LOOKS), false, 'the first look has nothing to compare with');
+  assert.is(look(POLLS), false, 'the first look has nothing to compare with');
   assert.is(look(1), true);
   views.beat(THREAD, session);
   assert.is(views.endSession(THREAD, looker.stalledAt(THREAD, ANNE)!), false, 'it goes on');
   assert.is(look(1), false);
-  assert.is(look(LOOKS), true);
+  assert.is(look(POLLS), true);
   assert.is(views.endSession(THREAD, looker.stalledAt(THREAD, ANNE)!), true);
   assert.is(views.isLive(THREAD, session), false);
-  assert.is(look(2 * LOOKS), false, 'no thread has used the next one');
+  assert.is(look(2 * POLLS), false, 'no thread has used the next one');
 });
 
 stalls('an unused session never stalls, and each new thread starts afresh', () => {
   const { views, looker, look } = watched();
   const session = views.beginSession(THREAD);
-  assert.is(look(3 * LOOKS), false);
+  assert.is(look(3 * POLLS), false);
   views.beat(THREAD, session);
-  assert.is(look(LOOKS), false);
+  assert.is(look(POLLS), false);
   assert.is(look(1), true);
   assert.is(looker.stalledAt(THREAD, BERTA), undefined);
-  assert.is(look(LOOKS, BERTA), false);
+  assert.is(look(POLLS, BERTA), false);
 });
 
 stalls(
   'an actor thread gets longer for its first heartbeat, and its stall is reported once',
   () => {
     const threads = new ThreadTable(allocateThreadTable(4));
-    const looker = actorStalls(threads);
+    const looker = actorStallDetector(threads);
     const told = (who: number): number[] =>
-      [...new Array(100).keys()].filter(() => looker.look(THREAD, who) === 'stalled');
+      [...new Array(100).keys()].filter(() => looker.poll(THREAD, who) === 'stalled');
     assert.equal(told(ANNE), [60]);
     threads.beat(THREAD);
     assert.equal(told(ANNE), [6]);

@@ -4,10 +4,10 @@
  * may poll, each with its own Stalls instance.
  */
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
-import { hasBeaten, type ViewTable } from './view-table.ts';
+import { hasHeartbeat, type ViewTable } from './view-table.ts';
 
-const SESSION_LOOK_MS_MAX = 50;
-const LOOKS_PER_SESSION = 20;
+const SESSION_POLL_MS_MAX = 50;
+const POLLS_PER_SESSION = 20;
 /**
  * The number of polls that an actor thread may miss. More are allowed before its first heartbeat, because a
  * busy machine can take seconds to start a thread.
@@ -24,28 +24,28 @@ interface Seen {
 
 type Beats = (thread: ThreadIndex) => number;
 /** Returns how many polls may see an unchanged heartbeat. `isFirst` is true for the thread's first value. */
-type Patience = (beats: number, isFirst: boolean) => number;
+type MissLimit = (beats: number, isFirst: boolean) => number;
 
-export class Stalls {
+export class StallDetector {
   readonly #beatsOf: Beats;
-  readonly #patience: Patience;
+  readonly #missLimit: MissLimit;
   readonly #seen = new Map<ThreadIndex, Seen>();
 
-  constructor(beatsOf: Beats, patience: Patience) {
+  constructor(beatsOf: Beats, missLimit: MissLimit) {
     this.#beatsOf = beatsOf;
-    this.#patience = patience;
+    this.#missLimit = missLimit;
   }
 
   /**
    * Polls a thread. Returns 'alive' if its heartbeat has changed since the last poll, and otherwise
    * 'missed'. Returns 'stalled' once, at the poll that reaches the limit.
    */
-  look(thread: ThreadIndex, incarnation: number): 'alive' | 'missed' | 'stalled' {
+  poll(thread: ThreadIndex, incarnation: number): 'alive' | 'missed' | 'stalled' {
     const beats = this.#beatsOf(thread);
     const seen = this.#seen.get(thread);
     const isKnown = seen?.incarnation === incarnation;
     if (isKnown && seen.beats === beats) return --seen.left === 0 ? 'stalled' : 'missed';
-    this.#seen.set(thread, { incarnation, beats, left: this.#patience(beats, !isKnown) });
+    this.#seen.set(thread, { incarnation, beats, left: this.#missLimit(beats, !isKnown) });
     return 'alive';
   }
 
@@ -59,22 +59,24 @@ export class Stalls {
 /**
  * Creates a detector for actor threads. Each poll rings the doorbell, so a sleeping thread wakes and beats.
  */
-export function actorStalls(threads: ThreadTable): Stalls {
+export function actorStallDetector(threads: ThreadTable): StallDetector {
   const beatsOf: Beats = (thread) => {
     const beats = threads.heartbeat(thread);
-    threads.ring(thread);
+    threads.wake(thread);
     return beats;
   };
-  return new Stalls(beatsOf, (_beats, isFirst) => (isFirst ? MISSED_AT_FIRST_MAX : MISSED_MAX));
+  return new StallDetector(beatsOf, (_beats, isFirst) =>
+    isFirst ? MISSED_AT_FIRST_MAX : MISSED_MAX,
+  );
 }
 
-export function sessionLookMs(timeoutMs: number): number {
-  return Math.min(SESSION_LOOK_MS_MAX, timeoutMs / LOOKS_PER_SESSION);
+export function sessionPollMs(timeoutMs: number): number {
+  return Math.min(SESSION_POLL_MS_MAX, timeoutMs / POLLS_PER_SESSION);
 }
 
-/** Creates a detector for sessions, to be polled every sessionLookMs(). An unused session never stalls. */
-export function sessionStalls(views: ViewTable, timeoutMs: number): Stalls {
-  const looks = Math.ceil(timeoutMs / sessionLookMs(timeoutMs));
-  const patience: Patience = (beats) => (hasBeaten(beats) ? looks : Number.POSITIVE_INFINITY);
-  return new Stalls((thread) => views.beats(thread), patience);
+/** Creates a detector for sessions, to be polled every sessionPollMs(). An unused session never stalls. */
+export function sessionStallDetector(views: ViewTable, timeoutMs: number): StallDetector {
+  const polls = Math.ceil(timeoutMs / sessionPollMs(timeoutMs));
+  const missLimit: MissLimit = (beats) => (hasHeartbeat(beats) ? polls : Number.POSITIVE_INFINITY);
+  return new StallDetector((thread) => views.beats(thread), missLimit);
 }

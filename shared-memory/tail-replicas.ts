@@ -28,7 +28,7 @@ export class TailReplicas {
   }
 
   /** Loads the limits. Call it in a flight, after checking in that flight that the projection is current. */
-  look(): void {
+  loadLimits(): void {
     for (const one of this.#replicas) {
       one.lowest = one.unit.slots.watermark();
       one.end = one.unit.slots.addressLimit();
@@ -37,7 +37,7 @@ export class TailReplicas {
 
   /**
    * Locates the entry at `position`, and returns the replica whose reader now describes it. Returns
-   * undefined if the entry is not available. Call it in the same flight as look().
+   * undefined if the entry is not available. Call it in the same flight as loadLimits().
    */
   find(position: number): TailReplica | undefined {
     const relative = position - this.#from;

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { announce, inFlight, leave } from './testing/flights.ts';
+import { enterFlight, inFlight, leaveFlight } from './testing/flights.ts';
 import { within } from './testing/within.ts';
 import { allocateThreadTable, NO_THREAD, ThreadTable } from './thread-table.ts';
 import {
@@ -41,7 +41,7 @@ threadTable('is a table of free, idle threads in fresh memory', () => {
     assert.not(inFlight(table, thread));
     assert.is(table.incarnation(thread), 0);
     assert.is(table.heartbeat(thread), 0);
-    assert.not(table.attends(thread));
+    assert.not(table.isServing(thread));
   }
 });
 
@@ -110,24 +110,24 @@ threadTable('changes its membership version whenever a thread comes or goes', ()
 threadTable('counts flights, and is in flight while the count is odd', () => {
   const table = freshTable();
   const first = table.flight(1);
-  announce(table, 1);
+  enterFlight(table, 1);
   assert.ok(inFlight(table, 1));
   assert.not(inFlight(table, 0));
   assert.is(table.flight(1), first + 1);
-  leave(table, 1);
+  leaveFlight(table, 1);
   assert.not(inFlight(table, 1));
   assert.is(table.flight(1), first + 2);
-  announce(table, 1);
+  enterFlight(table, 1);
   assert.is(table.flight(1), first + 3);
 });
 
 threadTable('rejects entering a flight twice and leaving it twice', () => {
   const table = freshTable();
-  assert.throws(() => leave(table, 1), /must follow enter/);
-  announce(table, 1);
-  assert.throws(() => announce(table, 1), /must not start in flight/);
-  leave(table, 1);
-  assert.throws(() => leave(table, 1), /must follow enter/);
+  assert.throws(() => leaveFlight(table, 1), /must follow enter/);
+  enterFlight(table, 1);
+  assert.throws(() => enterFlight(table, 1), /must not start in flight/);
+  leaveFlight(table, 1);
+  assert.throws(() => leaveFlight(table, 1), /must follow enter/);
 });
 
 threadTable('counts flights across the wrap', () => {
@@ -135,10 +135,10 @@ threadTable('counts flights across the wrap', () => {
   const table = new ThreadTable(buffer);
   for (const count of [2 ** 31 - 2, -2]) {
     new Int32Array(buffer)[wordOf(2, FLIGHTS_OFFSET)] = count;
-    announce(table, 2);
+    enterFlight(table, 2);
     assert.ok(inFlight(table, 2));
     assert.is(table.flight(2), count + 1);
-    leave(table, 2);
+    leaveFlight(table, 2);
     assert.not(inFlight(table, 2));
     assert.is(table.flight(2), (count + 2) | 0);
   }
@@ -152,14 +152,14 @@ threadTable('clears the switches of a thread that left or died', () => {
   };
   for (const [name, clear] of Object.entries(clears)) {
     const thread = table.claim(0, THREADS);
-    announce(table, thread);
+    enterFlight(table, thread);
     const heard = table.prepareToSleep(thread);
-    table.setTurning(thread, true);
+    table.setActive(thread, true);
     const flight = table.flight(thread);
     clear(thread);
     assert.is(table.flight(thread), flight + 1, `${name} ends the flight`);
-    assert.not(table.attends(thread), name);
-    table.ring(thread);
+    assert.not(table.isServing(thread), name);
+    table.wake(thread);
     assert.is(table.prepareToSleep(thread), heard, `${name}: no thread rings a dead one`);
   }
 });
@@ -179,13 +179,13 @@ threadTable('does not affect the next tenant when an exit is reported late', () 
   const table = freshTable();
   const thread = table.claim(0, 1);
   const dead = table.incarnation(thread);
-  announce(table, thread);
+  enterFlight(table, thread);
   assert.ok(table.markExited(thread, dead));
   table.release(thread);
   assert.not(table.markExited(thread, dead), 'the index is free');
   assert.is(table.state(thread), FREE);
   assert.is(table.claim(0, 1), thread);
-  announce(table, thread);
+  enterFlight(table, thread);
   const version = table.membershipVersion();
   assert.not(table.markExited(thread, dead));
   assert.is(table.state(thread), ALIVE);
@@ -195,13 +195,13 @@ threadTable('does not affect the next tenant when an exit is reported late', () 
 
 threadTable('begins idle and awake for the next tenant, whatever the last one left', () => {
   const table = freshTable();
-  announce(table, 1);
+  enterFlight(table, 1);
   table.prepareToSleep(1);
   table.claim(1, 2);
   assert.not(inFlight(table, 1));
   const heard = table.prepareToSleep(1);
-  table.awake(1);
-  table.ring(1);
+  table.markAwake(1);
+  table.wake(1);
   assert.is(table.prepareToSleep(1), heard, 'a thread that is awake is not rung for');
 });
 
@@ -217,10 +217,10 @@ threadTable('tolerates setting the sleeping and active flags twice', () => {
     [true, 3],
   ] as const) {
     if (sleeping) table.prepareToSleep(1);
-    else table.awake(1);
+    else table.markAwake(1);
     assert.is(new Int32Array(buffer)[sleeps], expected);
-    table.setTurning(1, sleeping);
-    assert.is(table.attends(1), sleeping);
+    table.setActive(1, sleeping);
+    assert.is(table.isServing(1), sleeping);
   }
 });
 
@@ -236,14 +236,14 @@ threadTable('counts heartbeats and wake-ups across the wrap', () => {
   assert.is(table.heartbeat(2), -(2 ** 31));
   words[wordOf(2, DOORBELL_OFFSET)] = 2 ** 31 - 1;
   const heard = table.prepareToSleep(2);
-  table.ring(2);
+  table.wake(2);
   assert.is(table.sleepAsync(2, heard, LATEST_MS), undefined, 'it was heard across the wrap');
 });
 
 threadTable('loses no wake-up between the last poll and the sleep', () => {
   const table = freshTable();
   const heard = table.prepareToSleep(1);
-  table.ring(1);
+  table.wake(1);
   assert.is(table.sleepAsync(1, heard, LATEST_MS), undefined);
   // This must return immediately. Otherwise the test runner times out.
   table.sleep(1, heard, 2 ** 30);
@@ -256,10 +256,10 @@ threadTable('wakes a sleeping thread, and no other', async () => {
     const sleep = table.sleepAsync(thread, table.prepareToSleep(thread), LATEST_MS);
     return sleep?.then(() => woken.push(thread));
   });
-  table.ring(1);
+  table.wake(1);
   await within(LATEST_MS, 'thread 1 wakes', Promise.resolve(sleepers[1]));
   assert.equal(woken, [1]);
-  table.ringAll();
+  table.wakeAll();
   await within(LATEST_MS, 'all wake', Promise.all(sleepers));
   assert.equal(woken.sort(), [0, 1, 2]);
 });

@@ -128,8 +128,8 @@ unitMemory('is an empty unit after a wipe, from a watermark on, for epochs above
   assert.is(slots.sealedEpoch(), 7);
   assert.equal([slots.watermark(), slots.writtenLimit(), slots.addressLimit()], [20, 20, 84]);
   assert.is(chunks.freeCount(), SIZES.chunkCount, 'whichever thread leased one');
-  assert.is(slots.look(19), TRIMMED);
-  for (let address = 20; address < 84; address++) assert.is(slots.look(address), UNWRITTEN);
+  assert.is(slots.stateOf(19), TRIMMED);
+  for (let address = 20; address < 84; address++) assert.is(slots.stateOf(address), UNWRITTEN);
   assert.is(slots.tryWrite(83, REFERENCE), OK);
 });
 
@@ -145,7 +145,7 @@ unitMemory('counts its tenants, also those of a claimant that was taken over', (
   for (let tenancy = 1; tenancy <= 5; tenancy++) {
     unit.slots.tryWrite(unit.slots.watermark(), REFERENCE);
     assert.is(unit.wipe(10 * tenancy, tenancy), tenancy);
-    assert.is(unit.slots.look(10 * tenancy), UNWRITTEN);
+    assert.is(unit.slots.stateOf(10 * tenancy), UNWRITTEN);
   }
 });
 
@@ -168,7 +168,7 @@ unitMemory('lets readers of the previous unit detect a wipe before anything is c
     return store(...args);
   }) as typeof Atomics.store;
   try {
-    assert.is(slots.look(3), WRITTEN);
+    assert.is(slots.stateOf(3), WRITTEN);
     unit.wipe(0, 1);
   } finally {
     Atomics.store = store;

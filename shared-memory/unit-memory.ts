@@ -20,9 +20,9 @@ import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, WORD_BYTES } from './words.t
 export const UNIT_BYTES_MIN = 64 * 1024;
 /** The largest unit in which the byte offset of every entry fits in 31 bits. */
 export const UNIT_BYTES_MAX = 2 ** 31;
-const CHUNK_BYTES_USUAL = 256 * 1024;
+const CHUNK_BYTES_DEFAULT = 256 * 1024;
 const CHUNKS_MIN = 2;
-const CHUNKS_USUAL = 64;
+const CHUNKS_DEFAULT = 64;
 const BYTES_PER_SLOT = 64;
 /** Limits the per-thread overhead: each thread stores a few numbers for every chunk that a unit can have. */
 const CHUNKS_MAX = 8192;
@@ -57,11 +57,11 @@ export function fitsUnit(unitBytes: number, footprintMax: number): boolean {
 }
 
 function divideUnit(unitBytes: number, footprintMax: number) {
-  const usual = Math.min(CHUNK_BYTES_USUAL, ceilPowerOfTwo(unitBytes / CHUNKS_USUAL));
+  const preferred = Math.min(CHUNK_BYTES_DEFAULT, ceilPowerOfTwo(unitBytes / CHUNKS_DEFAULT));
   // Round up so that smaller entries can share a chunk, unless that would leave too few chunks.
-  const roomy = ceilPowerOfTwo(footprintMax);
-  const least = 2 * roomy > unitBytes / 2 ? alignUp(footprintMax, CACHE_LINE_BYTES) : roomy;
-  const chunkBytes = Math.max(least, usual);
+  const rounded = ceilPowerOfTwo(footprintMax);
+  const minimum = 2 * rounded > unitBytes / 2 ? alignUp(footprintMax, CACHE_LINE_BYTES) : rounded;
+  const chunkBytes = Math.max(minimum, preferred);
   const slotCount = Math.max(64, ceilPowerOfTwo(unitBytes / BYTES_PER_SLOT) / 2);
   return { slotCount, chunkBytes, chunkCount: chunksIn(unitBytes, slotCount, chunkBytes) };
 }
@@ -155,7 +155,7 @@ export class UnitMemory {
   /**
    * Pre-faults the pages for the bytes [start, end) of a chunk. It is safe while other threads write them.
    */
-  touch(chunk: number, start: number, end: number): void {
+  prefault(chunk: number, start: number, end: number): void {
     this.extendViews();
     const offset = this.chunks.chunkOffset(chunk);
     const first = (offset + start) / WORD_BYTES;

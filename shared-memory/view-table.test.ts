@@ -1,7 +1,13 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { within } from './testing/within.ts';
-import { allocateViewTable, NO_STATES, Right, STATES_COMING, ViewTable } from './view-table.ts';
+import {
+  AdvisoryLock,
+  allocateViewTable,
+  NO_STATES,
+  STATES_COMING,
+  ViewTable,
+} from './view-table.ts';
 
 const LATEST_MS = 10_000;
 
@@ -14,31 +20,31 @@ function freshTable(): ViewTable {
 viewTable('wakes every thread that waits for a change', async () => {
   const table = freshTable();
   const waits = [1, 2].map(() => table.waitAsync(table.prepareToWait(), LATEST_MS));
-  table.ring();
+  table.wakeWaiters();
   for (const wait of waits) assert.is(await within(LATEST_MS, 'the ring', wait ?? fail()), 'ok');
 });
 
 viewTable('loses no wake-up between prepareToWait() and the wait', () => {
   const table = freshTable();
   const heard = table.prepareToWait();
-  table.ring();
+  table.wakeWaiters();
   assert.is(table.waitAsync(heard, LATEST_MS), undefined);
 });
 
 viewTable('wakes a thread that began to wait during another wake-up', () => {
   const table = freshTable();
   const first = table.prepareToWait();
-  table.ring();
+  table.wakeWaiters();
   const second = table.prepareToWait();
   assert.is(table.waitAsync(first, LATEST_MS), undefined);
-  table.ring();
+  table.wakeWaiters();
   assert.is(table.waitAsync(second, LATEST_MS), undefined);
 });
 
 viewTable('does not ring while no thread waits, and ends a wait without a ring', async () => {
   const table = freshTable();
-  table.ring();
-  table.ring();
+  table.wakeWaiters();
+  table.wakeWaiters();
   const heard = table.prepareToWait();
   assert.is(heard, 0);
   const wait = table.waitAsync(heard, 1) ?? fail();
@@ -88,20 +94,20 @@ viewTable('session numbers and heartbeats wrap independently', () => {
 
 viewTable('gives a right to one thread at a time, and to another when its owner has died', () => {
   const table = freshTable();
-  const { CHECKPOINT, PRECEDENCE } = Right;
-  assert.ok(table.tryTake(CHECKPOINT, 5, () => true));
-  assert.not(table.tryTake(CHECKPOINT, 6, () => true));
-  assert.ok(table.tryTake(PRECEDENCE, 6, () => true));
-  assert.ok(table.tryTake(CHECKPOINT, 6, (incarnation) => incarnation !== 5));
-  table.give(CHECKPOINT, 5);
+  const { CHECKPOINT, PRECEDENCE } = AdvisoryLock;
+  assert.ok(table.tryLock(CHECKPOINT, 5, () => true));
+  assert.not(table.tryLock(CHECKPOINT, 6, () => true));
+  assert.ok(table.tryLock(PRECEDENCE, 6, () => true));
+  assert.ok(table.tryLock(CHECKPOINT, 6, (incarnation) => incarnation !== 5));
+  table.unlock(CHECKPOINT, 5);
   assert.is(table.owner(CHECKPOINT), 6, 'a thread that has lost it gives nothing back');
 });
 
 viewTable('returns the offer of a thread only for the matching mark', () => {
   const table = freshTable();
-  assert.is(table.wanted(), -1);
-  table.want(0);
-  assert.is(table.wanted(), 0);
+  assert.is(table.requestedStates(), -1);
+  table.requestStates(0);
+  assert.is(table.requestedStates(), 0);
   assert.is(table.offerOf(1, 0), undefined);
   table.offer(1, 0, 7);
   assert.is(table.offerOf(1, 0), 7);
@@ -119,10 +125,10 @@ viewTable(
   () => {
     let notices = 0;
     const table = new ViewTable(allocateViewTable(2), () => notices++);
-    assert.is(table.asked(), 0);
-    table.ask(2 ** 40);
-    table.ask(7);
-    assert.is(table.asked(), 2 ** 40);
+    assert.is(table.requestedCheckpoint(), 0);
+    table.requestCheckpoint(2 ** 40);
+    table.requestCheckpoint(7);
+    assert.is(table.requestedCheckpoint(), 2 ** 40);
     assert.is(notices, 2);
   },
 );
@@ -134,9 +140,9 @@ function fail(): never {
 viewTable('rings only for news that a thread waits for', () => {
   const table = freshTable();
   const heard = table.prepareToWait(0b001);
-  table.ring(0b110);
+  table.wakeWaiters(0b110);
   assert.is(table.prepareToWait(0b010), heard);
-  table.ring(0b001);
+  table.wakeWaiters(0b001);
   assert.is(table.prepareToWait(), heard + 1);
 });
 

@@ -81,7 +81,7 @@ export class WriteOnceRegisters {
     if (index < 0 || index >= this.count) return 'full';
     if (this.has(index)) return 'present';
     const encoded = new TextEncoder().encode(text);
-    const taken = this.#takeBytes(WORD_BYTES + alignUp(encoded.length, WORD_BYTES));
+    const taken = this.#allocate(WORD_BYTES + alignUp(encoded.length, WORD_BYTES));
     if (taken < 0) return 'full';
     const start = this.#areaOffset + taken;
     this.#words[start / WORD_BYTES] = encoded.length;
@@ -94,7 +94,7 @@ export class WriteOnceRegisters {
   }
 
   /** Permanently allocates `size` bytes of the area. Returns their offset, or -1 if too few are left. */
-  #takeBytes(size: number): number {
+  #allocate(size: number): number {
     for (;;) {
       const taken = Atomics.load(this.#words, BYTES_TAKEN);
       if (taken + size > this.areaBytes) return -1;

@@ -2,7 +2,7 @@
 import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
-import { type LockOptions, lockWith, TangoLock } from './lock/tango-lock.ts';
+import { type LockOptions, openLockWithOptions, TangoLock } from './lock/tango-lock.ts';
 import type { MapOptions } from './map/map-options.ts';
 import { TangoLogMap } from './map/tango-log-map.ts';
 import { TangoMap } from './map/tango-map.ts';
@@ -36,12 +36,12 @@ export function openMap<K, V>(
   return from.object<TangoMap<K, V>>(TangoMap, name, options);
 }
 
-/** Opens a lock. All locks are stored in one object, so lockWith() applies the options, not object(). */
+/** Opens a lock. All locks are stored in one object, so openLockWithOptions() applies the options, not object(). */
 export function openLock(
   from: ObjectOpener,
   name: string,
   options: LockOptions | undefined,
 ): Promise<TangoLock> {
   if (options === undefined) return from.object(TangoLock, name);
-  return lockWith(options, () => from.object(TangoLock, name));
+  return openLockWithOptions(options, () => from.object(TangoLock, name));
 }

@@ -1,5 +1,5 @@
 /** The result of `tango.at()`: read-only access to the objects at one position of the log. */
-import { keepName } from '../common/tango-error.ts';
+import { setClassName } from '../common/tango-error.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
@@ -37,7 +37,7 @@ import { TangoSet } from './set/tango-set.ts';
  */
 export class TangoSnapshot {
   static {
-    keepName(TangoSnapshot, 'TangoSnapshot');
+    setClassName(TangoSnapshot, 'TangoSnapshot');
   }
 
   readonly #snapshot: ObjectsAt;

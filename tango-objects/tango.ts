@@ -4,12 +4,12 @@
  */
 
 import { checkKeys, invalid } from '../common/arguments.ts';
-import { refuseDeno } from '../common/other-runtimes.ts';
-import { keepName, TangoError } from '../common/tango-error.ts';
+import { throwIfDeno } from '../common/other-runtimes.ts';
+import { setClassName, TangoError } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
 import type { FeedIterable } from '../runtime/log/feed.ts';
-import { inTurns, runInTurns } from '../runtime/log/turns.ts';
+import { runTimeSliced, timeSliced } from '../runtime/log/turns.ts';
 import { checkName } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
@@ -18,7 +18,7 @@ import type { OpenOptions } from '../runtime/options/open-options.ts';
 import { Tango as TangoOfLog } from '../runtime/tango.ts';
 import type { TangoHandle, TangoParts } from '../runtime/tango-handle.ts';
 import { createMembers, type PoolMembers, stopMembers } from '../shared-memory/pool-members.ts';
-import { apart } from '../shared-memory/real-time.ts';
+import { inRootContext } from '../shared-memory/real-time.ts';
 import { BUILT_IN_CLASSES } from './built-in-types.ts';
 import { TangoCounter } from './counter/tango-counter.ts';
 import {
@@ -71,13 +71,13 @@ export interface ExportOptions {
  */
 export class Tango extends TangoOfLog {
   static {
-    keepName(Tango, 'Tango');
+    setClassName(Tango, 'Tango');
   }
 
   readonly #pools = new Set<Pick<TangoPool, 'maxThreads' | 'stats' | 'close' | 'stopJobs'>>();
   #closing: Promise<void> | undefined;
   /** The threads that were attached when this thread closed the log as its owner. */
-  #endedThreads: readonly number[] = [];
+  #threadsAtClose: readonly number[] = [];
 
   /** @internal Use `open` or `attach`. */
   constructor(parts: TangoParts) {
@@ -100,12 +100,12 @@ export class Tango extends TangoOfLog {
     // Called only because it throws if the log is closed.
     this.log.tailSync();
     if (this.#closing !== undefined) throw new TangoError('ERR_CLOSED', 'the log is closed');
-    refuseDeno('a pool');
+    throwIfDeno('a pool');
     const { attachMax } = this.handle.buffers.sizes;
-    const room = attachMax - this.#expectedThreads();
-    const checked = checkPoolOptions(options, room);
-    if (checked.maxThreads > room) {
-      const text = `a pool must not have more threads than may still attach: ${room} of attachMax`;
+    const freeSlots = attachMax - this.#expectedThreads();
+    const checked = checkPoolOptions(options, freeSlots);
+    if (checked.maxThreads > freeSlots) {
+      const text = `a pool must not have more threads than may still attach: ${freeSlots} of attachMax`;
       const sizes = `maxThreads=${checked.maxThreads}, attachMax=${attachMax}`;
       throw new TangoError('ERR_TOO_MANY_THREADS', `${text}: ${sizes}`);
     }
@@ -113,7 +113,9 @@ export class Tango extends TangoOfLog {
     const members = createMembers(this.world.client.memory.threads.count);
     const pools = [members, ...this.outerPools()];
     const stop = (): Promise<boolean> => stopPool(this.world, stopMembers(members));
-    const pool = apart(() => new TangoPool<M>(this.handle, checked, onClosed, { pools, stop }));
+    const pool = inRootContext(
+      () => new TangoPool<M>(this.handle, checked, onClosed, { pools, stop }),
+    );
     this.#pools.add(pool);
     return pool;
   }
@@ -128,13 +130,13 @@ export class Tango extends TangoOfLog {
    * are counted through maxThreads, because a thread that is starting may not be attached yet.
    */
   #expectedThreads(): number {
-    let others = this.stats().attached;
-    let most = 0;
+    let otherThreads = this.stats().attached;
+    let poolThreads = 0;
     for (const pool of this.#pools) {
-      others -= pool.stats().threads;
-      most += pool.maxThreads;
+      otherThreads -= pool.stats().threads;
+      poolThreads += pool.maxThreads;
     }
-    return Math.max(1, others) + most;
+    return Math.max(1, otherThreads) + poolThreads;
   }
 
   /**
@@ -150,7 +152,7 @@ export class Tango extends TangoOfLog {
    */
   override close(): Promise<void> {
     if (this.#closing === undefined && this.#pools.size === 0) return this.#closeLog();
-    this.#closing ??= apart(async () => {
+    this.#closing ??= inRootContext(async () => {
       // Stop the job workers BEFORE the pools close. Otherwise a job that awaits a task would fail, and a
       // task that works on jobs would use up its five seconds instead of returning.
       stopBeforePools(this.world);
@@ -162,7 +164,7 @@ export class Tango extends TangoOfLog {
   }
 
   #closeLog(): Promise<void> {
-    if (this.world.gate.isOpen) this.#endedThreads = stopAtClose(this.world);
+    if (this.world.gate.isOpen) this.#threadsAtClose = stopAtClose(this.world);
     return super.close();
   }
 
@@ -174,7 +176,7 @@ export class Tango extends TangoOfLog {
       throw error;
     });
     // Also covers the threads and objects that were added during the migration.
-    await stopThreads(next.world, this.#endedThreads);
+    await stopThreads(next.world, this.#threadsAtClose);
     return next;
   }
 
@@ -268,7 +270,7 @@ export class Tango extends TangoOfLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   objects(): Promise<ObjectInfo[]> {
-    return runInTurns(async () => {
+    return runTimeSliced(async () => {
       this.world.gate.check();
       await this.settled();
       return objectInfos(this.world, this.stateSizes);
@@ -302,7 +304,9 @@ export class Tango extends TangoOfLog {
   }
 
   async *#export(names: ReadonlySet<string> | undefined): AsyncIterable<string> {
-    const { runningExport } = await inTurns(apart(() => import('./export/running-export.ts')));
+    const { exportOpenLog: runningExport } = await timeSliced(
+      inRootContext(() => import('./export/running-export.ts')),
+    );
     this.world.gate.check();
     await this.settled();
     yield* runningExport(this.world, names);
@@ -389,7 +393,7 @@ export class Tango extends TangoOfLog {
  * ```
  */
 export function open(options: OpenOptions = {}): Promise<Tango> {
-  return apart(() => openAs(Tango, options));
+  return inRootContext(() => openAs(Tango, options));
 }
 
 /**
@@ -410,5 +414,5 @@ export function open(options: OpenOptions = {}): Promise<Tango> {
  * ```
  */
 export function attach(handle: TangoHandle, options?: AttachOptions): Promise<Tango> {
-  return apart(() => attachAs(Tango, handle, options));
+  return inRootContext(() => attachAs(Tango, handle, options));
 }

@@ -47,7 +47,7 @@ function start(data: TestThreadData): void {
     const adopt = (id: ActorId): Actor => {
       const quiescence = new Quiescence(memory.threads);
       const unit = memory.unit(unitIndexOf(id));
-      const actor: Actor = new StorageUnit({ memory: unit, quiescence, tenure: () => 1 });
+      const actor: Actor = new StorageUnit({ memory: unit, quiescence, placement: () => 1 });
       if (behaviour === 'labour') {
         actor.onTimer = (timer, context) => {
           block(5);

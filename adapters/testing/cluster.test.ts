@@ -22,7 +22,7 @@ import { store as keyvStore } from '../keyv.ts';
 import type { StoreOptions } from '../options.ts';
 import { collect, HOUR_MS } from './contract.ts';
 import { defineCases } from './run-cases.ts';
-import { promised, sessionOf } from './session-cases.ts';
+import { promisifiedStore, sessionOf } from './session-cases.ts';
 
 const LINK = new URL(`./late-link-worker${extname(import.meta.url)}`, import.meta.url);
 const DELAY_MS = 20;
@@ -36,7 +36,7 @@ interface Subject {
 
 const SUBJECTS: Record<string, (map: TangoSortedMap, options: StoreOptions) => Subject> = {
   'express-session'(map, options) {
-    const sessions = promised(map, options);
+    const sessions = promisifiedStore(map, options);
     return {
       add: () => sessions.set('a', sessionOf('ann')),
       remove: () => sessions.destroy('a'),
@@ -179,7 +179,9 @@ for (const [name, subjectOf] of Object.entries(SUBJECTS)) {
 }
 
 test('sessions: touch and clear act on what another process has just saved', async (here, there) => {
-  const [one, other] = [here, there].map((map) => promised(map, { prefix: 's:', stale: true }));
+  const [one, other] = [here, there].map((map) =>
+    promisifiedStore(map, { prefix: 's:', stale: true }),
+  );
   await one.set('a', sessionOf('ann', HOUR_MS));
   await other.touch('a', sessionOf('ann', 3 * HOUR_MS));
   assert.ok(there.expiresAt('s:a')! > Date.now() + 2 * HOUR_MS);
@@ -190,7 +192,7 @@ test('sessions: touch and clear act on what another process has just saved', asy
 });
 
 test('sessions: a read sees an earlier write that was not awaited', async (_here, there) => {
-  const sessions = promised(there);
+  const sessions = promisifiedStore(there);
   const saves = ['ann', 'bob', 'cy'].map((user) => sessions.set('a', sessionOf(user)));
   const touched = sessions.touch('a', { cookie: { originalMaxAge: 5 } });
   assert.deepEqual(await sessions.get('a'), { cookie: { originalMaxAge: 5 }, user: 'cy' });
@@ -262,7 +264,7 @@ test('a read-only transaction is current when other reads advance the view', asy
 test('close() completes the writes that were called before it', async (here) => {
   const closing = await openAt(etcd.endpoints[0]);
   const map = await closing.sortedMap(here.name);
-  const [hits, sessions] = [expressLimit(map), promised(map)];
+  const [hits, sessions] = [expressLimit(map), promisifiedStore(map)];
   const calls = [hits.increment('n'), hits.increment('n'), hits.decrement('n')];
   const saves = [
     sessions.set('s', sessionOf('ann')),

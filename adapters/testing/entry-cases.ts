@@ -30,7 +30,7 @@ const OF_SORTED_MAPS: Factory[] = [
   (map, options) => new TangoLevel(map, options),
 ];
 
-const isRefusal = (error: unknown): boolean =>
+const isInvalidArgument = (error: unknown): boolean =>
   error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
 
 export const entryCases: Cases = {
@@ -71,7 +71,7 @@ export const entryCases: Cases = {
     const [map] = await maps();
     for (const wrong of [undefined, 'name', new Map(), tango, await tango.counter('counter')]) {
       for (const make of [...OF_ANY_MAP, ...OF_SORTED_MAPS])
-        assert.throws(() => make(wrong as never), isRefusal);
+        assert.throws(() => make(wrong as never), isInvalidArgument);
     }
     for (const make of OF_ANY_MAP)
       assert.throws(() => make(Promise.resolve(map) as never), /await tango/);
@@ -104,7 +104,7 @@ export const entryCases: Cases = {
   async 'a bad prefix or stale option is refused'({ sortedMaps }) {
     const [map] = await sortedMaps();
     const refuses = (make: Factory, options: object): void =>
-      assert.throws(() => make(map as never, options as never), isRefusal);
+      assert.throws(() => make(map as never, options as never), isInvalidArgument);
     for (const make of [...OF_ANY_MAP, ...OF_SORTED_MAPS]) refuses(make, { stale: 'yes' });
     for (const make of OF_ANY_MAP) refuses(make, { prefix: 5 });
     for (const make of [...OF_ANY_MAP, keyv.store, cacheManager.store])
@@ -121,8 +121,8 @@ export const entryCases: Cases = {
       { ttlMs: '5' },
       { ttlMs: Number.NaN },
     ]) {
-      assert.throws(() => expressSession.store(map, wrong as never), isRefusal);
-      assert.throws(() => fastifySession.store(map, wrong as never), isRefusal);
+      assert.throws(() => expressSession.store(map, wrong as never), isInvalidArgument);
+      assert.throws(() => fastifySession.store(map, wrong as never), isInvalidArgument);
     }
   },
 };

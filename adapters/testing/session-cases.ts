@@ -37,7 +37,7 @@ export const sessionCases: Cases = {
       });
     }
     using server = await serve(app);
-    await checkLife(setting, views[0], async (thread, action, cookie) => {
+    await checkLifeCycle(setting, views[0], async (thread, action, cookie) => {
       const response = await fetch(`${server.url}/${thread}/${action}`, { headers: { cookie } });
       return [await response.text(), response.headers.get('set-cookie')];
     });
@@ -53,7 +53,7 @@ export const sessionCases: Cases = {
           act(request, request.params.action),
         ),
     );
-    await checkLife(setting, views[0], async (thread, action, cookie) => {
+    await checkLifeCycle(setting, views[0], async (thread, action, cookie) => {
       const { body, headers } = await apps[thread].inject({
         url: `/${action}`,
         headers: { cookie },
@@ -63,7 +63,7 @@ export const sessionCases: Cases = {
   },
 
   async 'express-session: touch neither undoes a save nor revives a session'({ maps }) {
-    const [one, other] = (await maps()).map((map) => promised(map));
+    const [one, other] = (await maps()).map((map) => promisifiedStore(map));
     await one.set('a', sessionOf('new', HOUR_MS));
     await other.touch('a', sessionOf('old', 2 * HOUR_MS));
     assert.equal(JSON.stringify(await one.get('a')), JSON.stringify(sessionOf('new', 2 * HOUR_MS)));
@@ -98,7 +98,7 @@ export const sessionCases: Cases = {
   },
 
   async 'express-session: a touch that changes the cookie keeps the stored data'({ maps }) {
-    const [one, other] = (await maps()).map((map) => promised(map));
+    const [one, other] = (await maps()).map((map) => promisifiedStore(map));
     const cookie = { originalMaxAge: null, expires: null, secure: true };
     await one.set('a', sessionOf('new'));
     await other.touch('a', { ...sessionOf('old'), cookie });
@@ -109,7 +109,7 @@ export const sessionCases: Cases = {
 
   async 'express-session, fastify-session: stores with different prefixes share a map'({ maps }) {
     const [map] = await maps();
-    const [shop, admin] = ['shop:', 'admin:'].map((prefix) => promised(map, { prefix }));
+    const [shop, admin] = ['shop:', 'admin:'].map((prefix) => promisifiedStore(map, { prefix }));
     await shop.set('a', sessionOf('ann'));
     await admin.set('a', sessionOf('bob'));
     await admin.touch('a', sessionOf('bob', HOUR_MS));
@@ -124,7 +124,7 @@ export const sessionCases: Cases = {
   },
 
   async 'express-session: calls that are not awaited keep their order'({ maps }) {
-    const sessions = promised((await maps())[0]);
+    const sessions = promisifiedStore((await maps())[0]);
     const ann = sessionOf('ann');
     const calls = [
       sessions.set('a', ann),
@@ -141,7 +141,7 @@ export const sessionCases: Cases = {
     maps,
   }) {
     const [map] = await maps();
-    const sessions = promised(map);
+    const sessions = promisifiedStore(map);
     const calls = [sessions.set('a', sessionOf('ann'))];
     const body = (): never => {
       calls.push(sessions.destroy('b'), sessions.set('c', sessionOf('cy')));
@@ -157,7 +157,7 @@ export const sessionCases: Cases = {
     pass,
   }) {
     const [map] = await maps();
-    const sessions = promised(map);
+    const sessions = promisifiedStore(map);
     for (const [ttlMs, laterMs, lagMs] of [
       [HOUR_MS, 999, 999],
       [HOUR_MS, 1000, 0],
@@ -172,7 +172,7 @@ export const sessionCases: Cases = {
   },
 
   async 'express-session: a cookie that has expired ends its session'({ maps }) {
-    const sessions = promised((await maps())[0]);
+    const sessions = promisifiedStore((await maps())[0]);
     for (const call of [sessions.set, sessions.touch]) {
       await sessions.set('a', sessionOf('ann', HOUR_MS));
       await call('a', sessionOf('ann', 0));
@@ -185,9 +185,9 @@ export const sessionCases: Cases = {
     pass,
   }) {
     const [map] = await maps();
-    const sessions = promised(map);
+    const sessions = promisifiedStore(map);
     await sessions.set('day', sessionOf('ann'));
-    await promised(map, { ttlMs: HOUR_MS }).set('hour', sessionOf('bob', Number.NaN));
+    await promisifiedStore(map, { ttlMs: HOUR_MS }).set('hour', sessionOf('bob', Number.NaN));
     assert.equal(map.expiresAt('day'), Date.now() + 24 * HOUR_MS);
     assert.equal(await sessions.length(), 2);
     pass(HOUR_MS);
@@ -214,7 +214,7 @@ export const sessionCases: Cases = {
     maps,
   }) {
     const [map] = await maps();
-    await assert.rejects(promised(map).set('a', sessionOf(1n)), /BigInt/);
+    await assert.rejects(promisifiedStore(map).set('a', sessionOf(1n)), /BigInt/);
     await tango.drop(map.name);
     await assert.rejects(promisify(fastifyStore(map).get)('a'), { code: 'ERR_DROPPED' });
     store(map).destroy('a');
@@ -234,7 +234,7 @@ async function act(request: { readonly session?: Session }, action: Action): Pro
  * Checks a session's life cycle with a browser that alternates between two threads and still sends expired
  * cookies.
  */
-async function checkLife(
+async function checkLifeCycle(
   { pass }: Setting,
   map: TangoMap,
   request: (thread: number, action: Action, cookie: string) => Promise<[string, unknown]>,
@@ -273,7 +273,7 @@ export function sessionOf(user: unknown, leftMs?: number): SessionData & { user:
   return { cookie: { originalMaxAge: null, expires }, user };
 }
 
-export function promised(map: Parameters<typeof store>[0], options?: SessionStoreOptions) {
+export function promisifiedStore(map: Parameters<typeof store>[0], options?: SessionStoreOptions) {
   const made = store(map, options);
   return {
     get: promisify(made.get.bind(made)),

@@ -7,7 +7,7 @@ import { TangoLevel } from '../abstract-level.ts';
 import { store as limitStore } from '../express-rate-limit.ts';
 import { HOUR_MS, work } from './contract.ts';
 import { PLACES } from './places.ts';
-import { promised, sessionOf } from './session-cases.ts';
+import { promisifiedStore, sessionOf } from './session-cases.ts';
 
 const writes = suite('the writes of adapters');
 const ON_DISK = PLACES.filter(({ name }) => name.endsWith('on disk'));
@@ -17,7 +17,10 @@ for (const place of IS_LONG ? PLACES : ON_DISK) {
     using prepared = place.prepare();
     await using tango = await open(prepared.options);
     await using other = await attach(tango.handle);
-    const [sessions, seen] = [promised(await tango.map('sessions')), await other.map('sessions')];
+    const [sessions, seen] = [
+      promisifiedStore(await tango.map('sessions')),
+      await other.map('sessions'),
+    ];
     await sessions.get('a');
     // After this much work in one tick, the library defers plain changes to the next tick.
     work(5);
@@ -36,7 +39,7 @@ for (const place of someOf(ON_DISK, 1)) {
     using prepared = place.prepare();
     const tango = await open(prepared.options);
     const hits = limitStore(await tango.map('hits'));
-    const sessions = promised(await tango.map('sessions'));
+    const sessions = promisifiedStore(await tango.map('sessions'));
     await sessions.set('old', sessionOf('ann'));
     await Promise.all([
       ...[hits.increment('a'), hits.increment('a'), hits.decrement('a')],

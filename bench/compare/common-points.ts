@@ -19,7 +19,7 @@ export function commonPoints(a: RunFile, b: RunFile): CommonPoint[] {
     return other === undefined ? [] : [{ point, a: trials, b: other.trials }];
   });
   if (common.length > 0) return common;
-  throw new UsageError(whyNone(a, b));
+  throw new UsageError(explainNoCommonPoint(a, b));
 }
 
 interface PointTrials {
@@ -40,7 +40,7 @@ function trialsByPoint(run: RunFile): Map<string, PointTrials> {
   return found;
 }
 
-function whyNone(a: RunFile, b: RunFile): string {
+function explainNoCommonPoint(a: RunFile, b: RunFile): string {
   for (const [name, run] of Object.entries({ A: a, B: b })) {
     if (run.trials.length === 0) return `${name} has no trials, so there is nothing to compare`;
   }
@@ -52,9 +52,9 @@ function whyNone(a: RunFile, b: RunFile): string {
   for (const name of names) {
     const [ofA, ofB] = [a, b].map((run) => unique(run.points.map(({ knobs }) => knobs[name])));
     if (ofA.some((value) => ofB.includes(value))) continue;
-    const tell = (values: readonly (KnobValue | undefined)[]): string =>
+    const format = (values: readonly (KnobValue | undefined)[]): string =>
       values.map((value) => (value === undefined ? 'not given' : value)).join(', ');
-    return `no common point: ${flagOf(name).slice(2)} is ${tell(ofA)} in A and ${tell(ofB)} in B`;
+    return `no common point: ${flagOf(name).slice(2)} is ${format(ofA)} in A and ${format(ofB)} in B`;
   }
   return 'no common point: A and B use different combinations of knob values';
 }

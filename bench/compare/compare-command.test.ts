@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../cli/text/option-values.ts';
-import { makeUpRun } from '../report/testing/made-up-runs.ts';
+import { syntheticRun } from '../report/testing/made-up-runs.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { Point } from '../sweep/trial.ts';
 import { commonPoints } from './common-points.ts';
@@ -17,8 +17,8 @@ const SHAPE = {
   knobs: { clients: [1, 2], window: [16], entryBytes: [64], link: ['direct'] },
   repeats: 5,
 };
-const { file: A } = makeUpRun(SHAPE, 1);
-const { file: B } = makeUpRun(SHAPE, 2);
+const { file: A } = syntheticRun(SHAPE, 1);
+const { file: B } = syntheticRun(SHAPE, 2);
 
 let folder = '';
 compare.before(async () => {
@@ -75,7 +75,7 @@ compare('sorts significant differences first and those with too few repeats last
 
 compare('compares the median and the maximum gap after a failure', async () => {
   const failover = (seed: number) =>
-    changed(makeUpRun({ ...SHAPE, workload: 'failover' }, seed).file, ({ figures, repeat }) => ({
+    changed(syntheticRun({ ...SHAPE, workload: 'failover' }, seed).file, ({ figures, repeat }) => ({
       ...figures,
       gap_median_ms: 20 * seed + repeat,
       gap_max_ms: 30 * seed + repeat,
@@ -123,7 +123,7 @@ compare('prints in 100 columns', async () => {
 });
 
 compare('prints a ratio without an interval for fewer than 3 repeats', async () => {
-  const { lines } = await compared(makeUpRun({ ...SHAPE, repeats: 2 }).file, B);
+  const { lines } = await compared(syntheticRun({ ...SHAPE, repeats: 2 }).file, B);
   assert.match(lines.join('\n'), /\d, too few repeats/);
   assert.not.match(lines.join('\n'), /–/);
 });
@@ -158,7 +158,7 @@ compare('assumes the default for a knob that one run lacks', async () => {
   assert.match(lines.join('\n'), /clients=2/);
 });
 
-const REFUSED: Readonly<Record<string, readonly [b: unknown, why: RegExp]>> = {
+const REJECTED: Readonly<Record<string, readonly [b: unknown, why: RegExp]>> = {
   'an unsupported format': [{ ...B, format: 2 }, /unsupported format: expected 1, found 2$/],
   'a truncated file': ['{"format":1,', /damaged/],
   'a file without trials': [{ ...B, trials: 1 }, /its trials cannot be read$/],
@@ -181,7 +181,7 @@ const REFUSED: Readonly<Record<string, readonly [b: unknown, why: RegExp]>> = {
   ],
 };
 
-for (const [what, [b, why]] of Object.entries(REFUSED)) {
+for (const [what, [b, why]] of Object.entries(REJECTED)) {
   compare(`rejects ${what} with a one-line message`, async () => {
     const { lines, refusal } = await compared(A, b);
     assert.equal(lines, []);

@@ -86,13 +86,14 @@ export function comparePoints(points: readonly CommonPoint[]): Comparison[] {
       return ofA.length === 0 || ofB.length === 0 ? [] : [{ figure, point, ...ratioOf(ofA, ofB) }];
     }),
   );
-  const rank = (one: Comparison): number => (one.interval === undefined ? 2 : Number(isNone(one)));
+  const rank = (one: Comparison): number =>
+    one.interval === undefined ? 2 : Number(isInsignificant(one));
   const size = ({ ratio }: Comparison): number => Math.abs(Math.log(ratio));
   return comparisons.sort((one, other) => rank(one) - rank(other) || size(other) - size(one));
 }
 
 /** Returns true if the difference is not significant, which means that the interval includes 1. */
-export function isNone({ interval }: Ratio): boolean {
+export function isInsignificant({ interval }: Ratio): boolean {
   return interval !== undefined && interval.low <= 1 && interval.high >= 1;
 }
 
@@ -195,7 +196,9 @@ function describe(comparisons: readonly Comparison[], points: readonly CommonPoi
     showRatio(one),
     showKnobs(one.point, (name) => varying.includes(name)),
   ]);
-  const seen = comparisons.filter((one) => one.interval !== undefined && !isNone(one)).length;
+  const seen = comparisons.filter(
+    (one) => one.interval !== undefined && !isInsignificant(one),
+  ).length;
   const known = comparisons.filter(({ interval }) => interval !== undefined).length;
   const summary = [
     `${known} metrics compared, ${seen} differ. By chance, 1 in 20 equal metrics appears to differ.`,
@@ -242,7 +245,7 @@ function showRatio(one: Ratio): string {
   const { ratio, interval } = one;
   if (interval === undefined) return `${twoDigits(ratio)}, too few repeats`;
   const range = `${twoDigits(interval.low)}–${twoDigits(interval.high)}`;
-  return isNone(one) ? `no difference seen (${range})` : `${twoDigits(ratio)} (${range})`;
+  return isInsignificant(one) ? `no difference seen (${range})` : `${twoDigits(ratio)} (${range})`;
 }
 
 /** Formats a ratio with two decimals, or with more where it would otherwise round to 0 or 1.00. */

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { randomNumbers } from '../harness/random.ts';
-import { isNone } from './compare-command.ts';
+import { isInsignificant } from './compare-command.ts';
 import { ratioOf, studentT } from './ratio.ts';
 
 const ratios = suite('ratio');
@@ -33,7 +33,7 @@ for (const [ofA, ofB] of [
     let held = 0;
     for (let i = 0; i < RUNS; i++) {
       const [a, b] = [madeUpFigures(random, ofA, 0.03), madeUpFigures(random, ofB, 0.1)];
-      if (isNone(ratioOf(a, b))) held++;
+      if (isInsignificant(ratioOf(a, b))) held++;
     }
     assert.ok(held > RUNS * 0.92 && held < RUNS * 0.99, `${held} of ${RUNS}`);
   });
@@ -44,7 +44,7 @@ ratios('contains the true ratio despite occasional outliers', () => {
   const values = (): number[] =>
     madeUpFigures(random, 3, 0.05).map((value) => value * (random() < 0.15 ? 1.3 : 1));
   let held = 0;
-  for (let i = 0; i < RUNS; i++) held += isNone(ratioOf(values(), values())) ? 1 : 0;
+  for (let i = 0; i < RUNS; i++) held += isInsignificant(ratioOf(values(), values())) ? 1 : 0;
   assert.ok(held > RUNS * 0.93, `${held} of ${RUNS}`);
 });
 

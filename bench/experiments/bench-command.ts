@@ -40,11 +40,11 @@ export async function benchCommand(
   names: string[],
   options: BenchOptions,
   print: (text: string) => void = console.log,
-  complain: (text: string) => void = console.error,
+  printError: (text: string) => void = console.error,
 ): Promise<number> {
   const unknown = names.find((name) => experimentNamed(name) === undefined);
   if (unknown !== undefined) {
-    complain(unknownName(unknown));
+    printError(unknownName(unknown));
     return 2;
   }
   if (options.list) {
@@ -63,7 +63,7 @@ export async function benchCommand(
     if (json !== undefined) isFile = await checkWritable(json);
   } catch (error) {
     const { message } = error as Error;
-    complain(`cannot write the results: json=${JSON.stringify(json)}: ${message}`);
+    printError(`cannot write the results: json=${JSON.stringify(json)}: ${message}`);
     return 2;
   }
   const chosen = names.length > 0 ? names : experiments.map(({ name }) => name);
@@ -107,7 +107,7 @@ async function checkWritable(path: string): Promise<boolean> {
 async function runAll(
   tasks: readonly ExperimentTask[],
   print: (text: string) => void,
-  keep: (run: ExperimentRun) => Promise<void>,
+  onResult: (run: ExperimentRun) => Promise<void>,
 ): Promise<number> {
   // This process owns the folders, because a killed process cannot clean up.
   using scratch = new ScratchFolders();
@@ -138,7 +138,7 @@ async function runAll(
       if (run === undefined) exitCode = 1;
       else {
         print(`\n${describeRun(run)}`);
-        await keep(run);
+        await onResult(run);
       }
       if (isInterrupted) return EXIT_INTERRUPTED;
     }

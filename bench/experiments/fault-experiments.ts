@@ -1,6 +1,6 @@
 /** Experiments that repeatedly kill a thread under a light load and time each phase of the recovery. */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
-import { noteTurns } from '../harness/experiment.ts';
+import { noteCoreContention } from '../harness/experiment.ts';
 import type { Knobs } from '../workloads/workload.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
@@ -43,7 +43,7 @@ export const failover = pointsExperiment({
   description: 'The pause in appends and its phases, over a few hundred kills and replacements.',
   parameters: { ...TRIALS, entries: { quick: 3000, full: 1_000_000 } },
   rows({ entries, killEveryMs }, report) {
-    noteTurns(report, ACTOR_THREADS);
+    noteCoreContention(report, ACTOR_THREADS);
     report.note('The limit is the 10 ms outage that the Tango paper reports.');
     return LINKS.flatMap((link) => {
       const fault = { link, entries, killEveryMs };
@@ -82,7 +82,7 @@ export const replaceUnit = pointsExperiment({
     entries: { quick: 2000, full: 100_000 },
   },
   rows({ entries, killEveryMs }, report) {
-    noteTurns(report, ACTOR_THREADS);
+    noteCoreContention(report, ACTOR_THREADS);
     report.note(
       'The limit is the 30 ms outage that the CORFU paper reports. Copying is timed from the ' +
         'first copied entry; the housekeeper checks for entries to copy ten times per second.',
@@ -117,7 +117,7 @@ export const unitFailure = pointsExperiment({
     killEveryMs: { quick: 100, full: 350 },
   },
   rows({ entries, killEveryMs }, report) {
-    noteTurns(report, 1 + ACTOR_THREADS);
+    noteCoreContention(report, 1 + ACTOR_THREADS);
     return LINKS.flatMap((link) =>
       ['append', 'read'].flatMap((operation) =>
         Object.entries({ stays: 'none', dies: 'unit' }).flatMap(([unit, kill]): Row[] => {

@@ -1,7 +1,7 @@
 /** Experiments on the log itself: appends on both links, reads and playback, each compared with a limit. */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { Histogram } from '../../shared-memory/histogram.ts';
-import { noteTurns } from '../harness/experiment.ts';
+import { noteCoreContention } from '../harness/experiment.ts';
 import { measureCopy, measurePieces } from '../harness/limits.ts';
 import { latencyResult, recordWarm } from '../harness/measure.ts';
 import { randomNumbers } from '../harness/random.ts';
@@ -91,7 +91,7 @@ export const appendThroughput = pointsExperiment({
   },
   async rows({ payloadBytes, windows, clients, limitTrips }, report) {
     const limits = await measureAppendLimits(windows, limitTrips);
-    noteTurns(report, 1 + Math.max(...clients));
+    noteCoreContention(report, 1 + Math.max(...clients));
     report.note(
       'The limit of appends/s is one client making three round trips through bare mailboxes; ' +
         'the limit of B/s is memcpy.',
@@ -217,7 +217,7 @@ export const coLocation = pointsExperiment({
     clients: { quick: [1, 2], full: [1, 2] },
   },
   rows({ payloadBytes, windows, clients: counts }, report) {
-    noteTurns(report, PLACES['a thread each'].actorThreads + Math.max(...counts));
+    noteCoreContention(report, PLACES['a thread each'].actorThreads + Math.max(...counts));
     return Object.entries(PLACES).flatMap(([units, { link, actorThreads }]) =>
       windows.flatMap((window) =>
         counts.map((clients): Row => {

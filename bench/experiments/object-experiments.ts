@@ -2,7 +2,7 @@
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { noteTurns } from '../harness/experiment.ts';
+import { noteCoreContention } from '../harness/experiment.ts';
 import { measureCheckedGets } from '../harness/limits.ts';
 import { randomNumbers } from '../harness/random.ts';
 import type { ObjectKind } from '../stores/keyed-calls.ts';
@@ -12,14 +12,14 @@ import type { Knobs } from '../workloads/workload.ts';
 import { type MeasuredPoint, pointsExperiment, type Row } from './points-experiment.ts';
 
 /** A target rate that no thread reaches, so the writer runs at full speed. */
-const AS_FAST_AS_IT_CAN = 1e9;
+const UNLIMITED_RATE = 1e9;
 /** Reads per clock reading. A read can be as cheap as reading the clock. */
 const READS_AT_ONCE = 64;
 
 const pointOn = (knobs: Knobs): MeasuredPoint => ({ workload: 'objects', knobs });
 
 /** Returns the equivalent points for lmdb and SQLite, whose files the threads share. */
-function inFiles(knobs: Knobs, ofSqlite: Knobs = {}): Record<string, MeasuredPoint> {
+function filePeers(knobs: Knobs, ofSqlite: Knobs = {}): Record<string, MeasuredPoint> {
   const { link: _ofTangolog, ...shared } = knobs;
   return {
     lmdb: pointOn({ ...shared, store: 'lmdb' }),
@@ -48,8 +48,13 @@ export const objectGet = pointsExperiment({
       const written = { ...quiet, writesPerSecond, burst: writesAtOnce, call: 'promise' };
       const read = { unit: 'gets/s', parameters, limit };
       rows.push(
-        { name: 'get', ...read, ...pointOn(quiet), peers: inFiles(quiet) },
-        { name: 'get, while another sets', ...read, ...pointOn(written), peers: inFiles(written) },
+        { name: 'get', ...read, ...pointOn(quiet), peers: filePeers(quiet) },
+        {
+          name: 'get, while another sets',
+          ...read,
+          ...pointOn(written),
+          peers: filePeers(written),
+        },
         {
           name: 'set, meanwhile',
           unit: 'sets/s',
@@ -82,13 +87,13 @@ export const objectSet = pointsExperiment({
       return links.flatMap((link): Row[] => {
         const one = { unit: 'sets/s', parameters: { setsPerTurn, link } };
         return [
-          { name: 'set', ...one, ...pointOn({ ...sets, link }), peers: inFiles(sets) },
+          { name: 'set', ...one, ...pointOn({ ...sets, link }), peers: filePeers(sets) },
           {
             name: 'set, then get',
             ...one,
             ...pointOn({ ...thenGet, link }),
             factor: share,
-            peers: inFiles(thenGet),
+            peers: filePeers(thenGet),
           },
         ];
       });
@@ -119,7 +124,7 @@ export const durableSet = pointsExperiment({
           parameters: { underWay, blocks },
           ...pointOn(knobs),
           // SQLite has only blocking calls, so its window is always 1.
-          peers: inFiles(knobs, { window: 1 }),
+          peers: filePeers(knobs, { window: 1 }),
           limit: ({ rate_per_s, syncs_per_s, sync_bytes }) =>
             (measureSyncs(Math.ceil(sync_bytes), syncs) * rate_per_s) / syncs_per_s,
         };
@@ -199,13 +204,13 @@ export const objectViews = pointsExperiment({
     views: { quick: [0, 1], full: [0, 1, 2, 4] },
   },
   rows({ keys, setsPerTurn: burst, views: all }, report) {
-    noteTurns(report, 1 + Math.max(...all));
+    noteCoreContention(report, 1 + Math.max(...all));
     const sets = { keys, burst, call: 'promise' };
     return all.flatMap((views): Row[] => {
       const one = { unit: 'sets/s', parameters: { views } };
       const atRest = { name: 'set, views at rest', ...one };
       if (views === 0) return [{ ...atRest, ...pointOn({ ...sets, writeRatio: 1 }) }];
-      const beside = { clients: views, writeRatio: 0, writesPerSecond: AS_FAST_AS_IT_CAN };
+      const beside = { clients: views, writeRatio: 0, writesPerSecond: UNLIMITED_RATE };
       const writer = { ...pointOn({ ...sets, ...beside }), figure: 'writes_per_s' };
       return [
         { ...atRest, ...writer, rate: 1 },
@@ -216,7 +221,7 @@ export const objectViews = pointsExperiment({
 });
 
 /** The operations per second of each reader and of the writer when both are paced. */
-const BY_THE_CLOCK = 10_000;
+const PACED_RATE = 10_000;
 
 export const registerViews = pointsExperiment({
   name: 'register-views',
@@ -227,7 +232,7 @@ export const registerViews = pointsExperiment({
     readers: { quick: [1], full: [1, 2, 4, 8] },
   },
   rows({ writesPerSecond: all, readers: numbers }, report) {
-    noteTurns(report, 1 + Math.max(...numbers));
+    noteCoreContention(report, 1 + Math.max(...numbers));
     const reads = { object: 'register', writeRatio: 0 };
     const asFast = all.flatMap((writesPerSecond): Row[] => {
       const one = {
@@ -239,18 +244,18 @@ export const registerViews = pointsExperiment({
       const written = { name: 'write, meanwhile', unit: 'writes/s', figure: 'writes_per_s' };
       return [read, { ...written, ...one, limit: writesPerSecond }];
     });
-    const byTheClock = numbers.map(
+    const paced = numbers.map(
       (readers): Row => ({
         name: 'read by the clock',
         unit: 'reads/s',
         parameters: { readers },
         // One burst per millisecond.
-        ...pointOn({ ...reads, clients: readers, burst: 10, writesPerSecond: BY_THE_CLOCK }),
-        rate: readers * BY_THE_CLOCK,
-        limit: readers * BY_THE_CLOCK,
+        ...pointOn({ ...reads, clients: readers, burst: 10, writesPerSecond: PACED_RATE }),
+        rate: readers * PACED_RATE,
+        limit: readers * PACED_RATE,
       }),
     );
-    return [...asFast, ...byTheClock];
+    return [...asFast, ...paced];
   },
 });
 
@@ -264,15 +269,15 @@ interface ObjectCase {
 
 const ALL = [0, 1, 64];
 /** Reads skip a window of 1, which would only add the cost of an await to each read. */
-const OF_READS = [0, 64];
+const READ_WINDOWS = [0, 64];
 const WRITES = { writeRatio: 1 };
 const READS = { writeRatio: 0 };
 
 const CASES: Readonly<Record<string, ObjectCase>> = {
   'set: add, delete': { object: 'set', knobs: WRITES, windows: ALL },
-  'set: has': { object: 'set', knobs: READS, windows: OF_READS },
+  'set: has': { object: 'set', knobs: READS, windows: READ_WINDOWS },
   'list: append': { object: 'list', knobs: WRITES, windows: ALL },
-  'list: at': { object: 'list', knobs: READS, windows: OF_READS },
+  'list: at': { object: 'list', knobs: READS, windows: READ_WINDOWS },
   'queue: push, shift': {
     object: 'queue',
     knobs: { writeRatio: 0.5, burst: 2 },
@@ -281,19 +286,19 @@ const CASES: Readonly<Record<string, ObjectCase>> = {
   },
   'queue: push and take': {
     object: 'queue',
-    knobs: { ...READS, writesPerSecond: AS_FAST_AS_IT_CAN },
+    knobs: { ...READS, writesPerSecond: UNLIMITED_RATE },
     windows: ALL,
     row: { figure: 'taken_per_s' },
   },
   'sorted map: set': { object: 'sorted-map', knobs: WRITES, windows: ALL },
-  'sorted map: range': { object: 'sorted-map', knobs: READS, windows: OF_READS },
+  'sorted map: range': { object: 'sorted-map', knobs: READS, windows: READ_WINDOWS },
   'lock: acquire, release': { object: 'lock', knobs: WRITES, windows: [0, 1] },
   // The two threads wait for each other. With a larger window, a thread would also wait for itself.
   'lock: handed on': { object: 'lock', knobs: { ...WRITES, clients: 2 }, windows: [1] },
   'counter: add': { object: 'counter', knobs: WRITES, windows: ALL },
   'counter: add, both': { object: 'counter', knobs: { ...WRITES, clients: 2 }, windows: ALL },
   'register: set': { object: 'register', knobs: WRITES, windows: ALL },
-  'register: get': { object: 'register', knobs: READS, windows: OF_READS },
+  'register: get': { object: 'register', knobs: READS, windows: READ_WINDOWS },
 };
 
 export const objects = pointsExperiment({
@@ -321,7 +326,7 @@ export const objects = pointsExperiment({
         const all = { keys, object, ...knobs, window, call: one === 0 ? 'usual' : 'promise' };
         const ofSqlite = window === 1 ? {} : { window: 1, burst: window };
         const peers = {
-          ...inFiles(all, ofSqlite),
+          ...filePeers(all, ofSqlite),
           postMessage: pointOn({ ...all, store: 'postMessage' }),
         };
         return {

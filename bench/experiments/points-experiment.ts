@@ -10,7 +10,7 @@ import type { Experiment, ParameterValues, Report, Result } from '../harness/exp
 import { latencyTail, spreadOf } from '../harness/measure.ts';
 import { labelOf } from '../sweep/points.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
-import { sumUpNotes } from '../sweep/trial-notes.ts';
+import { mergeNotes } from '../sweep/trial-notes.ts';
 import { orderTrials } from '../sweep/trial-order.ts';
 import { runTrial } from '../sweep/trial-runner.ts';
 import { type Knobs, pointOf, type Workload } from '../workloads/workload.ts';
@@ -83,7 +83,8 @@ export function pointsExperiment<P extends Own>(plan: RowsPlan<P>): Experiment<P
       for (const { peers = {} } of measured) {
         for (const peer of Object.values(peers)) points.add(peer);
       }
-      if (repeats === 1 && seconds < MEASURED_SECONDS_MIN) await points.tryOut(seconds, measured);
+      if (repeats === 1 && seconds < MEASURED_SECONDS_MIN)
+        await points.runSmokeTrials(seconds, measured);
       else await points.measure(seconds, repeats);
       for (const row of measured) {
         const trials = points.trialsOf(row);
@@ -102,7 +103,7 @@ interface Measured {
 /** The distinct points of all rows, and their trials. */
 class Points {
   readonly #report: Report;
-  readonly #refused = new Set<string>();
+  readonly #rejected = new Set<string>();
   readonly #points = new Map<string, Measured>();
   readonly #trials = new Map<string, TrialResult[]>();
 
@@ -124,8 +125,8 @@ class Points {
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
       const { message } = error;
-      if (!this.#refused.has(message)) this.#report.note(`Left out: ${message}.`);
-      this.#refused.add(message);
+      if (!this.#rejected.has(message)) this.#report.note(`Left out: ${message}.`);
+      this.#rejected.add(message);
       return false;
     }
     const { rate } = one;
@@ -135,7 +136,7 @@ class Points {
 
   /** Returns the merged notes of all trials. */
   notes(): readonly string[] {
-    return sumUpNotes([...this.#trials.values()].flat());
+    return mergeNotes([...this.#trials.values()].flat());
   }
 
   /** Returns undefined if the point was omitted or all its trials failed. */
@@ -143,7 +144,7 @@ class Points {
     return this.#trials.get(keyOf(one));
   }
 
-  async tryOut(seconds: number, rows: readonly Row[]): Promise<void> {
+  async runSmokeTrials(seconds: number, rows: readonly Row[]): Promise<void> {
     for (const [key, { workload, trial }] of this.#points) {
       const run = (long: number): Promise<TrialResult> =>
         workload.run({ ...trial, repeat: 1, seconds: long }, QUICK_WARM_UP_MS);

@@ -1,6 +1,6 @@
 /** Experiments on transactions, by the number of threads, the number of keys, and what the threads share. */
 import { availableParallelism } from 'node:os';
-import { noteTurns } from '../harness/experiment.ts';
+import { noteCoreContention } from '../harness/experiment.ts';
 import { measureCoreToCore } from '../sweep/core-to-core.ts';
 import type { Knobs } from '../workloads/workload.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
@@ -31,7 +31,7 @@ export const objectIncrement = pointsExperiment({
     keys: { quick: [1], full: [1, 16] },
   },
   rows({ threads: numbers, keys: all }, report) {
-    noteTurns(report, Math.max(...numbers));
+    noteCoreContention(report, Math.max(...numbers));
     return all.flatMap((keys) =>
       numbers.flatMap((threads) => {
         const parameters = { keys, distribution: 'uniform', threads };

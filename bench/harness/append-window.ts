@@ -10,7 +10,7 @@ import type { Completion } from '../../runtime/log/settled.ts';
 /** How long to wait for the storage units to reclaim trimmed space when the log is full. */
 const FULL_PAUSE_MS = 0.1;
 /** The number of appends between two checks for entries to trim. */
-const LOOK_EVERY = 64;
+const TRIM_CHECK_EVERY = 64;
 
 export interface AppendPlan {
   readonly count: number;
@@ -33,7 +33,7 @@ export function appendAll({ link, client }: Parts, plan: AppendPlan): void {
   const appends = new AppendWindow(client, plan);
   do {
     appends.begin();
-    link.drive(() => appends.isResting);
+    link.drive(() => appends.isIdle);
     if (appends.error !== undefined) throw appends.error;
   } while (!appends.isOver);
 }
@@ -73,12 +73,12 @@ class AppendWindow implements Completion<number> {
   }
 
   /** True if nothing is in flight. There may still be appends to start. */
-  get isResting(): boolean {
+  get isIdle(): boolean {
     return this.#ended === this.#begun && !this.#beginning && !this.#trimming && !this.#full;
   }
 
   get isOver(): boolean {
-    return this.isResting && this.#begun === this.#plan.count;
+    return this.isIdle && this.#begun === this.#plan.count;
   }
 
   /** Starts appends until the window is full. */
@@ -96,19 +96,20 @@ class AppendWindow implements Completion<number> {
 
   done(): void {
     this.#ended++;
-    if (this.#ended % LOOK_EVERY === 0 && isTrimDue(this.#client, this.#trimEvery)) this.#trim();
+    if (this.#ended % TRIM_CHECK_EVERY === 0 && isTrimDue(this.#client, this.#trimEvery))
+      this.#trim();
     this.begin();
   }
 
   failed(error: unknown): void {
     const isFull = error instanceof TangoError && error.code === 'ERR_LOG_FULL';
-    if (isFull && this.#trimEvery !== Number.POSITIVE_INFINITY) return this.#waitForRoom();
+    if (isFull && this.#trimEvery !== Number.POSITIVE_INFINITY) return this.#waitForSpace();
     this.#ended++;
     this.error ??= error;
   }
 
   /** Trims and pauses, which slows the client to the rate at which the units reclaim space. */
-  #waitForRoom(): void {
+  #waitForSpace(): void {
     this.#begun--;
     if (this.#full) return;
     this.#full = true;

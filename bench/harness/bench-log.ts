@@ -76,7 +76,7 @@ export function trimEverything({ client, link }: AttachedLink): void {
 }
 
 /** Returns a value for `AppendPlan.streams` that assigns appends to the streams round-robin. */
-export function inTurn(streams: readonly number[]): number[][] {
+export function roundRobin(streams: readonly number[]): number[][] {
   return streams.length === 0 ? [[]] : streams.map((stream) => [stream]);
 }
 
@@ -94,6 +94,6 @@ export function fillLog(
   const most = entriesMax(bench.client, payloadBytes, Math.min(1, streams.length));
   const count = Math.floor(Math.min(limit, most * FILLED_SHARE));
   const payload = new Uint8Array(payloadBytes).fill(1);
-  appendAll(bench, { count, window: 256, payload, streams: inTurn(streams) });
+  appendAll(bench, { count, window: 256, payload, streams: roundRobin(streams) });
   return count;
 }

@@ -106,7 +106,7 @@ export function chooseParameters(
 }
 
 /** Adds a note if the experiment runs more busy threads than the machine has cores. */
-export function noteTurns(
+export function noteCoreContention(
   report: Pick<Report, 'note'>,
   threads: number,
   cores = availableParallelism(),

@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { humanise, textTable } from '../../cli/text/table.ts';
 import { newHistogram } from '../../shared-memory/histogram.ts';
-import { type Experiment, noteTurns, runExperiment } from './experiment.ts';
+import { type Experiment, noteCoreContention, runExperiment } from './experiment.ts';
 import { measureCheckedGets, measureCopy, measurePieces } from './limits.ts';
 import { latencyResult, latencySpread, measureRate, recordLatencies, spreadOf } from './measure.ts';
 import { resultTable } from './result-table.ts';
@@ -11,11 +11,11 @@ const harness = suite('bench harness');
 
 /** Returns a clock that advances by the next element of `elapsedMs` at every second reading. */
 function clockOf(elapsedMs: readonly number[]): () => number {
-  let looks = 0;
+  let readings = 0;
   let now = 1000;
   return () => {
-    if (looks % 2 === 1) now += elapsedMs[(looks - 1) / 2];
-    looks++;
+    if (readings % 2 === 1) now += elapsedMs[(readings - 1) / 2];
+    readings++;
     return now;
   };
 }
@@ -117,7 +117,8 @@ harness('shows the details of a ratio in their own unit', () => {
 
 harness('notes when there are more threads than cores', () => {
   const notes: string[] = [];
-  for (const threads of [1, 2, 9]) noteTurns({ note: (one) => notes.push(one) }, threads, 2);
+  for (const threads of [1, 2, 9])
+    noteCoreContention({ note: (one) => notes.push(one) }, threads, 2);
   assert.equal(notes, ['Up to 9 threads compete for 2 cores.']);
 });
 

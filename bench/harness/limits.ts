@@ -11,10 +11,10 @@ const PIECE_BYTES = 4096;
 /** Larger than the caches of most machines, so that the result is the speed of main memory. */
 const CYCLE_BYTES = 64 * 2 ** 20;
 
-const USUAL: Rounds = { warmUp: 1, rounds: 5 };
+const DEFAULT_ROUNDS: Rounds = { warmUp: 1, rounds: 5 };
 
 /** Resolves to the bytes copied per second. The first round faults in the pages, so use a warm-up round. */
-export async function measureCopy(rounds: Rounds = USUAL): Promise<number> {
+export async function measureCopy(rounds: Rounds = DEFAULT_ROUNDS): Promise<number> {
   const source = new Uint8Array(new SharedArrayBuffer(CYCLE_BYTES)).fill(1);
   const target = new Uint8Array(new SharedArrayBuffer(CYCLE_BYTES));
   // Create the views in advance, because creating one costs about as much as copying a page.
@@ -38,7 +38,7 @@ export async function measureCopy(rounds: Rounds = USUAL): Promise<number> {
 export async function measureCheckedGets(
   order: Int32Array,
   keys: number,
-  rounds: Rounds = USUAL,
+  rounds: Rounds = DEFAULT_ROUNDS,
 ): Promise<number> {
   const { slots } = new UnitMemory(allocateUnit(unitSizes(2 ** 20, PIECE_BYTES)));
   const map = new Map<number, number>();

@@ -1,7 +1,7 @@
 /** Loops that call a function for a given time. Every loop makes at least one call. */
 
 /** Blocking calls per clock reading. A call can be as cheap as reading the clock. */
-const LOOK_EVERY = 16;
+const CALLS_PER_CLOCK_READ = 16;
 
 export interface CallsPlan {
   readonly ms: number;
@@ -21,10 +21,10 @@ export async function callFor(
 ): Promise<number> {
   const endMs = performance.now() + ms;
   let calls = 0;
-  const callOnAndOn = async (): Promise<void> => {
+  const callRepeatedly = async (): Promise<void> => {
     while (calls < callsMax && (calls === 0 || performance.now() < endMs)) await call(calls++);
   };
-  await Promise.all(Array.from({ length: window }, callOnAndOn));
+  await Promise.all(Array.from({ length: window }, callRepeatedly));
   return calls;
 }
 
@@ -36,7 +36,7 @@ export function callForSync(
   const endMs = performance.now() + ms;
   let calls = 0;
   while (calls < callsMax && (calls === 0 || performance.now() < endMs)) {
-    for (let i = 0; i < LOOK_EVERY && calls < callsMax; i++) call(calls++);
+    for (let i = 0; i < CALLS_PER_CLOCK_READ && calls < callsMax; i++) call(calls++);
   }
   return calls;
 }

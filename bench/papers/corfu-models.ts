@@ -1,6 +1,6 @@
 /** The modelled curves of the CORFU experiments. */
 import { commandRate } from './model/command-loads.ts';
-import { appendRate, latencyOf, sealLatency, tokenRate, UNDER_WAY } from './model/log-loads.ts';
+import { appendRate, IN_FLIGHT, latencyOf, sealLatency, tokenRate } from './model/log-loads.ts';
 import { CORFU } from './model/parameters.ts';
 import { multiGetRate, multiPutRate } from './model/store-loads.ts';
 import type { Model } from './paper-experiment.ts';
@@ -13,7 +13,7 @@ const RAM = { ...CORFU, flashReadUs: 0, flashWriteUs: 0 };
 
 const ALONE = 'One operation on an otherwise idle log.';
 const FULL =
-  `${CLIENTS} client processes have ${UNDER_WAY} operations in flight each. Reads are spread at ` +
+  `${CLIENTS} client processes have ${IN_FLIGHT} operations in flight each. Reads are spread at ` +
   'random.';
 
 export const seals: Model = {

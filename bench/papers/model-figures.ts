@@ -95,15 +95,15 @@ export function modelTable(figures: readonly ModelFigure[]): string {
 function agreementOf(figure: ModelFigure): string {
   const { paper, model, isGiven } = figure;
   if (paper === undefined) return '';
-  const isKept = keepsLimit(figure);
+  const isMet = meetsBound(figure);
   // A calibration point is not a prediction, so a slight miss of its limit is not reported.
-  if (isKept !== undefined && isGiven) return 'given';
-  if (isKept !== undefined) return isKept ? 'met' : 'not met';
+  if (isMet !== undefined && isGiven) return 'given';
+  if (isMet !== undefined) return isMet ? 'met' : 'not met';
   return ratioOf(model / paper) + (isGiven ? ', given' : '');
 }
 
 /** Returns whether the model meets the paper's bound, or undefined if the paper's value is not a bound. */
-function keepsLimit({ series, paper = 0, model }: ModelFigure): boolean | undefined {
+function meetsBound({ series, paper = 0, model }: ModelFigure): boolean | undefined {
   if (/(less than|at most)$/.test(series)) return model <= paper;
   return series.endsWith('more than') ? model >= paper : undefined;
 }
@@ -133,8 +133,8 @@ export function describeFit(figures: readonly ModelFigure[]): string {
   const all = figures.filter(({ paper }) => paper !== undefined);
   if (all.length === 0) return 'The paper has no values to compare these with.';
   const given = all.filter(({ isGiven }) => isGiven).length;
-  const kept = all.flatMap((figure) => (figure.isGiven ? [] : (keepsLimit(figure) ?? [])));
-  const others = all.filter((figure) => keepsLimit(figure) === undefined);
+  const kept = all.flatMap((figure) => (figure.isGiven ? [] : (meetsBound(figure) ?? [])));
+  const others = all.filter((figure) => meetsBound(figure) === undefined);
   const curves = new Set(others.map(({ series }) => series));
   const rows = [...curves].flatMap((curve) => fitRow(curve, others));
   const lines: string[] = [];
@@ -142,7 +142,7 @@ export function describeFit(figures: readonly ModelFigure[]): string {
     lines.push(textTable(['model/paper', 'median', 'worst', 'worst at', 'of'], rows));
   }
   if (kept.length > 0) {
-    const within = kept.filter((isKept) => isKept).length;
+    const within = kept.filter((isMet) => isMet).length;
     lines.push(`The model meets ${within} of the paper's ${kept.length} bounds.`);
   }
   if (given > 0) lines.push(`Parameters are calibrated from ${countOf(given)}, marked as given.`);
@@ -153,7 +153,7 @@ export function describeFit(figures: readonly ModelFigure[]): string {
 export function ratiosOf(figures: readonly ModelFigure[]): number[] {
   return figures.flatMap((one) => {
     const { paper, model, isGiven } = one;
-    const counts = paper !== undefined && !isGiven && keepsLimit(one) === undefined;
+    const counts = paper !== undefined && !isGiven && meetsBound(one) === undefined;
     return counts ? [model / paper] : [];
   });
 }

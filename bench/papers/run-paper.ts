@@ -15,10 +15,10 @@ import { writeReport } from '../report/write-report.ts';
 import { beginRun } from '../sweep/begin-run.ts';
 import { ResultsFolder } from '../sweep/results-folder.ts';
 import type { RunFile } from '../sweep/run-file.ts';
-import type { SweepPlace } from '../sweep/sweep.ts';
+import type { SweepContext } from '../sweep/sweep.ts';
 import { SweepProgress } from '../sweep/sweep-progress.ts';
 import type { Point } from '../sweep/trial.ts';
-import { QUICK, USUAL } from '../sweep/usual-trials.ts';
+import { DEFAULT_TRIALS, QUICK_TRIALS } from '../sweep/usual-trials.ts';
 import { pointOf } from '../workloads/workload.ts';
 import {
   computeModel,
@@ -58,7 +58,7 @@ export async function runPaper(
   name: string,
   options: PaperOptions = {},
   print: (text: string) => void = console.log,
-  place: SweepPlace = {},
+  place: SweepContext = {},
 ): Promise<number> {
   const experiment = paperExperiment(name);
   const plan = await planOf(experiment, options);
@@ -128,7 +128,7 @@ async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptio
     throw new UsageError(`--${flag} applies to a sweep, and ${name} has none: --${flag}=${value}`);
   }
   const points = await pointsOf(sweep);
-  const usual = quick ? QUICK : USUAL;
+  const usual = quick ? QUICK_TRIALS : DEFAULT_TRIALS;
   return {
     paper: name,
     command,

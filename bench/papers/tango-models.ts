@@ -1,7 +1,7 @@
 /** The modelled curves of the Tango experiments. */
 import {
   appendRate,
-  UNDER_WAY as REQUESTS,
+  IN_FLIGHT as REQUESTS,
   scanLatency,
   sealLatency,
   tailLatency,
@@ -18,7 +18,7 @@ import {
 import { commonMap, crossing, moves, ownMaps, replicatedMap } from './model/transaction-loads.ts';
 import {
   lockingRates,
-  UNDER_WAY as TRANSACTIONS,
+  IN_FLIGHT as TRANSACTIONS,
   type TransactionLoad,
   transactionRates,
 } from './model/transaction-rates.ts';

@@ -45,11 +45,11 @@ export function combine(
     if (group === undefined) groups.set(key, [measured]);
     else group.push(measured);
   }
-  const looks = looksOf(others, styles);
+  const appearances = appearancesOf(others, styles);
   const isMany = areMany(others, styles);
   return [...groups.values()]
     .map((points) => ({
-      look: isMany ? { ...FILTERED, values: indexes(points[0], others) } : looks(points[0]),
+      look: isMany ? { ...FILTERED, values: indexes(points[0], others) } : appearances(points[0]),
       points: along === undefined ? points : sortAlong(points, along),
     }))
     .sort((a, b) => order(a.points[0], b.points[0], others));
@@ -88,7 +88,7 @@ function indexes({ point }: MeasuredPoint, knobs: readonly Knob[]): number[] {
 
 function areMany(knobs: readonly Knob[], styles: Styles): boolean {
   const count = (some: readonly Knob[]) => some.reduce((all, { values }) => all * values.length, 1);
-  const { coloured } = splitLooks(knobs, styles);
+  const { coloured } = splitByAppearance(knobs, styles);
   return count(knobs) > CURVES_MAX || count(coloured) > COLOURS;
 }
 
@@ -96,7 +96,7 @@ function areMany(knobs: readonly Knob[], styles: Styles): boolean {
  * Splits the knobs into those shown by colour and those shown by line style. A knob with two or three
  * values is shown by line style if another knob remains for the colours.
  */
-function splitLooks(
+function splitByAppearance(
   knobs: readonly Knob[],
   styles: Styles,
 ): { coloured: readonly Knob[]; styled: readonly Knob[] } {
@@ -105,11 +105,11 @@ function splitLooks(
   return { coloured: knobs.filter((knob) => knob !== styled), styled: [styled] };
 }
 
-function looksOf(
+function appearancesOf(
   knobs: readonly Knob[],
   styles: Styles,
 ): (measured: MeasuredPoint) => Combination['look'] {
-  const { coloured, styled } = splitLooks(knobs, styles);
+  const { coloured, styled } = splitByAppearance(knobs, styles);
   return (measured) => {
     const places = indexes(measured, coloured);
     const colour = coloured.reduce((sum, { values }, i) => sum * values.length + places[i], 0);

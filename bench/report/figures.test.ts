@@ -7,13 +7,13 @@ import { showValue } from './page/numbers.ts';
 import { parsePercentiles, valueAt } from './percentile-table.ts';
 import type { Axis } from './plot.ts';
 import { pointsCsv } from './points-table.ts';
-import { makeUpRun, shapes } from './testing/made-up-runs.ts';
-import { silencesOf } from './timeline-figure.ts';
+import { shapes, syntheticRun } from './testing/made-up-runs.ts';
+import { outagesOf } from './timeline-figure.ts';
 
 const figures = suite('figures of a report');
 
 figures('reads a percentile only if at least ten values lie above it', () => {
-  const { histograms } = makeUpRun(shapes.single);
+  const { histograms } = syntheticRun(shapes.single);
   const [text] = [...histograms.values()];
   const table = parsePercentiles(text);
   assert.ok(table);
@@ -37,7 +37,7 @@ figures('finds the longest outage between one event and the next', () => {
     return { ms: (index + 1) * 10, operations: count, ...(event && { event }) };
   });
   assert.equal(
-    silencesOf(rows).map(({ event, atMs, ms }) => [event, atMs, ms]),
+    outagesOf(rows).map(({ event, atMs, ms }) => [event, atMs, ms]),
     [
       ['a', 30, 20],
       ['b', 60, 30],
@@ -79,7 +79,7 @@ figures('formats values with three significant digits', () => {
 
 function measured(): MeasuredRun {
   const knobs = { clients: [1, 2, 4], store: ['a,"b"'] };
-  return measureRun('', makeUpRun({ workload: 'append', knobs, repeats: 4, paper: 'T0' }).file);
+  return measureRun('', syntheticRun({ workload: 'append', knobs, repeats: 4, paper: 'T0' }).file);
 }
 
 figures('writes the points as valid CSV', () => {

@@ -10,7 +10,7 @@ import {
   reachesRate,
 } from './measured-run.ts';
 import { showValue } from './page/numbers.ts';
-import { silencesOf } from './timeline-figure.ts';
+import { outagesOf } from './timeline-figure.ts';
 import {
   capital,
   describeFigure,
@@ -55,7 +55,7 @@ function eventOf(timeline: readonly TimelineRow[] = []): string | undefined {
 /** Returns the gap in milliseconds. Prefers the trial's own metric, because the timeline is coarser. */
 function gapOf({ figures, trials }: MeasuredPoint): number {
   if (figures.gap_median_ms) return figures.gap_median_ms.median;
-  return spreadOf(trials.map(({ timeline }) => silencesOf(timeline ?? [])[0]?.ms ?? 0)).median;
+  return spreadOf(trials.map(({ timeline }) => outagesOf(timeline ?? [])[0]?.ms ?? 0)).median;
 }
 
 /** Names the point that reached the target rate with the lowest tail latency. */

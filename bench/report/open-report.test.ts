@@ -7,7 +7,12 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type MadeUpRun, makeUpRun, shapes, writeHistograms } from './testing/made-up-runs.ts';
+import {
+  type SyntheticRun,
+  shapes,
+  syntheticRun,
+  writeHistograms,
+} from './testing/made-up-runs.ts';
 import { writeReport } from './write-report.ts';
 
 /** With these flags, Chromium opens no connections and writes only to its own folder. */
@@ -47,7 +52,7 @@ interface Opened {
 
 /** Resolves to undefined if Chromium is not installed. `change` can modify the page before it is opened. */
 async function open(
-  run: MadeUpRun,
+  run: SyntheticRun,
   change: (page: string) => string = (page) => page,
 ): Promise<Opened | undefined> {
   const chromium = await findChromium();
@@ -75,7 +80,7 @@ async function open(
 }
 
 browser('renders without console messages', async () => {
-  const opened = await open(makeUpRun(shapes.failover));
+  const opened = await open(syntheticRun(shapes.failover));
   if (opened === undefined) return;
   const { stdout, stderr } = opened;
   assert.is(stdout.match(/<canvas/g)?.length, 4, 'one view of each figure is drawn');
@@ -85,7 +90,7 @@ browser('renders without console messages', async () => {
 
 browser('fits the width of a phone even with a very long word', async () => {
   const store = ['tangolog', 'x'.repeat(200)];
-  const run = makeUpRun({ workload: 'objects', knobs: { clients: [1, 2], store }, repeats: 3 });
+  const run = syntheticRun({ workload: 'objects', knobs: { clients: [1, 2], store }, repeats: 3 });
   const opened = await open(run, (page) =>
     page
       .replace(/<meta http-equiv[^>]+>/, '')

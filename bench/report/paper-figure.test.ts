@@ -9,13 +9,13 @@ import { paperValues } from '../papers/paper-values.ts';
 import { pointsOf } from '../papers/run-paper.ts';
 import { type MeasuredRun, measureRun } from './measured-run.ts';
 import { type PaperParts, paperFigure } from './paper-figure.ts';
-import { makeUpRun } from './testing/made-up-runs.ts';
+import { syntheticRun } from './testing/made-up-runs.ts';
 
 const paper = suite('figures of a paper');
 
 function measured(): MeasuredRun {
   const knobs = { clients: [1, 2, 4], store: ['a,"b"'] };
-  return measureRun('', makeUpRun({ workload: 'append', knobs, repeats: 4, paper: 'T0' }).file);
+  return measureRun('', syntheticRun({ workload: 'append', knobs, repeats: 4, paper: 'T0' }).file);
 }
 
 const PAPER: PaperSeries = {
@@ -73,7 +73,7 @@ paper('plots the results of the model separately and labels them as modelled', (
 /** Builds synthetic results for an experiment, with one or two values per metric. */
 async function partsOf(experiment: PaperExperiment): Promise<[MeasuredRun, PaperParts]> {
   const { name, sweep = [], model, compared = [] } = experiment;
-  const { file } = makeUpRun({ workload: 'append', knobs: {}, repeats: 3, paper: name });
+  const { file } = syntheticRun({ workload: 'append', knobs: {}, repeats: 3, paper: name });
   const points = await pointsOf(sweep);
   const trials = points.flatMap(({ workload }, point) => {
     const isFailure = workload === 'failover';

@@ -5,7 +5,7 @@ import { REPEATS_MIN } from '../compare/ratio.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { paperExperiments } from '../papers/paper-experiments.ts';
 import { isCoreToCore } from '../sweep/core-to-core.ts';
-import { sumUpNotes } from '../sweep/trial-notes.ts';
+import { mergeNotes } from '../sweep/trial-notes.ts';
 import type { ExperimentResults } from './experiment-points.ts';
 import { hasFigures, type MeasuredRun, reachesRate } from './measured-run.ts';
 import { showValue, threeDigits } from './page/numbers.ts';
@@ -208,7 +208,7 @@ function missedRate(run: MeasuredRun, rate: number): string[] {
 
 /** Returns the notes that the trials reported. */
 export function notesOf({ file }: MeasuredRun): string[] {
-  const notes = sumUpNotes(file.trials);
+  const notes = mergeNotes(file.trials);
   if (notes.length <= NOTES_MAX) return notes;
   return [...notes.slice(0, NOTES_MAX), `${notes.length - NOTES_MAX} more notes are in run.json.`];
 }

@@ -46,7 +46,7 @@ function timelineView(
       },
     ],
     findings:
-      events.length > 0 ? describeSilences(silencesOf(rows), operations) : ['Nothing failed.'],
+      events.length > 0 ? describeOutages(outagesOf(rows), operations) : ['Nothing failed.'],
     key: `Each step is an interval of ${step}. An event is marked at the start of its interval.`,
   };
 }
@@ -60,7 +60,7 @@ function typicalMs(rows: readonly TimelineRow[]): number {
   return lengths[lengths.length >> 1];
 }
 
-export interface Silence {
+export interface Outage {
   readonly event: string;
   readonly atMs: number;
   /** The longest time without a completed operation between this event and the next. May be 0. */
@@ -72,7 +72,7 @@ export interface Silence {
  * Returns the outage after each event. Only intervals without any completed operation count, so the result
  * is a lower bound: the outage may extend into the neighbouring intervals.
  */
-export function silencesOf(rows: readonly TimelineRow[]): Silence[] {
+export function outagesOf(rows: readonly TimelineRow[]): Outage[] {
   return rows.flatMap(({ event }, index) => {
     if (event === undefined) return [];
     const next = rows.findIndex((row, i) => i > index && row.event !== undefined);
@@ -93,7 +93,7 @@ export function silencesOf(rows: readonly TimelineRow[]): Silence[] {
 }
 
 /** Returns one sentence per kind of event. */
-function describeSilences(silences: readonly Silence[], operations: string): string[] {
+function describeOutages(silences: readonly Outage[], operations: string): string[] {
   return [...new Set(silences.map(({ event }) => event))].map((event) => {
     const same = silences.filter((one) => one.event === event);
     const first = `at ${showValue(same[0].atMs, 'ms')}`;

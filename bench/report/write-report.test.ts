@@ -7,7 +7,12 @@ import * as assert from 'uvu/assert';
 import type { RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue } from '../sweep/trial.ts';
 import type { Figure } from './plot.ts';
-import { type MadeUpRun, makeUpRun, shapes, writeHistograms } from './testing/made-up-runs.ts';
+import {
+  type SyntheticRun,
+  shapes,
+  syntheticRun,
+  writeHistograms,
+} from './testing/made-up-runs.ts';
 import { writeReport } from './write-report.ts';
 
 const report = suite('report of a sweep');
@@ -19,18 +24,18 @@ report.before(async () => {
 
 report.after(() => rm(folder, { recursive: true, force: true }));
 
-async function reportOf(run: MadeUpRun): Promise<string> {
+async function reportOf(run: SyntheticRun): Promise<string> {
   const place = await mkdtemp(join(folder, 'run-'));
   await writeHistograms(place, run);
   await writeReport(place, run.file);
   return readFile(join(place, 'report.html'), 'utf8');
 }
 
-const made = new Map<keyof typeof shapes, MadeUpRun>();
+const made = new Map<keyof typeof shapes, SyntheticRun>();
 
 /** Caches the runs, because their histograms take longer to build than the reports. */
-function madeUp(name: keyof typeof shapes): MadeUpRun {
-  const run = made.get(name) ?? makeUpRun(shapes[name]);
+function madeUp(name: keyof typeof shapes): SyntheticRun {
+  const run = made.get(name) ?? syntheticRun(shapes[name]);
   made.set(name, run);
   return run;
 }
@@ -52,10 +57,10 @@ function sectionsOf(html: string): string[] {
 function runOf(
   knob: string,
   points: readonly { value: KnobValue; rates: readonly number[]; latency?: number }[],
-): MadeUpRun {
+): SyntheticRun {
   const values = points.map(({ value }) => value);
   const repeats = points[0].rates.length;
-  const { file } = makeUpRun({
+  const { file } = syntheticRun({
     workload: 'append',
     knobs: { [knob]: values },
     repeats,
@@ -102,7 +107,7 @@ report('fetches nothing, and lets no other script run', async () => {
 
 report('escapes knob values that contain HTML', async () => {
   const evil = '</script><script>alert(1)</script>"><img src=x>';
-  const run = makeUpRun({ workload: 'append', knobs: { store: ['a&b', evil] }, repeats: 2 });
+  const run = syntheticRun({ workload: 'append', knobs: { store: ['a&b', evil] }, repeats: 2 });
   const html = await reportOf(run);
   assert.not.match(html, /<script>alert|<img/);
   assert.is(html.match(/<script/g)?.length, 3);
@@ -164,7 +169,7 @@ report('warns of missing, failed and disturbed trials', async () => {
 });
 
 report('writes a page for a run that was interrupted before its first trial', async () => {
-  const { file, histograms } = makeUpRun({ ...shapes.interrupted, trialsDone: 0 });
+  const { file, histograms } = syntheticRun({ ...shapes.interrupted, trialsDone: 0 });
   const html = await reportOf({ file, histograms });
   assert.equal(sectionsOf(html), []);
   assert.match(textOf(html), /No trial finished, so there are no results/);
@@ -177,7 +182,7 @@ report('adds filters if there are many curves', async () => {
     entryBytes: [64, 256],
     units: [2, 4, 6],
   };
-  const html = await reportOf(makeUpRun({ workload: 'append', knobs, repeats: 1 }));
+  const html = await reportOf(syntheticRun({ workload: 'append', knobs, repeats: 1 }));
   assert.match(html, /<fieldset class="filter"><legend>Entry bytes<\/legend>/);
   const [, legend] = /<ul class="legend">(.*?)<\/ul>/s.exec(html) ?? [];
   assert.match(

@@ -80,17 +80,17 @@ function openLmdb({ path, isOnDisk, hasTextKeys }: FilePlace): FileStore {
     keyEncoding: hasTextKeys ? 'ordered-binary' : 'uint32',
     mapSize: MAP_BYTES,
   });
-  let isInBody = false;
+  let isInTransaction = false;
   const transact = (body: () => void): void => {
-    isInBody = true;
+    isInTransaction = true;
     try {
       database.transactionSync(body);
     } finally {
-      isInBody = false;
+      isInTransaction = false;
     }
   };
   const newest = <T>(read: () => T): T => {
-    if (!isInBody) database.resetReadTxn();
+    if (!isInTransaction) database.resetReadTxn();
     return read();
   };
   const firstPushed = (): Entry | undefined => {

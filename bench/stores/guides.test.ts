@@ -92,7 +92,7 @@ function imported(lines: string): Promise<Tango> {
 }
 
 /** Writes the programs of a page, runs its ten example tasks, and checks their output. */
-function tenThings(page: string, env = {}): void {
+function runExampleTasks(page: string, env = {}): void {
   const [things] = writePrograms(`moving-${page}`);
   const output = node([things.name], env);
   assert.is(unmetClaim(things.claims, output), undefined, output);
@@ -143,7 +143,7 @@ inLongRun(guides)('lists the values that cannot be stored, and exports the other
 const hasLmdb = isPeerInstalled('lmdb');
 
 testIf(hasLmdb, 'lmdb: imports every database and every key', async () => {
-  tenThings('lmdb');
+  runExampleTasks('lmdb');
   evaluate(`import { open } from 'lmdb';
     const root = open({ path: 'old' });
     await root.put('own', 1);
@@ -215,7 +215,7 @@ testIf(hasSqlite(), 'better-sqlite3', async () => {
   const execute = (sql: string) =>
     evaluate(`import Database from 'better-sqlite3';
       new Database('old.db').exec(${JSON.stringify(sql)});`);
-  tenThings('better-sqlite3');
+  runExampleTasks('better-sqlite3');
   execute(`CREATE TABLE "or""der" (a, b, c, PRIMARY KEY (b, a)) WITHOUT ROWID;
     INSERT INTO "or""der" VALUES (1, 'x', 9007199254740993);
     CREATE TABLE keyless (a, b, c, d AS (c || 'x'));
@@ -286,7 +286,7 @@ function testRedis(
 }
 
 testRedis('Redis: imports keys of every type, and lists the rest', async (socket, execute) => {
-  tenThings('redis', { REDIS_URL: socket });
+  runExampleTasks('redis', { REDIS_URL: socket });
   execute(`await connection.multi().set('bytes', Buffer.of(255), 'PXAT', 9e12).set(Buffer.of(254), '')
     .hset('hash', '$a', 'b').hset('binary', Buffer.of(254), 'a', Buffer.of(255), Buffer.of(255))
     .set('bull:market', 'up').hset('page:1:meta', 'a', 'b')
@@ -424,7 +424,7 @@ testIf('jars' in zooKeeper, 'ZooKeeper', async () => {
       const client = zookeeper.createClient('${address}', { sessionTimeout: 40_000 });
       client.connect();
       client.transaction()${changes}.commit((error) => process.exit(error ? 1 : 0));`);
-  tenThings('zookeeper', { ZOOKEEPER: address });
+  runExampleTasks('zookeeper', { ZOOKEEPER: address });
   commit(`.setData('/users/ann', Buffer.of(255)).create('/users/zookeeper', Buffer.of(1))`);
   await using tango = await imported(exported(['from-zookeeper.mjs', address]));
   const tree = await tango.namespace('tree');

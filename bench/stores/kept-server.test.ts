@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { within } from '../../shared-memory/testing/within.ts';
-import { KeptServer } from './kept-server.ts';
+import { ManagedServer } from './kept-server.ts';
 
 const TEST_MS_MAX = 60_000;
 /** An echo server that also prints a lot of output. */
@@ -14,18 +14,18 @@ const ECHO = `
   createServer((socket) => socket.pipe(socket)).listen(process.argv[1]);`;
 
 /** A script whose last two lines fit into the retained output. */
-const SAYS_MUCH = 'printf "%0900d\\n" 1 2; echo bad option --xyz >&2; exit 3';
+const VERBOSE_FAILURE = 'printf "%0900d\\n" 1 2; echo bad option --xyz >&2; exit 3';
 
 const server = suite('kept server');
 
 function start(command: (socket: string) => readonly string[]): {
   readonly folder: string;
-  readonly started: Promise<KeptServer>;
+  readonly started: Promise<ManagedServer>;
 } {
   const folder = mkdtempSync(join(tmpdir(), 'tangolog-kept-'));
   const path = join(folder, 'socket');
   const plan = { name: 'echo', folder, address: { path }, question: 'PING', answer: 'PING' };
-  const started = KeptServer.start({ ...plan, command: command(path) });
+  const started = ManagedServer.start({ ...plan, command: command(path) });
   return { folder, started: within(TEST_MS_MAX, 'the start of a server', started) };
 }
 
@@ -36,7 +36,7 @@ server('starts a server and removes its folder afterwards', async () => {
 });
 
 server('rejects with the last output of a server that exits immediately', async () => {
-  const { folder, started } = start(() => ['sh', '-c', SAYS_MUCH]);
+  const { folder, started } = start(() => ['sh', '-c', VERBOSE_FAILURE]);
   try {
     await started;
     assert.unreachable('there is no server');

@@ -11,7 +11,7 @@ import { setTimeout } from 'node:timers/promises';
  * A shell script that kills the server when the script's standard input closes or it receives a signal.
  * Only the server retains the standard error pipe, so that pipe closes when the server exits.
  */
-const KEEPER = `
+const SUPERVISOR = `
   trap : HUP INT TERM
   folder=$1
   shift
@@ -24,9 +24,9 @@ const KEEPER = `
 const START_MS_MAX = 30_000;
 /** The timeout of one readiness probe. A connection that is made too early may never be answered. */
 const ANSWER_MS_MAX = 1000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 /** The number of trailing characters of the server's output that are retained for error messages. */
-const WORDS_MAX = 1000;
+const OUTPUT_CHARS_MAX = 1000;
 
 export interface ServerPlan {
   /** The name in error messages. */
@@ -40,31 +40,31 @@ export interface ServerPlan {
   readonly answer: string;
 }
 
-export class KeptServer implements AsyncDisposable {
-  readonly #keeper: ChildProcess;
+export class ManagedServer implements AsyncDisposable {
+  readonly #supervisor: ChildProcess;
   readonly #exited: Promise<unknown>;
-  #words = '';
-  #hasEnded = false;
+  #output = '';
+  #hasExited = false;
 
   private constructor({ folder, command }: ServerPlan) {
-    const keeper = spawn('sh', ['-c', KEEPER, 'sh', folder, ...command], {
+    const supervisor = spawn('sh', ['-c', SUPERVISOR, 'sh', folder, ...command], {
       stdio: ['pipe', 'ignore', 'pipe'],
     });
-    keeper.stderr.setEncoding('utf8').on('data', (words: string) => {
-      this.#words = (this.#words + words).slice(-WORDS_MAX);
+    supervisor.stderr.setEncoding('utf8').on('data', (words: string) => {
+      this.#output = (this.#output + words).slice(-OUTPUT_CHARS_MAX);
     });
-    keeper.stderr.once('end', () => {
-      this.#hasEnded = true;
+    supervisor.stderr.once('end', () => {
+      this.#hasExited = true;
     });
-    this.#keeper = keeper;
-    this.#exited = once(keeper, 'exit');
+    this.#supervisor = supervisor;
+    this.#exited = once(supervisor, 'exit');
   }
 
   /** Resolves when the server is ready. If it exits first, rejects with the end of its output. */
-  static async start(plan: ServerPlan): Promise<KeptServer> {
-    const server = new KeptServer(plan);
+  static async start(plan: ServerPlan): Promise<ManagedServer> {
+    const server = new ManagedServer(plan);
     try {
-      await server.#serves(plan);
+      await server.#waitUntilReady(plan);
       return server;
     } catch (error) {
       await server[Symbol.asyncDispose]();
@@ -73,26 +73,26 @@ export class KeptServer implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#keeper.stdin?.end();
+    this.#supervisor.stdin?.end();
     await this.#exited;
   }
 
-  async #serves(plan: ServerPlan): Promise<void> {
+  async #waitUntilReady(plan: ServerPlan): Promise<void> {
     const { name, address } = plan;
     const endMs = performance.now() + START_MS_MAX;
     while (performance.now() < endMs) {
-      if (this.#hasEnded) throw new Error(`${name} exited: ${this.#lastWords()}`);
+      if (this.#hasExited) throw new Error(`${name} exited: ${this.#lastOutput()}`);
       if (await answers(plan)) return;
-      await setTimeout(LOOK_MS);
+      await setTimeout(POLL_MS);
     }
     const where = JSON.stringify(address);
-    throw new Error(`${name} does not answer: ${where}: ${this.#lastWords()}`);
+    throw new Error(`${name} does not answer: ${where}: ${this.#lastOutput()}`);
   }
 
   /** Returns the retained output, without a leading partial line. */
-  #lastWords(): string {
-    const isCut = this.#words.length === WORDS_MAX;
-    return this.#words.slice(isCut ? this.#words.indexOf('\n') + 1 : 0).trim();
+  #lastOutput(): string {
+    const isCut = this.#output.length === OUTPUT_CHARS_MAX;
+    return this.#output.slice(isCut ? this.#output.indexOf('\n') + 1 : 0).trim();
   }
 }
 

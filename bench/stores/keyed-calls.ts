@@ -18,8 +18,8 @@ export type ObjectKind = (typeof KINDS)[number];
 
 export const kindKnob: KnobDefinition = {
   name: 'object',
-  what: 'the kind of object',
-  usual: 'map',
+  description: 'the kind of object',
+  defaultValue: 'map',
   values: KINDS,
 };
 

@@ -1,7 +1,7 @@
 /** The adapter for LevelDB, whose files all threads share. The writes of one microtask run form one batch. */
 
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
-import { onceATurn } from './once-a-turn.ts';
+import { coalesce } from './once-a-turn.ts';
 import { loadPeer } from './peer-packages.ts';
 
 export const LEVEL = 'classic-level';
@@ -42,7 +42,7 @@ export async function openLevelAccess(place: LevelPlace, kind: ObjectKind): Prom
 
 function callsOf(database: Database, sync: boolean): KeyedCalls {
   let operations: Operation[] = [];
-  const written = onceATurn(() => {
+  const written = coalesce(() => {
     const batch = operations;
     operations = [];
     return database.batch(batch, { sync });

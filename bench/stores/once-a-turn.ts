@@ -1,5 +1,5 @@
 /** Coalesces calls: all callers before the next microtask share one invocation of `call`. */
-export function onceATurn<T>(call: () => Promise<T>): () => Promise<T> {
+export function coalesce<T>(call: () => Promise<T>): () => Promise<T> {
   let next: Promise<T> | undefined;
   const begin = (): Promise<T> => {
     next = undefined;

@@ -83,8 +83,8 @@ export async function openPlaces(
     }
     case 'redis': {
       const server = await RedisServer.start(present(redis()).program, isOnDisk);
-      const changesKept = numberOf(point, 'keys') + CHANGES_BEHIND_MAX;
-      return placesAt(server, () => ({ store, socket: server.socket, changesKept }));
+      const retainedChanges = numberOf(point, 'keys') + CHANGES_BEHIND_MAX;
+      return placesAt(server, () => ({ store, socket: server.socket, retainedChanges }));
     }
     default: {
       const folder = new TrialFolder(isOnDisk ? tmpdir() : memoryFolder());
@@ -104,9 +104,9 @@ function placesAt(resource: AsyncDisposable, next: Places['next']): Places {
   };
 }
 
-function once<T>(look: () => T): () => T {
+function once<T>(find: () => T): () => T {
   let found: T | undefined;
-  return () => (found ??= look());
+  return () => (found ??= find());
 }
 
 function present<T extends object>(found: T | { readonly missing: string }): T {

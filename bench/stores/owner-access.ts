@@ -12,7 +12,12 @@ export interface OwnerPlace {
   readonly port: MessagePort;
 }
 
-export type Question = readonly [id: number, call: keyof KeyedCalls, key: number, value: number];
+export type OwnerRequest = readonly [
+  id: number,
+  call: keyof KeyedCalls,
+  key: number,
+  value: number,
+];
 export type Answer = readonly [id: number, value: unknown];
 
 const WORKER = new URL(`./owner-worker${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
@@ -41,7 +46,7 @@ export function openOwnerAccess({ port }: OwnerPlace, kind: ObjectKind): ObjectA
   let asked = 0;
   const ask = (call: keyof KeyedCalls, key = 0, value = 0): Promise<unknown> => {
     const id = asked++;
-    port.postMessage([id, call, key, value] satisfies Question);
+    port.postMessage([id, call, key, value] satisfies OwnerRequest);
     return new Promise((resolve) => waiting.set(id, resolve));
   };
   port.on('message', ([id, value]: Answer) => {

@@ -2,7 +2,7 @@
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import sortedBTree from 'sorted-btree';
 import { type KeyedCalls, type ObjectKind, RANGE } from './keyed-calls.ts';
-import type { Answer, Question } from './owner-access.ts';
+import type { Answer, OwnerRequest } from './owner-access.ts';
 
 /** The package is CommonJS, so its default export is a property of the imported module object. */
 const BTree = sortedBTree.default;
@@ -12,7 +12,7 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
   const map = kind === 'sorted-map' ? sorted : new Map<number, number>();
   let [first, next] = [0, 0];
   let isHeld = false;
-  const line: (() => void)[] = [];
+  const waiters: (() => void)[] = [];
   return {
     get: (key) => map.get(key),
     put: (key, value) => void map.set(key, value),
@@ -34,12 +34,12 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
       return found;
     },
     acquire: () => {
-      if (isHeld) return new Promise<void>((resolve) => line.push(resolve));
+      if (isHeld) return new Promise<void>((resolve) => waiters.push(resolve));
       isHeld = true;
       return undefined;
     },
     release: () => {
-      const waiting = line.shift();
+      const waiting = waiters.shift();
       if (waiting === undefined) isHeld = false;
       else waiting();
     },
@@ -49,7 +49,7 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
 function run(port: MessagePort, kind: ObjectKind): void {
   const calls = callsOf(kind);
   port.on('message', (asker: MessagePort) => {
-    asker.on('message', ([id, call, key, value]: Question) => {
+    asker.on('message', ([id, call, key, value]: OwnerRequest) => {
       const result = calls[call](key, value);
       const answer = (found: unknown) => asker.postMessage([id, found] satisfies Answer);
       if (result instanceof Promise) void result.then(answer);

@@ -7,7 +7,7 @@ export interface Pairs extends AsyncDisposable {
   get(key: number): number | undefined;
   set(key: number, value: number): void;
   /** An async set that returns a promise. Undefined if the store has only blocking calls. */
-  readonly setSoon: ((key: number, value: number) => unknown) | undefined;
+  readonly setAsync: ((key: number, value: number) => unknown) | undefined;
   /** Runs a serializable transaction. The callback may run more than once. */
   transact(body: () => void): void;
 }
@@ -21,7 +21,7 @@ export async function openPairs(place: TangoPlace | FilePlace): Promise<Pairs> {
   return {
     get: (key) => blocking.get(key) as number | undefined,
     set: (key, value) => void blocking.put(key, value),
-    setSoon: store.awaited?.put,
+    setAsync: store.awaited?.put,
     transact,
     [Symbol.asyncDispose]: () => store[Symbol.asyncDispose](),
   };
@@ -32,7 +32,7 @@ export async function pairsIn(tango: Tango): Promise<Pairs> {
   return {
     get: (key) => map.get(key),
     set: (key, value) => map.setSync(key, value),
-    setSoon: (key, value) => map.set(key, value),
+    setAsync: (key, value) => map.set(key, value),
     transact: (body) => tango.transactSync(body),
     [Symbol.asyncDispose]: () => tango.close(),
   };

@@ -6,7 +6,7 @@
  */
 
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
-import { onceATurn } from './once-a-turn.ts';
+import { coalesce } from './once-a-turn.ts';
 import { loadPeer } from './peer-packages.ts';
 import { REDIS_CLIENT } from './redis-server.ts';
 
@@ -15,7 +15,7 @@ export interface RedisPlace {
   /** The path of the server's Unix socket. */
   readonly socket: string;
   /** The minimum number of changes that the stream retains. A copy that lags further behind fails. */
-  readonly changesKept: number;
+  readonly retainedChanges: number;
 }
 
 interface Entry {
@@ -59,7 +59,7 @@ export async function openRedisAccess(place: RedisPlace, kind: ObjectKind): Prom
     if (!isClosing) throw error;
   });
   return {
-    awaited: objectOf(kind, callsOf(asking, copy, place.changesKept)),
+    awaited: objectOf(kind, callsOf(asking, copy, place.retainedChanges)),
     async [Symbol.asyncDispose]() {
       isClosing = true;
       following.destroy();
@@ -75,13 +75,13 @@ function connectionTo(path: string): Client {
   return createClient({ socket: { path, reconnectStrategy: false }, commandOptions });
 }
 
-function callsOf(client: Client, copy: Copy, changesKept: number): KeyedCalls {
+function callsOf(client: Client, copy: Copy, retainedChanges: number): KeyedCalls {
   const options = {
-    TRIM: { strategy: 'MAXLEN', strategyModifier: '~', threshold: changesKept },
+    TRIM: { strategy: 'MAXLEN', strategyModifier: '~', threshold: retainedChanges },
   };
   const add = (key: number, change: string): Promise<unknown> =>
     client.xAdd(STREAM, NEXT_ID, { [key]: change }, options);
-  const upToDate = onceATurn(async () => {
+  const upToDate = coalesce(async () => {
     const [last] = await client.xRevRange(STREAM, '+', '-', { COUNT: 1 });
     if (last !== undefined) await copy.reaches(positionOf(last));
   });

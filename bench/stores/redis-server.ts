@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { KeptServer } from './kept-server.ts';
+import { ManagedServer } from './kept-server.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { isPeerInstalled } from './peer-packages.ts';
 
@@ -41,9 +41,9 @@ export function findRedis(
 export class RedisServer implements AsyncDisposable {
   /** The path of the server's Unix socket. */
   readonly socket: string;
-  readonly #server: KeptServer;
+  readonly #server: ManagedServer;
 
-  private constructor(socket: string, server: KeptServer) {
+  private constructor(socket: string, server: ManagedServer) {
     this.socket = socket;
     this.#server = server;
   }
@@ -53,7 +53,7 @@ export class RedisServer implements AsyncDisposable {
     const folder = mkdtempSync(join(isOnDisk ? tmpdir() : memoryFolder(), 'tangolog-redis-'));
     const path = join(folder, 'socket');
     const command = [program, ...settingsOf(folder, path, isOnDisk)];
-    const server = await KeptServer.start({
+    const server = await ManagedServer.start({
       name: 'redis',
       folder,
       command,

@@ -7,7 +7,7 @@ import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { openAccess } from '../workloads/clients/object-client.ts';
 import { objects, STORES } from '../workloads/objects.ts';
-import { runTiny, whyRefused } from '../workloads/testing/tiny-trial.ts';
+import { runTiny, whyRejected } from '../workloads/testing/tiny-trial.ts';
 import { pointOf } from '../workloads/workload.ts';
 import type { ObjectCalls, ObjectKind } from './keyed-calls.ts';
 import { openPlaces, type Store } from './open-places.ts';
@@ -21,7 +21,7 @@ const AT_ONCE = 10;
 const stores = suite('stores');
 
 for (const store of someOf(STORES, 2)) {
-  const refusal = whyRefused(objects, { store });
+  const refusal = whyRejected(objects, { store });
   if (refusal !== undefined) {
     console.log(`skipped: ${refusal}`);
     continue;
@@ -49,7 +49,7 @@ for (const store of someOf(STORES, 2)) {
   });
 
   // Some stores reject certain object kinds or the disk.
-  const canDo = (knobs: object): boolean => whyRefused(objects, { store, ...knobs }) === undefined;
+  const canDo = (knobs: object): boolean => whyRejected(objects, { store, ...knobs }) === undefined;
 
   if (canDo({ object: 'counter' })) {
     stores(`${store}: a counter loses no concurrent increments`, async () => {

@@ -22,21 +22,21 @@ export async function openTangoAccess(place: TangoPlace, kind: ObjectKind): Prom
   return { ...(await openObject(tango, kind)), [Symbol.asyncDispose]: () => tango.close() };
 }
 
-type Forms = Required<Pick<ObjectAccess, 'blocking' | 'awaited'>>;
+type CallStyles = Required<Pick<ObjectAccess, 'blocking' | 'awaited'>>;
 type Write = ObjectCalls['write'];
 
 /** Builds both call styles with the same `read`, because most reads only access the thread's memory. */
-function formsOf(read: ObjectCalls['read'], block: Write, wait: Write): Forms {
+function callStylesOf(read: ObjectCalls['read'], block: Write, wait: Write): CallStyles {
   return { blocking: { read, write: block }, awaited: { read, write: wait } };
 }
 
-async function openObject(tango: Tango, kind: ObjectKind): Promise<Forms> {
+async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
   switch (kind) {
     case 'map':
     case 'sorted-map': {
       const sorted = kind === 'map' ? undefined : await tango.sortedMap<number, number>(NAME);
       const map = sorted ?? (await tango.map<number, number>(NAME));
-      return formsOf(
+      return callStylesOf(
         sorted ? (key) => [...sorted.range({ gte: key, limit: RANGE })] : (key) => map.get(key),
         (key, number) => map.setSync(key, number),
         (key, number) => map.set(key, number),
@@ -44,7 +44,7 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<Forms> {
     }
     case 'set': {
       const set = await tango.set<number>(NAME);
-      return formsOf(
+      return callStylesOf(
         (key) => set.has(key),
         (key, number) => (isAdding(number) ? set.addSync(key) : set.deleteSync(key)),
         (key, number) => (isAdding(number) ? set.add(key) : set.delete(key)),
@@ -52,7 +52,7 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<Forms> {
     }
     case 'counter': {
       const counter = await tango.counter(NAME);
-      return formsOf(
+      return callStylesOf(
         () => counter.value,
         () => counter.addSync(),
         () => counter.add(),
@@ -60,7 +60,7 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<Forms> {
     }
     case 'register': {
       const register = await tango.register<number>(NAME);
-      return formsOf(
+      return callStylesOf(
         () => register.get(),
         (_key, number) => register.setSync(number),
         (_key, number) => register.set(number),
@@ -68,7 +68,7 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<Forms> {
     }
     case 'list': {
       const list = await tango.list<number>(NAME);
-      return formsOf(
+      return callStylesOf(
         (key) => list.at(key),
         (_key, number) => list.appendSync(number),
         (_key, number) => list.append(number),

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { KeptServer } from './kept-server.ts';
+import { ManagedServer } from './kept-server.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { isPeerInstalled, peersFolder } from './peer-packages.ts';
 import { ZOOKEEPER_CLIENT } from './zookeeper-client.ts';
@@ -52,9 +52,9 @@ export function findZooKeeper(): { readonly jars: string } | { readonly missing:
 
 export class ZooKeeperServer implements AsyncDisposable {
   readonly port: number;
-  readonly #server: KeptServer;
+  readonly #server: ManagedServer;
 
-  private constructor(port: number, server: KeptServer) {
+  private constructor(port: number, server: ManagedServer) {
     this.port = port;
     this.#server = server;
   }
@@ -67,7 +67,7 @@ export class ZooKeeperServer implements AsyncDisposable {
     writeFileSync(settings, settingsOf(folder, port));
     const classes = JARS.map((jar) => join(jars, jar)).join(':');
     const command = ['java', HEAP, '-cp', classes, MAIN, settings];
-    const server = await KeptServer.start({
+    const server = await ManagedServer.start({
       name: 'ZooKeeper',
       folder,
       command,

@@ -28,7 +28,7 @@ const SAMPLES = 4000;
 const ROUND_TRIPS = 10;
 /** A sample above this limit means that both threads shared a core. */
 const SHARED_CORE_NS = 10_000;
-const SPINS_PER_LOOK = 100_000;
+const SPINS_PER_CLOCK_READ = 100_000;
 const ANSWER_MS_MAX = 10_000;
 
 /**
@@ -74,7 +74,7 @@ export function isCoreToCore(ns: number): boolean {
 function measureSample(baton: Baton): number {
   const startMs = performance.now();
   for (let trip = 0; trip < ROUND_TRIPS; trip++) {
-    baton.hand(Turn.ECHO);
+    baton.passWithoutNotify(Turn.ECHO);
     awaitTurn(baton);
   }
   return ((performance.now() - startMs) * 1e6) / ROUND_TRIPS / 2;
@@ -84,7 +84,7 @@ function measureSample(baton: Baton): number {
 function awaitTurn(baton: Baton): void {
   let latestMs = 0;
   for (;;) {
-    for (let spin = 0; spin < SPINS_PER_LOOK; spin++) if (baton.isTurnOf(Turn.ASKER)) return;
+    for (let spin = 0; spin < SPINS_PER_CLOCK_READ; spin++) if (baton.isTurnOf(Turn.ASKER)) return;
     latestMs ||= performance.now() + ANSWER_MS_MAX;
     if (performance.now() > latestMs) {
       throw new Error(`the other thread did not respond within ${ANSWER_MS_MAX} ms`);

@@ -22,8 +22,13 @@ export type KnobLists = Readonly<Record<string, readonly KnobValue[]>>;
 
 export function addKnobs(command: Command, knobs: readonly KnobDefinition[]): void {
   for (const knob of knobs) {
-    const option = new Option(`${flagOf(knob.name)} <list>`, `${knob.what}, ${rangeOf(knob)}`);
-    option.argParser((text) => parseKnob(knob, text)).default([knob.usual], show(knob, knob.usual));
+    const option = new Option(
+      `${flagOf(knob.name)} <list>`,
+      `${knob.description}, ${rangeOf(knob)}`,
+    );
+    option
+      .argParser((text) => parseKnob(knob, text))
+      .default([knob.defaultValue], show(knob, knob.defaultValue));
     command.addOption(option);
   }
 }

@@ -5,9 +5,9 @@
 import { rmSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
-export interface Guarded {
+export interface WatchdogData {
   /** The process id of the parent. */
   readonly parent: number;
   readonly folders: readonly string[];
@@ -15,7 +15,7 @@ export interface Guarded {
 
 // `parentPort` is null if the main thread imports this file.
 if (parentPort !== null) {
-  const { parent, folders } = workerData as Guarded;
+  const { parent, folders } = workerData as WatchdogData;
   setInterval(() => {
     // An orphaned process is reparented, so its ppid changes.
     if (process.ppid === parent) return;
@@ -25,5 +25,5 @@ if (parentPort !== null) {
       // The trial is the leader of its process group.
       process.kill(-process.pid, 'SIGKILL');
     }
-  }, LOOK_MS);
+  }, POLL_MS);
 }

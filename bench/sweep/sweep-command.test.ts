@@ -3,14 +3,14 @@ import { extname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../cli/text/option-values.ts';
-import { makeUpRun } from '../report/testing/made-up-runs.ts';
+import { syntheticRun } from '../report/testing/made-up-runs.ts';
 import { parseKnob } from './knob-options.ts';
 import { combineKnobs, labelOf, POINTS_MAX, varyingKnobs } from './points.ts';
 import { sweepCommand } from './sweep-command.ts';
 import { SweepProgress } from './sweep-progress.ts';
 import { introduceSweep } from './sweep-summary.ts';
 import { workloads } from './testing/tiny-workloads.ts';
-import { sumUpNotes } from './trial-notes.ts';
+import { mergeNotes } from './trial-notes.ts';
 import { orderTrials } from './trial-order.ts';
 
 const [tiny] = workloads;
@@ -75,7 +75,7 @@ command("offers the same options for the papers' experiments", async () => {
 });
 
 command('notes when there are more clients than cores', () => {
-  const { file } = makeUpRun({ workload: 'append', knobs: { clients: [1, 4] }, repeats: 1 });
+  const { file } = syntheticRun({ workload: 'append', knobs: { clients: [1, 4] }, repeats: 1 });
   assert.match(introduceSweep(file, 1), /^Up to 4 clients compete for 2 cores\.$/m);
   const few = file.points.slice(0, 1);
   assert.not.match(introduceSweep({ ...file, points: few }, 1), 'compete for');
@@ -144,7 +144,7 @@ command('merges notes that differ only in numbers into ranges', () => {
     'Of 10,000 a second 900 ended.',
     'It was full.',
   ];
-  assert.equal(sumUpNotes(notes.map((note) => ({ notes: [note] }))), [
+  assert.equal(mergeNotes(notes.map((note) => ({ notes: [note] }))), [
     'Of 10,000 a second 900 to 9,850.5 ended. (2 trials)',
     'It was full.',
   ]);

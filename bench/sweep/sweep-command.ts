@@ -15,8 +15,8 @@ import type { Workload } from '../workloads/workloads.ts';
 import { addKnobs, type KnobLists } from './knob-options.ts';
 import { loadWorkloads } from './load-workloads.ts';
 import { combineKnobs } from './points.ts';
-import type { SweepPlace } from './sweep.ts';
-import { QUICK, USUAL } from './usual-trials.ts';
+import type { SweepContext } from './sweep.ts';
+import { DEFAULT_TRIALS, QUICK_TRIALS } from './usual-trials.ts';
 
 const SECONDS: Bounds = { min: 0.01, max: 3600 };
 const REPEATS: Bounds = { min: 1, max: 1000 };
@@ -35,7 +35,7 @@ const SWITCHES: ReadonlySet<string> = new Set(['--list', '--quick', ...HELP]);
 /**
  * The options of experiments. If only these are given, a name shared with a workload means the experiment.
  */
-const OF_EXPERIMENTS: ReadonlySet<string> = new Set(['--list', '--quick', '--json']);
+const EXPERIMENT_FLAGS: ReadonlySet<string> = new Set(['--list', '--quick', '--json']);
 
 type OnExit = (code: number) => void;
 
@@ -45,7 +45,7 @@ type OnExit = (code: number) => void;
 export async function sweepCommand(
   args: readonly string[],
   onExit: OnExit,
-  place: SweepPlace = {},
+  place: SweepContext = {},
 ): Promise<Command | undefined> {
   const { name, flags } = splitArguments(args);
   if (name === undefined || flags.includes('--list')) return undefined;
@@ -55,7 +55,7 @@ export async function sweepCommand(
   const workload = workloads.find((one) => one.name === name);
   if (workload === undefined) return undefined;
   const command = workloadCommand(workload, args, onExit, place);
-  const isPlain = flags.every((flag) => OF_EXPERIMENTS.has(flag));
+  const isPlain = flags.every((flag) => EXPERIMENT_FLAGS.has(flag));
   const wantsHelp = flags.some((flag) => HELP.has(flag));
   if (!isPlain && !wantsHelp) return command;
   const { experimentNamed } = await import('../experiments/experiments.ts');
@@ -123,7 +123,7 @@ function workloadCommand(
   workload: Workload,
   args: readonly string[],
   onExit: OnExit,
-  place: SweepPlace,
+  place: SweepContext,
 ): Command {
   const { name, summary, knobs } = workload;
   const command = new Command('bench')
@@ -139,13 +139,13 @@ function workloadCommand(
       'target operations per second of all clients together (default: full speed)',
       numberOption('--rate', RATE),
     )
-    .addOption(new Option('--json <file>').argParser(refuseJson).hideHelp());
+    .addOption(new Option('--json <file>').argParser(rejectJson).hideHelp());
   return command.action(async (_name: string, flags: WorkloadFlags & KnobLists) => {
     const lists = Object.fromEntries(knobs.map((knob) => [knob.name, flags[knob.name]]));
     const { points, leftOut } = combineKnobs(workload, lists);
     for (const why of leftOut) console.error(`Left out: ${why}`);
     const { rate, seed, out } = flags;
-    const usual = flags.quick ? QUICK : USUAL;
+    const usual = flags.quick ? QUICK_TRIALS : DEFAULT_TRIALS;
     const { ResultsFolder } = await import('./results-folder.ts');
     const folder = out === undefined ? undefined : await ResultsFolder.create(out);
     const { runSweep } = await import('./sweep.ts');
@@ -162,7 +162,7 @@ function workloadCommand(
   });
 }
 
-function refuseJson(): never {
+function rejectJson(): never {
   throw new UsageError(
     '--json is for experiments: a sweep writes run.json into the folder of --out',
   );
@@ -184,7 +184,7 @@ function paperCommand(name: string, args: readonly string[], onExit: OnExit): Co
 }
 
 function addCommonOptions(command: Command): Command {
-  const { seconds, repeats } = USUAL;
+  const { seconds, repeats } = DEFAULT_TRIALS;
   return command
     .option(
       '--seconds <n>',

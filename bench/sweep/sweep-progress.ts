@@ -39,7 +39,7 @@ export class SweepProgress implements Disposable {
   }
 
   /** Prints a message that the progress line does not overwrite. */
-  tell(sentence: string): void {
+  print(sentence: string): void {
     this[Symbol.dispose]();
     this.#stream.write(`${sentence}\n`);
   }
@@ -61,8 +61,8 @@ export class SweepProgress implements Disposable {
     const done = this.#begun - 1;
     if (done === 0) return '';
     const msPerTrial = (this.#trialStartMs - this.#startMs) / done;
-    const underWayMs = Math.min(this.#clock() - this.#trialStartMs, msPerTrial);
-    return `, ${describeTime(msPerTrial * (this.#trials - done) - underWayMs)} left`;
+    const currentTrialMs = Math.min(this.#clock() - this.#trialStartMs, msPerTrial);
+    return `, ${describeTime(msPerTrial * (this.#trials - done) - currentTrialMs)} left`;
   }
 }
 

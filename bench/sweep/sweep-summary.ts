@@ -8,7 +8,7 @@ import { isCoreToCore } from './core-to-core.ts';
 import { varyingKnobs } from './points.ts';
 import type { RunFile } from './run-file.ts';
 import { sweepTable } from './sweep-table.ts';
-import { sumUpNotes } from './trial-notes.ts';
+import { mergeNotes } from './trial-notes.ts';
 
 /** Describes the machine, the size of the sweep, and the knobs that all points share. */
 export function introduceSweep(run: RunFile, seed: number): string {
@@ -52,6 +52,6 @@ export function concludeSweep(run: RunFile, width: number): string {
     const share = `more than ${Math.round(100 * SHARE_MIN)} % of the CPU`;
     lines.push(`Other processes used ${share} in ${busy} of ${count(trials.length, 'trial')}.`);
   }
-  lines.push(...sumUpNotes(trials));
+  lines.push(...mergeNotes(trials));
   return lines.join('\n').trimEnd();
 }

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { ResultsFolder } from './results-folder.ts';
 import type { RunFile } from './run-file.ts';
-import { runSweep, type Sweep, type SweepPlace } from './sweep.ts';
+import { runSweep, type Sweep, type SweepContext } from './sweep.ts';
 import { PIDS_FILE } from './testing/tiny-workloads.ts';
 import type { KnobValue } from './trial.ts';
 
@@ -51,7 +51,7 @@ interface Ended {
   readonly run: RunFile;
 }
 
-async function run(plan: Plan, place: SweepPlace = {}): Promise<Ended> {
+async function run(plan: Plan, place: SweepContext = {}): Promise<Ended> {
   const said = { text: '', progress: '' };
   const sweep = { ...plan, folder: await ResultsFolder.create(out) };
   const done = runSweep(sweep, {

@@ -22,7 +22,7 @@ const EXIT_INTERRUPTED = 130;
 const INTERRUPTS = ['SIGINT', 'SIGTERM'] as const;
 const SEED_END = 2 ** 32;
 /** The width of the table if standard output is not a terminal. */
-const COLUMNS_USUAL = 120;
+const DEFAULT_COLUMNS = 120;
 
 export interface Sweep extends RunPlan {
   /** The folder for all results. */
@@ -34,7 +34,7 @@ export interface Sweep extends RunPlan {
 }
 
 /** The dependencies of a sweep, which tests replace. */
-export interface SweepPlace {
+export interface SweepContext {
   /** The module that exports `workloads`. */
   readonly workloads?: URL;
   /** The time after which a trial is killed. */
@@ -49,7 +49,7 @@ export interface SweepPlace {
  * Resolves to the exit code: 0 on success, 1 if a trial failed (the others still run), and 130 after an
  * interrupt. After an interrupt, the folder contains the finished trials.
  */
-export async function runSweep(sweep: Sweep, place: SweepPlace = {}): Promise<number> {
+export async function runSweep(sweep: Sweep, place: SweepContext = {}): Promise<number> {
   const { print = console.log, progress: stream = process.stderr } = place;
   const { folder } = sweep;
   return interruptible(INTERRUPTS, async (stop) => {
@@ -64,7 +64,7 @@ export async function runSweep(sweep: Sweep, place: SweepPlace = {}): Promise<nu
     using progress = new SweepProgress(stream, order.length);
     const failures = await runTrials({ run, order, folder, progress, place, stop });
     progress[Symbol.dispose]();
-    print(concludeSweep(run, process.stdout.columns || COLUMNS_USUAL));
+    print(concludeSweep(run, process.stdout.columns || DEFAULT_COLUMNS));
     const isReported = folder === undefined || (await report(sweep, folder, run, progress));
     if (folder !== undefined) print(`\nwritten to ${folder.path}`);
     if (stop.aborted) return EXIT_INTERRUPTED;
@@ -84,7 +84,7 @@ async function report(
     await (sweep.report ?? usual.writeReport)(path, run);
     return true;
   } catch (error) {
-    progress.tell(`Could not write report.html: ${(error as Error).message}`);
+    progress.print(`Could not write report.html: ${(error as Error).message}`);
     return false;
   }
 }
@@ -94,7 +94,7 @@ interface Trials {
   readonly order: readonly PlannedTrial[];
   readonly folder: ResultsFolder | undefined;
   readonly progress: SweepProgress;
-  readonly place: SweepPlace;
+  readonly place: SweepContext;
   readonly stop: AbortSignal;
 }
 
@@ -115,15 +115,15 @@ async function runTrials({ run, order, folder, progress, place, stop }: Trials):
     if (outcome === 'interrupted') break;
     if ('failure' in outcome) {
       failures++;
-      progress.tell(`The trial ${label} ${outcome.failure}.`);
+      progress.print(`The trial ${label} ${outcome.failure}.`);
     }
-    run.trials.push({ ...planned, startedAt, ...(await keep(planned, outcome, folder)) });
+    run.trials.push({ ...planned, startedAt, ...(await saveTrial(planned, outcome, folder)) });
     await folder?.write(run);
   }
   return failures;
 }
 
-async function keep(
+async function saveTrial(
   planned: PlannedTrial,
   outcome: Exclude<TrialOutcome, 'interrupted'>,
   folder: ResultsFolder | undefined,

@@ -6,7 +6,7 @@ const NUMBERS = /\d+(?:[.,]\d+)*/g;
 /**
  * Returns each note once. Notes that differ only in their numbers are merged, with a range for each number.
  */
-export function sumUpNotes(trials: readonly Pick<RunTrial, 'notes'>[]): string[] {
+export function mergeNotes(trials: readonly Pick<RunTrial, 'notes'>[]): string[] {
   const kinds = new Map<string, string[]>();
   for (const note of trials.flatMap(({ notes }) => notes)) {
     const kind = note.replace(NUMBERS, '0');

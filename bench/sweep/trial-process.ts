@@ -5,7 +5,7 @@
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { loadWorkloads } from './load-workloads.ts';
-import type { Guarded } from './orphan-worker.ts';
+import type { WatchdogData } from './orphan-worker.ts';
 import type { Trial, TrialResult } from './trial.ts';
 
 export interface TrialOrder {
@@ -39,7 +39,9 @@ async function serve(order: TrialOrder): Promise<void> {
   isMeasuring = true;
   const { parent, folders } = order;
   // The watchdog needs its own thread, because a workload may block this thread.
-  const guard = new Worker(ORPHAN_WORKER, { workerData: { parent, folders } satisfies Guarded });
+  const guard = new Worker(ORPHAN_WORKER, {
+    workerData: { parent, folders } satisfies WatchdogData,
+  });
   await new Promise((resolve) => guard.once('online', resolve));
   guard.unref();
   const found = await answer(order);

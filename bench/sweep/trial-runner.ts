@@ -20,11 +20,11 @@ const PROCESS = fileURLToPath(
 /** The time allowed for a trial's setup and teardown, such as filling maps with millions of keys. */
 const PREPARATION_MS_MAX = 120_000;
 /** On a busy machine, a trial may take up to this multiple of its nominal duration. */
-const PATIENCE = 10;
+const SLOWDOWN_MAX = 10;
 /** The time that the children of a killed process get to notice its exit and clean up. */
 const CLEAN_UP_MS_MAX = 500;
 const KILL_MS_MAX = 200;
-const LOOK_MS = 10;
+const POLL_MS = 10;
 /** The number of trailing characters of standard error that are retained to explain a crash. */
 const ERROR_TEXT_MAX = 8192;
 
@@ -34,7 +34,7 @@ export type TrialOutcome =
   | { readonly failure: string; readonly otherLoad: number }
   | 'interrupted';
 
-export interface TrialPlace {
+export interface TrialOptions {
   /** Aborting this signal kills the trial. */
   readonly stop: AbortSignal;
   /** The module that exports the workloads. Defaults to the built-in workloads. */
@@ -44,8 +44,8 @@ export interface TrialPlace {
 }
 
 /** Resolves after the trial's process and all its children have exited. */
-export async function runTrial(trial: Trial, place: TrialPlace): Promise<TrialOutcome> {
-  const { stop, deadlineMs = PREPARATION_MS_MAX + PATIENCE * trial.seconds * 1000 } = place;
+export async function runTrial(trial: Trial, place: TrialOptions): Promise<TrialOutcome> {
+  const { stop, deadlineMs = PREPARATION_MS_MAX + SLOWDOWN_MAX * trial.seconds * 1000 } = place;
   if (stop.aborted) return 'interrupted';
   using scratch = new ScratchFolders();
   const others = new OtherLoad();
@@ -129,7 +129,7 @@ async function endGroup(leader: number | undefined): Promise<void> {
     if (forMs > CLEAN_UP_MS_MAX && !isKilled) isKilled = signalGroup(leader, 'SIGKILL');
     // Stop waiting eventually, because a zombie remains in the process table.
     if (forMs > CLEAN_UP_MS_MAX + KILL_MS_MAX) return;
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
   }
 }
 

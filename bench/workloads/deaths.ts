@@ -8,10 +8,10 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { rebuildOf } from '../../actors/next-projection.ts';
 import { processMs } from '../../cli/run/silences.ts';
 import {
-  chainsLack,
+  describeShortChain,
   latestProjection,
   unitAloneOnItsThread,
-  untilWhole,
+  untilRecovered,
 } from '../../cli/run/whole-log.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { BenchLog } from '../harness/bench-log.ts';
@@ -26,7 +26,7 @@ export type Victim = (typeof VICTIMS)[number];
 
 const WHOLE_MS_MAX = 10_000;
 /** Poll with a timer instead of spinning, to leave the cores to the threads that repair the log. */
-const LOOK_MS = 1;
+const POLL_MS = 1;
 
 /** The phases of one failure, in milliseconds since the start of the load. */
 export interface Death {
@@ -50,15 +50,15 @@ export class Deaths {
   readonly #bench: BenchLog;
   readonly #victim: Victim;
   /** The task of the client that is repeatedly killed and replaced. */
-  readonly #mortal: ClientTask | undefined;
+  readonly #victimTask: ClientTask | undefined;
   #next: ClientThread | undefined;
 
   constructor(trial: Trial, bench: BenchLog, tasks: readonly ClientTask[]) {
     this.#trial = trial;
     this.#bench = bench;
     this.#victim = wordOf<Victim>(trial.point, 'kill');
-    this.#mortal = this.#victim === 'client' ? tasks[tasks.length - 1] : undefined;
-    this.survivors = this.#mortal === undefined ? tasks : tasks.slice(0, -1);
+    this.#victimTask = this.#victim === 'client' ? tasks[tasks.length - 1] : undefined;
+    this.survivors = this.#victimTask === undefined ? tasks : tasks.slice(0, -1);
   }
 
   get kills(): number {
@@ -73,7 +73,7 @@ export class Deaths {
 
   /** Starts the next client to be killed. The first one starts before the load. */
   async prepare(threads: ClientThreads): Promise<void> {
-    if (this.#mortal !== undefined) this.#next = await threads.join(this.#mortal);
+    if (this.#victimTask !== undefined) this.#next = await threads.join(this.#victimTask);
   }
 
   async run(threads: ClientThreads, startMs: number): Promise<void> {
@@ -83,7 +83,7 @@ export class Deaths {
     this.#begin(startMs, startMs);
     for (let dueMs = startMs + everyMs / 2; dueMs < endMs; ) {
       await setTimeout(Math.max(0, dueMs - processMs()));
-      await untilWhole(memory, () => processMs() > dueMs + WHOLE_MS_MAX);
+      await untilRecovered(memory, () => processMs() > dueMs + WHOLE_MS_MAX);
       const diedMs = processMs();
       if (diedMs >= endMs) return;
       const death: Death = { atMs: diedMs - startMs };
@@ -133,7 +133,7 @@ async function until(isReached: () => boolean): Promise<void> {
   const lateMs = processMs() + WHOLE_MS_MAX;
   while (!isReached()) {
     if (processMs() > lateMs) throw new Error(`the log did not recover within ${WHOLE_MS_MAX} ms`);
-    await setTimeout(LOOK_MS);
+    await setTimeout(POLL_MS);
   }
 }
 
@@ -147,8 +147,10 @@ async function watchCopy(memory: LogMemory, epoch: number): Promise<number> {
   const { slots } = memory.unit(owed.unit);
   const from = Math.max(owed.from, memory.unit(owed.source).slots.watermark());
   // Wait for the copy to start. The housekeeper checks for one ten times per second.
-  await until(() => slots.look(from) !== SlotOutcome.UNWRITTEN || chainsLack(memory) === undefined);
+  await until(
+    () => slots.stateOf(from) !== SlotOutcome.UNWRITTEN || describeShortChain(memory) === undefined,
+  );
   const beganMs = processMs();
-  await until(() => chainsLack(memory) === undefined);
-  return ((owed.to - from) * 1000) / Math.max(LOOK_MS, processMs() - beganMs);
+  await until(() => describeShortChain(memory) === undefined);
+  return ((owed.to - from) * 1000) / Math.max(POLL_MS, processMs() - beganMs);
 }

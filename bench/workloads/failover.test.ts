@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import type { KnobValue, TrialResult } from '../sweep/trial.ts';
 import { failover } from './failover.ts';
-import { refusalOf, runTiny } from './testing/tiny-trial.ts';
+import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
 
 const workload = suite('failover workload');
 
@@ -34,9 +34,12 @@ inLongRun(workload)('runs the same schedule without kills if the victim is none'
 });
 
 workload('rejects a kill that the load could not survive', () => {
-  assert.match(refusalOf(failover, { kill: 'client', clients: 1 }), /^clients must be two or more/);
+  assert.match(
+    rejectionOf(failover, { kill: 'client', clients: 1 }),
+    /^clients must be two or more/,
+  );
   const unit = { kill: 'unit', replicas: 1 };
-  assert.match(refusalOf(failover, unit), /^replicas must be two or more/);
+  assert.match(rejectionOf(failover, unit), /^replicas must be two or more/);
 });
 
 workload.run();

@@ -24,24 +24,25 @@ import { resultOf } from './trial-result.ts';
 import type { KnobDefinition, Workload } from './workload.ts';
 
 const KNOBS: readonly KnobDefinition[] = [
-  { ...knob.clients, usual: 2 },
+  { ...knob.clients, defaultValue: 2 },
   knob.window,
   {
     name: 'operation',
-    what: 'what the clients do: append, read, or transactions of three reads and three writes',
-    usual: 'append',
+    description:
+      'what the clients do: append, read, or transactions of three reads and three writes',
+    defaultValue: 'append',
     values: ['append', 'transaction', 'read'],
   },
   {
     name: 'kill',
-    what: 'the thread to kill repeatedly; handover replaces the sequencer without a kill',
-    usual: 'sequencer',
+    description: 'the thread to kill repeatedly; handover replaces the sequencer without a kill',
+    defaultValue: 'sequencer',
     values: VICTIMS,
   },
   {
     name: 'killEveryMs',
-    what: 'milliseconds between two kills, or longer if the log has not yet recovered',
-    usual: 200,
+    description: 'milliseconds between two kills, or longer if the log has not yet recovered',
+    defaultValue: 200,
     values: { min: 10, max: 60_000 },
   },
   knob.entryBytes,
@@ -50,8 +51,8 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.link,
   {
     ...knob.entries,
-    what: 'minimum number of entries that the log retains',
-    usual: 0,
+    description: 'minimum number of entries that the log retains',
+    defaultValue: 0,
     values: { min: 0, max: 10_000_000 },
   },
 ];
@@ -60,7 +61,7 @@ const KNOBS: readonly KnobDefinition[] = [
 const INTERVAL_MS = 0.1;
 const ROW_MS = 5;
 /** Threads in addition to one per storage unit: one for the sequencer and one that is idle. */
-const ACTOR_THREADS_BESIDE = 2;
+const EXTRA_ACTOR_THREADS = 2;
 const TRANSACTION = {
   reads: 3,
   writes: 3,
@@ -132,7 +133,7 @@ export const failover: Workload = {
 };
 
 function optionsOf(point: Point) {
-  const actorThreads = numberOf(point, 'units') + ACTOR_THREADS_BESIDE;
+  const actorThreads = numberOf(point, 'units') + EXTRA_ACTOR_THREADS;
   const hasEntries = numberOf(point, 'entries') > 0;
   return logOptions(point, {
     actorThreads,

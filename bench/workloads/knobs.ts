@@ -7,58 +7,58 @@ const MIB = 2 ** 20;
 
 export const clients: KnobDefinition = {
   name: 'clients',
-  what: 'threads that generate the load',
-  usual: 1,
+  description: 'threads that generate the load',
+  defaultValue: 1,
   values: { min: 1, max: 64 },
 };
 
 export const window: KnobDefinition = {
   name: 'window',
-  what: 'operations in flight per client',
-  usual: 1,
+  description: 'operations in flight per client',
+  defaultValue: 1,
   values: { min: 1, max: 4096 },
 };
 
 export const entryBytes: KnobDefinition = {
   name: 'entryBytes',
-  what: 'payload size of an entry',
-  usual: 64,
+  description: 'payload size of an entry',
+  defaultValue: 64,
   values: { min: 1, max: MIB },
   isBytes: true,
 };
 
 export const entries: KnobDefinition = {
   name: 'entries',
-  what: 'entries in the log before the load starts',
-  usual: 100_000,
+  description: 'entries in the log before the load starts',
+  defaultValue: 100_000,
   values: { min: 1, max: 10_000_000 },
 };
 
 export const replicas: KnobDefinition = {
   name: 'replicas',
-  what: 'storage units that hold a copy of an entry',
-  usual: 2,
+  description: 'storage units that hold a copy of an entry',
+  defaultValue: 2,
   values: { min: 1, max: 8 },
 };
 
 export const units: KnobDefinition = {
   name: 'units',
-  what: 'storage units, a multiple of the replicas',
-  usual: 2,
+  description: 'storage units, a multiple of the replicas',
+  defaultValue: 2,
   values: { min: 1, max: 64 },
 };
 
 export const link: KnobDefinition = {
   name: 'link',
-  what: 'how clients reach the sequencer and the storage units',
-  usual: 'direct',
+  description: 'how clients reach the sequencer and the storage units',
+  defaultValue: 'direct',
   values: ['direct', 'mailbox'],
 };
 
 export const logBytes: KnobDefinition = {
   name: 'logBytes',
-  what: 'memory of a storage unit',
-  usual: 64 * MIB,
+  description: 'memory of a storage unit',
+  defaultValue: 64 * MIB,
   values: { min: MIB, max: 2048 * MIB },
   isBytes: true,
 };
@@ -68,8 +68,8 @@ export type Durability = 'memory' | 'disk' | 'later';
 
 export const durability: KnobDefinition = {
   name: 'durability',
-  what: 'where an operation is stored when it completes',
-  usual: 'memory',
+  description: 'where an operation is stored when it completes',
+  defaultValue: 'memory',
   values: ['memory', 'disk'],
 };
 
@@ -78,22 +78,22 @@ export type Call = (typeof CALLS)[number];
 
 export const call: KnobDefinition = {
   name: 'call',
-  what: 'the call style; usual: blocking if the window is 1, otherwise a promise',
-  usual: 'usual',
+  description: 'the call style; usual: blocking if the window is 1, otherwise a promise',
+  defaultValue: 'usual',
   values: CALLS,
 };
 
 export const keys: KnobDefinition = {
   name: 'keys',
-  what: 'number of keys',
-  usual: 10_000,
+  description: 'number of keys',
+  defaultValue: 10_000,
   values: { min: 1, max: 10_000_000 },
 };
 
 export const distribution: KnobDefinition = {
   name: 'distribution',
-  what: "how keys are chosen; zipf is YCSB's skewed distribution",
-  usual: 'uniform',
+  description: "how keys are chosen; zipf is YCSB's skewed distribution",
+  defaultValue: 'uniform',
   values: ['uniform', 'zipf'],
 };
 

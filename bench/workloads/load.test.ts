@@ -15,7 +15,7 @@ class FakeTime implements LoadTime {
     return this.ms;
   }
 
-  async turn(): Promise<void> {
+  async yieldToEventLoop(): Promise<void> {
     this.turns++;
   }
 
@@ -48,16 +48,16 @@ function blockingClient(time: FakeTime, costs: readonly number[]): LoadClient {
 }
 
 /** A store whose calls stay pending until the test completes them. */
-class StandingStore {
+class PendingStore {
   readonly waiting: (() => void)[] = [];
   most = 0;
-  underWay = 0;
+  inFlight = 0;
 
   readonly client: LoadClient = {
     call: async () => {
-      this.most = Math.max(this.most, ++this.underWay);
+      this.most = Math.max(this.most, ++this.inFlight);
       await new Promise<void>((resolve) => this.waiting.push(resolve));
-      this.underWay--;
+      this.inFlight--;
     },
     async [Symbol.asyncDispose]() {},
   };
@@ -136,17 +136,17 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 1 }]) {
   load(`has as many calls in flight as the window allows, ${how}`, async () => {
     const time = new FakeTime();
     const { rows, record } = recorder();
-    const store = new StandingStore();
+    const store = new PendingStore();
     const ended = runLoad(store.client, { endMs: 100, window: 4, pace }, record, time);
     await microtasks();
-    assert.is(store.underWay, 4);
+    assert.is(store.inFlight, 4);
     store.waiting.shift()?.();
     await microtasks();
-    assert.is(store.underWay, 4, 'the next call starts');
+    assert.is(store.inFlight, 4, 'the next call starts');
     time.ms = 100;
     for (const end of store.waiting.splice(0)) end();
     await ended;
-    assert.equal([store.most, store.underWay, rows.length], [4, 0, 5]);
+    assert.equal([store.most, store.inFlight, rows.length], [4, 0, 5]);
     // The fifth call was scheduled for 4 ms, and started when the window had space.
     if (pace !== undefined) assert.equal(rows[4][0], 4);
   });

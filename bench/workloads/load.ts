@@ -49,13 +49,13 @@ export interface RateShare {
 export interface LoadTime {
   now(): number;
   /** Yields to the event loop. */
-  turn(): Promise<void>;
+  yieldToEventLoop(): Promise<void>;
   /** Resolves at `untilMs` or later. If `blocks` is true, nothing is in flight and the thread may sleep. */
   wait(untilMs: number, blocks: boolean): Promise<void>;
 }
 
 /** A loop of blocking calls yields to the event loop this often, so that views can catch up. */
-const TURN_MS = 20;
+const YIELD_EVERY_MS = 20;
 
 /** Resolves when the last call has completed. Rejects with the first error of a call. */
 export function runLoad(
@@ -69,13 +69,13 @@ export function runLoad(
   const blocks = isBlocking(client, plan.window);
   if (blocks && callSync !== undefined) {
     return plan.pace === undefined
-      ? blockAgainAndAgain(callSync, plan, load)
-      : blockByTheClock(callSync, plan, plan.pace, load);
+      ? runBlockingUnpaced(callSync, plan, load)
+      : runBlockingPaced(callSync, plan, plan.pace, load);
   }
   if (call === undefined) throw new Error(`the client has no async call: window=${plan.window}`);
   return plan.pace === undefined
-    ? callAgainAndAgain(call, plan, load)
-    : callByTheClock(call, plan, plan.pace, load);
+    ? runAsyncUnpaced(call, plan, load)
+    : runAsyncPaced(call, plan, plan.pace, load);
 }
 
 /** Returns true if the load uses blocking calls, which are fastest when only one call is in flight. */
@@ -85,8 +85,8 @@ export function isBlocking({ callSync }: LoadClient, window: number): boolean {
 
 /** Returns a client's schedule. The calls of all clients are interleaved at equal intervals. */
 export function paceOf(share: RateShare, beginMs: number, operationsPerCall = 1): Pace {
-  const distanceMs = (1000 * operationsPerCall) / share.perSecond;
-  return { firstMs: beginMs + share.client * distanceMs, everyMs: share.clients * distanceMs };
+  const intervalMs = (1000 * operationsPerCall) / share.perSecond;
+  return { firstMs: beginMs + share.client * intervalMs, everyMs: share.clients * intervalMs };
 }
 
 interface Load {
@@ -95,30 +95,30 @@ interface Load {
   readonly operations: number;
 }
 
-async function blockAgainAndAgain(
+async function runBlockingUnpaced(
   callSync: () => void,
   { endMs }: LoadPlan,
   { record, time, operations }: Load,
 ): Promise<void> {
   for (let beganMs = time.now(); beganMs < endMs; beganMs = time.now()) {
-    const turnMs = Math.min(beganMs + TURN_MS, endMs);
-    while (beganMs < turnMs) {
+    const yieldAtMs = Math.min(beganMs + YIELD_EVERY_MS, endMs);
+    while (beganMs < yieldAtMs) {
       callSync();
       // Read the clock once per call: the end of one call is the start of the next.
       const endedMs = time.now();
       record.add(beganMs, endedMs, operations);
       beganMs = endedMs;
     }
-    await time.turn();
+    await time.yieldToEventLoop();
   }
 }
 
-async function callAgainAndAgain(
+async function runAsyncUnpaced(
   call: () => Promise<unknown>,
   { endMs, window }: LoadPlan,
   { record, time, operations }: Load,
 ): Promise<void> {
-  const callOnAndOn = async (): Promise<void> => {
+  const callRepeatedly = async (): Promise<void> => {
     let beganMs = time.now();
     while (beganMs < endMs) {
       await call();
@@ -127,16 +127,16 @@ async function callAgainAndAgain(
       beganMs = endedMs;
     }
   };
-  await Promise.all(Array.from({ length: window }, callOnAndOn));
+  await Promise.all(Array.from({ length: window }, callRepeatedly));
 }
 
-async function blockByTheClock(
+async function runBlockingPaced(
   callSync: () => void,
   { endMs }: LoadPlan,
   { firstMs, everyMs }: Pace,
   { record, time, operations }: Load,
 ): Promise<void> {
-  let turnMs = time.now() + TURN_MS;
+  let yieldAtMs = time.now() + YIELD_EVERY_MS;
   for (let number = 0; ; number++) {
     const plannedMs = firstMs + number * everyMs;
     if (plannedMs >= endMs) return;
@@ -146,19 +146,19 @@ async function blockByTheClock(
     callSync();
     const endedMs = time.now();
     record.addPlanned(plannedMs, beganMs, endedMs, operations);
-    if (endedMs < turnMs) continue;
-    await time.turn();
-    turnMs = endedMs + TURN_MS;
+    if (endedMs < yieldAtMs) continue;
+    await time.yieldToEventLoop();
+    yieldAtMs = endedMs + YIELD_EVERY_MS;
   }
 }
 
-async function callByTheClock(
+async function runAsyncPaced(
   call: () => Promise<unknown>,
   { endMs, window }: LoadPlan,
   { firstMs, everyMs }: Pace,
   { record, time, operations }: Load,
 ): Promise<void> {
-  const line = new CallsUnderWay();
+  const inFlight = new CallsInFlight();
   const callOnce = async (plannedMs: number): Promise<void> => {
     const beganMs = time.now();
     await call();
@@ -168,14 +168,14 @@ async function callByTheClock(
     const plannedMs = firstMs + number * everyMs;
     if (plannedMs >= endMs) break;
     if (time.now() < plannedMs) await time.wait(plannedMs, false);
-    await line.below(window);
+    await inFlight.below(window);
     if (time.now() >= endMs) break;
-    line.add(callOnce(plannedMs));
+    inFlight.add(callOnce(plannedMs));
   }
-  await line.below(1);
+  await inFlight.below(1);
 }
 
-class CallsUnderWay {
+class CallsInFlight {
   #count = 0;
   #failure: { readonly error: unknown } | undefined;
   #onEnd = (): void => {};

@@ -6,7 +6,7 @@ import { forLongEnough } from '../../shared-memory/testing/within.ts';
 import { HOLES_AT_ONCE, openFillClient } from './clients/fill-client.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
 import { measureLoad } from './measure-load.ts';
-import { refusalOf, runTiny } from './testing/tiny-trial.ts';
+import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
 import { pointOf } from './workload.ts';
 
 const workloads = suite('workloads of the log');
@@ -103,17 +103,23 @@ workloads('rejects with the error of a failed client, and stops the other client
 workloads('rejects invalid log options with a one-line message', () => {
   const refused = /^units must be a multiple of replicas: units=3, replicas=2$/;
   for (const workload of [append, read, fill, playback]) {
-    assert.match(refusalOf(workload, { units: 3 }), refused);
+    assert.match(rejectionOf(workload, { units: 3 }), refused);
   }
-  assert.match(refusalOf(append, { clients: 0 }), /^clients must be an integer from 1 to 64/);
-  assert.match(refusalOf(append, { link: 'wire' }), /^link must be direct or mailbox: link=wire$/);
-  assert.match(refusalOf(append, { keys: 1 }), /^append has no knob keys$/);
+  assert.match(rejectionOf(append, { clients: 0 }), /^clients must be an integer from 1 to 64/);
   assert.match(
-    refusalOf(append, { entryBytes: 2 ** 20, logBytes: 2 ** 20 }),
+    rejectionOf(append, { link: 'wire' }),
+    /^link must be direct or mailbox: link=wire$/,
+  );
+  assert.match(rejectionOf(append, { keys: 1 }), /^append has no knob keys$/);
+  assert.match(
+    rejectionOf(append, { entryBytes: 2 ** 20, logBytes: 2 ** 20 }),
     /^append cannot open such a log/,
   );
-  assert.match(refusalOf(read, { entries: 1e7, entryBytes: 4096 }), /^the entries must fit a log/);
-  assert.match(refusalOf(playback, { entries: 3 }), /^there must be an entry for each stream/);
+  assert.match(
+    rejectionOf(read, { entries: 1e7, entryBytes: 4096 }),
+    /^the entries must fit a log/,
+  );
+  assert.match(rejectionOf(playback, { entries: 3 }), /^there must be an entry for each stream/);
 });
 
 workloads.run();

@@ -4,10 +4,10 @@ import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import { appendAll } from '../harness/append-window.ts';
-import { type BenchLog, inTurn } from '../harness/bench-log.ts';
+import { type BenchLog, roundRobin } from '../harness/bench-log.ts';
 import type { Point } from '../sweep/trial.ts';
 import type { ClientTask } from './client-tasks.ts';
-import { type AppendTask, CALLED_BACK_AT_ONCE } from './clients/append-client.ts';
+import { type AppendTask, CALLBACK_BATCH } from './clients/append-client.ts';
 import { HOLES_AT_ONCE } from './clients/fill-client.ts';
 import { PLAYED_BY, type PlayedBy } from './clients/playback-client.ts';
 import * as knob from './knobs.ts';
@@ -19,30 +19,30 @@ import type { KnobDefinition, Workload } from './workload.ts';
 
 const streamsOfEntry: KnobDefinition = {
   name: 'streams',
-  what: 'streams that each entry belongs to',
-  usual: 1,
+  description: 'streams that each entry belongs to',
+  defaultValue: 1,
   values: { min: 0, max: 32 },
 };
 
 const interleavedStreams: KnobDefinition = {
   name: 'streams',
-  what: 'streams whose entries are interleaved in the log',
-  usual: 16,
+  description: 'streams whose entries are interleaved in the log',
+  defaultValue: 16,
   values: { min: 1, max: 1024 },
 };
 
 /** Corresponds to the paper's choice of running storage units on the clients' machines or separately. */
 const actorThreads: KnobDefinition = {
   name: 'actorThreads',
-  what: 'threads that host the sequencer and the storage units; 0 selects the default',
-  usual: 0,
+  description: 'threads that host the sequencer and the storage units; 0 selects the default',
+  defaultValue: 0,
   values: { min: 0, max: 64 },
 };
 
 const playedBy: KnobDefinition = {
   name: 'by',
-  what: 'the call that plays the stream; scan reads all entries of the log in order',
-  usual: 'playSync',
+  description: 'the call that plays the stream; scan reads all entries of the log in order',
+  defaultValue: 'playSync',
   values: PLAYED_BY,
 };
 
@@ -93,7 +93,7 @@ export const append: Workload = {
     const { full = 0 } = measured.counts;
     const notes = [measured.blocked ? 'Measured: appendSync, which blocks.' : 'Measured: append.'];
     if (callsBack) {
-      const count = CALLED_BACK_AT_ONCE.toLocaleString('en-US');
+      const count = CALLBACK_BATCH.toLocaleString('en-US');
       notes[0] = `Measured: appends with callbacks. The latency is for a batch of ${count} appends.`;
     }
     if (full > 0) notes.push(`The log was full ${full} times, and appends waited for the trim.`);
@@ -238,7 +238,7 @@ function appendEntries(bench: BenchLog, point: Point, streams: readonly number[]
     count: numberOf(point, 'entries'),
     window: 256,
     payload,
-    streams: inTurn(streams),
+    streams: roundRobin(streams),
   });
   return bench.tango.log.tailSync();
 }

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { someOf } from '../../shared-memory/testing/amounts.ts';
 import { isPeerInstalled } from '../stores/peer-packages.ts';
 import { objects } from './objects.ts';
-import { refusalOf, runTiny } from './testing/tiny-trial.ts';
+import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
 
 const workload = suite('workload of objects');
 
@@ -22,7 +22,7 @@ const STORES = [
 for (const [store, isInstalled] of someOf(STORES, 2)) {
   workload(`${store}: reads and writes, or explains how to install the store`, async () => {
     if (!isInstalled) {
-      const refusal = refusalOf(objects, { store });
+      const refusal = rejectionOf(objects, { store });
       assert.is(refusal, `${store} is not installed: run npm ci --prefix bench/peers`);
       return;
     }
@@ -43,18 +43,21 @@ workload('reads in bursts while another client writes at a target rate', async (
 
 workload('rejects points that a store does not support', () => {
   assert.match(
-    refusalOf(objects, { store: 'zookeeper' }),
+    rejectionOf(objects, { store: 'zookeeper' }),
     /^zookeeper cannot be started: there is no/,
   );
   assert.is(
-    refusalOf(objects, { store: 'redis' }),
+    rejectionOf(objects, { store: 'redis' }),
     'redis cannot be started: TANGOLOG_REDIS=/no-such-program is not a redis-server',
   );
   const disk = { store: 'postMessage', durability: 'disk' };
-  assert.is(refusalOf(objects, disk), 'postMessage is measured in memory only: durability=disk');
+  assert.is(rejectionOf(objects, disk), 'postMessage is measured in memory only: durability=disk');
   const mailbox = { store: 'postMessage', link: 'mailbox' };
-  assert.match(refusalOf(objects, mailbox), /^only tangolog has a choice of links: /);
-  assert.match(refusalOf(objects, { writeRatio: 1.5 }), /^writeRatio must be a number from 0 to 1/);
+  assert.match(rejectionOf(objects, mailbox), /^only tangolog has a choice of links: /);
+  assert.match(
+    rejectionOf(objects, { writeRatio: 1.5 }),
+    /^writeRatio must be a number from 0 to 1/,
+  );
 });
 
 workload.run();

@@ -35,31 +35,36 @@ const KNOBS: readonly KnobDefinition[] = [
   kindKnob,
   {
     name: 'writeRatio',
-    what: 'fraction of the operations that are writes',
-    usual: 0.5,
+    description: 'fraction of the operations that are writes',
+    defaultValue: 0.5,
     values: { min: 0, max: 1 },
     isFraction: true,
   },
   knob.keys,
   knob.distribution,
   knob.link,
-  { name: 'store', what: 'the store that holds the object', usual: 'tangolog', values: STORES },
+  {
+    name: 'store',
+    description: 'the store that holds the object',
+    defaultValue: 'tangolog',
+    values: STORES,
+  },
   {
     ...knob.durability,
-    what: `${knob.durability.what}; later: flushed to disk afterwards`,
+    description: `${knob.durability.description}; later: flushed to disk afterwards`,
     values: DURABILITIES,
   },
   knob.call,
   {
     name: 'burst',
-    what: 'operations per call, writes first; with promises they run concurrently',
-    usual: 1,
+    description: 'operations per call, writes first; with promises they run concurrently',
+    defaultValue: 1,
     values: { min: 1, max: 10_000 },
   },
   {
     name: 'writesPerSecond',
-    what: 'target rate of an additional client that only writes; 0 disables it',
-    usual: 0,
+    description: 'target rate of an additional client that only writes; 0 disables it',
+    defaultValue: 0,
     values: { min: 0, max: 1e9 },
   },
 ];
@@ -240,7 +245,7 @@ function checkAbilities(store: Store, point: Point): void {
   if (KINDS[store]?.includes(object) === false) {
     throw new UsageError(`${store} does not support this kind of object: object=${object}`);
   }
-  if (store !== 'tangolog' && wordOf(point, 'link') !== knob.link.usual) {
+  if (store !== 'tangolog' && wordOf(point, 'link') !== knob.link.defaultValue) {
     throw new UsageError(`only tangolog has a choice of links: store=${store}, link=mailbox`);
   }
 }

@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { isPeerInstalled } from '../stores/peer-packages.ts';
 import { startup } from './startup.ts';
-import { refusalOf, runTiny } from './testing/tiny-trial.ts';
+import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
 
 const workload = suite('workload of the first second');
 
@@ -21,7 +21,7 @@ for (const [fresh, operation] of [
 for (const [store, name] of [['lmdb', 'lmdb'] as const, ['sqlite', 'better-sqlite3'] as const]) {
   workload(`times the first calls of ${store} if it is installed`, async () => {
     if (!isPeerInstalled(name)) {
-      assert.match(refusalOf(startup, { store }), /^.* is not installed/);
+      assert.match(rejectionOf(startup, { store }), /^.* is not installed/);
       return;
     }
     const { figures } = await runTiny(startup, { store, calls: 1000 });

@@ -24,29 +24,29 @@ const STORES = ['tangolog', 'lmdb', 'sqlite'] as const;
 const KNOBS: readonly KnobDefinition[] = [
   {
     name: 'store',
-    what: 'the store that holds the keys',
-    usual: 'tangolog',
+    description: 'the store that holds the keys',
+    defaultValue: 'tangolog',
     values: STORES,
   },
   {
     name: 'operation',
-    what: 'the call to make: a set, or a transaction that reads a key and writes it',
-    usual: 'transaction',
+    description: 'the call to make: a set, or a transaction that reads a key and writes it',
+    defaultValue: 'transaction',
     values: ['set', 'transaction'],
   },
   {
     name: 'fresh',
-    what: 'what is newly started: the whole process, or a thread',
-    usual: 'process',
+    description: 'what is newly started: the whole process, or a thread',
+    defaultValue: 'process',
     values: ['process', 'thread'],
   },
   {
     name: 'calls',
-    what: 'number of timed calls; more follow if these finish within --seconds',
-    usual: 100_000,
+    description: 'number of timed calls; more follow if these finish within --seconds',
+    defaultValue: 100_000,
     values: { min: 1000, max: 1_000_000 },
   },
-  { ...knob.keys, usual: 1000 },
+  { ...knob.keys, defaultValue: 1000 },
 ];
 
 /** The total time of the first n calls is a metric of its own for each n in this list. */

@@ -11,7 +11,7 @@ const ONE = 0;
 
 export class ThreadTime implements LoadTime {
   readonly #clock: () => number;
-  #leftOutMs = 0;
+  #excludedMs = 0;
   /** A private table that no other thread signals, so a sleep always lasts until its deadline. */
   readonly #table = new ThreadTable(allocateThreadTable(1));
 
@@ -20,7 +20,7 @@ export class ThreadTime implements LoadTime {
   }
 
   now(): number {
-    return this.#clock() - this.#leftOutMs;
+    return this.#clock() - this.#excludedMs;
   }
 
   /**
@@ -31,11 +31,11 @@ export class ThreadTime implements LoadTime {
     try {
       return work();
     } finally {
-      this.#leftOutMs += this.#clock() - startMs;
+      this.#excludedMs += this.#clock() - startMs;
     }
   }
 
-  async turn(): Promise<void> {
+  async yieldToEventLoop(): Promise<void> {
     await setImmediate();
   }
 
@@ -43,8 +43,8 @@ export class ThreadTime implements LoadTime {
     const timerMs = untilMs - this.now() - TIMER_LATE_MS;
     if (timerMs >= 1) await setTimeout(timerMs);
     if (blocks) {
-      const restMs = untilMs - this.now() - WAKE_LATE_MS;
-      if (restMs > 0) this.#table.sleep(ONE, 0, restMs);
+      const sleepMs = untilMs - this.now() - WAKE_LATE_MS;
+      if (sleepMs > 0) this.#table.sleep(ONE, 0, sleepMs);
     }
     while (this.now() < untilMs) {
       if (!blocks) await setImmediate();

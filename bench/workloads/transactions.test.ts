@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { isPeerInstalled } from '../stores/peer-packages.ts';
-import { refusalOf, runTiny } from './testing/tiny-trial.ts';
+import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
 import { transactions } from './transactions.ts';
 
 const workload = suite('workload of transactions');
@@ -38,7 +38,7 @@ for (const [store, name] of [['lmdb', 'lmdb'] as const, ['sqlite', 'better-sqlit
     const { notes } = await runTiny(transactions, { store, keys: 100, updates: 1 });
     assert.match(notes[0], /never aborts one/);
     assert.match(
-      refusalOf(transactions, { store, window: 2 }),
+      rejectionOf(transactions, { store, window: 2 }),
       /^only tangolog has a choice of wi/,
     );
   });
@@ -50,15 +50,15 @@ inLongRun(workload)('commits to disk', async () => {
 
 workload('rejects empty transactions, too few keys and too many keys', () => {
   assert.match(
-    refusalOf(transactions, { reads: 0, writes: 0 }),
+    rejectionOf(transactions, { reads: 0, writes: 0 }),
     /^a transaction must read or write/,
   );
   assert.match(
-    refusalOf(transactions, { keys: 5 }),
+    rejectionOf(transactions, { keys: 5 }),
     /^keys must be at least the 6 keys .*: keys=5$/,
   );
   const many = { keys: 10_000_000, clients: 64, objects: 'own' };
-  assert.match(refusalOf(transactions, many), /^the trial needs \d+ MiB, .*: keys=10000000/);
+  assert.match(rejectionOf(transactions, many), /^the trial needs \d+ MiB, .*: keys=10000000/);
 });
 
 workload.run();

@@ -25,48 +25,48 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.window,
   {
     name: 'reads',
-    what: 'keys that a transaction reads',
-    usual: 3,
+    description: 'keys that a transaction reads',
+    defaultValue: 3,
     values: { min: 0, max: 100 },
   },
   {
     name: 'writes',
-    what: 'other keys that a transaction writes',
-    usual: 3,
+    description: 'other keys that a transaction writes',
+    defaultValue: 3,
     values: { min: 0, max: 100 },
   },
   knob.keys,
   knob.distribution,
   {
     name: 'objects',
-    what: 'one map for all clients, one map per client, or separate keys in one map',
-    usual: 'shared',
+    description: 'one map for all clients, one map per client, or separate keys in one map',
+    defaultValue: 'shared',
     values: ['shared', 'own', 'own-keys'],
   },
   {
     name: 'sharePercent',
-    what: 'percentage of transactions that read and write one key of a common map',
-    usual: 0,
+    description: 'percentage of transactions that read and write one key of a common map',
+    defaultValue: 0,
     values: { min: 0, max: 100 },
   },
   knob.link,
   knob.durability,
   {
     name: 'updates',
-    what: 'additional keys that a transaction reads and increments',
-    usual: 0,
+    description: 'additional keys that a transaction reads and increments',
+    defaultValue: 0,
     values: { min: 0, max: 100 },
   },
   {
     name: 'store',
-    what: 'the store that holds the keys',
-    usual: 'tangolog',
+    description: 'the store that holds the keys',
+    defaultValue: 'tangolog',
     values: Object.keys(NOTES),
   },
 ];
 
 /** The knobs that only tangolog supports. Other stores have one map and only blocking calls. */
-const OF_TANGOLOG = ['window', 'objects', 'sharePercent', 'link'] as const;
+const TANGOLOG_ONLY_KNOBS = ['window', 'objects', 'sharePercent', 'link'] as const;
 
 export const transactions: Workload = {
   name: 'transactions',
@@ -87,9 +87,9 @@ export const transactions: Workload = {
     const store = wordOf<keyof typeof NOTES>(point, 'store');
     checkInstalled(store);
     if (store === 'tangolog') return checkLogOptions(point, optionsOf(point));
-    for (const name of OF_TANGOLOG) {
+    for (const name of TANGOLOG_ONLY_KNOBS) {
       const value = point.knobs[name];
-      if (value === KNOBS.find((one) => one.name === name)?.usual) continue;
+      if (value === KNOBS.find((one) => one.name === name)?.defaultValue) continue;
       throw new UsageError(
         `only tangolog has a choice of ${name}: store=${store}, ${name}=${value}`,
       );

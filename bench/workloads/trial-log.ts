@@ -12,8 +12,8 @@ import { type Durability, numberOf, wordOf } from './knobs.ts';
 
 /** A client may attach twice: once for its load, and once to inspect the log. */
 const THREADS_PER_CLIENT = 2;
-const THREADS_BESIDE = 8;
-const ENTRY_BYTES_MAX_USUAL = 64 * 1024;
+const EXTRA_THREADS = 8;
+const DEFAULT_ENTRY_BYTES_MAX = 64 * 1024;
 const BACKPOINTERS = 4;
 /** The log has one slot per this many bytes, so smaller entries still count as this size. */
 const BYTES_PER_ENTRY_MIN = 128;
@@ -26,7 +26,7 @@ const KEY_BYTES_VIEW = 145;
 /** The fraction of a log that object state may occupy. */
 const STATES_SHARE = 0.3;
 const KEYS_LOG_BYTES_MIN = 256 * MIB;
-const REPLICAS_USUAL = 2;
+const DEFAULT_REPLICAS = 2;
 /** Removal is retried, because a killed process may still write files for a moment. */
 const RETRIES_MAX = 3;
 const LOG_BYTES_MAX = 2048 * MIB;
@@ -41,8 +41,8 @@ export function logOptions(point: Point, given: OpenOptions = {}): OpenOptions {
     replicas: number('replicas'),
     storageUnits: number('units'),
     logBytes: number('logBytes'),
-    entryBytesMax: Math.max(ENTRY_BYTES_MAX_USUAL, number('entryBytes') ?? 0),
-    attachMax: THREADS_PER_CLIENT * clients + THREADS_BESIDE,
+    entryBytesMax: Math.max(DEFAULT_ENTRY_BYTES_MAX, number('entryBytes') ?? 0),
+    attachMax: THREADS_PER_CLIENT * clients + EXTRA_THREADS,
     ...given,
   };
 }
@@ -84,7 +84,7 @@ export function keysLogBytes(point: Point, maps: number, views: number): number 
   const neededBytes = (maps * keys * KEY_BYTES_LOG) / STATES_SHARE;
   const viewBytes = clients * views * keys * KEY_BYTES_VIEW;
   const logBytes = Math.ceil(Math.max(KEYS_LOG_BYTES_MIN, neededBytes));
-  const allBytes = viewBytes + REPLICAS_USUAL * neededBytes;
+  const allBytes = viewBytes + DEFAULT_REPLICAS * neededBytes;
   if (logBytes <= LOG_BYTES_MAX && allBytes <= freemem()) return logBytes;
   const given = `keys=${keys}, clients=${clients}`;
   throw new UsageError(

@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { someOf } from '../../shared-memory/testing/amounts.ts';
 import { ENTRIES } from './clients/view-client.ts';
-import { refusalOf, runTiny } from './testing/tiny-trial.ts';
+import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
 import { views } from './views.ts';
 
 const workload = suite('workload of views');
@@ -16,7 +16,7 @@ for (const entry of someOf(ENTRIES, 1)) {
 }
 
 workload('rejects a number of changes that is not a multiple of 100', () => {
-  assert.is(refusalOf(views, { changes: 150 }), 'changes must be a multiple of 100: changes=150');
+  assert.is(rejectionOf(views, { changes: 150 }), 'changes must be a multiple of 100: changes=150');
 });
 
 workload.run();

@@ -16,19 +16,25 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.keys,
   {
     name: 'changes',
-    what: 'changes per playback, a multiple of 100',
-    usual: 10_000,
+    description: 'changes per playback, a multiple of 100',
+    defaultValue: 10_000,
     values: { min: 100, max: 1_000_000 },
   },
-  { name: 'entry', what: 'what each log entry contains', usual: 'change', values: ENTRIES },
+  {
+    name: 'entry',
+    description: 'what each log entry contains',
+    defaultValue: 'change',
+    values: ENTRIES,
+  },
   {
     name: 'view',
-    what: 'the view that plays: an existing one, or a new one that starts at the beginning of the log',
-    usual: 'old',
+    description:
+      'the view that plays: an existing one, or a new one that starts at the beginning of the log',
+    defaultValue: 'old',
     values: ['old', 'new'],
   },
   knob.link,
-  { ...knob.logBytes, usual: 1024 * 2 ** 20 },
+  { ...knob.logBytes, defaultValue: 1024 * 2 ** 20 },
 ];
 
 export const views: Workload = {

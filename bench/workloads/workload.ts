@@ -11,9 +11,9 @@ export interface KnobDefinition {
    */
   readonly name: string;
   /** A short description for the help text. */
-  readonly what: string;
+  readonly description: string;
   /** The default value. */
-  readonly usual: KnobValue;
+  readonly defaultValue: KnobValue;
   /** Either an inclusive range, of integers unless `isFraction` is set, or a list of allowed words. */
   readonly values: { readonly min: number; readonly max: number } | readonly string[];
   /** True if the value is a size, written as 4096 or 64KiB. */
@@ -27,7 +27,7 @@ export type Knobs = Readonly<Record<string, KnobValue>>;
 
 /** Builds a point from the workload's default knobs and the given overrides. */
 export function pointOf({ name, knobs }: Workload, given: Knobs = {}): Point {
-  const usual = Object.fromEntries(knobs.map((knob) => [knob.name, knob.usual]));
+  const usual = Object.fromEntries(knobs.map((knob) => [knob.name, knob.defaultValue]));
   return { workload: name, knobs: { ...usual, ...given } };
 }
 

@@ -9,15 +9,15 @@ import { type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Projection, ProjectionMap } from '../../actors/projection.ts';
 import type { Tango } from '../../index.ts';
-import { nameUnits } from '../../runtime/dashboard/log-changes.ts';
-import { processMs, type ServiceMarks, SILENCE_MS_MIN } from './silences.ts';
-import { homeOf, latestProjection, untilWhole } from './whole-log.ts';
+import { formatUnits } from '../../runtime/dashboard/log-changes.ts';
+import { GAP_MS_MIN, processMs, type ServiceMarks } from './silences.ts';
+import { hostThreadOf, latestProjection, untilRecovered } from './whole-log.ts';
 
 /** How long the log may take to recover fully after the load has stopped. */
-const WHOLE_MS_MAX = 10_000;
-const LOOK_MS = 20;
+const RECOVERY_MS_MAX = 10_000;
+const POLL_MS = 20;
 /** How long the progress line shows a fault. */
-const NEWS_MS = 2000;
+const STATUS_MS = 2000;
 
 export interface RunEvent {
   /** The time of the event, in milliseconds of load. */
@@ -34,18 +34,18 @@ interface FaultsOptions {
   readonly marks: ServiceMarks;
 }
 
-type Victim = 'sequencer' | 'storage unit';
+type FaultTarget = 'sequencer' | 'storage unit';
 
 export class Faults {
   /** The injected faults and their consequences. */
-  readonly inflicted: RunEvent[] = [];
+  readonly injected: RunEvent[] = [];
   readonly #options: FaultsOptions;
-  readonly #due: { readonly victim: Victim; readonly atMs: number }[] = [];
-  #underWay: Promise<void> | undefined;
+  readonly #due: { readonly victim: FaultTarget; readonly atMs: number }[] = [];
+  #inProgress: Promise<void> | undefined;
   /** When the load stopped, on the process clock. Infinity while the load is running. */
   #loadEndMs = Number.POSITIVE_INFINITY;
-  #news = '';
-  #newsMs = 0;
+  #status = '';
+  #statusMs = 0;
 
   constructor(options: FaultsOptions, enabled: boolean) {
     this.#options = options;
@@ -55,8 +55,8 @@ export class Faults {
   }
 
   /** True from a kill until its gap is measured and the log has fully recovered. */
-  get isUnderWay(): boolean {
-    return this.#underWay !== undefined;
+  get isInProgress(): boolean {
+    return this.#inProgress !== undefined;
   }
 
   /** The targets that were not killed because the load ended first. */
@@ -65,21 +65,21 @@ export class Faults {
   }
 
   /** The most recent fault for the progress line, or an empty string if it is no longer recent. */
-  get news(): string {
-    return processMs() - this.#newsMs < NEWS_MS ? this.#news : '';
+  get status(): string {
+    return processMs() - this.#statusMs < STATUS_MS ? this.#status : '';
   }
 
   /** Injects the next fault if it is due after `elapsedMs` of load and no other fault is in progress. */
-  look(elapsedMs: number): void {
+  injectIfDue(elapsedMs: number): void {
     this.#loadEndMs = Number.POSITIVE_INFINITY;
     const [next] = this.#due;
-    if (this.#underWay !== undefined || next === undefined || elapsedMs < next.atMs) return;
+    if (this.#inProgress !== undefined || next === undefined || elapsedMs < next.atMs) return;
     this.#due.shift();
-    this.#underWay = this.#inflict(next.victim, elapsedMs).then(() => {
-      this.#underWay = undefined;
+    this.#inProgress = this.#inject(next.victim, elapsedMs).then(() => {
+      this.#inProgress = undefined;
     });
     // settled() reports the error.
-    this.#underWay.catch(() => {});
+    this.#inProgress.catch(() => {});
   }
 
   /**
@@ -88,36 +88,39 @@ export class Faults {
    */
   async settled(): Promise<void> {
     this.#loadEndMs = processMs();
-    await this.#underWay;
+    await this.#inProgress;
   }
 
-  async #inflict(victim: Victim, atMs: number): Promise<void> {
+  async #inject(victim: FaultTarget, atMs: number): Promise<void> {
     const { tango, memory } = this.#options;
     const before = latestProjection(memory);
     // The last unit of the chain that is currently written to.
     const unit = before.ranges.at(-1)?.extents[0].chain.at(-1) as UnitId;
     const killed = victim === 'sequencer' ? 'sequencer' : `unit ${unit}`;
-    const home = homeOf(memory, victim === 'sequencer' ? before.sequencer : unitActor(unit));
+    const hostThread = hostThreadOf(
+      memory,
+      victim === 'sequencer' ? before.sequencer : unitActor(unit),
+    );
     const units = new ProjectionMap(before).units();
-    const guests = units.filter((one) => homeOf(memory, unitActor(one)) === home);
-    const withSequencer = homeOf(memory, before.sequencer) === home;
+    const hostedUnits = units.filter((one) => hostThreadOf(memory, unitActor(one)) === hostThread);
+    const withSequencer = hostThreadOf(memory, before.sequencer) === hostThread;
     const killMs = processMs();
-    this.#tell(`${killed} killed`);
+    this.#setStatus(`${killed} killed`);
     await tango.kill(victim === 'sequencer' ? 'sequencer' : unit);
-    const answer = await this.#untilAnswered(before.epoch);
-    const fate = fateOf(memory, { victim, unit, guests, withSequencer }, answer);
+    const answer = await this.#untilReconfigured(before.epoch);
+    const outcome = describeOutcome(memory, { victim, unit, hostedUnits, withSequencer }, answer);
     const gap = await this.#measureGap(killMs);
-    this.#tell(`${killed} killed, gap ${gap}`);
-    await untilWhole(memory, () => this.#isLate());
+    this.#setStatus(`${killed} killed, gap ${gap}`);
+    await untilRecovered(memory, () => this.#isLate());
     const whole = `${gap} without service, recovered after ${(processMs() - killMs).toFixed(0)} ms`;
     const after = latestProjection(memory);
-    const chains = `chains ${chainsOf(before)} → ${chainsOf(after)}`;
-    const what = `${killed} killed: ${whole}; ${fate}; epoch ${before.epoch} → ${after.epoch}, ${chains}`;
-    this.inflicted.push({ atMs, what });
+    const chains = `chains ${formatChains(before)} → ${formatChains(after)}`;
+    const what = `${killed} killed: ${whole}; ${outcome}; epoch ${before.epoch} → ${after.epoch}, ${chains}`;
+    this.injected.push({ atMs, what });
   }
 
   /** Waits for the first projection after `epoch`, which excludes the dead thread. */
-  async #untilAnswered(epoch: number): Promise<Projection> {
+  async #untilReconfigured(epoch: number): Promise<Projection> {
     for (;;) {
       const projection = latestProjection(this.#options.memory);
       if (projection.epoch > epoch) return projection;
@@ -128,63 +131,71 @@ export class Faults {
 
   /** Measures the longest interval around the kill without an acknowledged append. */
   async #measureGap(killMs: number): Promise<string> {
-    const answeredMs = processMs();
+    const reconfiguredMs = processMs();
     for (;;) {
-      await setTimeout(LOOK_MS);
-      const { lastMs, gapMs } = this.#options.marks.look(killMs);
-      if (lastMs < answeredMs + LOOK_MS && this.#loadEndMs === Number.POSITIVE_INFINITY) continue;
-      if (lastMs <= answeredMs) return 'unknown (no later append)';
-      return gapMs === 0 ? `below ${SILENCE_MS_MIN} ms` : `${gapMs.toFixed(1)} ms`;
+      await setTimeout(POLL_MS);
+      const { lastMs, gapMs } = this.#options.marks.findGap(killMs);
+      if (lastMs < reconfiguredMs + POLL_MS && this.#loadEndMs === Number.POSITIVE_INFINITY)
+        continue;
+      if (lastMs <= reconfiguredMs) return 'unknown (no later append)';
+      return gapMs === 0 ? `below ${GAP_MS_MIN} ms` : `${gapMs.toFixed(1)} ms`;
     }
   }
 
   #isLate(): boolean {
-    return processMs() > this.#loadEndMs + WHOLE_MS_MAX;
+    return processMs() > this.#loadEndMs + RECOVERY_MS_MAX;
   }
 
-  #tell(news: string): void {
-    this.#news = news;
-    this.#newsMs = processMs();
+  #setStatus(status: string): void {
+    this.#status = status;
+    this.#statusMs = processMs();
   }
 }
 
 /** Formats the chains of the range that is currently written to. */
-function chainsOf({ ranges }: Projection): string {
+function formatChains({ ranges }: Projection): string {
   const { extents } = ranges[ranges.length - 1];
   return extents.map(({ chain }) => `[${chain.join(' ')}]`).join(' ');
 }
 
-interface Dead {
-  readonly victim: Victim;
+interface KilledThread {
+  readonly victim: FaultTarget;
   readonly unit: UnitId;
   /** The units that the killed thread hosted. */
-  readonly guests: readonly UnitId[];
+  readonly hostedUnits: readonly UnitId[];
   readonly withSequencer: boolean;
 }
 
 /** Describes which actors died and how they were replaced, based on the first projection after the kill. */
-function fateOf(memory: LogMemory, dead: Dead, answer: Projection): string {
-  const { victim, unit, guests, withSequencer } = dead;
+function describeOutcome(memory: LogMemory, dead: KilledThread, answer: Projection): string {
+  const { victim, unit, hostedUnits, withSequencer } = dead;
   const map = new ProjectionMap(answer);
-  const others = guests.filter((guest) => victim === 'sequencer' || guest !== unit);
-  const withIt = withSequencer && victim !== 'sequencer' ? ['the sequencer'] : [];
-  if (others.length > 0) withIt.push(nameUnits(others));
+  const others = hostedUnits.filter((guest) => victim === 'sequencer' || guest !== unit);
+  const diedTogether = withSequencer && victim !== 'sequencer' ? ['the sequencer'] : [];
+  if (others.length > 0) diedTogether.push(formatUnits(others));
   const parts = [
-    withIt.length > 0 ? `died together with ${withIt.join(' and ')}` : 'alone on its thread',
+    diedTogether.length > 0
+      ? `died together with ${diedTogether.join(' and ')}`
+      : 'alone on its thread',
   ];
-  if (withSequencer) parts.push(`the new sequencer started on ${nameOf(memory, answer.sequencer)}`);
-  const kept = guests.filter((guest) => map.has(guest));
-  for (const home of new Set(kept.map((guest) => nameOf(memory, unitActor(guest))))) {
-    const there = kept.filter((guest) => nameOf(memory, unitActor(guest)) === home);
-    parts.push(`memory of ${nameUnits(there)} preserved, now on ${home}`);
+  if (withSequencer)
+    parts.push(`the new sequencer started on ${hostThreadName(memory, answer.sequencer)}`);
+  const preserved = hostedUnits.filter((guest) => map.has(guest));
+  for (const hostThread of new Set(
+    preserved.map((guest) => hostThreadName(memory, unitActor(guest))),
+  )) {
+    const there = preserved.filter(
+      (guest) => hostThreadName(memory, unitActor(guest)) === hostThread,
+    );
+    parts.push(`memory of ${formatUnits(there)} preserved, now on ${hostThread}`);
   }
-  const left = guests.filter((guest) => !map.has(guest));
-  if (left.length > 0) parts.push(`${nameUnits(left)} replaced by a spare`);
+  const left = hostedUnits.filter((guest) => !map.has(guest));
+  if (left.length > 0) parts.push(`${formatUnits(left)} replaced by a spare`);
   return parts.join('; ');
 }
 
-function nameOf(memory: LogMemory, actor: number): string {
-  const thread = homeOf(memory, actor);
+function hostThreadName(memory: LogMemory, actor: number): string {
+  const thread = hostThreadOf(memory, actor);
   const isLast = thread === memory.sizes.actorThreads - 1;
   return isLast ? "the housekeeper's thread" : `actor thread ${thread}`;
 }

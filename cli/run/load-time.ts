@@ -2,17 +2,17 @@
 import { setTimeout } from 'node:timers/promises';
 
 /** How often the main thread checks whether the round should end. */
-const WATCH_MS = 10;
+const POLL_MS = 10;
 
 export class LoadTime {
-  readonly wholeMs: number;
+  readonly totalMs: number;
   readonly #stop: AbortSignal;
   #beforeMs = 0;
   #startMs = 0;
 
   /** Aborting `stop` ends the load early. */
   constructor(seconds: number, stop: AbortSignal) {
-    this.wholeMs = seconds * 1000;
+    this.totalMs = seconds * 1000;
     this.#stop = stop;
   }
 
@@ -22,20 +22,20 @@ export class LoadTime {
   }
 
   get isOver(): boolean {
-    return this.#stop.aborted || this.elapsedMs >= this.wholeMs;
+    return this.#stop.aborted || this.elapsedMs >= this.totalMs;
   }
 
   get stoppedEarly(): boolean {
-    return this.elapsedMs < this.wholeMs;
+    return this.elapsedMs < this.totalMs;
   }
 
   begin(): void {
     this.#startMs = performance.now();
   }
 
-  /** Polls `look`, and resolves when it returns true or the time is up. */
-  async watch(look: () => boolean): Promise<void> {
-    while (!look() && !this.isOver) await setTimeout(WATCH_MS);
+  /** Polls `shouldEnd`, and resolves when it returns true or the time is up. */
+  async waitForEnd(shouldEnd: () => boolean): Promise<void> {
+    while (!shouldEnd() && !this.isOver) await setTimeout(POLL_MS);
   }
 
   end(): void {

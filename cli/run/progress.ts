@@ -2,7 +2,7 @@
 
 const TERMINAL_MS = 100;
 const PLAIN_MS = 1000;
-const COLUMNS_USUAL = 80;
+const DEFAULT_COLUMNS = 80;
 
 /** The output stream, such as process.stdout. */
 export interface ProgressStream {
@@ -37,7 +37,7 @@ export class Progress {
 /** Replaces the current line on a terminal, and appends a line elsewhere. */
 export function showLine(stream: ProgressStream, text: string): void {
   if (!stream.isTTY) return void stream.write(`${text}\n`);
-  const columns = stream.columns || COLUMNS_USUAL;
+  const columns = stream.columns || DEFAULT_COLUMNS;
   stream.write(`\r\x1b[2K${text.slice(0, columns - 1)}`);
 }
 

@@ -25,10 +25,10 @@ import { OPENING_BALANCE } from './money/bank.ts';
 import { MONEY_ENTRY_BYTES, runMoneyJob } from './money/money-job.ts';
 import { OtherLoad } from './other-load.ts';
 import { LINKS, type Link, type LinkReport, type RunOptions } from './run-job.ts';
-import { introduce, summarise } from './run-report.ts';
+import { formatHeader, summarise } from './run-report.ts';
 
 const LOG_BYTES: Bounds = { min: UNIT_BYTES_MIN, max: 2 ** 30 };
-const LOG_BYTES_USUAL = 256 * 2 ** 20;
+const DEFAULT_LOG_BYTES = 256 * 2 ** 20;
 /**
  * A unit needs this many chunks per thread, including the log's own threads, so that no thread has to wait
  * for a chunk.
@@ -38,7 +38,7 @@ const OTHER_THREADS = 2;
 
 const WORKLOADS = ['money', 'log'] as const;
 /** The default number of operations in flight per thread. */
-const WINDOW_USUAL = { money: 4, log: 64 } as const;
+const DEFAULT_WINDOW = { money: 4, log: 64 } as const;
 
 /** The options as parsed by commander. */
 interface RunFlags extends Omit<RunOptions, 'link'> {
@@ -61,9 +61,15 @@ export function runCommand(): Command {
     .description(
       'loads a log from several threads, kills threads, verifies the result and reports rates',
     );
-  const add = (flag: string, what: string, min: number, max: number, usual?: number): void => {
+  const add = (
+    flag: string,
+    what: string,
+    min: number,
+    max: number,
+    defaultValue?: number,
+  ): void => {
     const text = `${what}, from ${min} to ${max}`;
-    command.option(`${flag} <n>`, text, integerOption(flag, { min, max }), usual);
+    command.option(`${flag} <n>`, text, integerOption(flag, { min, max }), defaultValue);
   };
   command.option(
     '--workload <name>',
@@ -74,8 +80,8 @@ export function runCommand(): Command {
   add('--threads', 'number of load threads', 1, 64, 2);
   const seconds = numberOption('--seconds', { min: 0.1, max: 86_400 });
   command.option('--seconds <n>', 'seconds of load, from 0.1 to 86400', seconds, 30);
-  const usual = `${WINDOW_USUAL.money} transfers, ${WINDOW_USUAL.log} appends`;
-  const window = `transfers or appends in flight per thread (default: ${usual})`;
+  const defaultValue = `${DEFAULT_WINDOW.money} transfers, ${DEFAULT_WINDOW.log} appends`;
+  const window = `transfers or appends in flight per thread (default: ${defaultValue})`;
   add('--window', window, 1, 4096);
   add('--accounts', 'money: number of accounts', 2, 10_000, 1000);
   add('--entry-bytes', 'log: bytes per entry', ENTRY_BYTES_MIN, 2 ** 20, 64);
@@ -97,7 +103,7 @@ export function runCommand(): Command {
       `size limit per chain, ${sizes}; no limit by default with --directory`,
     )
       .argParser(bytesOption('--log-bytes', LOG_BYTES))
-      .default(LOG_BYTES_USUAL, showBytes(LOG_BYTES_USUAL)),
+      .default(DEFAULT_LOG_BYTES, showBytes(DEFAULT_LOG_BYTES)),
   );
   command.option(
     '--directory <path>',
@@ -136,7 +142,7 @@ An interrupt stops the load early; the completed work is still verified.
 Exit: 0 verified, 1 a check or a thread failed, 2 usage error.`;
 
 async function runLog(flags: RunFlags): Promise<void> {
-  const { streams, entryBytes, window = WINDOW_USUAL.log, link, ...rest } = flags;
+  const { streams, entryBytes, window = DEFAULT_WINDOW.log, link, ...rest } = flags;
   checkSizes(flags, entryBytes);
   const options = { ...rest, entryBytes, window, sharedStreams: streams };
   await runOverLinks(flags, {
@@ -153,11 +159,11 @@ async function runLog(flags: RunFlags): Promise<void> {
 }
 
 async function runMoney(flags: RunFlags): Promise<void> {
-  const { window = WINDOW_USUAL.money, link, ...rest } = flags;
+  const { window = DEFAULT_WINDOW.money, link, ...rest } = flags;
   checkSizes(flags, MONEY_ENTRY_BYTES);
   if (flags.directory !== undefined) {
     // Imported lazily, because it loads about two hundred modules that would slow down every other command.
-    const { checkFoundStore } = await import('./money/found-store.ts');
+    const { checkExistingStore: checkFoundStore } = await import('./money/found-store.ts');
     const { directory } = flags;
     await withProgress('checking the store', (report) => checkFoundStore(directory, report));
   }
@@ -189,7 +195,7 @@ interface Workload {
  */
 async function runOverLinks(flags: RunFlags, workload: Workload): Promise<void> {
   const links = flags.link === undefined ? LINKS : [flags.link];
-  console.log(introduce(flags, links, workload.what));
+  console.log(formatHeader(flags, links, workload.what));
   const others = new OtherLoad();
   const reports: LinkReport[] = [];
   const seconds = flags.seconds / links.length;

@@ -76,7 +76,7 @@ export function openRunLog(options: RunOptions, entryBytesMax: number): Promise<
 }
 
 /** The workload's own parts of the progress line. */
-export interface JobFigures {
+export interface ProgressParts {
   readonly rates: readonly string[];
   readonly others: readonly string[];
 }
@@ -107,7 +107,7 @@ export abstract class RunJob<
     this.time = new LoadTime(options.seconds, stop);
     this.threads = new RunThreads({ ...load, tango: tango.handle, threads: options.threads });
     const { marks } = this.threads;
-    const parts = { tango, memory: this.memory, loadMs: this.time.wholeMs, marks };
+    const parts = { tango, memory: this.memory, loadMs: this.time.totalMs, marks };
     this.faults = new Faults(parts, options.faults);
     this.#link = options.link;
   }
@@ -118,7 +118,7 @@ export abstract class RunJob<
   protected abstract verify(): Promise<void>;
   /** Discards the verified data to free space for the next round. */
   protected abstract forget(): Promise<void>;
-  protected abstract figures(full: string): JobFigures;
+  protected abstract figures(full: string): ProgressParts;
 
   /**
    * Runs until the time is up or `stop` is aborted. Rejects if a check or a thread fails. All load threads
@@ -164,7 +164,7 @@ export abstract class RunJob<
       link: this.#link,
       load: `${seconds} s of load in ${count(this.#rounds, 'round')}${early}`,
       latency: times.map((time) => humanise(time, 'ns')),
-      events: this.faults.inflicted,
+      events: this.faults.injected,
       spared: this.faults.spared,
       ...own,
     };
@@ -182,12 +182,12 @@ export abstract class RunJob<
 
   #describe(): string {
     const { rates, others } = this.figures(this.#describeSize());
-    const { news } = this.faults;
+    const { status } = this.faults;
     return [
       `${(this.time.elapsedMs / 1000).toFixed(1).padStart(5)} s`,
       `${this.#link} ${this.#phase}`.padEnd('mailbox verify'.length),
       ...rates,
-      ...(news === '' ? [] : [news]),
+      ...(status === '' ? [] : [status]),
       ...others,
     ].join('   ');
   }

@@ -6,7 +6,7 @@ import { textTable } from '../text/table.ts';
 import type { Link, LinkReport, RunOptions } from './run-job.ts';
 
 /** Formats the header. `what` holds the phrases that describe the workload. */
-export function introduce(
+export function formatHeader(
   { threads, units, replicas, logBytes, faults }: Omit<RunOptions, 'link'>,
   links: readonly Link[],
   what: readonly string[],

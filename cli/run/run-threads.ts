@@ -13,7 +13,7 @@ import type { RunThreadControl, RunThreadData } from './serve-load.ts';
 import { ServiceMarks } from './silences.ts';
 
 /** A thread that has not exited this long after leave() is terminated. */
-const LEAVE_MS_MAX = 2000;
+const EXIT_MS_MAX = 2000;
 
 export interface RunThreadsOptions<Names extends readonly string[], Workload> {
   /** The threads' entry module, which calls serveLoad(). */
@@ -58,26 +58,26 @@ export class RunThreads<
 
   /** Resolves once every thread is attached. */
   async ready(): Promise<void> {
-    await this.#tellAll((control) => control.attached());
+    await this.#awaitAll((control) => control.attached());
   }
 
   /**
    * Calls a method of one thread. If a thread has crashed, rejects with its uncaught error, which is more
    * informative than the failed call.
    */
-  ask<T>(thread: number, question: (control: Controlled<Control>) => Promise<T>): Promise<T> {
-    const answer = question(this.#threads[thread].control);
+  call<T>(thread: number, invoke: (control: Controlled<Control>) => Promise<T>): Promise<T> {
+    const answer = invoke(this.#threads[thread].control);
     return answer.catch((error) => Promise.reject(this.#failure ?? error));
   }
 
   /** Calls a method of every thread, and returns one promise per thread. */
-  askAll<T>(question: (control: Controlled<Control>) => Promise<T>): Promise<T>[] {
-    return this.#threads.map((_, thread) => this.ask(thread, question));
+  callAll<T>(invoke: (control: Controlled<Control>) => Promise<T>): Promise<T>[] {
+    return this.#threads.map((_, thread) => this.call(thread, invoke));
   }
 
   /** Ends the round. Each thread stops once its operations in flight have completed. */
   async pause(): Promise<void> {
-    await this.#tellAll((control) => control.pause());
+    await this.#awaitAll((control) => control.pause());
   }
 
   /** Returns the counters summed over all threads. They may lag slightly. */
@@ -98,7 +98,7 @@ export class RunThreads<
   }
 
   /** Starts a replacement for a killed thread. */
-  succeed(thread: number): void {
+  replace(thread: number): void {
     this.#threads[thread] = this.#start(thread);
   }
 
@@ -106,7 +106,7 @@ export class RunThreads<
   async leave(): Promise<void> {
     await Promise.all(
       this.#threads.map(async ({ control, worker, exited }) => {
-        const late = setTimeout(() => worker.terminate(), LEAVE_MS_MAX);
+        const late = setTimeout(() => worker.terminate(), EXIT_MS_MAX);
         // The call fails if the thread has already died, which is fine.
         await control.leave().catch(() => {});
         await exited;
@@ -120,8 +120,8 @@ export class RunThreads<
     await Promise.all(this.#threads.map((_, thread) => this.kill(thread)));
   }
 
-  async #tellAll(tell: (control: Controlled<RunThreadControl>) => Promise<void>): Promise<void> {
-    await Promise.all(this.askAll((control) => tell(control as Controlled<RunThreadControl>)));
+  async #awaitAll(invoke: (control: Controlled<RunThreadControl>) => Promise<void>): Promise<void> {
+    await Promise.all(this.callAll((control) => invoke(control as Controlled<RunThreadControl>)));
   }
 
   #start(thread: number): RunThread<Control> {

@@ -18,7 +18,7 @@ export interface RunThreadData<Workload> {
 }
 
 /** The dependencies of a load. */
-export interface LoadParts<Workload, Name extends string> {
+export interface LoadContext<Workload, Name extends string> {
   readonly tango: Tango;
   readonly workload: Workload;
   readonly thread: number;
@@ -40,10 +40,10 @@ type RunLoad = Omit<RunThreadControl, 'leave'>;
 
 /** The base class of one thread's load, which runs until it is paused. */
 export abstract class Load<Workload, Name extends string> implements RunLoad {
-  protected readonly parts: LoadParts<Workload, Name>;
+  protected readonly parts: LoadContext<Workload, Name>;
   protected isLoading = false;
 
-  constructor(parts: LoadParts<Workload, Name>) {
+  constructor(parts: LoadContext<Workload, Name>) {
     this.parts = parts;
   }
 
@@ -81,7 +81,7 @@ export abstract class Load<Workload, Name extends string> implements RunLoad {
  */
 export async function serveLoad<Workload, const Names extends readonly string[]>(
   names: Names,
-  make: (parts: LoadParts<Workload, Names[number]>) => RunLoad | Promise<RunLoad>,
+  make: (parts: LoadContext<Workload, Names[number]>) => RunLoad | Promise<RunLoad>,
 ): Promise<void> {
   const data = workerData as RunThreadData<Workload>;
   const { workload, thread, control } = data;

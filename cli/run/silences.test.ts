@@ -14,28 +14,28 @@ function marked(one: readonly number[], other: readonly number[] = []): ServiceM
 }
 
 silences('a gap has no mark of any thread, and counts in full if it started earlier', () => {
-  assert.equal(marked([1, 9], [3, 7]).look(1005, 1020), { lastMs: 1009, gapMs: 4 });
-  assert.equal(marked([1, 9]).look(1005, 1020), { lastMs: 1009, gapMs: 8 });
-  assert.equal(marked([1, 9, 11]).look(1010, 1020), { lastMs: 1011, gapMs: 2 });
+  assert.equal(marked([1, 9], [3, 7]).findGap(1005, 1020), { lastMs: 1009, gapMs: 4 });
+  assert.equal(marked([1, 9]).findGap(1005, 1020), { lastMs: 1009, gapMs: 8 });
+  assert.equal(marked([1, 9, 11]).findGap(1010, 1020), { lastMs: 1011, gapMs: 2 });
 });
 
 silences('ignores gaps that are unfinished or too short', () => {
-  assert.equal(marked([1, 5]).look(1005, 1020), { lastMs: 1005, gapMs: 0 });
+  assert.equal(marked([1, 5]).findGap(1005, 1020), { lastMs: 1005, gapMs: 0 });
   const busy = Array.from({ length: 100 }, (_, i) => i / 10);
-  assert.is(marked([0, 9.9], busy).look(1001, 1020).gapMs, 0);
+  assert.is(marked([0, 9.9], busy).findGap(1001, 1020).gapMs, 0);
 });
 
 silences('ignores marks from an earlier lap', () => {
   const roundMs = 2 ** 18 / 8;
   const marks = marked([1, 3, 5, roundMs + 1]);
-  assert.equal(marks.look(1002 + roundMs, 1010 + roundMs), { lastMs: 1001 + roundMs, gapMs: 0 });
+  assert.equal(marks.findGap(1002 + roundMs, 1010 + roundMs), { lastMs: 1001 + roundMs, gapMs: 0 });
 });
 
 silences('uses the process clock by default', () => {
   const beforeMs = processMs();
   const marks = new ServiceMarks();
   marks.mark(performance.now());
-  const { lastMs } = marks.look(beforeMs - 1);
+  const { lastMs } = marks.findGap(beforeMs - 1);
   assert.ok(Math.abs(lastMs - beforeMs) < 5, `${lastMs - beforeMs}`);
 });
 

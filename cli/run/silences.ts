@@ -10,11 +10,11 @@
  */
 
 /** The shortest gap that is reported. Acknowledgements arrive in batches, so shorter gaps are meaningless. */
-export const SILENCE_MS_MIN = 0.25;
+export const GAP_MS_MIN = 0.25;
 /** The time that one slot covers. */
-const PLACE_MS = SILENCE_MS_MIN / 2;
+const SLOT_MS = GAP_MS_MIN / 2;
 /** The number of slots, which cover about half a minute. */
-const PLACES = 2 ** 18;
+const SLOTS = 2 ** 18;
 
 /** Returns milliseconds on the process clock, which all threads share. */
 export function processMs(): number {
@@ -27,7 +27,7 @@ export class ServiceMarks {
   /** The offset from this thread's performance.now() to the process clock. */
   readonly #offsetMs: number;
 
-  constructor(buffer = new SharedArrayBuffer(PLACES), offsetMs = processMs() - performance.now()) {
+  constructor(buffer = new SharedArrayBuffer(SLOTS), offsetMs = processMs() - performance.now()) {
     this.buffer = buffer;
     this.#marks = new Uint8Array(buffer);
     this.#offsetMs = offsetMs;
@@ -39,38 +39,38 @@ export class ServiceMarks {
    * @param nowMs The value of performance.now().
    */
   mark(nowMs: number): void {
-    const place = placeAt(nowMs + this.#offsetMs);
-    this.#marks[place % PLACES] = roundOf(place);
+    const slot = slotAt(nowMs + this.#offsetMs);
+    this.#marks[slot % SLOTS] = lapOf(slot);
   }
 
   /**
    * Returns the time of the last mark up to `toMs`, and the longest gap that ended between `fromMs` and
-   * that mark. `gapMs` is 0 if the gap is shorter than SILENCE_MS_MIN. All times are on the processMs()
+   * that mark. `gapMs` is 0 if the gap is shorter than GAP_MS_MIN. All times are on the processMs()
    * clock.
    */
-  look(fromMs: number, toMs = processMs()): { lastMs: number; gapMs: number } {
-    const from = placeAt(fromMs);
+  findGap(fromMs: number, toMs = processMs()): { lastMs: number; gapMs: number } {
+    const from = slotAt(fromMs);
     let last = from;
-    while (last > from - PLACES && !this.#isMarked(last)) last--;
+    while (last > from - SLOTS && !this.#isMarked(last)) last--;
     let longest = 0;
-    for (let place = from + 1; place <= placeAt(toMs); place++) {
-      if (!this.#isMarked(place)) continue;
-      longest = Math.max(longest, place - last);
-      last = place;
+    for (let slot = from + 1; slot <= slotAt(toMs); slot++) {
+      if (!this.#isMarked(slot)) continue;
+      longest = Math.max(longest, slot - last);
+      last = slot;
     }
-    return { lastMs: last * PLACE_MS, gapMs: longest > 2 ? longest * PLACE_MS : 0 };
+    return { lastMs: last * SLOT_MS, gapMs: longest > 2 ? longest * SLOT_MS : 0 };
   }
 
-  #isMarked(place: number): boolean {
-    return this.#marks[place % PLACES] === roundOf(place);
+  #isMarked(slot: number): boolean {
+    return this.#marks[slot % SLOTS] === lapOf(slot);
   }
 }
 
-function placeAt(ms: number): number {
-  return Math.floor(ms / PLACE_MS);
+function slotAt(ms: number): number {
+  return Math.floor(ms / SLOT_MS);
 }
 
 /** Returns the lap number of a slot, from 1 to 255. */
-function roundOf(place: number): number {
-  return 1 + (Math.floor(place / PLACES) % 255);
+function lapOf(slot: number): number {
+  return 1 + (Math.floor(slot / SLOTS) % 255);
 }

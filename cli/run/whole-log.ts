@@ -3,13 +3,13 @@
  * recovered from a fault.
  */
 import { setTimeout } from 'node:timers/promises';
-import { homeIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
+import { hostIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { ActorId } from '../../actors/message.ts';
 import { NO_SEQUENCER, type Projection } from '../../actors/projection.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 
-const LOOK_MS = 2;
+const POLL_MS = 2;
 const DECIDED_MS_MAX = 10_000;
 
 /** Returns the latest projection. Some threads may still be using an earlier one. */
@@ -20,8 +20,8 @@ export function latestProjection({ layoutStore }: LogMemory): Projection {
 }
 
 /** Returns the actor's host thread, or -1 if there is no such actor. */
-export function homeOf(memory: LogMemory, actor: ActorId): number {
-  return actor === NO_SEQUENCER ? -1 : memory.homes.home(homeIndexOf(actor));
+export function hostThreadOf(memory: LogMemory, actor: ActorId): number {
+  return actor === NO_SEQUENCER ? -1 : memory.hosts.hostOf(hostIndexOf(actor));
 }
 
 /**
@@ -31,7 +31,7 @@ export function homeOf(memory: LogMemory, actor: ActorId): number {
 export function unitAloneOnItsThread(memory: LogMemory): UnitId {
   const { sequencer, ranges } = latestProjection(memory);
   const { chain } = ranges[ranges.length - 1].extents[0];
-  const hosts = [sequencer, ...chain.map(unitActor)].map((actor) => homeOf(memory, actor));
+  const hosts = [sequencer, ...chain.map(unitActor)].map((actor) => hostThreadOf(memory, actor));
   const alone = chain.find((_, i) => hosts.filter((host) => host === hosts[1 + i]).length === 1);
   if (alone === undefined)
     throw new Error(`no unit is alone on its thread: hosts=${hosts.join(', ')}`);
@@ -39,23 +39,23 @@ export function unitAloneOnItsThread(memory: LogMemory): UnitId {
 }
 
 /** Describes what the log has not yet recovered, or returns undefined if it has fully recovered. */
-function lackOf(memory: LogMemory): string | undefined {
+function describeUnrecovered(memory: LogMemory): string | undefined {
   const { sequencer, sequencerSince } = latestProjection(memory);
-  const short = chainsLack(memory);
+  const short = describeShortChain(memory);
   if (short !== undefined) return short;
   if (sequencer !== NO_SEQUENCER && memory.sequencer.builtEpoch() < sequencerSince) {
     return `the sequencer of epoch ${sequencerSince} is not built`;
   }
   const { threads, sizes } = memory;
   for (let thread = 0; thread < sizes.actorThreads; thread++) {
-    const serves = threads.state(thread) === ThreadState.ALIVE && threads.attends(thread);
+    const serves = threads.state(thread) === ThreadState.ALIVE && threads.isServing(thread);
     if (!serves) return `actor thread ${thread} has no running replacement`;
   }
   return undefined;
 }
 
 /** Describes the first under-replicated chain, or returns undefined if there is none. */
-export function chainsLack(memory: LogMemory): string | undefined {
+export function describeShortChain(memory: LogMemory): string | undefined {
   const { sizes, sequencer } = memory;
   for (const { from, to, extents } of latestProjection(memory).ranges) {
     // Trimmed ranges are neither rebuilt nor read.
@@ -71,12 +71,12 @@ export function chainsLack(memory: LogMemory): string | undefined {
 /**
  * Resolves once the log has fully recovered. If `isLate` returns true first, rejects with what is missing.
  */
-export async function untilWhole(memory: LogMemory, isLate: () => boolean): Promise<void> {
+export async function untilRecovered(memory: LogMemory, isLate: () => boolean): Promise<void> {
   for (;;) {
-    const lack = lackOf(memory);
-    if (lack === undefined) return;
-    if (isLate()) throw new Error(`the log did not recover in time: ${lack}`);
-    await setTimeout(LOOK_MS);
+    const missing = describeUnrecovered(memory);
+    if (missing === undefined) return;
+    if (isLate()) throw new Error(`the log did not recover in time: ${missing}`);
+    await setTimeout(POLL_MS);
   }
 }
 
@@ -87,6 +87,6 @@ export async function untilDecided({ sequencer }: LogMemory): Promise<void> {
   while (sequencer.decidedMark() < loaded) {
     if (performance.now() > lateMs)
       throw new Error(`timed out waiting for the decided mark: tail=${loaded}`);
-    await setTimeout(LOOK_MS);
+    await setTimeout(POLL_MS);
   }
 }

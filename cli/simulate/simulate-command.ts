@@ -15,14 +15,14 @@ import { integerOption, UsageError } from '../text/option-values.ts';
 import {
   describeProgress,
   explainFailure,
-  introduce,
+  formatHeader,
   type SimulateOptions,
   type SimulateReport,
   summarise,
 } from './simulate-report.ts';
 import { Totals } from './totals.ts';
 
-const SEEDS_USUAL = 2000;
+const DEFAULT_SEEDS = 2000;
 
 /** The options as parsed by commander. */
 interface SimulateFlags {
@@ -42,7 +42,7 @@ export function simulateCommand(): Command {
     command.option(`${flag} <n>`, range, integerOption(flag, { min, max }));
   };
   add('--seed', 'run this seed only', 0, Number.MAX_SAFE_INTEGER);
-  add('--seeds', `run seeds 1 to n (default: ${SEEDS_USUAL})`, 1, 1_000_000_000);
+  add('--seeds', `run seeds 1 to n (default: ${DEFAULT_SEEDS})`, 1, 1_000_000_000);
   add('--steps', 'stop each seed after n events', 1, 1_000_000);
   command.option('--trace', 'with --seed: print the last steps even if the seed passes');
   command.addHelpText('after', HELP);
@@ -53,7 +53,7 @@ export function simulateCommand(): Command {
     const { RARE_EVENTS } = await import('../../runtime/testing/simulation/simulated-observer.ts');
     const simulation = { run: simulateLog, rareEvents: RARE_EVENTS };
     await interruptible(['SIGINT'], (stop) =>
-      simulateAndTell(options, simulation, process.stdout, stop),
+      simulateAndReport(options, simulation, process.stdout, stop),
     );
   });
 }
@@ -72,7 +72,7 @@ export function checkFlags({ seed, seeds, steps, trace = false }: SimulateFlags)
   const limit = steps === undefined ? {} : { steps };
   if (seed === undefined) {
     if (trace) throw new UsageError('--trace needs --seed');
-    return { from: 1, seeds: seeds ?? SEEDS_USUAL, single: false, trace, ...limit };
+    return { from: 1, seeds: seeds ?? DEFAULT_SEEDS, single: false, trace, ...limit };
   }
   if (seeds !== undefined) {
     throw new UsageError(`--seed and --seeds cannot be combined: --seed=${seed}`);
@@ -133,13 +133,13 @@ export async function simulate(
  * Runs the simulation and prints its report. If a seed fails, throws an error with the reason, the seed and
  * the command that reproduces it.
  */
-export async function simulateAndTell(
+export async function simulateAndReport(
   options: SimulateOptions,
   simulation: Simulation,
   out: ProgressStream,
   signal: AbortSignal,
 ): Promise<void> {
-  out.write(`${introduce(options)}\n`);
+  out.write(`${formatHeader(options)}\n`);
   const report = await simulate(options, simulation, out, signal);
   const { failure, last } = report;
   if (options.trace && last !== undefined) out.write(`${traceOf(last.worlds)}\n`);

@@ -28,9 +28,10 @@ export interface SimulateReport {
   readonly failure: SeedFailure | undefined;
 }
 
-export function introduce({ from, seeds, steps }: SimulateOptions): string {
+export function formatHeader({ from, seeds, steps }: SimulateOptions): string {
   const last = from + seeds - 1;
-  const which = seeds === 1 ? `seed ${from}` : `seeds ${figure(from)} to ${figure(last)}`;
+  const which =
+    seeds === 1 ? `seed ${from}` : `seeds ${formatNumber(from)} to ${formatNumber(last)}`;
   const limit = steps === undefined ? '' : `, at most ${count(steps, 'event')} a seed`;
   return `the whole log in the simulator: ${which}${limit}`;
 }
@@ -38,8 +39,8 @@ export function introduce({ from, seeds, steps }: SimulateOptions): string {
 export function describeProgress(totals: Totals, seeds: number, seconds: number): string {
   return [
     `${seconds.toFixed(1)} s`.padStart(8),
-    `${figure(totals.seeds)} of ${count(seeds, 'seed')}`,
-    `${figure(totals.seeds / seconds)} seeds/s`,
+    `${formatNumber(totals.seeds)} of ${count(seeds, 'seed')}`,
+    `${formatNumber(totals.seeds / seconds)} seeds/s`,
     `${humanise(totals.steps, 'events')}`,
   ].join('   ');
 }
@@ -54,23 +55,23 @@ export function summarise(options: SimulateOptions, report: SimulateReport): str
     '',
     ...tallyTable('fault', totals.faults, single),
     ...tallyTable('rare event', totals.marks, single),
-    figures(options, report),
+    formatTotals(options, report),
     ...cutShort(totals, options),
     `trace hash ${totals.traceHash}`,
     ...(failure === undefined ? ['ok'] : []),
   ].join('\n');
 }
 
-function figures({ seeds, single }: SimulateOptions, report: SimulateReport): string {
+function formatTotals({ seeds, single }: SimulateOptions, report: SimulateReport): string {
   const { totals, seconds, stoppedEarly } = report;
   const did = [
     count(totals.steps, 'event'),
-    `${figure(totals.virtualMs / 1000)} s of virtual time`,
+    `${formatNumber(totals.virtualMs / 1000)} s of virtual time`,
   ];
   const took = `in ${humanise(seconds * 1e9, 'ns')}`;
   if (single) return `${did.join(', ')}, ${took}`;
-  const early = stoppedEarly ? `, stopped early: ${figure(seeds)} were planned` : '';
-  const rate = `${figure(totals.seeds / seconds)} seeds/s`;
+  const early = stoppedEarly ? `, stopped early: ${formatNumber(seeds)} were planned` : '';
+  const rate = `${formatNumber(totals.seeds / seconds)} seeds/s`;
   return `${count(totals.seeds, 'seed')}, ${did.join(', ')}, ${took}, ${rate}${early}`;
 }
 
@@ -79,7 +80,11 @@ function tallyTable(head: string, tallies: ReadonlyMap<string, Tally>, single: b
   const rows = [...tallies]
     .filter(([, { times }]) => !single || times > 0)
     .sort(([, a], [, b]) => b.times - a.times)
-    .map(([name, { times, seeds }]) => [name, figure(times), ...(single ? [] : [figure(seeds)])]);
+    .map(([name, { times, seeds }]) => [
+      name,
+      formatNumber(times),
+      ...(single ? [] : [formatNumber(seeds)]),
+    ]);
   if (rows.length === 0) return [];
   return [textTable([head, 'times', ...(single ? [] : ['in seeds'])], rows), ''];
 }
@@ -93,17 +98,17 @@ function cutShort(totals: Totals, { single }: SimulateOptions): string[] {
 /**
  * Formats a failure with its reason and the command that reproduces it.
  *
- * @param traceToo Whether to include the trace and the stack, as for --seed.
+ * @param includeTrace Whether to include the trace and the stack, as for --seed.
  */
 export function explainFailure(
   { seed, reason, trace, cause }: SeedFailure,
   command: string,
-  traceToo: boolean,
+  includeTrace: boolean,
 ): string {
   const steps = trace === '' ? [] : ['the last steps, in virtual time:', trace];
   return [
     `seed ${seed} failed: ${reason}`,
-    ...(traceToo ? [...steps, ...thrownAt(cause)] : []),
+    ...(includeTrace ? [...steps, ...thrownAt(cause)] : []),
     `repeat: ${command}`,
   ].join('\n');
 }
@@ -117,6 +122,6 @@ function thrownAt(error: unknown): string[] {
   return places.length === 0 ? [] : ['thrown:', ...places];
 }
 
-function figure(number: number): string {
+function formatNumber(number: number): string {
   return number.toLocaleString('en', { maximumFractionDigits: number < 10 ? 3 : 0 });
 }

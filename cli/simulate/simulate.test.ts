@@ -1,13 +1,13 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Caller, Echo } from '../../actors/testing/simulation/relay-actors.ts';
-import type { CreateWorld } from '../../actors/testing/simulation/simulate-seeds.ts';
+import type { CreateSimulation } from '../../actors/testing/simulation/simulate-seeds.ts';
 import {
   checkFlags,
   commandAsTyped,
   type Simulation,
   simulate,
-  simulateAndTell,
+  simulateAndReport,
 } from './simulate-command.ts';
 import type { SimulateOptions } from './simulate-report.ts';
 import type { Totals } from './totals.ts';
@@ -17,7 +17,7 @@ const simulation = suite('simulate');
 const never = new AbortController().signal;
 
 /** A small simulated world with two communicating actors, faults and marks. */
-function relay(createWorld: CreateWorld): void {
+function relay(createWorld: CreateSimulation): void {
   const world = createWorld({ faults: { killable: [1] } });
   const caller = new Caller([1], 20, 100);
   world.add(1, new Echo());
@@ -45,21 +45,21 @@ const BROKEN: Simulation = {
   },
 };
 
-interface Told {
+interface Output {
   readonly out: string;
   /** The message of the thrown error, or an empty string. */
   readonly error: string;
 }
 
-async function tell(
+async function runAndCapture(
   flags: Parameters<typeof checkFlags>[0],
   what: Simulation,
   signal = never,
-): Promise<Told> {
+): Promise<Output> {
   let out = '';
   const stream = { write: (text: string) => (out += text) };
   try {
-    await simulateAndTell(checkFlags(flags), what, stream, signal);
+    await simulateAndReport(checkFlags(flags), what, stream, signal);
     return { out, error: '' };
   } catch (error) {
     return { out, error: (error as Error).message };
@@ -67,14 +67,14 @@ async function tell(
 }
 
 function run(options: Partial<SimulateOptions>, what: Simulation) {
-  const usual = { from: 1, seeds: 50, single: false, trace: false };
-  return simulate({ ...usual, ...options }, what, { write: () => {} }, never);
+  const defaults = { from: 1, seeds: 50, single: false, trace: false };
+  return simulate({ ...defaults, ...options }, what, { write: () => {} }, never);
 }
 
 simulation(
   'a violation stops the run, and reports the rule, the seed and a command to reproduce it',
   async () => {
-    const { out, error } = await tell({ seeds: 100 }, BROKEN);
+    const { out, error } = await runAndCapture({ seeds: 100 }, BROKEN);
     const command = `${commandAsTyped()} simulate --seed 17`;
     assert.is(
       error,
@@ -87,12 +87,12 @@ simulation(
 );
 
 simulation('the reproduction command includes the event limit', async () => {
-  const { error } = await tell({ seeds: 100, steps: 5000 }, BROKEN);
+  const { error } = await runAndCapture({ seeds: 100, steps: 5000 }, BROKEN);
   assert.match(error, / simulate --seed 17 --steps 5000$/);
 });
 
 simulation('a single failing seed prints its last steps and the stack', async () => {
-  const { out, error } = await tell({ seed: 17 }, BROKEN);
+  const { out, error } = await runAndCapture({ seed: 17 }, BROKEN);
   assert.match(error, /^seed 17 failed: rule 3 .*\nthe last steps, in virtual time:\n/);
   assert.match(error, /^ +[\d.]+ ms {2}sent +caller#2 -> echo#1 {2}SEQUENCER_NEXT /m);
   assert.match(error, /^thrown:\n +at .*simulate\.test\.[jt]s/m);
@@ -101,8 +101,8 @@ simulation('a single failing seed prints its last steps and the stack', async ()
 });
 
 simulation('--trace prints the last steps of a passing seed', async () => {
-  const quiet = await tell({ seed: 4 }, GOOD);
-  const traced = await tell({ seed: 4, trace: true }, GOOD);
+  const quiet = await runAndCapture({ seed: 4 }, GOOD);
+  const traced = await runAndCapture({ seed: 4, trace: true }, GOOD);
   assert.not.match(quiet.out, 'SEQUENCER_NEXT');
   assert.match(traced.out, 'SEQUENCER_NEXT');
   assert.match(traced.out, /\nok\n$/);
@@ -133,7 +133,7 @@ simulation('sums the counts of all seeds, and lists rare events that never occur
   }
   assert.ok(totals.marks.get('caller finished')!.times > 0);
   assert.equal(totals.marks.get('sky fell'), { times: 0, seeds: 0 });
-  assert.match((await tell({ seeds: 5 }, GOOD)).out, /^sky fell +0 +0$/m);
+  assert.match((await runAndCapture({ seeds: 5 }, GOOD)).out, /^sky fell +0 +0$/m);
 });
 
 simulation('counts a seed with several worlds once, and accepts returned marks', async () => {
@@ -164,14 +164,14 @@ simulation('--steps stops seeds early and reports the skipped checks', async () 
   const { totals } = await run({ steps: 10 }, GOOD);
   assert.is(totals.steps, 10 * totals.cutShort);
   assert.is(totals.cutShort, 50);
-  const { out, error } = await tell({ seeds: 50, steps: 10 }, BROKEN);
+  const { out, error } = await runAndCapture({ seeds: 50, steps: 10 }, BROKEN);
   assert.is(error, '');
   assert.match(out, /^50 seeds cut short by --steps, without the checks at the end /m);
 });
 
 simulation('an abort stops the run after the current seed', async () => {
   const stop = new AbortController();
-  const { out, error } = await tell(
+  const { out, error } = await runAndCapture(
     { seeds: 100 },
     {
       rareEvents: [],

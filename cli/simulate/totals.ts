@@ -1,6 +1,6 @@
 /** Statistics summed over the seeds of a run. */
 import { faultsOf, type SeedOutcome } from '../../actors/testing/simulation/simulate-seeds.ts';
-import type { World } from '../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../actors/testing/simulation/world.ts';
 
 /** How often one kind of fault or rare event occurred. */
 export interface Tally {
@@ -10,8 +10,8 @@ export interface Tally {
 }
 
 /** FNV-1a, 64 bits. */
-const HASH_AT_FIRST = 0xcbf29ce484222325n;
-const HASH_FACTOR = 0x100000001b3n;
+const FNV_OFFSET_BASIS = 0xcbf29ce484222325n;
+const FNV_PRIME = 0x100000001b3n;
 
 export class Totals {
   seeds = 0;
@@ -23,7 +23,7 @@ export class Totals {
   /** Includes the kinds of fault that never occurred, with a count of zero. */
   readonly faults = new Map<string, Tally>();
   readonly marks = new Map<string, Tally>();
-  #hash = HASH_AT_FIRST;
+  #hash = FNV_OFFSET_BASIS;
 
   /** The given `marks` are listed even if they never occur. */
   constructor(marks: readonly string[] = []) {
@@ -42,26 +42,26 @@ export class Totals {
     for (const world of worlds) {
       this.virtualMs += world.now();
       for (const digit of world.traceHash) {
-        const mixed = (this.#hash ^ BigInt(digit.charCodeAt(0))) * HASH_FACTOR;
+        const mixed = (this.#hash ^ BigInt(digit.charCodeAt(0))) * FNV_PRIME;
         this.#hash = BigInt.asUintN(64, mixed);
       }
     }
     tally(this.faults, worlds.map(faultsOf).map(Object.entries));
     const returned = marks instanceof Map ? marks.entries() : Object.entries(marks ?? {});
-    tally(this.marks, [...worlds.map((world: World) => world.marks), returned]);
+    tally(this.marks, [...worlds.map((world: Simulation) => world.marks), returned]);
   }
 }
 
 /** Adds one seed's counts. A seed with several worlds still counts as one seed. */
 function tally(into: Map<string, Tally>, parts: Iterable<[string, number]>[]): void {
-  const met = new Set<string>();
+  const seen = new Set<string>();
   for (const part of parts) {
     for (const [name, times] of part) {
       const sum = into.get(name) ?? { times: 0, seeds: 0 };
       into.set(name, sum);
       sum.times += times;
-      if (times > 0 && !met.has(name)) sum.seeds += 1;
-      if (times > 0) met.add(name);
+      if (times > 0 && !seen.has(name)) sum.seeds += 1;
+      if (times > 0) seen.add(name);
     }
   }
 }

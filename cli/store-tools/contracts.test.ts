@@ -10,24 +10,24 @@ import {
   expectSame,
   ModelCaller,
 } from '../../tango-objects/testing/contract/object-contract.ts';
-import { PLACES, Places } from '../../tango-objects/testing/contract/places.ts';
-import { stepsOf, take } from '../../tango-objects/testing/contract/steps.ts';
+import { LOCATIONS, LogLocations } from '../../tango-objects/testing/contract/places.ts';
+import { runStep, stepsOf } from '../../tango-objects/testing/contract/steps.ts';
 import { importStore } from './import-store.ts';
 
 const SEED = Number(process.env.SEED ?? 1);
 const OBJECTS_A_CONTRACT = 2;
 
 const imports = suite('imported contracts');
-const places = new Places();
+const places = new LogLocations();
 
 imports.after(() => places.close());
 
-for (const [i, place] of PLACES.entries()) {
+for (const [i, place] of LOCATIONS.entries()) {
   inLongRun(imports)(
     `imported objects keep matching their models, exported ${place}, SEED=${SEED}`,
     async () => {
       const objects = CONTRACTS.flatMap((contract) => {
-        const draw = { seed: PLACES.length * SEED + i, numRuns: OBJECTS_A_CONTRACT };
+        const draw = { seed: LOCATIONS.length * SEED + i, numRuns: OBJECTS_A_CONTRACT };
         return fc.sample(stepsOf(contract.calls, 12), draw).map((steps, n) => {
           return {
             contract,
@@ -43,7 +43,7 @@ for (const [i, place] of PLACES.entries()) {
         for (const one of objects) {
           const caller = await Caller.open(one.contract, tango, one.name);
           expectSame(caller.observe(), one.model.observe(), one.name);
-          for (const step of one.steps) one.model = await take(caller, one.model, step);
+          for (const step of one.steps) one.model = await runStep(caller, one.model, step);
         }
         if (options.directory === directory) continue;
         await importStore(directory, Readable.from(tango.export(), { objectMode: false }));

@@ -12,7 +12,7 @@ const GZIP = [0x1f, 0x8b];
  * Opens the file, or returns standard input if `file` is undefined. Throws UsageError if the file cannot be
  * read.
  */
-export async function readingFrom(file: string | undefined): Promise<Readable> {
+export async function openInput(file: string | undefined): Promise<Readable> {
   if (file === undefined) return process.stdin;
   let opened: FileHandle | undefined;
   try {
@@ -35,7 +35,7 @@ export async function* unzipped(
   source: AsyncIterable<Uint8Array>,
   isPartial: boolean,
 ): AsyncGenerator<Uint8Array> {
-  const { first, all } = await peeked(source, GZIP.length);
+  const { first, all } = await peek(source, GZIP.length);
   if (!GZIP.every((byte, i) => first[i] === byte)) return yield* all;
   const gunzip = createGunzip(isPartial ? { finishFlush: constants.Z_SYNC_FLUSH } : {});
   // Pipeline errors surface through the iteration below.
@@ -54,7 +54,7 @@ export async function* unzipped(
  * Reads ahead at least `count` bytes, if available. Returns them as `first`, and the complete input,
  * including `first`, as `all`.
  */
-export async function peeked(
+export async function peek(
   source: AsyncIterable<Uint8Array>,
   count: number,
 ): Promise<{ readonly first: Uint8Array; readonly all: AsyncIterable<Uint8Array> }> {

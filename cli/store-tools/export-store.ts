@@ -5,10 +5,10 @@ import { DIRECTORY_ID } from '../../runtime/objects/base/checkpoint-index.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { SharedLog } from '../../runtime/shared-log.ts';
 import { exportLines } from '../../tango-objects/export/export-lines.ts';
-import { isLocks } from '../../tango-objects/monitoring/object-info.ts';
+import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
 import { count } from '../text/counted-words.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
-import { withStored } from './stored-log.ts';
+import { withReadOnlyStore } from './stored-log.ts';
 
 /** The number of characters to buffer for each write. */
 const CHUNK_LENGTH = 64 * 1024;
@@ -23,22 +23,22 @@ export interface Exported {
   readonly historyDamage?: TangoError;
 }
 
-/** Exports the store, calling `write` with complete lines. See withStored for the errors. */
+/** Exports the store, calling `write` with complete lines. See withReadOnlyStore for the errors. */
 export function exportStore(
   directory: string,
   write: (text: string) => Promise<void>,
   report?: ReportProgress,
 ): Promise<Exported> {
-  return withStored(
+  return withReadOnlyStore(
     directory,
     async (at, tango, { shape }) => {
-      const objects = at.named().filter((object) => !isLocks(object));
+      const objects = at.named().filter((object) => !isLockTable(object));
       const missing: string[] = [];
-      const leftOut = ({ name, type }: NamedObject, { message }: Error): void => {
+      const onSkipped = ({ name, type }: NamedObject, { message }: Error): void => {
         missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
       };
       const sizes = { ...shape, logBytes: limitOf(shape) };
-      const lines = exportLines({ source: at, objects, sizes, leftOut });
+      const lines = exportLines({ source: at, objects, sizes, onSkipped });
       let written = 0;
       let chunk = '';
       for await (const line of lines) {

@@ -21,7 +21,7 @@ type Target = <T>(use: Use<T>) => Promise<T>;
  * @param isZipped Whether to compress even if the file name does not end in .gz.
  */
 export function writingTo(directory: string, file?: string, isZipped = false): Target {
-  if (file === undefined) return (use) => (isZipped ? zipping(toOutput, use) : use(toOutput));
+  if (file === undefined) return (use) => (isZipped ? withGzip(toOutput, use) : use(toOutput));
   const path = existsSync(file) ? realpathSync(file) : resolve(file);
   const own = existsSync(directory) ? realpathSync(directory) : resolve(directory);
   const folder = existsSync(dirname(path)) ? realpathSync(dirname(path)) : dirname(path);
@@ -30,9 +30,9 @@ export function writingTo(directory: string, file?: string, isZipped = false): T
   }
   // A pipe or a device cannot be replaced by renaming, so it is written directly.
   const isSpecial = existsSync(path) && !statSync(path).isFile();
-  const toPath = isSpecial ? toFile : inPlaceOf;
+  const toPath = isSpecial ? toFile : replaceAtomically;
   const isGzip = isZipped || /\.gz$/i.test(path);
-  return (use) => toPath(path, file, (write) => (isGzip ? zipping(write, use) : use(write)));
+  return (use) => toPath(path, file, (write) => (isGzip ? withGzip(write, use) : use(write)));
 }
 
 /** Returns the message of a system error without the system call and path. */
@@ -45,7 +45,7 @@ async function toOutput(piece: string | Uint8Array): Promise<void> {
 }
 
 /** Calls `use` with a write function that compresses its input and passes the result to `write`. */
-async function zipping<T>(write: Write, use: Use<T>): Promise<T> {
+async function withGzip<T>(write: Write, use: Use<T>): Promise<T> {
   const gzip = createGzip();
   const written = pipeline(gzip, async (pieces: AsyncIterable<Uint8Array>) => {
     for await (const piece of pieces) await write(piece);
@@ -66,7 +66,7 @@ async function zipping<T>(write: Write, use: Use<T>): Promise<T> {
 }
 
 /** Writes a temporary file and renames it to `path`. `name` is the file name for error messages. */
-async function inPlaceOf<T>(path: string, name: string, use: Use<T>): Promise<T> {
+async function replaceAtomically<T>(path: string, name: string, use: Use<T>): Promise<T> {
   const unfinished = join(dirname(path), `.${basename(path)}.${process.pid}.unfinished`);
   const onSignal = (signal: NodeJS.Signals): void => {
     rmSync(unfinished, { force: true });

@@ -14,11 +14,11 @@ import {
   EXPIRED,
   type Fields,
   LineError,
-  type NewObject,
+  type ObjectImporter,
 } from '../../tango-objects/export/class-lines.ts';
 import { classOfLine } from '../../tango-objects/export/classes.ts';
 import { ExportMarks, isMark } from '../../tango-objects/export/export-marks.ts';
-import { fieldsOf, NoJson } from '../../tango-objects/export/json-lines.ts';
+import { InvalidJsonError, parseLine } from '../../tango-objects/export/json-lines.ts';
 import { findWrongUnit } from '../../tango-objects/export/time-units.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import { count } from '../text/counted-words.ts';
@@ -139,23 +139,23 @@ async function writeObjects(
   if (first.done) throw new TangoError('ERR_INVALID_ARGUMENT', 'there are no lines to import');
   const { number, fields } = first.value;
   const marks = new ExportMarks();
-  const sizes = isMark(fields) ? inLine(number, () => marks.take(fields)) : undefined;
+  const sizes = isMark(fields) ? withLineNumber(number, () => marks.read(fields)) : undefined;
   const logBytes = chosen ?? sizes?.logBytes;
   const options: OpenOptions = { ...sizes, logBytes, directory, durability: 'later' };
   await using tango = await open(options).catch((error) => {
-    throw sizes === undefined ? error : wrongLine(number, error as Error);
+    throw sizes === undefined ? error : lineError(number, error as Error);
   });
-  const mayExceed = logBytes !== undefined && chosen === undefined && marks.isOwn;
+  const mayExceed = logBytes !== undefined && chosen === undefined && marks.isFromTangolog;
   const dataBytesMax = tango.stats().memory.limit;
   const { usage } = new LogMemory(tango.handle.buffers);
   if (mayExceed) usage.setLimit(Number.POSITIVE_INFINITY);
   const objects = new NewObjects(tango, marks);
   const describe = (): string => `imported ${count(objects.lines, 'line')}`;
-  if (sizes === undefined) await objects.take(first.value);
+  if (sizes === undefined) await objects.importLine(first.value);
   for await (const line of lines) {
     if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');
-    if (isMark(line.fields)) inLine(line.number, () => marks.take(line.fields));
-    else await objects.take(line);
+    if (isMark(line.fields)) withLineNumber(line.number, () => marks.read(line.fields));
+    else await objects.importLine(line);
     report?.(describe);
   }
   const notes = marks.check(objects.lines, isPartial);
@@ -194,24 +194,27 @@ async function* readLines(
   source: AsyncIterable<Uint8Array>,
   isPartial: boolean,
 ): AsyncGenerator<ReadLine> {
-  let wrong: TangoError | undefined;
-  for await (const { number, text } of textLines(unzipped(source, isPartial), wrongLine)) {
-    if (wrong !== undefined) throw wrong;
+  let pendingError: TangoError | undefined;
+  for await (const { number, text } of textLines(unzipped(source, isPartial), lineError)) {
+    if (pendingError !== undefined) throw pendingError;
     try {
-      yield { number, length: text.length, fields: fieldsOf(text) };
+      yield { number, length: text.length, fields: parseLine(text) };
     } catch (error) {
-      wrong = wrongLine(number, error as Error);
-      if (!(error instanceof NoJson)) throw wrong;
+      pendingError = lineError(number, error as Error);
+      if (!(error instanceof InvalidJsonError)) throw pendingError;
     }
   }
-  if (wrong === undefined || isPartial) return;
+  if (pendingError === undefined || isPartial) return;
   const text = 'this is the last line: if the export is truncated';
-  throw new TangoError(wrong.code, `${wrong.message}; ${text}, --partial leaves it out`);
+  throw new TangoError(
+    pendingError.code,
+    `${pendingError.message}; ${text}, --partial leaves it out`,
+  );
 }
 
-interface Begun {
+interface StartedObject {
   readonly className: string;
-  readonly object: NewObject;
+  readonly object: ObjectImporter;
   /** The number of the object's most recent line. */
   line: number;
 }
@@ -219,7 +222,7 @@ interface Begun {
 class NewObjects {
   readonly #tango: Tango;
   readonly #marks: ExportMarks;
-  readonly #begun = new Map<string, Begun>();
+  readonly #started = new Map<string, StartedObject>();
   #pending: Promise<unknown>[] = [];
   #pendingLength = 0;
   /** The number of entries skipped because they had expired. */
@@ -238,24 +241,24 @@ class NewObjects {
   }
 
   get size(): number {
-    return this.#begun.size;
+    return this.#started.size;
   }
 
   /** Imports one line. Waits if too many changes are in flight. */
-  async take({ number: line, length, fields: all }: ReadLine): Promise<void> {
+  async importLine({ number: line, length, fields: all }: ReadLine): Promise<void> {
     const { object: name, class: className, ...fields } = all;
-    const refuse = (error: Error) => Promise.reject(wrongLine(line, error));
-    const begun = await this.#objectOf(line, name, className, fields).catch(refuse);
-    begun.line = line;
+    const rejectLine = (error: Error) => Promise.reject(lineError(line, error));
+    const started = await this.#objectOf(line, name, className, fields).catch(rejectLine);
+    started.line = line;
     this.lines++;
     if (Object.keys(fields).length === 0) return;
-    const take = async (): Promise<unknown> => {
+    const importLine = async (): Promise<unknown> => {
       this.#checkUnits(line, fields);
-      const result = begun.object.take(fields, Date.now());
+      const result = started.object.importLine(fields, Date.now());
       if (result === EXPIRED) this.#expired++;
       return result;
     };
-    const taken = take().catch(refuse);
+    const taken = importLine().catch(rejectLine);
     // Prevents an unhandled rejection until #settled() awaits the promise.
     taken.catch(() => {});
     this.#pending.push(taken);
@@ -279,13 +282,13 @@ class NewObjects {
       const { lines, first } = this.#doubtful;
       notes.push(`the times in ${count(lines, 'line')} were read as milliseconds; ${first}`);
     }
-    for (const [name, { object, line }] of this.#begun) {
+    for (const [name, { object, line }] of this.#started) {
       try {
-        inLine(line, () => object.end?.());
+        withLineNumber(line, () => object.end?.());
       } catch (error) {
         if (!isPartial) throw error;
         notes.push(`${show(name)} is incomplete and was skipped`);
-        this.#begun.delete(name);
+        this.#started.delete(name);
         await this.#tango.drop(name);
       }
     }
@@ -299,7 +302,7 @@ class NewObjects {
   #checkUnits(line: number, fields: Fields): void {
     const finding = findWrongUnit(fields);
     if (finding === undefined) return;
-    if (!this.#marks.isOwn) throw new LineError(finding);
+    if (!this.#marks.isFromTangolog) throw new LineError(finding);
     this.#doubtful ??= { lines: 0, first: `line ${line}: ${finding}` };
     this.#doubtful.lines++;
   }
@@ -312,34 +315,39 @@ class NewObjects {
     for (const one of pending) await one;
   }
 
-  async #objectOf(line: number, name: unknown, type: unknown, fields: Fields): Promise<Begun> {
+  async #objectOf(
+    line: number,
+    name: unknown,
+    type: unknown,
+    fields: Fields,
+  ): Promise<StartedObject> {
     if (typeof name !== 'string' || typeof type !== 'string') {
       throw new LineError('"object" and "class" are required, and must be strings');
     }
-    const known = this.#begun.get(name);
+    const known = this.#started.get(name);
     if (known?.className === type) return known;
     if (known !== undefined) {
       throw new LineError(`${show(name)} has class ${show(known.className)} in earlier lines`);
     }
-    const object = await classOfLine(type, fields).begin(this.#tango, name);
-    const begun = { className: type, object, line };
-    this.#begun.set(name, begun);
-    return begun;
+    const object = await classOfLine(type, fields).beginImport(this.#tango, name);
+    const started = { className: type, object, line };
+    this.#started.set(name, started);
+    return started;
   }
 }
 
-function inLine<T>(line: number, read: () => T): T {
+function withLineNumber<T>(line: number, read: () => T): T {
   try {
     return read();
   } catch (error) {
-    throw wrongLine(line, error as Error);
+    throw lineError(line, error as Error);
   }
 }
 
 /**
  * Adds the line number to an error. The code is preserved, to distinguish an invalid line from a full log.
  */
-function wrongLine(line: number, cause: Error): TangoError {
+function lineError(line: number, cause: Error): TangoError {
   const code = cause instanceof TangoError ? cause.code : 'ERR_INVALID_ARGUMENT';
   return new TangoError(code, `line ${line}: ${cause.message}`, { cause });
 }

@@ -4,12 +4,12 @@ import { holderOf } from '../../runtime/journal/directory-lock.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { limitOf, type StoreShape } from '../../runtime/journal/store-shape.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
-import { isLocks } from '../../tango-objects/monitoring/object-info.ts';
+import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
 import { grouped } from '../text/counted-words.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { showBytes } from '../text/option-values.ts';
 import { textTable } from '../text/table.ts';
-import { withStored } from './stored-log.ts';
+import { withReadOnlyStore } from './stored-log.ts';
 
 export interface StoreReport {
   readonly directory: string;
@@ -44,7 +44,7 @@ export interface ObjectReport {
   readonly bytes: number | null;
 }
 
-/** Inspects a store. Rejects like withStored, except that an open store yields a report without contents. */
+/** Inspects a store. Rejects like withReadOnlyStore, except that an open store yields a report without contents. */
 export async function inspectStore(
   directory: string,
   report?: ReportProgress,
@@ -65,7 +65,7 @@ function contentsOf(
   directory: string,
   report?: ReportProgress,
 ): Promise<Pick<StoreReport, 'log' | 'objects'>> {
-  return withStored(
+  return withReadOnlyStore(
     directory,
     async (at, _tango, store) => {
       const { end, window, cutBytes } = store.contents;
@@ -73,14 +73,14 @@ function contentsOf(
         first: end.trimMark,
         tail: end.mark,
         closed: window === 0,
-        lastBatch: { number: end.number, offset: store.placeOf(end) ?? null },
+        lastBatch: { number: end.number, offset: store.endOffsetOf(end) ?? null },
         cutBytes,
       };
       const objects: ObjectReport[] = [];
       for (const object of at.named()) {
-        if (isLocks(object)) continue;
+        if (isLockTable(object)) continue;
         const { name, type } = object;
-        const { count, bytes } = await classOfObject(object).look(at, object);
+        const { count, bytes } = await classOfObject(object).inspect(at, object);
         objects.push({ name, class: type, elements: count ?? null, bytes: bytes ?? null });
       }
       return { log, objects };
@@ -105,10 +105,10 @@ export function describeStore(report: StoreReport): string {
   if (openIn !== null) {
     const { pid = 'unknown', host = 'unknown', since = 'unknown' } = openIn;
     rows.push(['open', `in process ${pid} on ${host} since ${since}`]);
-    return `${lined(rows)}\n\nThe contents are not shown, because they change while the store is open.`;
+    return `${formatRows(rows)}\n\nThe contents are not shown, because they change while the store is open.`;
   }
   if (log !== undefined) rows.push(...logRows(log));
-  return `${lined(rows)}\n\n${objectTable(report.objects ?? [])}`;
+  return `${formatRows(rows)}\n\n${objectTable(report.objects ?? [])}`;
 }
 
 function logRows({ first, tail, closed, lastBatch, cutBytes }: LogReport): string[][] {
@@ -125,10 +125,10 @@ function logRows({ first, tail, closed, lastBatch, cutBytes }: LogReport): strin
 
 function objectTable(objects: readonly ObjectReport[]): string {
   if (objects.length === 0) return 'no objects';
-  const figure = (value: number | null): string => (value === null ? '-' : grouped(value));
+  const formatCount = (value: number | null): string => (value === null ? '-' : grouped(value));
   const rows = objects.map(({ name, class: type, elements, bytes }) => {
     const own = isKnownClass(type) ? type : `${type} (the application's)`;
-    return [printable(name), own, figure(elements), figure(bytes)];
+    return [printable(name), own, formatCount(elements), formatCount(bytes)];
   });
   return textTable(['object', 'class', 'elements', 'bytes'], rows);
 }
@@ -142,6 +142,6 @@ function printable(name: string): string {
   return JSON.stringify(name).replace(/\p{C}/gu, escaped);
 }
 
-function lined(rows: readonly (readonly string[])[]): string {
+function formatRows(rows: readonly (readonly string[])[]): string {
   return rows.map(([name, text]) => `${name.padEnd(12)}${text}`).join('\n');
 }

@@ -17,7 +17,7 @@ import { exportStore } from './export-store.ts';
 
 const FOLDER = join(findRoot(dirname(fileURLToPath(import.meta.url))), 'cli/store-tools/formats');
 /** The values that each store's last process recorded before it was killed. */
-const LEFT = {
+const RECORDED = {
   small: {
     token: 5,
     number: 91,
@@ -35,7 +35,7 @@ const LEFT = {
     tail: 2743,
   },
 };
-type Left = (typeof LEFT)['small'];
+type Recorded = (typeof RECORDED)['small'];
 
 class Journal extends TangoObject<unknown> {
   static readonly typeName = 'journal';
@@ -73,7 +73,7 @@ async function exported(directory: string): Promise<string[]> {
   return objectLines(text);
 }
 
-async function checkPast(tango: Tango, left: Left): Promise<void> {
+async function checkPast(tango: Tango, recorded: Recorded): Promise<void> {
   const entries: [number, string][] = [];
   for await (const { position, payload } of tango.log.entries({ streams: [70] })) {
     entries.push([position, Buffer.from(payload).toString()]);
@@ -81,32 +81,36 @@ async function checkPast(tango: Tango, left: Left): Promise<void> {
   const numbers = [0, 2, 3, 5];
   assert.equal(
     entries,
-    left.entries.map((position, i) => [position, `own ${numbers[i]}`]),
+    recorded.entries.map((position, i) => [position, `own ${numbers[i]}`]),
   );
-  const before = await (await tango.at(left.checkpoint)).map('a');
+  const before = await (await tango.at(recorded.checkpoint)).map('a');
   assert.is(before.has('after'), false);
   const changes: unknown[] = [];
   const to = await tango.sync();
-  for await (const { updates } of tango.changes({ from: left.checkpoint, to, objects: ['a'] })) {
+  for await (const { updates } of tango.changes({
+    from: recorded.checkpoint,
+    to,
+    objects: ['a'],
+  })) {
     changes.push(...updates.map(({ operation }) => operation));
   }
   const [first, second] = [1, 2].map((value) => ({ set: 'after', value }));
   assert.equal(changes, [first, second, { delete: 'k0' }]);
 }
 
-async function checkNumbers(tango: Tango, left: Left): Promise<void> {
-  assert.ok((await tango.log.tail()) >= left.tail);
-  assert.ok((await (await tango.counter('counter')).next()) > left.number);
-  assert.ok((await (await tango.ledgers('ledgers')).create()) > left.ledger);
+async function checkNumbers(tango: Tango, recorded: Recorded): Promise<void> {
+  assert.ok((await tango.log.tail()) >= recorded.tail);
+  assert.ok((await (await tango.counter('counter')).next()) > recorded.number);
+  assert.ok((await (await tango.ledgers('ledgers')).create()) > recorded.ledger);
   for (const name of ['lock', 'lock 2']) {
     const lock = await tango.lock(name);
     const hold = await lock.tryAcquire();
     assert.ok(hold !== undefined, `${name} is free, as its holder was killed`);
-    if (name === 'lock') assert.ok(hold.token > left.token);
+    if (name === 'lock') assert.ok(hold.token > recorded.token);
   }
 }
 
-for (const [name, left] of Object.entries(LEFT)) {
+for (const [name, recorded] of Object.entries(RECORDED)) {
   released(`${name}: objects and history are intact, and counters resume`, async () => {
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-released-'));
     writeFileSync(join(directory, 'log'), unpacked(`043dbf7/${name}.log`));
@@ -117,8 +121,8 @@ for (const [name, left] of Object.entries(LEFT)) {
     const tango = await open({ directory });
     const journal = await tango.object(Journal, 'own');
     assert.equal(journal.lines, ['one', { two: 2 }, 'after the checkpoint']);
-    await checkPast(tango, left);
-    await checkNumbers(tango, left);
+    await checkPast(tango, recorded);
+    await checkNumbers(tango, recorded);
     await tango.close();
     rmSync(directory, { recursive: true });
   });
@@ -194,14 +198,14 @@ released('51ba2f9: deadlines, cleared ranges, jobs and permits', async () => {
   writeFileSync(join(directory, 'log'), unpacked('51ba2f9/killed.log'));
   const facts: Facts = JSON.parse(readFileSync(join(FOLDER, '51ba2f9/facts.json'), 'utf8'));
   // Open the original store first, then reopen it from the checkpoint that this version wrote.
-  for (const isAsLeft of [true, false]) {
+  for (const isOriginal of [true, false]) {
     await using tango = await open({ directory });
-    if (isAsLeft)
+    if (isOriginal)
       assert.is((await (await tango.at(facts.position)).map('many')).get('key 1'), 'before');
     await checkMaps(tango, facts);
     await checkJobsAndPermits(tango, facts);
     await tango.checkpoint();
-    if (isAsLeft) continue;
+    if (isOriginal) continue;
     const byPriority = ['before high 1', 'after high 1', 'before low 1', 'after low 1'];
     assert.equal(await nextJobs(tango, 'jobs', 4), byPriority);
     assert.equal(await nextJobs(tango, 'running', 1), ['running 2']);

@@ -33,7 +33,7 @@ roundTrip.before(() => {
 
 roundTrip.after(() => rmSync(folder, { recursive: true, force: true }));
 
-function newPlace(): string {
+function newDirectory(): string {
   return join(folder, `store-${number++}`);
 }
 
@@ -56,7 +56,7 @@ async function* pieceOf(text: string | Uint8Array): AsyncGenerator<Uint8Array> {
 async function copied(
   fill: (tango: Tango) => Promise<unknown>,
 ): Promise<{ copy: string; text: string }> {
-  const store = newPlace();
+  const store = newDirectory();
   let running = '';
   await inStore(store, async (tango) => {
     await fill(tango);
@@ -68,7 +68,7 @@ async function copied(
   const changing = /^.*"class":("jobs","key":"running"|"journal").*\n/gm;
   assert.fixture(running.replace(changing, ''), text.replace(changing, ''));
   if (running !== text) assert.equal(await journalIn(running), await journalIn(text));
-  const copy = newPlace();
+  const copy = newDirectory();
   await importStore(copy, pieceOf(text));
   assert.equal(readdirSync(copy), ['log'], 'nothing else is left there');
   assert.is(await exported(copy), text);
@@ -77,7 +77,7 @@ async function copied(
 
 /** Imports `text`, and returns the contents of the object `journal`. */
 async function journalIn(text: string): Promise<unknown> {
-  const directory = newPlace();
+  const directory = newDirectory();
   await importStore(directory, pieceOf(text));
   await using tango = await open({ directory });
   return (await tango.object(Journal, 'journal')).lines;
@@ -296,13 +296,13 @@ async function checkNodes(tango: Tango): Promise<void> {
 }
 
 inLongRun(roundTrip)('imports a store that has outgrown its initial size', async () => {
-  const store = newPlace();
+  const store = newDirectory();
   await inStore(store, async (tango) => tango.register('register'));
   const tango = await open({ directory: store, logBytes: 2 ** 22, durability: 'later' });
   const list = await tango.list('list');
   for (let i = 0; i < 500; i++) await list.append('x'.repeat(3000));
   await tango.close();
-  const copy = newPlace();
+  const copy = newDirectory();
   await importStore(copy, pieceOf(await exported(store)));
   const larger = await open({ directory: copy });
   assert.is((await larger.list('list')).length, 500);
@@ -348,18 +348,18 @@ roundTrip('imports the complete part of a truncated export only with --partial',
   const state = '{"object":"own","class":"journal","state":"AAAAAAAA"}';
   const whole = `${sizes}\n${MAP}${state}\n`;
   const told = 'the end of the export is missing: it was cut, or not completed';
-  assert.is((await refusal(whole)).message, `${told}; --partial imports what is there`);
+  assert.is((await importError(whole)).message, `${told}; --partial imports what is there`);
   const cut = Buffer.from(`${whole}{"object":"m","class":"map","key":"é`).subarray(0, -1);
   assert.match(
-    (await refusal(cut)).message,
+    (await importError(cut)).message,
     /^line 4: this is not JSON: .*, --partial leaves it out$/,
   );
   const wrong = `${whole}{"object":"m","class":"map","key":2,"value":{"$none":1}}`;
   assert.match(
-    (await refusal(wrong, newPlace(), true)).message,
+    (await importError(wrong, newDirectory(), true)).message,
     /^line 4: .* is written with \$\$$/,
   );
-  const copy = newPlace();
+  const copy = newDirectory();
   const { objects, notes } = await importStore(copy, pieceOf(cut), { isPartial: true });
   assert.is(objects, 1);
   assert.equal(notes, [told, '"own" is incomplete and was skipped']);
@@ -368,9 +368,9 @@ roundTrip('imports the complete part of a truncated export only with --partial',
   assert.not.match(text, 'own');
 });
 
-async function refusal(
+async function importError(
   text: string | Uint8Array,
-  directory = newPlace(),
+  directory = newDirectory(),
   isPartial = false,
 ): Promise<TangoError> {
   const before = existing(directory);
@@ -397,7 +397,7 @@ function existing(directory: string): string[] | undefined {
 
 const MAP = '{"object":"m","class":"map","key":1,"value":2}\n';
 
-const REFUSED = [
+const INVALID_INPUTS = [
   ['a line that is not an object', `${MAP}\n\n[1]`, 'line 4: a line must be an object'],
   [
     'an unknown class',
@@ -446,18 +446,18 @@ const REFUSED = [
   ],
 ] as const;
 
-for (const [what, text, message] of someOf(REFUSED, 1)) {
+for (const [what, text, message] of someOf(INVALID_INPUTS, 1)) {
   roundTrip(`an import rejects ${what}, and leaves nothing behind`, async () => {
-    const { message: told } = await refusal(text);
+    const { message: told } = await importError(text);
     assert.ok(told.startsWith(message), told);
   });
 }
 
 roundTrip('an import leaves an existing store unchanged', async () => {
-  const store = newPlace();
+  const store = newDirectory();
   mkdirSync(store);
   writeFileSync(join(store, 'log'), 'a store');
-  const { code, message } = await refusal(MAP, store);
+  const { code, message } = await importError(MAP, store);
   assert.is(code, 'ERR_INVALID_ARGUMENT');
   assert.match(message, 'the directory already contains a store');
 });
@@ -465,12 +465,12 @@ roundTrip('an import leaves an existing store unchanged', async () => {
 inLongRun(roundTrip)(
   'an import that runs out of space leaves the directory unchanged',
   async () => {
-    const store = newPlace();
+    const store = newDirectory();
     mkdirSync(store);
     const line = (i: number): string => MAP.replace('"key":1', `"key":"${String(i).repeat(5000)}"`);
     const lines = Array.from({ length: 50 }, (_, i) => line(i)).join('');
     const sizes = '{"tangolog":1,"logBytes":65536,"entryBytesMax":4096}\n';
-    assert.is((await refusal(sizes + lines, store)).code, 'ERR_LOG_FULL');
+    assert.is((await importError(sizes + lines, store)).code, 'ERR_LOG_FULL');
   },
 );
 

@@ -28,7 +28,7 @@ const CLI = fileURLToPath(
 );
 const RUN_MS_MAX = 20_000;
 
-interface Ended {
+interface CommandResult {
   readonly code: number | null;
   readonly out: string;
   readonly err: string;
@@ -40,7 +40,7 @@ function withoutProgress(err: string): string {
 }
 
 /** Runs the command line in this process. */
-async function run(...args: readonly string[]): Promise<Ended> {
+async function run(...args: readonly string[]): Promise<CommandResult> {
   const { stdout, stderr } = process;
   const written = { out: '', err: '' };
   const [writeOut, writeErr, { isTTY }] = [stdout.write, stderr.write, stderr];
@@ -175,12 +175,13 @@ commands('import reads UTF-16 from standard input, and export writes a file', as
     stdio: ['pipe', 'pipe', 'pipe'],
   });
   try {
-    let told = '';
-    for (const output of [child.stdout, child.stderr]) output.on('data', (text) => (told += text));
+    let printed = '';
+    for (const output of [child.stdout, child.stderr])
+      output.on('data', (text) => (printed += text));
     const ended = new Promise((resolve) => child.once('close', resolve));
     child.stdin.end(Buffer.from(`\ufeff${EXPORT.replaceAll('\n', '\r\n')}`, 'utf16le'));
-    assert.is(await within(RUN_MS_MAX, 'an import', ended), 0, told);
-    assert.is(withoutProgress(told), `imported 2 objects into ${copy}\n`);
+    assert.is(await within(RUN_MS_MAX, 'an import', ended), 0, printed);
+    assert.is(withoutProgress(printed), `imported 2 objects into ${copy}\n`);
   } finally {
     child.kill('SIGKILL');
   }
@@ -193,7 +194,7 @@ commands('import reads UTF-16 from standard input, and export writes a file', as
 });
 
 /** Runs a shell command, in which $TANGOLOG expands to the program. */
-function inShell(command: string): Ended {
+function inShell(command: string): CommandResult {
   const env = { ...process.env, TANGOLOG: `${process.execPath} ${CLI}`, STORE: store };
   const { status, stdout, stderr } = spawnSync('bash', ['-c', command], {
     cwd: folder,

@@ -26,7 +26,7 @@ function inspectCommand(): Command {
       `\nIf a process has the store open, only its size and that process are shown.\n${EXIT}`,
     )
     .action((directory: string, { json }: { json?: boolean }) =>
-      told(async () => {
+      withErrorCode(async () => {
         const { describeStore, inspectStore } = await import('./inspect-store.ts');
         const report = await withProgress(OPENING, (progress) => inspectStore(directory, progress));
         print(json ? JSON.stringify(report, undefined, 2) : describeStore(report));
@@ -41,7 +41,7 @@ function verifyCommand(): Command {
     .argument('<dir>', DIRECTORY, directoryOf)
     .addHelpText('after', '\nExit: 0 intact, 1 damaged or in use, 2 usage error.')
     .action((directory: string) =>
-      told(async () => {
+      withErrorCode(async () => {
         const { verifyStore } = await import('./verify-store.ts');
         print(await withProgress(OPENING, (report) => verifyStore(directory, report)));
       }),
@@ -57,7 +57,7 @@ function exportCommand(onExit: (code: number) => void): Command {
     .option('--gzip', 'compress the output (implied by a file name that ends in .gz)')
     .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT}`)
     .action((directory: string, file: string | undefined, { gzip }: { gzip?: boolean }) =>
-      told(async () => {
+      withErrorCode(async () => {
         const { exportStore } = await import('./export-store.ts');
         const { writingTo } = await import('./export-target.ts');
         const toTarget = writingTo(directory, isStandard(file) ? undefined : file, gzip);
@@ -107,9 +107,9 @@ function importCommand(): Command {
     .option('--partial', 'accept a truncated export')
     .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT}`)
     .action((directory: string, file: string | undefined, { logBytes, partial }: ImportFlags) =>
-      told(async () => {
+      withErrorCode(async () => {
         const { importStore } = await import('./import-store.ts');
-        const { readingFrom } = await import('./export-source.ts');
+        const { openInput: readingFrom } = await import('./export-source.ts');
         const source = await readingFrom(isStandard(file) ? undefined : file);
         // If the import is still reading, it rejects with this error.
         source.on('error', () => {});
@@ -142,7 +142,7 @@ function isStandard(file: string | undefined): file is undefined | '-' {
 }
 
 /** Runs a command, and prefixes the message of a TangoError with its code, so that scripts can match it. */
-async function told(run: () => Promise<void>): Promise<void> {
+async function withErrorCode(run: () => Promise<void>): Promise<void> {
   try {
     await run();
   } catch (error) {

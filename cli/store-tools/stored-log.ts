@@ -9,7 +9,7 @@ import { Tango } from '../../runtime/tango.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 
-export interface StoredOptions {
+export interface ReadOnlyOptions {
   readonly report?: ReportProgress | undefined;
   /** Whether to verify all history first. Otherwise only the parts that are read are verified. */
   readonly verifiesAll?: boolean;
@@ -21,22 +21,22 @@ export interface StoredOptions {
  * Rejects with any error from `use`, with ERR_LOCKED if the store is open elsewhere, with ERR_CORRUPT
  * (naming the file and offset), with ERR_UNSUPPORTED, or with ERR_INVALID_ARGUMENT if there is no store.
  */
-export async function withStored<T>(
+export async function withReadOnlyStore<T>(
   directory: string,
   use: (at: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>,
-  { report, verifiesAll = false }: StoredOptions = {},
+  { report, verifiesAll = false }: ReadOnlyOptions = {},
 ): Promise<T> {
   const onRead = (bytes: number): void =>
     report?.(() => `reading the store, ${shortBytes(bytes)} so far`);
   using store = new ReadOnlyStore(directory, { verifiesAll, onRead });
-  await store.checkAlone();
+  await store.checkUnmodified();
   await using tango = await openReadOnly(store).catch(async (error: unknown) => {
     // Apparent damage may be another process's write in progress.
-    await store.checkAlone();
+    await store.checkUnmodified();
     throw error;
   });
   // Another process may have opened the store while it was being read.
-  await store.checkAlone();
+  await store.checkUnmodified();
   const at = await tango.at(tango.log.tailSync());
   assert(at instanceof Snapshot, 'a log has snapshots');
   return await use(at, tango, store);

@@ -5,7 +5,7 @@
  */
 import { TextDecoder } from 'node:util';
 import { LineError } from '../../tango-objects/export/class-lines.ts';
-import { peeked } from './export-source.ts';
+import { peek } from './export-source.ts';
 
 export interface TextLine {
   /** The line number, starting at 1. */
@@ -17,16 +17,16 @@ export interface TextLine {
 const LINE_FEED = 0x0a;
 const SLICE_BYTES = 16 * 1024 * 1024;
 
-/** Yields the non-empty lines. `wrong` creates the error for a line that cannot be decoded. */
+/** Yields the non-empty lines. `makeError` creates the error for a line that cannot be decoded. */
 export async function* textLines(
   source: AsyncIterable<Uint8Array>,
-  wrong: (line: number, cause: LineError) => Error,
+  makeError: (line: number, cause: LineError) => Error,
 ): AsyncGenerator<TextLine> {
   let number = 0;
   try {
-    for await (const { bytes, isEnded } of splitLines(inUtf8(source))) {
+    for await (const { bytes, isEnded } of splitLines(toUtf8(source))) {
       // A line without a terminator may be truncated, so ignore a partial character at its end.
-      const whole = decoded(new TextDecoder('utf-8', EXACT), bytes, !isEnded);
+      const whole = decode(new TextDecoder('utf-8', DECODER_OPTIONS), bytes, !isEnded);
       // JSON values cannot contain a raw carriage return, so a lone one is a line ending.
       for (const line of whole.replace(/\r$/, '').split('\r')) {
         number++;
@@ -35,34 +35,34 @@ export async function* textLines(
       }
     }
   } catch (error) {
-    throw error instanceof LineError ? wrong(number + 1, error) : error;
+    throw error instanceof LineError ? makeError(number + 1, error) : error;
   }
 }
 
 /** These decoder options preserve a byte-order mark, which trim() then removes as white space. */
-const EXACT = { fatal: true, ignoreBOM: true };
+const DECODER_OPTIONS = { fatal: true, ignoreBOM: true };
 
 /**
  * Converts UTF-16 input to UTF-8. UTF-16 without a byte-order mark is detected by its first character: JSON
  * starts with ASCII, so one of the first two bytes is 0.
  */
-async function* inUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const { first, all } = await peeked(source, 2);
+async function* toUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const { first, all } = await peek(source, 2);
   const [one, other] = first;
-  const isLow = (one === 0xff && other === 0xfe) || (one !== 0 && other === 0);
-  const isHigh = (one === 0xfe && other === 0xff) || (one === 0 && other !== 0);
-  if (!isLow && !isHigh) return yield* all;
-  const decoder = new TextDecoder(isLow ? 'utf-16le' : 'utf-16be', EXACT);
-  for await (const piece of all) yield Buffer.from(decoded(decoder, piece, true));
+  const isLittleEndian = (one === 0xff && other === 0xfe) || (one !== 0 && other === 0);
+  const isBigEndian = (one === 0xfe && other === 0xff) || (one === 0 && other !== 0);
+  if (!isLittleEndian && !isBigEndian) return yield* all;
+  const decoder = new TextDecoder(isLittleEndian ? 'utf-16le' : 'utf-16be', DECODER_OPTIONS);
+  for await (const piece of all) yield Buffer.from(decode(decoder, piece, true));
 }
 
-function decoded(decoder: TextDecoder, bytes: Uint8Array, stream: boolean): string {
+function decode(decoder: TextDecoder, bytes: Uint8Array, stream: boolean): string {
   try {
     if (bytes.length <= SLICE_BYTES) return decoder.decode(bytes, { stream });
     // Decode in slices: Node rejects more bytes than the maximum string length, even if the result would
     // fit.
     const head = decoder.decode(bytes.subarray(0, SLICE_BYTES), { stream: true });
-    return head + decoded(decoder, bytes.subarray(SLICE_BYTES), stream);
+    return head + decode(decoder, bytes.subarray(SLICE_BYTES), stream);
   } catch (error) {
     if (error instanceof LineError) throw error;
     if (error instanceof RangeError) throw new LineError('the line is too long for a string');

@@ -3,20 +3,24 @@
 import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
-import { isLocks } from '../../tango-objects/monitoring/object-info.ts';
+import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
 import { count } from '../text/counted-words.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
-import { withStored } from './stored-log.ts';
+import { withReadOnlyStore } from './stored-log.ts';
 
 const ELEMENTS_PER_REPORT = 1024;
 
 /**
  * Resolves to a text report. Rejects with ERR_CORRUPT, naming the location of the damage, or like
- * withStored.
+ * withReadOnlyStore.
  */
 export function verifyStore(directory: string, report?: ReportProgress): Promise<string> {
   const options = { report, verifiesAll: true };
-  return withStored(directory, (at, _tango, store) => verifyObjects(at, store, report), options);
+  return withReadOnlyStore(
+    directory,
+    (at, _tango, store) => verifyObjects(at, store, report),
+    options,
+  );
 }
 
 async function verifyObjects(
@@ -27,7 +31,7 @@ async function verifyObjects(
   let elements = 0;
   let unplayed = 0;
   const describe = (): string => `checked ${count(elements, 'element')}`;
-  const objects = at.named().filter((object) => !isLocks(object));
+  const objects = at.named().filter((object) => !isLockTable(object));
   for (const object of objects) {
     const lines = classOfObject(object);
     if (isKnownClass(object.type)) {
@@ -35,7 +39,7 @@ async function verifyObjects(
         if (++elements % ELEMENTS_PER_REPORT === 0) report?.(describe);
       }
     } else {
-      await lines.look(at, object);
+      await lines.inspect(at, object);
       unplayed++;
     }
   }
@@ -49,7 +53,7 @@ async function verifyObjects(
     found.push(`${own} with a custom class: read, but not replayed`);
   }
   if (cutBytes > 0) {
-    const where = `offset=${store.placeOf(end) ?? 0}, ${count(cutBytes, 'byte')}`;
+    const where = `offset=${store.endOffsetOf(end) ?? 0}, ${count(cutBytes, 'byte')}`;
     found.push(`the last change is incomplete and was ignored: ${where}`);
     found.push(
       'this is normal after a crash; after close(), it means that the end of the file is damaged',

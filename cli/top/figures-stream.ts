@@ -1,10 +1,10 @@
 /** Reads a dashboard's statistics from its event stream, which sends one event per second. */
 import { get, type IncomingMessage } from 'node:http';
 import { show } from '../../common/arguments.ts';
-import { FIGURES_FORMAT, type LogFigures } from '../../runtime/dashboard/log-figures.ts';
+import { type DashboardStats, STATS_FORMAT } from '../../runtime/dashboard/log-figures.ts';
 import { UsageError } from '../text/option-values.ts';
 
-const ANSWER_MS_MAX = 10_000;
+const RESPONSE_MS_MAX = 10_000;
 const EVENT_CHARACTERS_MAX = 1024 * 1024;
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])$/;
 
@@ -12,7 +12,7 @@ const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])$/;
  * Returns the URL of the statistics stream, given that URL or the dashboard's URL. `http://` is optional.
  * Throws UsageError if the host is not a loopback address.
  */
-export function figuresAddress(text: string): URL {
+export function statsUrl(text: string): URL {
   const full = /^[a-z]+:\/\//i.test(text) ? text : `http://${text}`;
   const url = URL.canParse(full) ? new URL(full) : undefined;
   const isPath = url?.pathname === '/' || url?.pathname === '/figures';
@@ -26,15 +26,15 @@ export function figuresAddress(text: string): URL {
 }
 
 /** Yields the statistics until the dashboard closes. Throws if no dashboard is listening at the URL. */
-export async function* figuresFrom(url: URL, signal: AbortSignal): AsyncGenerator<LogFigures> {
-  const response = await answerOf(url, signal);
+export async function* streamStats(url: URL, signal: AbortSignal): AsyncGenerator<DashboardStats> {
+  const response = await connect(url, signal);
   let text = '';
   try {
     for await (const part of response.setEncoding('utf8') as AsyncIterable<string>) {
       text += part;
       const events = text.split('\n\n');
       text = events.pop() ?? '';
-      if (text.length > EVENT_CHARACTERS_MAX) throw notOurs(url);
+      if (text.length > EVENT_CHARACTERS_MAX) throw notADashboardError(url);
       for (const event of events) yield parse(event, url);
     }
   } catch (error) {
@@ -43,13 +43,13 @@ export async function* figuresFrom(url: URL, signal: AbortSignal): AsyncGenerato
   }
 }
 
-async function answerOf(url: URL, signal: AbortSignal): Promise<IncomingMessage> {
+async function connect(url: URL, signal: AbortSignal): Promise<IncomingMessage> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = get(url, { signal, agent: false }, (answer) => {
       request.setTimeout(0);
       resolve(answer);
     });
-    request.setTimeout(ANSWER_MS_MAX, () => request.destroy(new Error('no answer')));
+    request.setTimeout(RESPONSE_MS_MAX, () => request.destroy(new Error('no answer')));
     request.on('error', (error) => {
       reject(new Error(`no dashboard answers at ${url.origin}: ${error.message}`));
     });
@@ -59,20 +59,20 @@ async function answerOf(url: URL, signal: AbortSignal): Promise<IncomingMessage>
   response.destroy();
   if (response.statusCode === 503)
     throw new Error(`the dashboard at ${url.origin} has too many viewers`);
-  throw notOurs(url);
+  throw notADashboardError(url);
 }
 
-function parse(event: string, url: URL): LogFigures {
-  let figures: Partial<LogFigures> | null;
+function parse(event: string, url: URL): DashboardStats {
+  let figures: Partial<DashboardStats> | null;
   try {
     figures = JSON.parse(event.replace(/^data: /, ''));
   } catch {
-    throw notOurs(url);
+    throw notADashboardError(url);
   }
-  if (figures?.format === FIGURES_FORMAT) return figures as LogFigures;
-  throw notOurs(url);
+  if (figures?.format === STATS_FORMAT) return figures as DashboardStats;
+  throw notADashboardError(url);
 }
 
-function notOurs(url: URL): Error {
+function notADashboardError(url: URL): Error {
   return new Error(`the server at ${url.origin} is not a dashboard of this tangolog version`);
 }

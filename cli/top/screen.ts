@@ -1,29 +1,29 @@
 /** Renders a dashboard's statistics as lines of text, 80 columns wide. */
-import { describeTenants } from '../../runtime/dashboard/log-changes.ts';
-import type { LogFigures, ThreadFigures } from '../../runtime/dashboard/log-figures.ts';
+import { describeRoles } from '../../runtime/dashboard/log-changes.ts';
+import type { DashboardStats, DashboardThread } from '../../runtime/dashboard/log-figures.ts';
 import { unitUsage } from '../../runtime/dashboard/log-size.ts';
 import {
-  ago,
   COUNTS,
-  counted,
   describeSize,
+  formatAge,
+  formatCount,
+  formatInteger,
+  formatShort,
   percent,
   RATES,
-  short,
   shortBytes,
-  whole,
 } from '../../runtime/dashboard/shown-figures.ts';
-import type { Place, Tape } from '../../runtime/dashboard/tape.ts';
+import type { PositionState, Tape } from '../../runtime/dashboard/tape.ts';
 
 export const WIDTH = 80;
-const CURVE = 40;
+const CHART_WIDTH = 40;
 const LEVELS = '▁▂▃▄▅▆▇█';
 
 /**
  * The symbol for each position state, rarest first. A column shows the first state that occurs in its
  * range, so that rare states stay visible.
  */
-const SIGNS: readonly (readonly [Place, string])[] = [
+const SYMBOLS: readonly (readonly [PositionState, string])[] = [
   ['lost', '!'],
   ['open', 'o'],
   ['junk', 'x'],
@@ -36,14 +36,16 @@ const CHANGES_FIRST = 3;
 /** How many counters fit on one line. */
 const COUNTS_SHOWN = 4;
 
-export function screen(figures: LogFigures): string[] {
+export function screen(figures: DashboardStats): string[] {
   const { epoch, tail, streams, isReconfiguring, threads, moreThreads, changes } = figures;
   const state = isReconfiguring ? 'RECONFIGURING' : 'serving';
-  const told = changes.map(({ secondsAgo, what }) => `${ago(secondsAgo).padEnd(12)}${what}`);
-  const earlier = told.slice(CHANGES_FIRST);
+  const events = changes.map(
+    ({ secondsAgo, what }) => `${formatAge(secondsAgo).padEnd(12)}${what}`,
+  );
+  const earlier = events.slice(CHANGES_FIRST);
   const lines = [
-    `tangolog: ${state}, epoch ${whole(epoch)}, tail ${whole(tail)}, ${counted(streams, 'stream')}`,
-    ...told.slice(0, CHANGES_FIRST),
+    `tangolog: ${state}, epoch ${formatInteger(epoch)}, tail ${formatInteger(tail)}, ${formatCount(streams, 'stream')}`,
+    ...events.slice(0, CHANGES_FIRST),
     '',
     ...RATES.map((rate) => rateLine(figures, rate)),
     countsLine(figures),
@@ -54,7 +56,7 @@ export function screen(figures: LogFigures): string[] {
     '',
     threadColumns('thread', 'roles', 'appends/s', 'reads/s', 'messages/s'),
     ...threads.map(threadLine),
-    ...(moreThreads === 0 ? [] : [`and ${whole(moreThreads)} more`]),
+    ...(moreThreads === 0 ? [] : [`and ${formatInteger(moreThreads)} more`]),
     ...(earlier.length === 0 ? [] : ['', ...earlier]),
   ];
   return lines.map(printable);
@@ -68,45 +70,48 @@ function printable(line: string): string {
   return line.replace(/\p{C}/gu, '?').slice(0, WIDTH).trimEnd();
 }
 
-function rateLine({ history }: LogFigures, { title, name, show }: (typeof RATES)[number]): string {
-  const values = history.slice(-CURVE).map((rates) => rates[name]);
+function rateLine(
+  { history }: DashboardStats,
+  { title, name, show }: (typeof RATES)[number],
+): string {
+  const values = history.slice(-CHART_WIDTH).map((rates) => rates[name]);
   const now = values.at(-1);
   const top = Math.max(...values);
   const curve = values.map((value) => LEVELS[top <= 0 ? 0 : Math.round((7 * value) / top)]);
   const value = now === undefined ? '–' : show(now);
   const peak = now === undefined ? '' : `  peak ${show(top)}`;
-  return `${title.padEnd(11)}${value.padStart(10)}  ${curve.join('').padStart(CURVE)}${peak}`;
+  return `${title.padEnd(11)}${value.padStart(10)}  ${curve.join('').padStart(CHART_WIDTH)}${peak}`;
 }
 
-function countsLine({ totals }: LogFigures): string {
+function countsLine({ totals }: DashboardStats): string {
   const shown = COUNTS.slice(0, COUNTS_SHOWN);
-  return shown.map(([name, title]) => `${title} ${whole(totals[name])}`).join(', ');
+  return shown.map(([name, title]) => `${title} ${formatInteger(totals[name])}`).join(', ');
 }
 
 function tapeLines({ from, to, cells, last }: Tape): string[] {
   if (cells.length === 0) return ['the log is empty'];
-  const signOf = (isThere: (place: Place) => boolean): string =>
-    SIGNS.find(([place]) => isThere(place))?.[1] ?? ' ';
+  const symbolOf = (isThere: (place: PositionState) => boolean): string =>
+    SYMBOLS.find(([place]) => isThere(place))?.[1] ?? ' ';
   const columns = Math.min(WIDTH, cells.length);
   const partAt = (column: number): number => Math.floor((column * cells.length) / columns);
   // A column may cover two cells.
-  const signs = Array.from({ length: columns }, (_, column) => {
+  const symbols = Array.from({ length: columns }, (_, column) => {
     const parts = cells.slice(partAt(column), partAt(column + 1));
-    return signOf((place) => parts.some((cell) => cell[place] !== undefined));
+    return symbolOf((place) => parts.some((cell) => cell[place] !== undefined));
   });
-  const ends = [whole(from), whole(to)];
+  const ends = [formatInteger(from), formatInteger(to)];
   return [
     `${ends[0]}${' '.repeat(Math.max(1, WIDTH - ends[0].length - ends[1].length))}${ends[1]}`,
-    signs.join(''),
+    symbols.join(''),
     'last positions: █ entry   x junk   o unwritten   . trimmed   ! lost',
     last
       .slice(-WIDTH)
-      .map((there) => signOf((place) => place === there))
+      .map((there) => symbolOf((place) => place === there))
       .join(''),
   ];
 }
 
-function chainLines({ ranges, units, earlierRanges, spareUnits, size }: LogFigures): string[] {
+function chainLines({ ranges, units, earlierRanges, spareUnits, size }: DashboardStats): string[] {
   const used = new Map(
     units.map((one) => {
       const usage = unitUsage(one, size);
@@ -119,19 +124,23 @@ function chainLines({ ranges, units, earlierRanges, spareUnits, size }: LogFigur
         ? 'lost'
         : chain.map((unit) => `${unit} (${used.get(unit) ?? percent(0)})`).join(' → '),
     );
-    const end = to === undefined ? 'on' : `to ${whole(to)}`;
-    return `chains from ${whole(from)} ${end}: ${chains.join(', ')}`;
+    const end = to === undefined ? 'on' : `to ${formatInteger(to)}`;
+    return `chains from ${formatInteger(from)} ${end}: ${chains.join(', ')}`;
   });
-  const more = earlierRanges === 0 ? '' : `, ${counted(earlierRanges, 'earlier range')}`;
+  const more = earlierRanges === 0 ? '' : `, ${formatCount(earlierRanges, 'earlier range')}`;
   const log = size === undefined ? '' : `; the log: ${describeSize(size)}`;
-  return [...lines.reverse(), `${counted(spareUnits, 'spare unit')}${more}${log}`];
+  return [...lines.reverse(), `${formatCount(spareUnits, 'spare unit')}${more}${log}`];
 }
 
-function threadLine(figures: ThreadFigures): string {
+function threadLine(figures: DashboardThread): string {
   const { thread, isAlive, rates } = figures;
-  const who = `${isAlive ? '' : 'exited: '}${describeTenants(figures)}`;
+  const who = `${isAlive ? '' : 'exited: '}${describeRoles(figures)}`;
   const cells = [rates?.appends, rates?.reads, rates?.received];
-  return threadColumns(String(thread), who, ...cells.map((value) => (value ? short(value) : '')));
+  return threadColumns(
+    String(thread),
+    who,
+    ...cells.map((value) => (value ? formatShort(value) : '')),
+  );
 }
 
 function threadColumns(thread: string, who: string, ...cells: readonly string[]): string {

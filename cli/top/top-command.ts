@@ -1,9 +1,9 @@
 /** `tangolog top URL`: shows the dashboard of a running log in a terminal. */
 import { Command } from 'commander';
-import type { LogFigures } from '../../runtime/dashboard/log-figures.ts';
+import type { DashboardStats } from '../../runtime/dashboard/log-figures.ts';
 import { interruptible, SIGNALS } from '../interrupts.ts';
 import type { ProgressStream } from '../run/progress.ts';
-import { figuresAddress, figuresFrom } from './figures-stream.ts';
+import { statsUrl, streamStats } from './figures-stream.ts';
 import { screen, WIDTH } from './screen.ts';
 
 /** Switches to the alternate screen and hides the cursor. LEAVE restores both. */
@@ -12,13 +12,13 @@ const LEAVE = '\x1b[?25h\x1b[?1049l';
 const HOME = '\x1b[H';
 const END_OF_LINE = '\x1b[K';
 const END_OF_SCREEN = '\x1b[J';
-const ROWS_USUAL = 24;
+const DEFAULT_ROWS = 24;
 /**
  * Statistics arrive once per second. A blocked server thread keeps its connection open, so only a timeout
  * can detect it.
  */
 const SILENCE_MS_MAX = 3000;
-const SILENT = 'no answer: the thread that serves the dashboard is busy';
+const BUSY_WARNING = 'no answer: the thread that serves the dashboard is busy';
 
 /** The output: standard output, or a test double. */
 export type Terminal = ProgressStream & { readonly rows?: number };
@@ -44,10 +44,10 @@ export async function top(
   terminal: Terminal,
   silenceMsMax = SILENCE_MS_MAX,
 ): Promise<void> {
-  const url = figuresAddress(address);
+  const url = statsUrl(address);
   await interruptible(SIGNALS, async (stop) => {
     try {
-      const figures = figuresFrom(url, stop);
+      const figures = streamStats(url, stop);
       if (terminal.isTTY) await redraw(figures, terminal, silenceMsMax);
       else if (await printOnce(figures, terminal)) return;
       if (!stop.aborted) terminal.write('the dashboard has closed\n');
@@ -58,7 +58,7 @@ export async function top(
 }
 
 async function redraw(
-  figures: AsyncIterable<LogFigures>,
+  figures: AsyncIterable<DashboardStats>,
   terminal: Terminal,
   silenceMsMax: number,
 ): Promise<void> {
@@ -69,14 +69,14 @@ async function redraw(
       if (!hasEntered) terminal.write(ENTER);
       hasEntered = true;
       // Leave the last row empty: a newline there would scroll the screen.
-      const lines = screen(now).slice(0, (terminal.rows ?? ROWS_USUAL) - 1);
+      const lines = screen(now).slice(0, (terminal.rows ?? DEFAULT_ROWS) - 1);
       // Truncate lines, because a longer line would wrap onto a second row.
       const width = terminal.columns || WIDTH;
       const text = lines.map((line) => `${line.slice(0, width)}${END_OF_LINE}\n`).join('');
       terminal.write(`${HOME}${text}${END_OF_SCREEN}`);
       clearTimeout(silence);
-      const told = `${HOME}${SILENT.slice(0, width)}${END_OF_LINE}`;
-      silence = setTimeout(() => terminal.write(told), silenceMsMax);
+      const warning = `${HOME}${BUSY_WARNING.slice(0, width)}${END_OF_LINE}`;
+      silence = setTimeout(() => terminal.write(warning), silenceMsMax);
     }
   } finally {
     clearTimeout(silence);
@@ -88,7 +88,10 @@ async function redraw(
  * Prints the first sample that includes rates, which need two samples. Returns false if the dashboard
  * closes first.
  */
-async function printOnce(figures: AsyncIterable<LogFigures>, terminal: Terminal): Promise<boolean> {
+async function printOnce(
+  figures: AsyncIterable<DashboardStats>,
+  terminal: Terminal,
+): Promise<boolean> {
   for await (const now of figures) {
     if (now.history.length === 0) continue;
     terminal.write(`${screen(now).join('\n')}\n`);

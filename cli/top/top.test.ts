@@ -3,12 +3,12 @@ import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LogFigures } from '../../runtime/dashboard/log-figures.ts';
+import type { DashboardStats } from '../../runtime/dashboard/log-figures.ts';
 import { Tango } from '../../runtime/tango.ts';
 import { openLight } from '../../runtime/testing/in-thread-log.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { UsageError } from '../text/option-values.ts';
-import { figuresAddress, figuresFrom } from './figures-stream.ts';
+import { statsUrl, streamStats } from './figures-stream.ts';
 import { screen, WIDTH } from './screen.ts';
 import { top } from './top-command.ts';
 
@@ -53,7 +53,7 @@ class Screen {
 
 /** Starts a fake dashboard that sends `figures` once, and then passes the response to `go`. */
 async function serving(
-  figures: LogFigures,
+  figures: DashboardStats,
   go: (response: ServerResponse) => void,
 ): Promise<{ readonly address: string; readonly server: Server }> {
   const server = createServer((_request, response) => {
@@ -65,9 +65,9 @@ async function serving(
   return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, server };
 }
 
-async function firstFigures(): Promise<LogFigures> {
+async function firstStats(): Promise<DashboardStats> {
   const ending = new AbortController();
-  for await (const figures of figuresFrom(figuresAddress(url), ending.signal)) {
+  for await (const figures of streamStats(statsUrl(url), ending.signal)) {
     ending.abort();
     return figures;
   }
@@ -107,8 +107,8 @@ tops('reports that the dashboard has closed while the log stays open', async () 
 
 tops('shows recent events and a thread on a 24-row terminal', async () => {
   const changes = ['epoch 2: a new sequencer', 'thread 0 exited'];
-  const figures: LogFigures = {
-    ...(await firstFigures()),
+  const figures: DashboardStats = {
+    ...(await firstStats()),
     changes: changes.map((what) => ({ secondsAgo: 1, what })),
   };
   const { address, server } = await serving(figures, (response) => response.end());
@@ -119,7 +119,7 @@ tops('shows recent events and a thread on a 24-row terminal', async () => {
 });
 
 tops('warns when a blocked thread stops sending', async () => {
-  const { address, server } = await serving(await firstFigures(), () => {});
+  const { address, server } = await serving(await firstStats(), () => {});
   const terminal = new Screen(true);
   const ended = top(address, terminal, 1);
   await terminal.shows('no answer: the thread that serves the dashboard is busy');
@@ -130,7 +130,7 @@ tops('warns when a blocked thread stops sending', async () => {
 });
 
 tops('fits in 80 columns, and replaces control characters from the server', async () => {
-  const figures = await firstFigures();
+  const figures = await firstStats();
   const threads = [{ ...figures.threads[0], roles: [`\x1b[2J${'attached, '.repeat(20)}`] }];
   const lines = screen({ ...figures, threads, tail: 2 ** 52 });
   assert.equal(
@@ -143,11 +143,11 @@ tops('fits in 80 columns, and replaces control characters from the server', asyn
 tops('accepts only dashboard URLs on this machine', () => {
   const expected = 'http://127.0.0.1:81/figures';
   for (const text of ['http://127.0.0.1:81/', '127.0.0.1:81', 'http://127.0.0.1:81/figures']) {
-    assert.is(figuresAddress(text).href, expected);
+    assert.is(statsUrl(text).href, expected);
   }
   for (const text of ['http://example.com/', 'https://localhost/', 'localhost:81/a', '', 'a b']) {
     assert.throws(
-      () => figuresAddress(text),
+      () => statsUrl(text),
       (error: unknown) => error instanceof UsageError,
     );
   }

@@ -15,9 +15,9 @@
 import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { ClusterMembership } from '../cluster/clustered-log.ts';
-import type { StorePlace } from '../journal/caller-step.ts';
+import type { StoreLocation } from '../journal/caller-step.ts';
 import type { ClientTimes, LinkKind } from '../log/client-options.ts';
-import type { LaggingLog } from '../log/last-flush.ts';
+import type { FlushableLog } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { MailboxLink, MailboxLinkOptions } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
@@ -72,7 +72,7 @@ export interface Backend {
    *
    * @param log The object that open() is about to return.
    */
-  start(link: MailboxLink, log: LaggingLog): Promise<void>;
+  start(link: MailboxLink, log: FlushableLog): Promise<void>;
 
   /**
    * Returns the options from which migrate() derives the options of the log in etcd. They include `directory`
@@ -139,7 +139,7 @@ export interface SharedBackend {
 
 /** The start-up data of the backend thread. A replacement for a thread that has died gets the same data. */
 export type BackendThreadData =
-  | { readonly kind: 'disk'; readonly store: StorePlace }
+  | { readonly kind: 'disk'; readonly store: StoreLocation }
   | { readonly kind: 'etcd'; readonly cluster: ClusterMembership };
 
 /** The fields of a TangoHandle from which an attached thread creates its BackendClient. */
@@ -149,7 +149,7 @@ export interface BackendHandle {
   /** @internal Whether a call waits, by default, until its result is on disk. */
   readonly waitsForDisk?: boolean;
   /** @internal The store's file, if attached threads may write to it. Otherwise the journal does. */
-  readonly store?: StorePlace | undefined;
+  readonly store?: StoreLocation | undefined;
 }
 
 /** The thread for which a BackendClient is created. */

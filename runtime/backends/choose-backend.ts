@@ -24,7 +24,7 @@ export async function openBackend(
     return directory === undefined ? new MemoryBackend(options) : openDisk(directory, options);
   }
   if (directory !== undefined) {
-    const { isStillIn } = await import('../cluster/migrate.ts');
+    const { needsMigration: isStillIn } = await import('../cluster/migrate.ts');
     if (isStillIn(directory, etcd)) {
       const source = await openDiskToMigrate(directory, withoutEtcd);
       return openEtcd(await migrateStore(source, etcd));

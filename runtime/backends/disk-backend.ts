@@ -7,13 +7,13 @@ import { isMainThread } from 'node:worker_threads';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
-import { Figure } from '../../shared-memory/journal-figures.ts';
-import { Pen } from '../../shared-memory/journal-lock.ts';
-import type { StorePlace } from '../journal/caller-step.ts';
-import type { KeptStore, Recovered } from '../journal/disk-store.ts';
+import { JournalStat } from '../../shared-memory/journal-figures.ts';
+import { WriteLockState } from '../../shared-memory/journal-lock.ts';
+import type { StoreLocation } from '../journal/caller-step.ts';
+import type { DiskStore, Recovered } from '../journal/disk-store.ts';
 import { checkDurableEnd, flushBeforeLeaving, waitForWriteLock } from '../log/closing.ts';
-import { untilKept } from '../log/durable-results.ts';
-import { flushAtEnd, forgetEnd, type LaggingLog } from '../log/last-flush.ts';
+import { untilDurable } from '../log/durable-results.ts';
+import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import { isJournalMissing } from '../log/membership.ts';
@@ -34,8 +34,8 @@ import { ReadOnlyBackend } from './read-only-backend.ts';
 
 /** Locks the directory, and returns the backend for the store in it. Creates the directory if necessary. */
 export async function openDisk(directory: string, given: OpenOptions): Promise<Backend> {
-  const { KeptStore } = await import('../journal/disk-store.ts');
-  const store = await KeptStore.open(directory, given);
+  const { DiskStore } = await import('../journal/disk-store.ts');
+  const store = await DiskStore.open(directory, given);
   return closeOnError(store, () => new DiskBackend(store, store.optionsFor(given)));
 }
 
@@ -44,12 +44,12 @@ export async function openDisk(directory: string, given: OpenOptions): Promise<B
  * store stays unchanged if the migration fails.
  */
 export async function openDiskToMigrate(directory: string, given: OpenOptions): Promise<Backend> {
-  const { KeptStore } = await import('../journal/disk-store.ts');
-  const store = await KeptStore.open(directory, given, true);
+  const { DiskStore } = await import('../journal/disk-store.ts');
+  const store = await DiskStore.open(directory, given, true);
   return closeOnError(store, () => new ReadOnlyBackend(store, store.optionsFor(given)));
 }
 
-async function closeOnError(store: KeptStore, create: () => Backend): Promise<Backend> {
+async function closeOnError(store: DiskStore, create: () => Backend): Promise<Backend> {
   try {
     return create();
   } catch (error) {
@@ -60,12 +60,12 @@ async function closeOnError(store: KeptStore, create: () => Backend): Promise<Ba
 
 class DiskBackend extends MemoryBackend {
   override readonly startsEmpty = false;
-  readonly #store: KeptStore;
+  readonly #store: DiskStore;
   #recovered: Recovered | undefined;
   /** Set once start() has succeeded. */
-  #started: { readonly link: MailboxLink; readonly log: LaggingLog } | undefined;
+  #started: { readonly link: MailboxLink; readonly log: FlushableLog } | undefined;
 
-  constructor(store: KeptStore, given: OpenOptions) {
+  constructor(store: DiskStore, given: OpenOptions) {
     super(given);
     this.#store = store;
   }
@@ -77,7 +77,7 @@ class DiskBackend extends MemoryBackend {
   override share(owner: number): SharedBackend {
     // BEFORE the journal's thread starts. The owner holds the file's write lock until start(). That keeps the
     // journal from writing to the store while the open can still fail.
-    this.memory.journalPen.pass(Pen.JOURNAL, owner);
+    this.memory.writeLock.transfer(WriteLockState.JOURNAL, owner);
     const { store, waitsForDisk } = this.#access();
     return {
       forBackendThread: { kind: 'disk', store },
@@ -95,9 +95,9 @@ class DiskBackend extends MemoryBackend {
     return connectToDisk(thread, this.#access(), this.#recovered);
   }
 
-  override async start(link: MailboxLink, log: LaggingLog): Promise<void> {
+  override async start(link: MailboxLink, log: FlushableLog): Promise<void> {
     await this.#store.startJournal(link);
-    flushAtEnd(log, () => this.memory.journalFigures[Figure.TOLD_EARLY] !== 0);
+    flushBeforeExit(log, () => this.memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] !== 0);
     this.#started = { link, log };
   }
 
@@ -115,7 +115,7 @@ class DiskBackend extends MemoryBackend {
   }
 
   override async beforeThreadsStop(): Promise<void> {
-    if (this.#started !== undefined) forgetEnd(this.#started.log);
+    if (this.#started !== undefined) cancelFlushBeforeExit(this.#started.log);
     await waitForWriteLock(this.memory);
   }
 
@@ -125,7 +125,7 @@ class DiskBackend extends MemoryBackend {
   }
 
   /** Returns where the store's file is, and whether calls wait for it by default. */
-  #access(): { readonly store: StorePlace; readonly waitsForDisk: boolean } {
+  #access(): { readonly store: StoreLocation; readonly waitsForDisk: boolean } {
     const { directory, durability } = this.options;
     const { file } = this.#store;
     assert(directory !== undefined && file !== undefined, 'the store must be loaded first');
@@ -160,7 +160,7 @@ class DiskBackendClient extends MemoryBackendClient {
   }
 
   override flush(client: LogClient): Procedure<void> {
-    return untilKept(client, client.tail(), false);
+    return untilDurable(client, client.tail(), false);
   }
 
   override stats(): Pick<TangoStats, 'disk' | 'cluster'> {

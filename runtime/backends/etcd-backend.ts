@@ -42,7 +42,7 @@ class EtcdBackend extends MemoryBackend {
 
   /** The entries arrive later: the gateway reads them from etcd before its thread becomes ready. */
   override async load(): Promise<void> {
-    this.memory.threads.numberFrom(this.#joined.firstIncarnation);
+    this.memory.threads.setLastIncarnation(this.#joined.firstIncarnation);
   }
 
   override share(): SharedBackend {

@@ -5,7 +5,7 @@
 import { type LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import { type ClientTimes, DEFAULT_TIMES } from '../log/client-options.ts';
-import type { LaggingLog } from '../log/last-flush.ts';
+import type { FlushableLog } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
@@ -54,7 +54,7 @@ export class MemoryBackend implements Backend {
     return new MemoryBackendClient(this.memory);
   }
 
-  async start(_link: MailboxLink, _log: LaggingLog): Promise<void> {}
+  async start(_link: MailboxLink, _log: FlushableLog): Promise<void> {}
 
   migrationOptions(): OpenOptions {
     return this.#given;
@@ -89,7 +89,7 @@ export class MemoryBackendClient implements BackendClient {
   }
 
   incarnationsUsed(_writtenBy: number): number {
-    return this.memory.threads.numbered();
+    return this.memory.threads.lastIncarnation();
   }
 
   async beforeDetach(_link: MailboxLink): Promise<TangoError | undefined> {

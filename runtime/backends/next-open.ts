@@ -17,7 +17,7 @@ const STREAM_POSITIONS_MIN = 512;
 export function prepareNextOpen({ client, compaction, hosted, link }: Views): void {
   const { sequencer } = client.memory;
   // Write nothing if the disk rejects writes, or if the store has only been read.
-  if (sequencer.refused() !== 0 || client.memory.counters.sum().appends === 0) return;
+  if (sequencer.rejectReason() !== 0 || client.memory.counters.sum().appends === 0) return;
   function* prepare(): Procedure<void> {
     if (hosted.byId.size > 0) yield* compaction.runAtClose(GARBAGE_PER_COST, GARBAGE_BYTES_MIN);
     yield* checkpointStreams(client, STREAM_POSITIONS_MIN);

@@ -4,23 +4,23 @@ import { Message, type RequestHead } from '../../actors/message.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { joinWords } from '../../shared-memory/words.ts';
 import type { Position } from '../log/log-entry.ts';
-import { putError } from './error-words.ts';
+import { encodeError } from './error-words.ts';
 import { GATEWAY_FAILED } from './gateway-calls.ts';
 
 /** The fields of a request that the gateway retains until it replies. */
-export interface Asked extends RequestHead {
+export interface PendingRequest extends RequestHead {
   readonly type: number;
   /** The sequence number that the sending thread gave the request. A retry has the same number. */
   readonly sequence: number;
 }
 
-export function askedBy(message: Message): Asked {
+export function requestOf(message: Message): PendingRequest {
   const { type, from, to, operation, tenant, epoch, position, extra, extraCount } = message;
   const sequence = joinWords(extra[extraCount - 3], extra[extraCount - 2]);
   return { type, from, to, operation, tenant, epoch, position, sequence };
 }
 
-export class Answers {
+export class Replies {
   readonly #reply = new Message();
   #context: ActorContext | undefined;
 
@@ -28,19 +28,19 @@ export class Answers {
     this.#context = context;
   }
 
-  done(asked: Asked, position: Position): void {
+  done(asked: PendingRequest, position: Position): void {
     this.#reply.replyTo(asked, asked.type + 1, SlotOutcome.OK);
     this.#reply.position = position;
     this.#context?.send(this.#reply);
   }
 
-  refused(asked: Asked, outcome: number): void {
+  rejected(asked: PendingRequest, outcome: number): void {
     this.#context?.send(this.#reply.replyTo(asked, asked.type + 1, outcome));
   }
 
-  failed(asked: Asked, error: unknown): void {
+  failed(asked: PendingRequest, error: unknown): void {
     this.#reply.replyTo(asked, asked.type + 1, GATEWAY_FAILED);
-    this.#reply.extraCount = putError(error, this.#reply.extra);
+    this.#reply.extraCount = encodeError(error, this.#reply.extra);
     this.#context?.send(this.#reply);
   }
 }

@@ -14,7 +14,7 @@ import type { GatewayCalls } from '../log/log-access.ts';
 import { LogClient } from '../log/log-client.ts';
 import { membershipOf } from '../log/membership.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
-import { Answers } from './answers.ts';
+import { Replies } from './answers.ts';
 import { BatchSender } from './batch-sender.ts';
 import type { OwnBatch } from './cluster-log.ts';
 import { type ClusterEntry, decodeEntries } from './entry-batch.ts';
@@ -77,7 +77,7 @@ function pair() {
     },
     after: (_ms, timer) => timers.push(timer),
   });
-  const answers = new Answers();
+  const answers = new Replies();
   const answering: ActorContext = {
     ...context,
     self: clientActor(gateway.flight.thread),
@@ -121,13 +121,13 @@ function pair() {
       for (let i = 0; i < 2; i++) for (const timer of timers.splice(0)) client.onTimer(timer);
     },
     read: (request: Message): void => {
-      sender.take(request);
+      sender.enqueue(request);
       sender.send();
     },
     arrive: (position: number): void => {
       const { own } = appended[appended.length - 1];
-      sender.landed(own);
-      sender.arrived(own, position);
+      sender.onCommitted(own);
+      sender.onPlaced(own, position);
     },
   };
 }
@@ -179,18 +179,18 @@ sender("time spent queued behind another entry counts towards an entry's timeout
   append('second');
   read(requests[1]);
   pass(DEFAULT_TIMES.operationMs);
-  sender.giveUp();
+  sender.expireOverdue();
   assert.equal(errors, [], 'the cluster may say more');
   pass(1000);
   append('third');
   read(requests[2]);
-  sender.giveUp();
-  const told = errors.map(({ code, position }) => [code, position]);
-  assert.equal(told, [
+  sender.expireOverdue();
+  const reported = errors.map(({ code, position }) => [code, position]);
+  assert.equal(reported, [
     ['ERR_TIMEOUT', undefined],
     ['ERR_TIMEOUT', 0],
   ]);
-  assert.is(sender.openSinceMs(), 0, 'it may still come');
+  assert.is(sender.oldestPendingMs(), 0, 'it may still come');
   arrive(0);
   assert.equal(
     appended.map(({ entries: [{ payload }] }) => Buffer.from(payload).toString()),

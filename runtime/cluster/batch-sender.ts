@@ -15,7 +15,7 @@ import { REFERENCE_SHIFT } from '../../shared-memory/slots-layout.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { PROCEDURES_MAX } from '../log/procedure-runs.ts';
-import { type Answers, type Asked, askedBy } from './answers.ts';
+import { type PendingRequest, type Replies, requestOf } from './answers.ts';
 import type { ClusterLog, OwnBatch } from './cluster-log.ts';
 import { type ClusterEntry, clusterEntryBytes, encodeEntries } from './entry-batch.ts';
 import { APPEND_WORDS, PAYLOAD_GONE } from './gateway-calls.ts';
@@ -26,34 +26,34 @@ const BATCHES_MAX = 8;
  * The maximum size of a batch, as a fraction of the log's size. With more data in flight, the log could
  * fill up before any process had played the checkpoint that frees space.
  */
-const BATCH_PART = 1 / 256;
+const BATCH_SHARE = 1 / 256;
 const SEQUENCES = 2 ** 21;
 /** An entry times out this much later than the call to the cluster, whose error is more informative. */
-const ANSWER_MS = 100;
+const TIMEOUT_MARGIN_MS = 100;
 
-interface Waiting {
+interface PendingEntry {
   readonly entry: ClusterEntry;
   /** The latest request for the entry. A thread repeats its request if the reply takes long. */
-  asked: Asked;
+  request: PendingRequest;
   readonly sinceMs: number;
 }
 
-type End = Position | { readonly error: unknown };
+type AppendResult = Position | { readonly error: unknown };
 
-type Batch = readonly Waiting[];
+type Batch = readonly PendingEntry[];
 
 type BatchLog = Pick<ClusterLog, 'append' | 'batchBytesMax'>;
 
 export class BatchSender {
   readonly #client: LogClient;
-  readonly #answers: Answers;
-  readonly #answered: () => void;
-  #waiting: Waiting[] = [];
+  readonly #replies: Replies;
+  readonly #flushReplies: () => void;
+  #queue: PendingEntry[] = [];
   /** All entries that have no reply yet, by keyOf(writer, sequence). */
-  readonly #open = new Map<number, Waiting>();
-  readonly #endsByWriter = new Map<number, LastEnds>();
+  readonly #pending = new Map<number, PendingEntry>();
+  readonly #resultsByWriter = new Map<number, RecentResults>();
   /** The batches in flight, each with the writers of its entries. */
-  readonly #underWay = new Map<Batch, ReadonlySet<number>>();
+  readonly #inFlight = new Map<Batch, ReadonlySet<number>>();
   readonly #busyWriters = new Set<number>();
   #log: BatchLog | undefined;
   #failure: { readonly error: unknown } | undefined;
@@ -64,15 +64,15 @@ export class BatchSender {
   #bytesMax = Number.POSITIVE_INFINITY;
 
   /** @param answered Called when replies are waiting to be flushed outside the actor's own step. */
-  constructor(client: LogClient, answers: Answers, answered: () => void) {
+  constructor(client: LogClient, answers: Replies, answered: () => void) {
     this.#client = client;
-    this.#answers = answers;
-    this.#answered = answered;
+    this.#replies = answers;
+    this.#flushReplies = answered;
   }
 
   /** True if no batch is in flight. The next entry is then sent at once instead of waiting for more. */
   get isIdle(): boolean {
-    return this.#underWay.size === 0;
+    return this.#inFlight.size === 0;
   }
 
   begin(log: BatchLog): void {
@@ -82,17 +82,17 @@ export class BatchSender {
 
   end(error: unknown): void {
     this.#failure = { error };
-    this.#fail(this.#waiting, error);
-    this.#waiting = [];
+    this.#fail(this.#queue, error);
+    this.#queue = [];
   }
 
   /**
    * Returns the arrival time of the oldest request that may not be in the cluster yet, or Infinity if there
    * is no such request.
    */
-  openSinceMs(): number {
-    const oldest = [...this.#underWay.keys()].map(([first]) => first);
-    const [first] = this.#open.values();
+  oldestPendingMs(): number {
+    const oldest = [...this.#inFlight.keys()].map(([first]) => first);
+    const [first] = this.#pending.values();
     if (first !== undefined) oldest.push(first);
     return Math.min(...oldest.map(({ sinceMs }) => sinceMs));
   }
@@ -101,17 +101,17 @@ export class BatchSender {
    * Fails the entries that have waited too long: for the cluster's response, for an earlier entry of the
    * same thread, or for the gateway to start.
    */
-  giveUp(): void {
+  expireOverdue(): void {
     const { context, times } = this.#client;
-    const endMs = context.now() - (times.clusterMs ?? times.operationMs) - ANSWER_MS;
-    const late: Waiting[] = [];
-    for (const one of this.#open.values()) {
+    const endMs = context.now() - (times.clusterMs ?? times.operationMs) - TIMEOUT_MARGIN_MS;
+    const late: PendingEntry[] = [];
+    for (const one of this.#pending.values()) {
       if (one.sinceMs > endMs) break;
       late.push(one);
     }
     if (late.length === 0) return;
-    const unsent = new Set(this.#waiting.filter(({ sinceMs }) => sinceMs <= endMs));
-    this.#waiting = this.#waiting.filter((one) => !unsent.has(one));
+    const unsent = new Set(this.#queue.filter(({ sinceMs }) => sinceMs <= endMs));
+    this.#queue = this.#queue.filter((one) => !unsent.has(one));
     this.#fail(
       [...unsent],
       new TangoError(
@@ -121,51 +121,51 @@ export class BatchSender {
     );
     const text =
       'etcd did not respond in time; the change may have been made, or may still be made';
-    this.#fail(late, this.#told(new TangoError('ERR_TIMEOUT', text)));
+    this.#fail(late, this.#withPosition(new TangoError('ERR_TIMEOUT', text)));
   }
 
   /** Queues a thread's append request, unless it is a retry. Call send() to form and send the batches. */
-  take(message: Message): void {
-    const asked = askedBy(message);
-    const key = keyOf(asked.tenant, asked.sequence);
-    const known = this.#open.get(key);
+  enqueue(message: Message): void {
+    const request = requestOf(message);
+    const key = keyOf(request.tenant, request.sequence);
+    const known = this.#pending.get(key);
     if (known !== undefined) {
-      known.asked = asked;
+      known.request = request;
       return;
     }
-    const end = this.#endsByWriter.get(asked.tenant)?.find(asked.sequence) ?? this.#failure;
-    if (end !== undefined) return this.#answer(asked, end);
-    const entry = this.#entryOf(message, asked.sequence);
+    const end = this.#resultsByWriter.get(request.tenant)?.find(request.sequence) ?? this.#failure;
+    if (end !== undefined) return this.#reply(request, end);
+    const entry = this.#entryOf(message, request.sequence);
     if (entry === 'dead') return;
-    if (entry === undefined) return this.#answers.refused(asked, PAYLOAD_GONE);
-    const waiting = { entry, asked, sinceMs: this.#client.context.now() };
-    this.#open.set(key, waiting);
-    this.#waiting.push(waiting);
+    if (entry === undefined) return this.#replies.rejected(request, PAYLOAD_GONE);
+    const waiting = { entry, request, sinceMs: this.#client.context.now() };
+    this.#pending.set(key, waiting);
+    this.#queue.push(waiting);
   }
 
   send(): void {
-    while (this.#log !== undefined && this.#underWay.size < BATCHES_MAX) {
+    while (this.#log !== undefined && this.#inFlight.size < BATCHES_MAX) {
       const { sizes, usage } = this.#client.memory;
       const logBytes = nominalBytes({ logBytes: usage.limit() });
-      const most = Math.max(logBytes * BATCH_PART, 2 * sizes.entryBytesMax);
-      const batch = this.#next(Math.min(most, this.#log.batchBytesMax, this.#bytesMax));
+      const shareBytes = Math.max(logBytes * BATCH_SHARE, 2 * sizes.entryBytesMax);
+      const batch = this.#takeBatch(Math.min(shareBytes, this.#log.batchBytesMax, this.#bytesMax));
       if (batch.length === 0) return;
       this.#sendBatch(this.#log, batch);
     }
   }
 
   /** Records that the batch is no longer in flight, so that the next entries of its writers can be sent. */
-  landed(batch: OwnBatch): void {
-    const writers = this.#underWay.get(batch as Batch);
+  onCommitted(batch: OwnBatch): void {
+    const writers = this.#inFlight.get(batch as Batch);
     if (writers === undefined) return;
-    this.#underWay.delete(batch as Batch);
+    this.#inFlight.delete(batch as Batch);
     for (const writer of writers) this.#busyWriters.delete(writer);
     this.send();
   }
 
   /** Acknowledges the batch's entries. They are in this process's copy of the log, starting at `position`. */
-  arrived(batch: OwnBatch, position: Position): void {
-    for (const [i, one] of (batch as Batch).entries()) this.#end(one, position + i);
+  onPlaced(batch: OwnBatch, position: Position): void {
+    for (const [i, one] of (batch as Batch).entries()) this.#finish(one, position + i);
   }
 
   /**
@@ -199,38 +199,38 @@ export class BatchSender {
    * Removes the next batch from the queue: the oldest entries whose writers have nothing in flight, up to
    * `bytesMax`. An entry that exceeds `bytesMax` by itself forms a batch of its own.
    */
-  #next(bytesMax: number): Batch {
-    const batch: Waiting[] = [];
-    const left: Waiting[] = [];
-    const passed = new Set(this.#busyWriters);
+  #takeBatch(bytesMax: number): Batch {
+    const batch: PendingEntry[] = [];
+    const left: PendingEntry[] = [];
+    const blockedWriters = new Set(this.#busyWriters);
     let bytes = 0;
-    for (const one of this.#waiting) {
+    for (const one of this.#queue) {
       const { writer, payload, streams } = one.entry;
       bytes += clusterEntryBytes(payload.length, streams.length);
-      const isNext = !passed.has(writer) && (bytes <= bytesMax || batch.length === 0);
+      const isNext = !blockedWriters.has(writer) && (bytes <= bytesMax || batch.length === 0);
       (isNext ? batch : left).push(one);
       if (isNext) continue;
       bytes -= clusterEntryBytes(payload.length, streams.length);
-      passed.add(writer);
+      blockedWriters.add(writer);
     }
-    this.#waiting = left;
+    this.#queue = left;
     return batch;
   }
 
   #sendBatch(log: BatchLog, batch: Batch): void {
     const writers = new Set(batch.map(({ entry }) => entry.writer));
     for (const writer of writers) this.#busyWriters.add(writer);
-    this.#underWay.set(batch, writers);
+    this.#inFlight.set(batch, writers);
     const bytes = encodeEntries(batch.map(({ entry }) => entry));
-    // On success, arrived() sends the replies once the batch is in this process's copy of the log.
+    // On success, onPlaced() sends the replies once the batch is in this process's copy of the log.
     log.append(batch.length, bytes, batch).catch((error: unknown) => {
       const isTooLarge = error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE';
       if (isTooLarge && batch.length > 1) {
         this.#bytesMax = Math.min(this.#bytesMax, bytes.length / 2);
         // Requeueing at the front preserves the order, because these writers have no other batch in flight.
-        this.#waiting.unshift(...batch);
-      } else this.#fail(batch, this.#told(error));
-      this.landed(batch);
+        this.#queue.unshift(...batch);
+      } else this.#fail(batch, this.#withPosition(error));
+      this.onCommitted(batch);
     });
   }
 
@@ -238,40 +238,40 @@ export class BatchSender {
    * Adds a position to a timeout error. The entry may be in the log or may still arrive, but not below the
    * current tail.
    */
-  #told(error: unknown): unknown {
+  #withPosition(error: unknown): unknown {
     if (!(error instanceof TangoError) || error.code !== 'ERR_TIMEOUT') return error;
     const { code, message, cause } = error;
     return new TangoError(code, message, { cause, position: this.#client.tail() });
   }
 
   #fail(batch: Batch, error: unknown): void {
-    for (const one of batch) this.#end(one, { error });
-    this.#answered();
+    for (const one of batch) this.#finish(one, { error });
+    this.#flushReplies();
   }
 
-  #end({ entry, asked }: Waiting, end: End): void {
+  #finish({ entry, request }: PendingEntry, end: AppendResult): void {
     const { writer, sequence } = entry;
     // The entry may have timed out earlier.
-    if (!this.#open.delete(keyOf(writer, sequence))) return;
-    this.#answer(asked, end);
-    this.#endsOf(writer).add(sequence, end);
+    if (!this.#pending.delete(keyOf(writer, sequence))) return;
+    this.#reply(request, end);
+    this.#resultsOf(writer).add(sequence, end);
   }
 
-  #answer(asked: Asked, end: End): void {
-    if (typeof end === 'number') this.#answers.done(asked, end);
-    else this.#answers.failed(asked, end.error);
+  #reply(request: PendingRequest, end: AppendResult): void {
+    if (typeof end === 'number') this.#replies.done(request, end);
+    else this.#replies.failed(request, end.error);
   }
 
-  #endsOf(writer: number): LastEnds {
-    const known = this.#endsByWriter.get(writer);
+  #resultsOf(writer: number): RecentResults {
+    const known = this.#resultsByWriter.get(writer);
     if (known !== undefined) return known;
     const { threads } = this.#client.memory;
-    for (const one of this.#endsByWriter.keys()) {
-      if (!threads.lives(one)) this.#endsByWriter.delete(one);
+    for (const one of this.#resultsByWriter.keys()) {
+      if (!threads.isAlive(one)) this.#resultsByWriter.delete(one);
     }
-    const made = new LastEnds();
-    this.#endsByWriter.set(writer, made);
-    return made;
+    const created = new RecentResults();
+    this.#resultsByWriter.set(writer, created);
+    return created;
   }
 }
 
@@ -282,11 +282,11 @@ export class BatchSender {
  * Messages are delivered in order, so every append that was answered since the thread sent its retry was in
  * flight at that time. It is therefore enough to retain PROCEDURES_MAX results.
  */
-class LastEnds {
-  #latest = new Map<number, End>();
-  #earlier = new Map<number, End>();
+class RecentResults {
+  #latest = new Map<number, AppendResult>();
+  #earlier = new Map<number, AppendResult>();
 
-  add(sequence: number, end: End): void {
+  add(sequence: number, end: AppendResult): void {
     if (this.#latest.size === PROCEDURES_MAX) {
       this.#earlier = this.#latest;
       this.#latest = new Map();
@@ -295,7 +295,7 @@ class LastEnds {
   }
 
   /** Returns the stored result, and marks it as recent, because the thread may have sent another retry. */
-  find(sequence: number): End | undefined {
+  find(sequence: number): AppendResult | undefined {
     const end = this.#latest.get(sequence) ?? this.#earlier.get(sequence);
     if (end !== undefined) this.add(sequence, end);
     return end;

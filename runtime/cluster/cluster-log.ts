@@ -45,10 +45,10 @@ export interface ClusterListener {
    * Reports that the next batch starts at `position`, because the batches before it were trimmed before the
    * listener received them. A new listener starts at position 0.
    */
-  passed(position: Position): void;
+  skippedTo(position: Position): void;
   /**
    * Reports the numbers of the live processes, including this one. Each number maps to the text that the
-   * process last passed to say(), or to '' if it has published nothing under its current lease. Called
+   * process last passed to publish(), or to '' if it has published nothing under its current lease. Called
    * before the first batch and after each change, before any later batch of another process.
    */
   processes(alive: ReadonlyMap<number, string>): void;
@@ -60,14 +60,14 @@ export interface ClusterListener {
    * Reports that no process will consider this one dead before `untilMs`, on the monotonicMs() clock.
    * Called at each renewal of the lease.
    */
-  livesUntil(untilMs: number): void;
+  aliveUntil(untilMs: number): void;
   /**
    * Reports that the lease expired while this process was still running. The other processes consider it
    * dead, and have released what its threads held. Called BEFORE the process rejoins under the same number,
    * and after all of its successful appends have been delivered. Its other appends have been rejected, and
    * never arrive.
    */
-  lapsed(): void;
+  leaseExpired(): void;
   /**
    * Reports that the log cannot continue: it was sealed or replaced, or its prefix was deleted. This is the
    * last call.
@@ -107,7 +107,7 @@ export interface ClusterLog {
    * Publishes a text for this process, replacing the previous one: see ClusterListener.processes(). The
    * text may be published even if the call rejects.
    */
-  say(text: string): Promise<void>;
+  publish(text: string): Promise<void>;
   /** Trims the log below `position` for all processes. Only whole batches are trimmed. */
   trim(position: Position): Promise<void>;
   /** Leaves the log without waiting for the lease to expire. Waits up to a second for appends in flight. */

@@ -33,7 +33,7 @@ const ENTRY_BYTES_MAX = 1.4 * 1024 * 1024;
 
 /** Throws if the options are invalid, or are not supported in a cluster. */
 export function checkClustered(options: OpenOptions): void {
-  checkEtcdOptions(checkUsual(options).etcd);
+  checkEtcdOptions(checkCommonOptions(options).etcd);
 }
 
 /**
@@ -42,7 +42,7 @@ export function checkClustered(options: OpenOptions): void {
  * unchanged. After such a change the signal is ignored.
  */
 export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
-  const { etcd, sessionTimeoutMs, ...usual } = checkUsual(options);
+  const { etcd, sessionTimeoutMs, ...usual } = checkCommonOptions(options);
   const { replicas } = usual;
   const own = usual.storageUnits / replicas;
   const given = { ...options, chains: options.storageUnits === undefined ? undefined : own };
@@ -76,7 +76,7 @@ export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
  * Validates all options except the contents of `etcd`. The etcd client validates those, and reads the
  * certificate files.
  */
-function checkUsual(options: OpenOptions): LogOptions & { readonly etcd: EtcdOptions } {
+function checkCommonOptions(options: OpenOptions): LogOptions & { readonly etcd: EtcdOptions } {
   const { etcd, ...others } = checkOpenOptions(options);
   const { sessionTimeoutMs, entryBytesMax } = others;
   if (etcd === undefined) throw invalid('etcd', etcd, 'an object');
@@ -84,8 +84,8 @@ function checkUsual(options: OpenOptions): LogOptions & { readonly etcd: EtcdOpt
     throw invalid('sessionTimeoutMs', sessionTimeoutMs, `at least ${SESSION_MS_MIN} with etcd`);
   }
   if (entryBytesMax > ENTRY_BYTES_MAX) {
-    const most = Math.floor(ENTRY_BYTES_MAX);
-    throw invalid('entryBytesMax', entryBytesMax, `at most ${most} with etcd`);
+    const bytesMax = Math.floor(ENTRY_BYTES_MAX);
+    throw invalid('entryBytesMax', entryBytesMax, `at most ${bytesMax} with etcd`);
   }
   return { ...others, etcd };
 }

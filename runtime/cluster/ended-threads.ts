@@ -6,60 +6,64 @@
  *   the session ends in the view table ──▶ the thread's last entries reach the log ──▶ publish
  */
 import { TangoError } from '../../common/tango-error.ts';
-import type { Survivors } from '../../shared-memory/process-table.ts';
-import { type Stalls, sessionLookMs, sessionStalls } from '../../shared-memory/stalls.ts';
+import type { LivenessReport } from '../../shared-memory/process-table.ts';
+import {
+  type StallDetector,
+  sessionPollMs,
+  sessionStallDetector,
+} from '../../shared-memory/stalls.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { ClusterLog } from './cluster-log.ts';
 
 /** The delay before a retry after the cluster has rejected an update. */
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
-export class EndedThreads {
+export class SurvivorPublisher {
   readonly #client: LogClient;
-  readonly #openSinceMs: () => number;
-  readonly #stalls: Stalls;
-  #known = '';
-  #toTell: { readonly text: string; readonly ms: number } | undefined;
-  #isTelling = false;
-  #quietUntilMs = 0;
+  readonly #oldestPendingMs: () => number;
+  readonly #stalls: StallDetector;
+  #published = '';
+  #unpublished: { readonly text: string; readonly ms: number } | undefined;
+  #isPublishing = false;
+  #retryAtMs = 0;
 
   /**
-   * @param openSinceMs Returns the arrival time of the oldest entry that is not in the log yet, or Infinity
+   * @param oldestPendingMs Returns the arrival time of the oldest entry that is not in the log yet, or Infinity
    *   if there is no such entry.
    */
-  constructor(client: LogClient, openSinceMs: () => number) {
+  constructor(client: LogClient, oldestPendingMs: () => number) {
     this.#client = client;
-    this.#openSinceMs = openSinceMs;
-    this.#stalls = sessionStalls(client.memory.views, client.times.sessionTimeoutMs);
+    this.#oldestPendingMs = oldestPendingMs;
+    this.#stalls = sessionStallDetector(client.memory.views, client.times.sessionTimeoutMs);
   }
 
-  get lookMs(): number {
-    return sessionLookMs(this.#client.times.sessionTimeoutMs);
+  get pollMs(): number {
+    return sessionPollMs(this.#client.times.sessionTimeoutMs);
   }
 
   /** Records that `text` is the value that all processes currently see for this process. */
-  heard(text: string): void {
-    this.#known = text;
-    if (this.#toTell?.text === text) this.#toTell = undefined;
+  onPublished(text: string): void {
+    this.#published = text;
+    if (this.#unpublished?.text === text) this.#unpublished = undefined;
   }
 
-  look(log: ClusterLog): void {
+  poll(log: ClusterLog): void {
     const { memory, context } = this.#client;
     // No thread has ever had a session, so there is nothing to release.
     if (memory.views.users() === 0) return;
     this.#endStalled();
-    if (this.#isTelling || context.now() < this.#quietUntilMs) return;
-    const found = this.#toTell;
+    if (this.#isPublishing || context.now() < this.#retryAtMs) return;
+    const found = this.#unpublished;
     if (found === undefined) {
       const text = JSON.stringify(this.#survivors());
-      if (text !== this.#known) this.#toTell = { text, ms: context.now() };
+      if (text !== this.#published) this.#unpublished = { text, ms: context.now() };
       return;
     }
     // The gateway received the last entries of those threads within one polling interval. Wait until these
     // entries have reached the cluster.
-    if (this.#openSinceMs() <= found.ms + this.lookMs) return;
-    this.#toTell = undefined;
-    void this.#tell(log, found.text);
+    if (this.#oldestPendingMs() <= found.ms + this.pollMs) return;
+    this.#unpublished = undefined;
+    void this.#publish(log, found.text);
   }
 
   #endStalled(): void {
@@ -67,13 +71,13 @@ export class EndedThreads {
     for (let thread = 0; thread < threads.count; thread++) {
       const incarnation = threads.tenant(thread);
       if (incarnation === 0) continue;
-      this.#stalls.look(thread, incarnation);
+      this.#stalls.poll(thread, incarnation);
       const beats = this.#stalls.stalledAt(thread, incarnation);
       if (beats !== undefined) views.endSession(thread, beats);
     }
   }
 
-  #survivors(): Survivors {
+  #survivors(): LivenessReport {
     const { threads, views } = this.#client.memory;
     // Read this FIRST. One thread assigns the indexes, in order, so every incarnation up to `upTo` already
     // has its index.
@@ -88,14 +92,14 @@ export class EndedThreads {
     return { upTo, living };
   }
 
-  async #tell(log: ClusterLog, text: string): Promise<void> {
-    this.#isTelling = true;
+  async #publish(log: ClusterLog, text: string): Promise<void> {
+    this.#isPublishing = true;
     try {
-      await log.say(text);
+      await log.publish(text);
     } catch (error) {
       if (!(error instanceof TangoError)) throw error;
-      this.#quietUntilMs = this.#client.context.now() + AGAIN_MS;
+      this.#retryAtMs = this.#client.context.now() + RETRY_MS;
     }
-    this.#isTelling = false;
+    this.#isPublishing = false;
   }
 }

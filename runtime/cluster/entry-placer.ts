@@ -15,10 +15,10 @@ import { entryFootprint, payloadOffset } from '../../shared-memory/entry-layout.
 import { stageHeader } from '../../shared-memory/entry-writer.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { Chain, completePosition } from '../log/chain.ts';
-import { Patience } from '../log/deadline.ts';
+import { RepairBackoff } from '../log/deadline.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
-import { Look } from '../log/look.ts';
+import { PositionReader } from '../log/look.ts';
 import { type Answer, call, type Procedure } from '../log/procedure.ts';
 import type { ClusterEntry } from './entry-batch.ts';
 
@@ -26,11 +26,11 @@ const NO_HEADERS = new Int32Array(0);
 
 export class EntryPlacer {
   readonly #client: LogClient;
-  readonly #makeRoom: () => Procedure<void>;
+  readonly #freeSpace: () => Procedure<void>;
 
-  constructor(client: LogClient, makeRoom: () => Procedure<void>) {
+  constructor(client: LogClient, freeSpace: () => Procedure<void>) {
     this.#client = client;
-    this.#makeRoom = makeRoom;
+    this.#freeSpace = freeSpace;
   }
 
   /**
@@ -40,7 +40,7 @@ export class EntryPlacer {
    *   happens.
    */
   *place(position: Position, entry: ClusterEntry): Procedure<void> {
-    const patience = new Patience(this.#client);
+    const patience = new RepairBackoff(this.#client);
     while (this.#client.tail() <= position) {
       try {
         const isWritten = yield* this.#write(position, entry);
@@ -49,7 +49,7 @@ export class EntryPlacer {
         } else yield* patience.pause();
       } catch (error) {
         if (!(error instanceof TangoError) || error.code !== 'ERR_LOG_FULL') throw error;
-        yield* this.#makeRoom();
+        yield* this.#freeSpace();
       }
     }
   }
@@ -69,13 +69,13 @@ export class EntryPlacer {
     const place = this.#client.staging(chain.units[0]);
     const offset = this.#stage(chain, entry, headers);
     try {
-      const head = yield* chain.ask(0, MessageType.UNIT_WRITE, offset >>> REFERENCE_SHIFT);
+      const head = yield* chain.request(0, MessageType.UNIT_WRITE, offset >>> REFERENCE_SHIFT);
       if (head === undefined) return false;
       if (head === SlotOutcome.FULL) throw fullError(position);
       // A previous gateway may have written the head before it died. In that case it wrote the same entry.
       yield* completePosition(this.#client, position);
       // The head may have been removed from the chain while it had the only copy of the entry.
-      return new Look(this.#client).at(position) === 'entry';
+      return new PositionReader(this.#client).at(position) === 'entry';
     } finally {
       place.settle(offset);
     }

@@ -2,13 +2,13 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EXTRA_WORDS_MAX } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { errorIn, putError } from './error-words.ts';
+import { decodeError, encodeError } from './error-words.ts';
 
 const errorWords = suite('errors in messages');
 
 function sent(error: unknown): TangoError {
   const extra = new Int32Array(EXTRA_WORDS_MAX);
-  return errorIn(extra.subarray(0, putError(error, extra)));
+  return decodeError(extra.subarray(0, encodeError(error, extra)));
 }
 
 errorWords('arrive with their code, position and cause', () => {

@@ -4,14 +4,14 @@ import { type PlainTangoError, TangoError } from '../../common/tango-error.ts';
 
 const BYTES_MAX = 4 * EXTRA_WORDS_MAX;
 
-interface Words extends Omit<PlainTangoError, 'cause'> {
+interface EncodedError extends Omit<PlainTangoError, 'cause'> {
   readonly cause?: { readonly code?: string | undefined; readonly message: string } | undefined;
 }
 
 /**
  * Writes the error into `extra`, and returns the number of words used. Long messages are truncated to fit.
  */
-export function putError(error: unknown, extra: Int32Array): number {
+export function encodeError(error: unknown, extra: Int32Array): number {
   const { code, message, position, cause } = TangoError.from(error);
   let bytes: Uint8Array;
   let length = BYTES_MAX;
@@ -35,9 +35,11 @@ export function putError(error: unknown, extra: Int32Array): number {
   return count;
 }
 
-export function errorIn(extra: Int32Array): TangoError {
+export function decodeError(extra: Int32Array): TangoError {
   const bytes = new Uint8Array(extra.slice().buffer);
-  const { code, message, position, cause } = JSON.parse(new TextDecoder().decode(bytes)) as Words;
+  const { code, message, position, cause } = JSON.parse(
+    new TextDecoder().decode(bytes),
+  ) as EncodedError;
   const details = position === undefined ? {} : { position };
   if (cause === undefined) return new TangoError(code, message, details);
   const why = new Error(cause.message);

@@ -11,30 +11,30 @@ import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.t
 import { alignUp, highWord, lowWord } from '../../shared-memory/words.ts';
 import { appendSystemEntry } from '../log/append-entry.ts';
 import { Deadline } from '../log/deadline.ts';
-import type { Appended, GatewayCalls, LogAccess } from '../log/log-access.ts';
+import type { AppendRequest, GatewayCalls, LogAccess } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Answer, call, NO_ANSWER, type Procedure, pause } from '../log/procedure.ts';
 import type { Completion } from '../log/settled.ts';
 import { trimEntryOf } from './entry-batch.ts';
-import { errorIn } from './error-words.ts';
+import { decodeError } from './error-words.ts';
 
 /** Outcome of any GATEWAY request: it failed, and the error is in the reply's `extra`. */
 export const GATEWAY_FAILED = 48;
 /** Outcome of GATEWAY_APPEND: the storage unit was replaced before the gateway had copied the payload. */
 export const PAYLOAD_GONE = 49;
 /** Outcome of GATEWAY_TRIM and GATEWAY_SYNC: the gateway is still starting, and the caller should retry. */
-export const GATEWAY_BEGINS = 50;
+export const GATEWAY_STARTING = 50;
 
 /**
  * The number of words that follow the streams in `extra` of GATEWAY_APPEND: the entry's kind, the unit, and
- * the three words that ask() adds to every request.
+ * the three words that sendRequest() adds to every request.
  */
 export const APPEND_WORDS = 5;
 
 /** The retry interval while the gateway's thread is being replaced. */
-const SUCCESSOR_MS = 5;
-const BEGINS_MS = 20;
+const SUCCESSOR_RETRY_MS = 5;
+const STARTING_RETRY_MS = 20;
 
 interface StagedPayload {
   readonly unit: UnitId;
@@ -45,18 +45,18 @@ export function gatewayOf(client: LogClient): GatewayCalls {
   return {
     append: (entry, completion) => append(client, entry, completion),
     *trim(position) {
-      yield* askUntilDone(client, MessageType.GATEWAY_TRIM, position);
+      yield* sendIdempotent(client, MessageType.GATEWAY_TRIM, position);
     },
     *trimOne(position) {
       yield* appendSystemEntry(client, trimEntryOf(position));
     },
-    sync: () => askUntilDone(client, MessageType.GATEWAY_SYNC),
+    sync: () => sendIdempotent(client, MessageType.GATEWAY_SYNC),
   };
 }
 
 function append(
   client: LogClient,
-  { payload, streams, kind }: Appended,
+  { payload, streams, kind }: AppendRequest,
   completion: Completion<number>,
 ): void {
   const staged = stage(client, payload);
@@ -71,7 +71,7 @@ function append(
   const request = { type, sequence, position: payload.length, value, extra };
   const bytes = client.space.footprint(payload.length, streams.length);
   client.space.inFlight += bytes;
-  client.run(askWith(client, staged, request), {
+  client.run(sendStaged(client, staged, request), {
     done: (position) => {
       client.space.inFlight -= bytes;
       client.counters.appends++;
@@ -110,26 +110,26 @@ function stage(client: LogClient, payload: Uint8Array): StagedPayload | undefine
   return { unit, offset };
 }
 
-function* askWith(client: LogClient, { unit, offset }: StagedPayload, request: Request) {
+function* sendStaged(client: LogClient, { unit, offset }: StagedPayload, request: Request) {
   try {
-    return yield* ask(client, request);
+    return yield* sendRequest(client, request);
   } finally {
     client.staging(unit).settle(offset);
   }
 }
 
 /** Sends an idempotent request. If the gateway's thread dies, the request is repeated to its successor. */
-function* askUntilDone(client: LogClient, type: MessageType, position = 0): Procedure<Position> {
+function* sendIdempotent(client: LogClient, type: MessageType, position = 0): Procedure<Position> {
   const request = { type, position, sequence: client.nextSequence() };
   const deadline = deadlineOf(client);
   for (;;) {
     try {
-      return yield* ask(client, request, deadline);
+      return yield* sendRequest(client, request, deadline);
     } catch (error) {
       if (!(error instanceof TangoError) || error.code !== 'ERR_ACTOR_EXITED') throw error;
     }
     // A client that is leaving the log also gets ERR_ACTOR_EXITED. The pause is what ends its procedure.
-    yield* gatewayLater(deadline, SUCCESSOR_MS);
+    yield* pauseForGateway(deadline, SUCCESSOR_RETRY_MS);
   }
 }
 
@@ -140,7 +140,7 @@ function deadlineOf(client: LogAccess): Deadline {
 /**
  * Pauses before a retry, or throws ERR_TIMEOUT. The caller enforces the deadline while there is no gateway.
  */
-function* gatewayLater(deadline: Deadline, pauseMs: number): Procedure<void> {
+function* pauseForGateway(deadline: Deadline, pauseMs: number): Procedure<void> {
   if (deadline.passed) {
     const text = "the gateway's thread died, and its replacement did not reach etcd in time";
     throw new TangoError('ERR_TIMEOUT', text);
@@ -156,7 +156,7 @@ function* gatewayLater(deadline: Deadline, pauseMs: number): Procedure<void> {
  * mailbox, and must ignore the requests to its predecessor: the sender may have seen them fail long ago,
  * and reused the payload's memory.
  */
-function* ask(
+function* sendRequest(
   client: LogAccess,
   { sequence, ...request }: Request,
   deadline = deadlineOf(client),
@@ -166,14 +166,14 @@ function* ask(
   let gateway = client.membership.receiverOf(to);
   // If the gateway's thread has died, wait for its successor before sending anything.
   for (; gateway === 0; gateway = client.membership.receiverOf(to)) {
-    yield* gatewayLater(deadline, SUCCESSOR_MS);
+    yield* pauseForGateway(deadline, SUCCESSOR_RETRY_MS);
   }
   const extra = [...(request.extra ?? []), lowWord(sequence), highWord(sequence), gateway];
   for (;;) {
     const answer = yield* call({ to, epoch, ...request, extra });
     if (answer.outcome === SlotOutcome.OK) return answer.position;
-    if (answer.outcome === GATEWAY_BEGINS) {
-      yield* gatewayLater(deadline, BEGINS_MS);
+    if (answer.outcome === GATEWAY_STARTING) {
+      yield* pauseForGateway(deadline, STARTING_RETRY_MS);
       continue;
     }
     // Never repeat the request to a successor, which does not know what its predecessor has appended.
@@ -188,7 +188,7 @@ function* ask(
  * @param position A lower bound for the entry's position, in case the entry is in the log or still arrives.
  */
 function errorOf({ outcome, extra }: Answer, position: Position): TangoError {
-  if (outcome === GATEWAY_FAILED) return errorIn(extra);
+  if (outcome === GATEWAY_FAILED) return decodeError(extra);
   if (outcome === PAYLOAD_GONE) {
     const text = 'the entry was not appended because a storage unit was replaced; try again';
     return new TangoError('ERR_TIMEOUT', text);

@@ -19,7 +19,7 @@ import { type Message, MessageType } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { UnknownFormatError, unknownFormat } from '../../common/unknown-format.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
-import { processAfter, type Survivors } from '../../shared-memory/process-table.ts';
+import { type LivenessReport, processAfter } from '../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes } from '../log/client-options.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -27,22 +27,22 @@ import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { clientOn } from '../log/thread-client.ts';
 import { repair } from '../recovery/repair.ts';
-import { Answers, type Asked, askedBy } from './answers.ts';
+import { type PendingRequest, Replies, requestOf } from './answers.ts';
 import { BatchSender } from './batch-sender.ts';
 import type { ClusterListener, ClusterLog, OwnBatch } from './cluster-log.ts';
 import type { ClusterMembership } from './clustered-log.ts';
-import { EndedThreads } from './ended-threads.ts';
+import { SurvivorPublisher } from './ended-threads.ts';
 import { openClusterLog } from './etcd/etcd-log.ts';
-import { GATEWAY_BEGINS } from './gateway-calls.ts';
+import { GATEWAY_STARTING } from './gateway-calls.ts';
 import { isInLog, LogFollower } from './log-follower.ts';
 
 /** The gateway's timer ids are negative, to distinguish them from the timers of its log client. */
 const TIMER_SEND = -1;
 const TIMER_TRIM = -2;
-const TIMER_PLAY = -3;
-const TIMER_LOOK = -4;
+const TIMER_PLACE = -3;
+const TIMER_POLL = -4;
 /** The delay before retrying a trim that a thread's hold has blocked, or a procedure that has failed. */
-const AGAIN_MS = 20;
+const RETRY_MS = 20;
 /** The known fields of the JSON in which a process lists its live threads. */
 export const SURVIVORS_FIELDS: readonly string[] = ['upTo', 'living'];
 
@@ -62,12 +62,12 @@ export function gatewayOn(
   flight: Flight,
 ): HostedActors {
   const client = clientOn({ memory, flight, thread, times, repair });
-  let host: Pick<ActorHost, 'flush' | 'untilTimer'> | undefined;
+  let host: Pick<ActorHost, 'flush' | 'msUntilTimer'> | undefined;
   const wake = (): void => {
     // Flush the replies at once. Wake the thread only if a timer is due soon, since it may have just been
     // set.
     host?.flush();
-    if (host === undefined || host.untilTimer() < SOON_MS) memory.threads.ring(thread);
+    if (host === undefined || host.msUntilTimer() < SOON_MS) memory.threads.wake(thread);
   };
   const gateway = new Gateway(client, wake, cluster.hasOwnLimit);
   const opened = openClusterLog(cluster, cluster.process);
@@ -79,7 +79,7 @@ export function gatewayOn(
     adopt: () => undefined,
     watched: opened.then((log) => gateway.begin(log)),
     finish,
-    isForIo: true,
+    servesIo: true,
     hosted: (one) => {
       host = one;
     },
@@ -92,22 +92,22 @@ export class Gateway implements Actor, ClusterListener {
   readonly #wake: () => void;
   /** See ClusterMembership. */
   readonly #hasOwnLimit: boolean;
-  readonly #answers = new Answers();
+  readonly #replies = new Replies();
   readonly #sender: BatchSender;
   readonly #follower: LogFollower;
-  readonly #ended: EndedThreads;
+  readonly #survivors: SurvivorPublisher;
   #log: ClusterLog | undefined;
-  /** The timer ids of the procedures that #play() and #trim() have started, and that are still running. */
-  readonly #underWay = new Set<number>();
-  #sendsSoon = false;
+  /** The timer ids of the procedures that #place() and #trim() have started, and that are still running. */
+  readonly #running = new Set<number>();
+  #isSendScheduled = false;
   /**
    * The latest request for each trim and sync in progress. A client repeats its request if the reply takes
    * long.
    */
-  readonly #asked = new Map<string, Asked>();
+  readonly #requests = new Map<string, PendingRequest>();
   /** True if the cluster's log has diverged from the log that the previous gateway followed. */
-  #isAnother = false;
-  #end: Error | undefined;
+  #hasDiverged = false;
+  #endError: Error | undefined;
   /** Calls that wait for the tail to reach a position. */
   readonly #waiting = new Conditions();
 
@@ -116,12 +116,12 @@ export class Gateway implements Actor, ClusterListener {
     this.#client = client;
     this.#hasOwnLimit = hasOwnLimit;
     this.#wake = wake;
-    this.#sender = new BatchSender(client, this.#answers, wake);
+    this.#sender = new BatchSender(client, this.#replies, wake);
     this.#follower = new LogFollower(client, (position, own) => {
-      if (own !== undefined) this.#sender.arrived(own, position);
-      this.#waiting.look();
+      if (own !== undefined) this.#sender.onPlaced(own, position);
+      this.#waiting.check();
     });
-    this.#ended = new EndedThreads(client, () => this.#sender.openSinceMs());
+    this.#survivors = new SurvivorPublisher(client, () => this.#sender.oldestPendingMs());
   }
 
   /** Starts following the cluster's log. Resolves once this process has caught up. */
@@ -130,13 +130,13 @@ export class Gateway implements Actor, ClusterListener {
     this.#log = log;
     // If the process was without a gateway for so long that its lease may have expired, end its sessions
     // BEFORE other processes see it alive again.
-    if (this.#client.memory.processes?.isCutOff()) this.lapsed();
+    if (this.#client.memory.processes?.isCutOff()) this.leaseExpired();
     // Start with the last entry: the previous gateway may have died before it applied a trim in that entry.
     const tail = this.#client.tail();
     const end = await log.follow(this, Math.max(0, tail - 1)).catch((error: unknown) => {
-      throw this.#end ?? error;
+      throw this.#endError ?? error;
     });
-    if (end < tail || this.#isAnother) {
+    if (end < tail || this.#hasDiverged) {
       const text = 'etcd no longer has data that this process has read; open the log again';
       this.ended(new TangoError('ERR_CLUSTER', text));
       return log.close();
@@ -147,8 +147,8 @@ export class Gateway implements Actor, ClusterListener {
 
   start(context: ActorContext): void {
     this.#client.start(context);
-    this.#answers.start(context);
-    context.after(this.#ended.lookMs, TIMER_LOOK);
+    this.#replies.start(context);
+    context.after(this.#survivors.pollMs, TIMER_POLL);
   }
 
   receive(message: Message, context: ActorContext): void {
@@ -158,16 +158,16 @@ export class Gateway implements Actor, ClusterListener {
     if (isRequest && extra[extraCount - 1] !== this.#client.incarnation) return;
     switch (type) {
       case MessageType.GATEWAY_APPEND:
-        this.#sender.take(message);
+        this.#sender.enqueue(message);
         if (this.#sender.isIdle) return this.#sender.send();
         // Send after the messages that are already waiting, so that they share a batch.
-        if (!this.#sendsSoon) context.after(0, TIMER_SEND);
-        this.#sendsSoon = true;
+        if (!this.#isSendScheduled) context.after(0, TIMER_SEND);
+        this.#isSendScheduled = true;
         return;
       case MessageType.GATEWAY_TRIM:
-        return this.#answerLater(message, (log, { position }) => this.#trimFor(log, position));
+        return this.#replyAsync(message, (log, { position }) => this.#trimFor(log, position));
       case MessageType.GATEWAY_SYNC:
-        return this.#answerLater(message, async (log) => this.#reached(await log.sync()));
+        return this.#replyAsync(message, async (log) => this.#reached(await log.sync()));
       default:
         return this.#client.receive(message);
     }
@@ -176,9 +176,9 @@ export class Gateway implements Actor, ClusterListener {
   onTimer(timer: number): void {
     if (timer >= 0) return this.#client.onTimer(timer);
     if (timer === TIMER_TRIM) return this.#trim();
-    if (timer === TIMER_PLAY) return this.#play();
-    if (timer === TIMER_LOOK) return this.#look();
-    this.#sendsSoon = false;
+    if (timer === TIMER_PLACE) return this.#place();
+    if (timer === TIMER_POLL) return this.#poll();
+    this.#isSendScheduled = false;
     this.#sender.send();
   }
 
@@ -188,21 +188,22 @@ export class Gateway implements Actor, ClusterListener {
 
   batch(position: Position, _entries: number, bytes: Uint8Array, own: OwnBatch | undefined): void {
     // Only a successor receives batches that the copy already has. Compare them, in case etcd was restored.
-    if (position < this.#client.tail()) this.#isAnother ||= !isInLog(this.#client, position, bytes);
-    if (this.#isAnother) return;
+    if (position < this.#client.tail())
+      this.#hasDiverged ||= !isInLog(this.#client, position, bytes);
+    if (this.#hasDiverged) return;
     // Send the next batch FIRST, so that etcd works on it while this process places the current one.
-    if (own !== undefined) this.#sender.landed(own);
-    this.#follower.take({ position, bytes, own });
-    this.#play();
+    if (own !== undefined) this.#sender.onCommitted(own);
+    this.#follower.enqueue({ position, bytes, own });
+    this.#place();
   }
 
   ready(): Promise<void> {
     return this.#follower.ready();
   }
 
-  passed(position: Position): void {
-    this.#follower.take({ position, bytes: undefined });
-    this.#play();
+  skippedTo(position: Position): void {
+    this.#follower.enqueue({ position, bytes: undefined });
+    this.#place();
     this.#trim();
   }
 
@@ -215,28 +216,31 @@ export class Gateway implements Actor, ClusterListener {
     const log = this.#log;
     if (log === undefined) return;
     const { processesBefore = 0 } = log.shape;
-    const living = new Map<number, Survivors | undefined>();
-    for (const [process, said] of alive) {
-      const survivors: Survivors | undefined = said === '' ? undefined : JSON.parse(said);
+    const living = new Map<number, LivenessReport | undefined>();
+    for (const [process, published] of alive) {
+      const survivors: LivenessReport | undefined =
+        published === '' ? undefined : JSON.parse(published);
       const field = Object.keys(survivors ?? {}).find((one) => !SURVIVORS_FIELDS.includes(one));
       if (field !== undefined) {
-        return this.#refuse(unknownFormat('value in etcd', `type=live, field=${field}`));
+        return this.#endAtUnknownFormat(
+          unknownFormat('value in etcd', `type=live, field=${field}`),
+        );
       }
       living.set(processAfter(processesBefore, process), survivors);
     }
-    this.#client.memory.processes?.setLiving(living);
-    this.#ended.heard(alive.get(log.process) ?? '');
+    this.#client.memory.processes?.setLiveProcesses(living);
+    this.#survivors.onPublished(alive.get(log.process) ?? '');
   }
 
   limitRaised(logBytes: number): void {
     if (!this.#hasOwnLimit) this.#client.memory.usage.setLimit(logBytes);
   }
 
-  livesUntil(untilMs: number): void {
-    this.#client.memory.processes?.livesUntil(untilMs);
+  aliveUntil(untilMs: number): void {
+    this.#client.memory.processes?.setSafeUntil(untilMs);
   }
 
-  lapsed(): void {
+  leaseExpired(): void {
     const { threads, views } = this.#client.memory;
     for (let thread = 0; thread < threads.count; thread++) {
       // Retry if a heartbeat of the thread races with ending its session.
@@ -245,41 +249,44 @@ export class Gateway implements Actor, ClusterListener {
   }
 
   ended(error: Error): void {
-    this.#end = error;
+    this.#endError = error;
     this.#sender.end(error);
   }
 
   /** Ends the log in this process, because the cluster has data that this version cannot interpret. */
-  #refuse(error: UnknownFormatError): void {
+  #endAtUnknownFormat(error: UnknownFormatError): void {
     this.ended(error);
     this.#waiting.fail(error);
     void this.#log?.close();
     this.#wake();
   }
 
-  #look(): void {
-    this.#sender.giveUp();
-    if (this.#log !== undefined && this.#end === undefined) this.#ended.look(this.#log);
-    this.#client.context.after(this.#ended.lookMs, TIMER_LOOK);
+  #poll(): void {
+    this.#sender.expireOverdue();
+    if (this.#log !== undefined && this.#endError === undefined) this.#survivors.poll(this.#log);
+    this.#client.context.after(this.#survivors.pollMs, TIMER_POLL);
   }
 
-  #answerLater(message: Message, ask: (log: ClusterLog, one: Asked) => Promise<Position>): void {
+  #replyAsync(
+    message: Message,
+    ask: (log: ClusterLog, one: PendingRequest) => Promise<Position>,
+  ): void {
     const log = this.#log;
-    const asked = askedBy(message);
-    if (log === undefined) return this.#answers.refused(asked, GATEWAY_BEGINS);
+    const asked = requestOf(message);
+    if (log === undefined) return this.#replies.rejected(asked, GATEWAY_STARTING);
     const key = `${asked.tenant}:${asked.sequence}`;
-    const isKnown = this.#asked.has(key);
-    this.#asked.set(key, asked);
+    const isKnown = this.#requests.has(key);
+    this.#requests.set(key, asked);
     if (isKnown) return;
-    const take = (): Asked => {
-      const latest = this.#asked.get(key) ?? asked;
-      this.#asked.delete(key);
+    const take = (): PendingRequest => {
+      const latest = this.#requests.get(key) ?? asked;
+      this.#requests.delete(key);
       return latest;
     };
     ask(log, asked)
       .then(
-        (position) => this.#answers.done(take(), position),
-        (error) => this.#answers.failed(take(), this.#end ?? error),
+        (position) => this.#replies.done(take(), position),
+        (error) => this.#replies.failed(take(), this.#endError ?? error),
       )
       .then(this.#wake);
   }
@@ -296,31 +303,31 @@ export class Gateway implements Actor, ClusterListener {
     return position;
   }
 
-  #play(): void {
-    this.#goOn(TIMER_PLAY, () => this.#follower.play());
+  #place(): void {
+    this.#runWithRetry(TIMER_PLACE, () => this.#follower.placeBacklog());
   }
 
   #trim(): void {
-    this.#goOn(TIMER_TRIM, () => this.#follower.trim());
+    this.#runWithRetry(TIMER_TRIM, () => this.#follower.trim());
   }
 
   /**
    * Runs the procedure unless it is already running. If it fails or returns false, sets `timer` to retry
    * it.
    */
-  #goOn(timer: number, procedure: () => Procedure<unknown>): void {
-    if (this.#underWay.has(timer)) return;
-    this.#underWay.add(timer);
+  #runWithRetry(timer: number, procedure: () => Procedure<unknown>): void {
+    if (this.#running.has(timer)) return;
+    this.#running.add(timer);
     const ended = (isDone: boolean): void => {
-      this.#underWay.delete(timer);
-      if (!isDone) this.#client.context.after(AGAIN_MS, timer);
+      this.#running.delete(timer);
+      if (!isDone) this.#client.context.after(RETRY_MS, timer);
     };
     this.#client.run(procedure(), {
       done: (isDone) => ended(isDone !== false),
       failed: (error) => {
         if (!(error instanceof TangoError)) throw error;
         // The procedure stays marked as running, so nothing after the unknown entry is ever placed.
-        if (error instanceof UnknownFormatError) return this.#refuse(error);
+        if (error instanceof UnknownFormatError) return this.#endAtUnknownFormat(error);
         ended(false);
       },
     });

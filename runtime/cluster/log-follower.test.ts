@@ -21,8 +21,8 @@ logFollower('a new gateway trims local entries that other processes have trimmed
     assert.ok(result, 'no other process is needed');
     return result.value;
   };
-  follower.take({ position: 6, bytes: undefined });
-  run(follower.play());
+  follower.enqueue({ position: 6, bytes: undefined });
+  run(follower.placeBacklog());
   assert.is(run(follower.trim(() => 4)), false);
   assert.is(client.memory.sequencer.trimMark(), 4);
   assert.is(run(follower.trim(() => 10)), true);
@@ -42,14 +42,14 @@ async function readiness(freePositions: number): Promise<boolean[]> {
   const position = client.space.positionsMax - freePositions;
   client.memory.sequencer.setTail(position);
   const follower = new LogFollower(client, () => {});
-  follower.take({ position, bytes: batch() });
+  follower.enqueue({ position, bytes: batch() });
   let isReady = false;
   const ready = follower.ready().then(() => {
     isReady = true;
   });
   await Promise.resolve();
   const before = isReady;
-  client.run(follower.play(), { done: () => {}, failed: () => {} });
+  client.run(follower.placeBacklog(), { done: () => {}, failed: () => {} });
   await within(1000, 'more may come', ready);
   return [before, client.tail() === position + 300];
 }
@@ -72,8 +72,8 @@ logFollower("distinguishes this process's log from a different log", () => {
         return { kind: EntryKind.APPLICATION, writer: 70_000, sequence, streams: [], payload };
       }),
     );
-  follower.take({ position: 0, bytes: entries('a', 'b') });
-  client.run(follower.play(), { done: () => {}, failed: () => {} });
+  follower.enqueue({ position: 0, bytes: entries('a', 'b') });
+  client.run(follower.placeBacklog(), { done: () => {}, failed: () => {} });
   assert.is(client.tail(), 2);
   assert.ok(isInLog(client, 0, entries('a', 'b', 'new')));
   assert.ok(isInLog(client, 1, entries('b')));

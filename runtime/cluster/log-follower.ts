@@ -6,17 +6,17 @@ import { trimPosition, trimPrefix } from '../log/chain.ts';
 import { Deadline } from '../log/deadline.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { copyEntry, type Position } from '../log/log-entry.ts';
-import { Look } from '../log/look.ts';
+import { PositionReader } from '../log/look.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
-import { Line } from '../log/queue.ts';
-import { Turns } from '../log/turns.ts';
+import { Queue } from '../log/queue.ts';
+import { TimeSlice } from '../log/turns.ts';
 import { buildSequencer } from '../recovery/sequencer-build.ts';
 import type { OwnBatch } from './cluster-log.ts';
 import { decodeEntries, trimmedBy } from './entry-batch.ts';
 import { EntryPlacer } from './entry-placer.ts';
 
 /** The polling interval while the copy is full, and is waiting for threads to release their holds. */
-const HELD_MS = 5;
+const FULL_POLL_MS = 5;
 const LOCKED_MS = 0.05;
 /** If the copy has been full for this long, it is trimmed regardless of holds and pins. */
 const STUCK_MS = 1000;
@@ -24,9 +24,9 @@ const STUCK_MS = 1000;
 const PINNED_SHARE_MAX = 7 / 8;
 
 /** The limit on batches that have been received but not placed. Above it, catching up with etcd pauses. */
-const ARRIVED_BYTES_MAX = 16 * 2 ** 20;
+const BACKLOG_BYTES_MAX = 16 * 2 ** 20;
 
-interface Arrived {
+interface ReceivedBatch {
   readonly position: Position;
   /**
    * The batch. If it is undefined, everything below `position` has been trimmed, and the copy skips ahead.
@@ -43,7 +43,7 @@ export function isInLog(client: LogClient, position: Position, bytes: Uint8Array
   let at = position;
   for (const { payload } of decodeEntries(bytes)) {
     if (at === client.tail()) break;
-    const found = new Look(client).read(at, copyEntry);
+    const found = new PositionReader(client).read(at, copyEntry);
     if (typeof found === 'object' && Buffer.compare(found.payload, payload) !== 0) return false;
     at++;
   }
@@ -53,14 +53,14 @@ export function isInLog(client: LogClient, position: Position, bytes: Uint8Array
 export class LogFollower {
   readonly #client: LogClient;
   readonly #placer: EntryPlacer;
-  readonly #arrived = new Line<Arrived>();
-  #arrivedBytes = 0;
+  readonly #backlog = new Queue<ReceivedBatch>();
+  #backlogBytes = 0;
   /** The callers of ready() that are waiting for the backlog to shrink. */
   readonly #waiting: (() => void)[] = [];
   readonly #placed: (position: Position, own: OwnBatch | undefined) => void;
   #trimmedTo: Position = 0;
   /** The trims of the cluster's log that have not been applied to this copy yet, in ascending order. */
-  readonly #pendingTrims = new Line<Position>();
+  readonly #pendingTrims = new Queue<Position>();
   /** The copy may be trimmed up to this position regardless of pins. */
   #unpinnedTo: Position = 0;
   /** The tail at which the copy was last found full, and when that first happened. */
@@ -70,18 +70,18 @@ export class LogFollower {
   constructor(client: LogClient, placed: (position: Position, own: OwnBatch | undefined) => void) {
     this.#client = client;
     this.#placed = placed;
-    this.#placer = new EntryPlacer(client, () => this.#makeRoom());
+    this.#placer = new EntryPlacer(client, () => this.#freeSpace());
   }
 
-  take(arrived: Arrived): void {
-    this.#arrived.add(arrived);
-    this.#arrivedBytes += arrived.bytes?.length ?? 0;
+  enqueue(arrived: ReceivedBatch): void {
+    this.#backlog.add(arrived);
+    this.#backlogBytes += arrived.bytes?.length ?? 0;
     // The copy may have some of the trimmed entries, if a previous gateway placed them.
     if (arrived.bytes === undefined) this.trimmed(arrived.position);
   }
 
   ready(): Promise<void> {
-    if (this.#arrivedBytes <= ARRIVED_BYTES_MAX) return Promise.resolve();
+    if (this.#backlogBytes <= BACKLOG_BYTES_MAX) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
@@ -91,17 +91,17 @@ export class LogFollower {
     this.#pendingTrims.add(position);
   }
 
-  /** Builds the sequencer. Must be called once, before the first play(). */
+  /** Builds the sequencer. Must be called once, before the first placeBacklog(). */
   *begin(): Procedure<void> {
     yield* buildSequencer(this.#client, new Deadline(this.#client));
   }
 
-  *play(): Procedure<void> {
-    const turns = new Turns(this.#client.context, 16);
-    for (let next = this.#arrived.first; next !== undefined; next = this.#arrived.first) {
+  *placeBacklog(): Procedure<void> {
+    const turns = new TimeSlice(this.#client.context, 16);
+    for (let next = this.#backlog.first; next !== undefined; next = this.#backlog.first) {
       const { bytes, own } = next;
       let { position } = next;
-      if (bytes === undefined) yield* this.#goTo(position);
+      if (bytes === undefined) yield* this.#skipTo(position);
       else {
         for (const entry of decodeEntries(bytes)) {
           checkEntryKind(entry.kind, entry.payload, position);
@@ -111,10 +111,10 @@ export class LogFollower {
           if (turns.isOver()) yield* turns.next();
         }
       }
-      this.#arrived.take();
-      this.#arrivedBytes -= bytes?.length ?? 0;
-      if (this.#arrivedBytes <= ARRIVED_BYTES_MAX) this.#askForMore();
-      this.#client.memory.views.ring();
+      this.#backlog.take();
+      this.#backlogBytes -= bytes?.length ?? 0;
+      if (this.#backlogBytes <= BACKLOG_BYTES_MAX) this.#resumeReading();
+      this.#client.memory.views.wakeWaiters();
       this.#placed(next.position, own);
     }
   }
@@ -126,14 +126,14 @@ export class LogFollower {
   *trim(lowestHold = () => this.#lowestHold()): Procedure<boolean> {
     const client = this.#client;
     const end = Math.min(this.#trimmedTo, client.tail());
-    this.#passPins();
+    this.#admitTrims();
     const unpinned = Math.min(end, this.#unpinnedTo);
     if (client.memory.sequencer.trimMark() < unpinned)
       yield* trimPrefix(client, unpinned, lowestHold);
     return client.memory.sequencer.trimMark() >= end;
   }
 
-  #askForMore(): void {
+  #resumeReading(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
@@ -150,7 +150,7 @@ export class LogFollower {
    * copy must not be trimmed to the pin itself, because commits above the pin may depend on entries below
    * it.
    */
-  #passPins(): void {
+  #admitTrims(): void {
     const { memory, space } = this.#client;
     const pending = this.#pendingTrims;
     const pin =
@@ -168,24 +168,24 @@ export class LogFollower {
    * arrives, and that change may be the entry that does not fit. Holds are therefore overridden after
    * STUCK_MS, and the thread then recovers from a checkpoint.
    */
-  *#makeRoom(): Procedure<void> {
+  *#freeSpace(): Procedure<void> {
     // Lift the back-pressure, because the trim that frees space comes after all the batches still to be
     // read.
-    this.#askForMore();
+    this.#resumeReading();
     const tail = this.#client.tail();
     const now = this.#client.context.now();
     if (this.#full.tail !== tail) this.#full = { tail, sinceMs: now };
     const isStuck = now - this.#full.sinceMs > STUCK_MS;
     if (isStuck) this.#unpinnedTo = this.#trimmedTo;
     yield* this.trim(isStuck ? () => Number.POSITIVE_INFINITY : undefined);
-    yield* pause(HELD_MS);
+    yield* pause(FULL_POLL_MS);
   }
 
   /**
    * Skips ahead to `position`, as if the copy had been trimmed there. The cluster no longer has the entries
    * between the tail and that position.
    */
-  *#goTo(position: Position): Procedure<void> {
+  *#skipTo(position: Position): Procedure<void> {
     const { sequencer } = this.#client.memory;
     if (this.#client.tail() >= position) return;
     // FIRST, so that a thread that sees the new tail also sees everything below it as trimmed.

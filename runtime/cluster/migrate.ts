@@ -16,7 +16,7 @@ import { StoreMove } from '../journal/moved-store.ts';
 import { hasStore } from '../journal/store-directory.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { copyEntry, type Position } from '../log/log-entry.ts';
-import { Look } from '../log/look.ts';
+import { PositionReader } from '../log/look.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
 import { countTrimmed } from '../log/trimmed-count.ts';
@@ -27,15 +27,15 @@ import { inParts } from './etcd/catch-up.ts';
 import type { CopiedLog } from './etcd/copied-log.ts';
 import { copyLog } from './etcd/etcd-log.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd/etcd-options.ts';
-import { checkFitsCluster, limitAfterMove } from './move-limits.ts';
+import { checkFitsCluster, limitAfterMigration } from './move-limits.ts';
 
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_ENTRIES = 4096;
 /** Appends are blocked once at most this many positions remain, so that other threads wait only briefly. */
-const CLOSE_POSITIONS = 1000;
+const FINAL_POSITIONS_MAX = 1000;
 const LOCKED_MS = 0.05;
 /** The retry interval while etcd does not respond to the final step. */
-const ASK_MS = 100;
+const RETRY_MS = 100;
 /** Placeholders for positions without an entry. The cluster stores both in the same way. */
 const JUNK: ClusterEntry = {
   kind: EntryKind.SYSTEM,
@@ -50,7 +50,7 @@ const TRIMMED: ClusterEntry = { ...JUNK };
  * Returns whether the directory has a store whose migration is not known to be complete. Throws if the
  * store may have been migrated to a different prefix.
  */
-export function isStillIn(directory: string, etcd: EtcdOptions): boolean {
+export function needsMigration(directory: string, etcd: EtcdOptions): boolean {
   const { prefix } = checkEtcdOptions(etcd);
   return hasStore(directory) && !new StoreMove(directory, prefix).isOver;
 }
@@ -73,7 +73,7 @@ export async function migrate(
   // Another process may have migrated the store while this process waited for the directory's lock.
   if (store?.isOver !== true) {
     checkSequencer(client);
-    await copyLog(etcd, store?.name ?? randomUUID(), (copy) => move(log, copy, store));
+    await copyLog(etcd, store?.name ?? randomUUID(), (copy) => copyAndComplete(log, copy, store));
     store?.finish();
   }
   // Storage units may have been added since the log was opened.
@@ -81,10 +81,10 @@ export async function migrate(
   return { ...next, storageUnits };
 }
 
-async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise<void> {
+async function copyAndComplete(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise<void> {
   const { client, holds } = log;
   const { counters, sequencer, sizes, threads } = client.memory;
-  const logBytes = limitAfterMove(client.memory);
+  const logBytes = limitAfterMigration(client.memory);
   const { trims } = counters.sum();
   let held = sequencer.trimMark();
   holds.hold(held);
@@ -113,7 +113,7 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
     };
     // Stop early if threads append faster than the copy proceeds. Otherwise the hold would fill the log.
     let before = Number.POSITIVE_INFINITY;
-    for (let left = client.tail() - next; left > CLOSE_POSITIONS && left < before; ) {
+    for (let left = client.tail() - next; left > FINAL_POSITIONS_MAX && left < before; ) {
       await copyTo(client.tail());
       before = left;
       left = client.tail() - next;
@@ -125,14 +125,14 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
       // The check scans the log while all writers wait, so it runs only if there has been a trim.
       if (counters.sum().trims !== trims) await log.run(checkNoneTrimmedSince(client, trimmed));
       const { entryBytesMax, backpointers } = sizes;
-      const processesBefore = processOf(threads.numbered());
+      const processesBefore = processOf(threads.lastIncarnation());
       const chains = client.map.active.extents.length;
       const shape = { logBytes, entryBytesMax, backpointers, chains, processesBefore };
       // A log that is closing releases its directory without waiting for etcd, so it must not start this
       // step.
       if (threads.closed()) throw new TangoError('ERR_CLOSED', 'the log is closed');
       store?.begin();
-      await copy.complete(shape, first, () => log.run(pause(ASK_MS)));
+      await copy.complete(shape, first, () => log.run(pause(RETRY_MS)));
     } catch (error) {
       // A closing log may no longer own the directory. The marker then stays, and the next open asks the
       // cluster.
@@ -195,7 +195,7 @@ function* entriesFrom(
 }
 
 function* entryAt(client: LogClient, position: Position): Procedure<ClusterEntry> {
-  const look = new Look(client);
+  const look = new PositionReader(client);
   for (;;) {
     const found = look.read(position, copyEntry);
     if (found === 'junk') return JUNK;

@@ -21,15 +21,15 @@ const POSITIONS_SHARE = 15 / 16;
  * that is larger. Throws ERR_INVALID_ARGUMENT if `logBytes` is below the recorded limit, because the
  * migrated log could not be opened with that option.
  */
-export function limitAfterMove({ sizes, sharedFile }: LogMemory): number {
+export function limitAfterMigration({ sizes, sharedFile }: LogMemory): number {
   if (!sizes.hasWindow) return sizes.logBytes;
   const file = sharedDiskFile(() => sharedFile.descriptor());
-  const remembered = limitOf(readHeader(file, STORE_NAME).shape);
-  if (Number.isFinite(remembered) && sizes.logBytes < remembered) {
-    const range = `at least the store's limit, ${remembered}, for a migration to etcd`;
+  const storedLimit = limitOf(readHeader(file, STORE_NAME).shape);
+  if (Number.isFinite(storedLimit) && sizes.logBytes < storedLimit) {
+    const range = `at least the store's limit, ${storedLimit}, for a migration to etcd`;
     throw invalid('logBytes', sizes.logBytes, range);
   }
-  return Math.max(remembered, sizes.logBytes);
+  return Math.max(storedLimit, sizes.logBytes);
 }
 
 /** Throws ERR_LOG_FULL unless the entries from `first` on fit into the memory of a process in a cluster. */

@@ -8,7 +8,7 @@ import { within } from '../../shared-memory/testing/within.ts';
 import { Tango } from '../tango.ts';
 import { openLight } from '../testing/in-thread-log.ts';
 import type { Dashboard, DashboardOptions } from './dashboard.ts';
-import type { LogFigures } from './log-figures.ts';
+import type { DashboardStats } from './log-figures.ts';
 
 const DEADLINE_MS = 10_000;
 const SMALL = { logBytes: 1024 * 1024, entryBytesMax: 4096, attachMax: 4 };
@@ -23,13 +23,17 @@ dashboards.before.each(async () => {
 });
 dashboards.after.each(() => within(DEADLINE_MS, 'a close', tango.close()));
 
-interface Asked {
+interface RequestOptions {
   readonly path?: string;
   readonly method?: string;
   readonly host?: string;
 }
 
-async function ask({ path = '/', method = 'GET', host }: Asked): Promise<IncomingMessage> {
+async function send({
+  path = '/',
+  method = 'GET',
+  host,
+}: RequestOptions): Promise<IncomingMessage> {
   const headers = host === undefined ? {} : { host };
   const url = new URL(path, dashboard.url);
   const answer = new Promise<IncomingMessage>((resolve, reject) => {
@@ -46,7 +50,7 @@ async function textOf(response: IncomingMessage): Promise<string> {
 
 /** Returns the first event of an endless stream. */
 async function firstEvent(path: string): Promise<unknown> {
-  const response = await ask({ path });
+  const response = await send({ path });
   assert.is(response.headers['content-type'], 'text/event-stream');
   let text = '';
   for await (const part of response.setEncoding('utf8')) {
@@ -67,14 +71,14 @@ async function failed(options: unknown): Promise<TangoError> {
 
 dashboards('times one append in 64', async () => {
   for (let i = 0; i < 2 * 64; i++) await tango.log.append(new Uint8Array(8));
-  const { totals } = (await firstEvent('/figures')) as LogFigures;
+  const { totals } = (await firstEvent('/figures')) as DashboardStats;
   assert.is(totals.timedAppends, 2);
   assert.ok(totals.timedAppendNs > 0);
 });
 
 dashboards('shows the contents of the log', async () => {
   for (let i = 0; i < 10; i++) await tango.log.append(new Uint8Array(8));
-  const figures = (await firstEvent('/figures')) as LogFigures;
+  const figures = (await firstEvent('/figures')) as DashboardStats;
   assert.is(figures.tail, 10);
   assert.equal(figures.tape.last, new Array(10).fill('entry'));
   assert.equal(figures.ranges[0].extents, [{ chain: [0, 1], start: 0 }]);
@@ -86,7 +90,7 @@ dashboards('shows the contents of the log', async () => {
 });
 
 dashboards('its content security policy allows only its own script and style', async () => {
-  const response = await ask({});
+  const response = await send({});
   const policy = String(response.headers['content-security-policy']);
   assert.match(policy, /^default-src 'none';/);
   assert.not.match(policy, /unsafe|\*|http/);
@@ -101,7 +105,7 @@ dashboards('its content security policy allows only its own script and style', a
   assert.is(response.headers['access-control-allow-origin'], undefined);
 });
 
-const REFUSED: Readonly<Record<string, readonly [Asked, status: number]>> = {
+const REJECTED: Readonly<Record<string, readonly [RequestOptions, status: number]>> = {
   'another path': [{ path: '/figures/' }, 404],
   'a path with a query': [{ path: '/?a' }, 404],
   'another method': [{ method: 'POST' }, 405],
@@ -110,9 +114,9 @@ const REFUSED: Readonly<Record<string, readonly [Asked, status: number]>> = {
   'a host that merely ends with localhost': [{ host: 'example-localhost' }, 403],
 };
 
-for (const [what, [asked, status]] of Object.entries(REFUSED)) {
+for (const [what, [requestOptions, status]] of Object.entries(REJECTED)) {
   dashboards(`rejects ${what}`, async () => {
-    const response = await ask(asked);
+    const response = await send(requestOptions);
     assert.is(response.statusCode, status);
     assert.is((await textOf(response)).split('\n').length, 2);
   });
@@ -120,7 +124,7 @@ for (const [what, [asked, status]] of Object.entries(REFUSED)) {
 
 dashboards('accepts every loopback host name', async () => {
   for (const host of ['localhost', 'localhost:1', '127.0.0.1:8080', '[::1]:80', 'a.localhost']) {
-    const response = await ask({ host });
+    const response = await send({ host });
     assert.is(response.statusCode, 200, host);
     response.resume();
   }
@@ -136,7 +140,7 @@ dashboards('rejects a port that is in use, and invalid options', async () => {
 });
 
 dashboards('closes with the log, and ends its event streams', async () => {
-  const response = await ask({ path: '/figures' });
+  const response = await send({ path: '/figures' });
   const ended = textOf(response).catch((error: NodeJS.ErrnoException) => error.code);
   await tango.close();
   await within(DEADLINE_MS, 'the end of the events', ended);
@@ -154,7 +158,7 @@ dashboards('rejects if the log is closed during startup', async () => {
 
 dashboards('neither the server nor a viewer keeps the process alive', async () => {
   const held = () => process.getActiveResourcesInfo().filter((one) => /TCP/.test(one)).length;
-  const response = await ask({ path: '/events' });
+  const response = await send({ path: '/events' });
   // The only active handle is the test's end of the connection.
   assert.is(held(), 1);
   response.destroy();

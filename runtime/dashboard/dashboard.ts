@@ -20,11 +20,11 @@ import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { checkInteger, checkKeys } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { apart, performance, unheldDelay } from '../../shared-memory/real-time.ts';
-import { inTurns } from '../log/turns.ts';
+import { inRootContext, performance, unrefDelay } from '../../shared-memory/real-time.ts';
+import { timeSliced } from '../log/turns.ts';
 import type { Html } from './html.ts';
-import { type FiguresSource, type LogFigures, Viewers } from './log-figures.ts';
-import { PAGE_POLICY, page, stillPage } from './page.ts';
+import { type DashboardStats, type StatsSource, Viewers } from './log-figures.ts';
+import { PAGE_POLICY, page, staticPage } from './page.ts';
 import { type ObjectPanels, panels } from './panels.ts';
 
 /** The loopback address, which no other machine can reach. */
@@ -33,7 +33,7 @@ const PORT_MAX = 65_535;
 const VIEWERS_MAX = 16;
 const SECRET_BYTES = 16;
 /** How long a page request waits for the object panels. After that, they arrive with the page's events. */
-const LOOK_MS_MAX = 1000;
+const REFRESH_MS_MAX = 1000;
 const ENTRIES = '/entries?';
 const HOST = /^(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
 const HEADERS = {
@@ -83,14 +83,14 @@ export interface ObjectPages {
 /**
  * Starts a dashboard server.
  *
- * @param left Aborted when this thread detaches from the log.
- * @param closed Creates the error to throw if the thread detaches during startup.
+ * @param detached Aborted when this thread detaches from the log.
+ * @param closedError Creates the error to throw if the thread detaches during startup.
  */
 export async function openDashboard(
-  source: Omit<FiguresSource, 'clock'>,
+  source: Omit<StatsSource, 'clock'>,
   options: DashboardOptions,
-  left: AbortSignal,
-  closed: () => TangoError,
+  detached: AbortSignal,
+  closedError: () => TangoError,
   objects?: ObjectPages,
 ): Promise<Dashboard> {
   checkKeys('dashboard', options, ['port']);
@@ -106,18 +106,18 @@ export async function openDashboard(
   server.unref();
   let ended: Promise<void> | undefined;
   const close = (): Promise<void> => {
-    ended ??= apart(async () => {
+    ended ??= inRootContext(async () => {
       server.close().closeAllConnections();
       await once(server, 'close');
     });
-    left.removeEventListener('abort', close);
-    return inTurns(ended);
+    detached.removeEventListener('abort', close);
+    return timeSliced(ended);
   };
-  if (left.aborted) {
+  if (detached.aborted) {
     await close();
-    throw closed();
+    throw closedError();
   }
-  left.addEventListener('abort', close);
+  detached.addEventListener('abort', close);
   const url = `http://${ADDRESS}:${(server.address() as AddressInfo).port}/`;
   const dashboard = { url, dataUrl: `${url}${secret}/`, close, [Symbol.asyncDispose]: close };
   // A non-enumerable property keeps the secret out of logs that print the whole object.
@@ -125,7 +125,7 @@ export async function openDashboard(
 }
 
 export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?: string): Server {
-  const allPanels = (figures: LogFigures, showsData: boolean) => ({
+  const allPanels = (figures: DashboardStats, showsData: boolean) => ({
     ...panels(figures),
     ...objects?.panels(showsData),
   });
@@ -139,9 +139,9 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
   const data = encodedOnce((figures) => JSON.stringify(figures));
   const server = createServer((request, response) => {
     if (!HOST.test(request.headers.host ?? '')) {
-      return refuse(response, 403, 'only localhost and loopback addresses are allowed');
+      return sendError(response, 403, 'only localhost and loopback addresses are allowed');
     }
-    if (request.method !== 'GET') return refuse(response, 405, 'only GET is allowed');
+    if (request.method !== 'GET') return sendError(response, 405, 'only GET is allowed');
     const { path, showsData } = routeOf(request.url ?? '', secret);
     if (path === '/events') return stream(viewers, response, showsData ? dataEvents : events);
     if (path === '/figures') return stream(viewers, response, data);
@@ -149,16 +149,16 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
       return sendPage(response, async () => {
         await Promise.race([
           objects?.look(),
-          unheldDelay(LOOK_MS_MAX, new AbortController().signal),
+          unrefDelay(REFRESH_MS_MAX, new AbortController().signal),
         ]);
         return page(allPanels(viewers.now(), showsData));
       });
     }
     if (showsData && objects !== undefined && path.startsWith(ENTRIES)) {
       const query = new URLSearchParams(path.slice(ENTRIES.length));
-      return sendPage(response, async () => stillPage(await objects.entries(query)));
+      return sendPage(response, async () => staticPage(await objects.entries(query)));
     }
-    refuse(response, 404, 'not found: try /, /events or /figures');
+    sendError(response, 404, 'not found: try /, /events or /figures');
   });
   server.on('connection', (socket) => socket.unref());
   // Accepting a connection can fail, for example when file descriptors run out. That must not crash the
@@ -175,7 +175,7 @@ function routeOf(url: string, secret: string | undefined): { path: string; shows
   return { path: showsData ? url.slice(wanted.length - 1) : url, showsData };
 }
 
-function refuse(response: ServerResponse, status: number, why: string): void {
+function sendError(response: ServerResponse, status: number, why: string): void {
   const allow = status === 405 ? { Allow: 'GET' } : {};
   response.writeHead(status, { ...HEADERS, ...allow, 'Content-Type': 'text/plain; charset=utf-8' });
   response.end(`${why}\n`);
@@ -187,18 +187,18 @@ async function sendPage(response: ServerResponse, make: () => Promise<string>): 
     text = await make();
   } catch (error) {
     const isMissing = error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
-    if (isMissing) return refuse(response, 404, error.message);
-    return refuse(response, 500, `the log cannot be shown: ${(error as Error).message}`);
+    if (isMissing) return sendError(response, 404, error.message);
+    return sendError(response, 500, `the log cannot be shown: ${(error as Error).message}`);
   }
   response.writeHead(200, { ...HEADERS, 'Content-Type': 'text/html; charset=utf-8' });
   response.end(text);
 }
 
-type Encoder = (figures: LogFigures) => string;
+type Encoder = (figures: DashboardStats) => string;
 
 function stream(viewers: Viewers, response: ServerResponse, encode: Encoder): void {
   if (viewers.count >= VIEWERS_MAX)
-    return refuse(response, 503, `too many viewers: max=${VIEWERS_MAX}`);
+    return sendError(response, 503, `too many viewers: max=${VIEWERS_MAX}`);
   response.writeHead(200, { ...HEADERS, 'Content-Type': 'text/event-stream' });
   const leave = viewers.add({
     show(figures) {
@@ -212,7 +212,7 @@ function stream(viewers: Viewers, response: ServerResponse, encode: Encoder): vo
 
 /** Caches the encoding of the latest sample, so that it is computed once for all viewers. */
 function encodedOnce(encode: Encoder): Encoder {
-  let last: LogFigures | undefined;
+  let last: DashboardStats | undefined;
   let text = '';
   return (figures) => {
     if (figures !== last) text = encode(figures);

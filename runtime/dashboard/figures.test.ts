@@ -8,10 +8,10 @@ import { firstProjection, type Projection, ProjectionMap } from '../../actors/pr
 import { within } from '../../shared-memory/testing/within.ts';
 import { dashboardServer } from './dashboard.ts';
 import { html } from './html.ts';
-import { changesSince, describeChange, describeTenants } from './log-changes.ts';
-import { FiguresReader, Viewers } from './log-figures.ts';
+import { changesSince, describeChange, describeRoles } from './log-changes.ts';
+import { StatsReader, Viewers } from './log-figures.ts';
 import { panels } from './panels.ts';
-import { percent, short, shortBytes, shortTime } from './shown-figures.ts';
+import { formatShort, percent, shortBytes, shortTime } from './shown-figures.ts';
 import { readTape } from './tape.ts';
 
 const figures = suite('figures of the dashboard');
@@ -90,8 +90,8 @@ figures('describes the changes between two projections', () => {
   layoutStore.propose(next);
   assert.equal(changesSince(layoutStore, 1, 2), [said]);
   assert.equal(changesSince(layoutStore, 2, 2), []);
-  assert.is(describeTenants({ roles: ['sequencer'], units: [0, 3] }), 'sequencer, units 0, 3');
-  assert.is(describeTenants({ roles: [], units: [] }), 'idle');
+  assert.is(describeRoles({ roles: ['sequencer'], units: [0, 3] }), 'sequencer, units 0, 3');
+  assert.is(describeRoles({ roles: [], units: [] }), 'idle');
 });
 
 figures('computes rates between two samples, and reports an actor thread that exited', () => {
@@ -99,7 +99,7 @@ figures('computes rates between two samples, and reports an actor thread that ex
   let ms = 0;
   const link = { thread: 2 };
   const thread = memory.threads.claim(0, 1);
-  const reader = new FiguresReader({ memory, link, clock: { now: () => ms } });
+  const reader = new StatsReader({ memory, link, clock: { now: () => ms } });
   assert.equal(reader.read().history, []);
   memory.sequencer.setTail(100);
   memory.threads.markExited(thread, memory.threads.incarnation(thread));
@@ -120,14 +120,14 @@ figures('identifies the gateway thread of a cluster', () => {
   memory.layoutStore.propose(FIRST);
   for (const thread of [0, 1, 2, 3, 4]) memory.threads.claim(thread, thread + 1);
   const link = { thread: 3 };
-  const { threads } = new FiguresReader({ memory, link, clock: { now: () => 0 } }).read();
+  const { threads } = new StatsReader({ memory, link, clock: { now: () => 0 } }).read();
   const roles = threads.map((thread) => thread.roles.join());
   assert.equal(roles.slice(1), ['gateway', 'housekeeper', 'owner', 'attached']);
 });
 
 figures('shows an empty log', () => {
   const link = { thread: 2 };
-  const reader = new FiguresReader({ memory: emptyLog(), link, clock: { now: () => 0 } });
+  const reader = new StatsReader({ memory: emptyLog(), link, clock: { now: () => 0 } });
   const all = panels(reader.read());
   assert.match(all.tape, /The log is empty/);
   assert.not.match(Object.values(all).join(''), /NaN|undefined|Infinity/);
@@ -158,7 +158,7 @@ figures('escapes text in HTML', () => {
 });
 
 figures('rounds numbers to three significant digits', () => {
-  assert.equal([0, 1.234, 999.6, 12_345].map(short), ['0', '1.2', '1 K', '12.3 K']);
+  assert.equal([0, 1.234, 999.6, 12_345].map(formatShort), ['0', '1.2', '1 K', '12.3 K']);
   assert.equal([0, 0.4, 999_600, 2e12].map(shortTime), ['–', '0.4 ns', '1 ms', '2,000 s']);
   assert.equal([0, 1500, 33_100_000].map(shortBytes), ['0 B', '1.5 kB', '33.1 MB']);
   assert.equal([0, 0.001, 0.5, 0.999, 1].map(percent), ['0 %', '< 1 %', '50 %', '> 99 %', '100 %']);

@@ -3,7 +3,7 @@ import type { UnitId } from '../../actors/actor-ids.ts';
 import type { LayoutStore } from '../../actors/layout-store.ts';
 import { NO_SEQUENCER, type Projection } from '../../actors/projection.ts';
 
-export interface Tenants {
+export interface ThreadRoles {
   /** Any of `sequencer`, `housekeeper`, `journal`, `gateway`, `owner` and `attached`. */
   readonly roles: readonly string[];
   readonly units: readonly UnitId[];
@@ -33,8 +33,8 @@ export function describeChange(before: Projection, after: Projection): string {
   const gone = [...old].filter((unit) => !now.has(unit));
   const added = [...now].filter((unit) => !old.has(unit));
   const parts = [
-    ...(gone.length > 0 ? [`without ${nameUnits(gone)}`] : []),
-    ...(added.length > 0 ? [`with ${nameUnits(added)}`] : []),
+    ...(gone.length > 0 ? [`without ${formatUnits(gone)}`] : []),
+    ...(added.length > 0 ? [`with ${formatUnits(added)}`] : []),
   ];
   if (after.sequencer !== before.sequencer || after.sequencerSince !== before.sequencerSince) {
     parts.push(after.sequencer === NO_SEQUENCER ? 'without a sequencer' : 'a new sequencer');
@@ -51,11 +51,11 @@ export function describeChange(before: Projection, after: Projection): string {
 }
 
 /** Describes a thread's roles, such as `sequencer, units 0, 1`. */
-export function describeTenants({ roles, units: served }: Tenants): string {
-  return [...roles, ...(served.length > 0 ? [nameUnits(served)] : [])].join(', ') || 'idle';
+export function describeRoles({ roles, units: served }: ThreadRoles): string {
+  return [...roles, ...(served.length > 0 ? [formatUnits(served)] : [])].join(', ') || 'idle';
 }
 
-export function nameUnits(list: readonly number[]): string {
+export function formatUnits(list: readonly number[]): string {
   return `${list.length === 1 ? 'unit' : 'units'} ${list.join(', ')}`;
 }
 

@@ -1,18 +1,18 @@
 /** Samples the dashboard's statistics from shared memory, without locks or messages. */
-import { homeIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
+import { hostIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { LatestProjection } from '../../actors/layout-store.ts';
 import { knowsTail, type LogMemory, tailOf } from '../../actors/log-memory.ts';
 import { gatewayThread, journalThread } from '../../actors/placement.ts';
 import { NO_SEQUENCER, type ProjectionMap, type Range } from '../../actors/projection.ts';
 import type { ThreadCounter } from '../../actors/thread-counters.ts';
 import type { CounterValues } from '../../shared-memory/counters.ts';
-import { unheldDelay } from '../../shared-memory/real-time.ts';
+import { unrefDelay } from '../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import { isSealed } from '../recovery/repair.ts';
 import { difference, type UnitStats, unitStats } from '../stats/tango-stats.ts';
-import { CHANGES_MAX, changesSince, describeTenants, type Tenants } from './log-changes.ts';
+import { CHANGES_MAX, changesSince, describeRoles, type ThreadRoles } from './log-changes.ts';
 import { type LogSize, readLogSize } from './log-size.ts';
 import { readTape, type Tape } from './tape.ts';
 
@@ -28,7 +28,7 @@ export type Rates = Readonly<Record<ThreadCounter | 'positions' | 'trimmed', num
   readonly appendNs: number;
 };
 
-export interface ThreadFigures extends Tenants {
+export interface DashboardThread extends ThreadRoles {
   readonly thread: ThreadIndex;
   /** Increases with each new thread, so a different value means that the thread was replaced. */
   readonly incarnation: number;
@@ -45,10 +45,10 @@ interface LogChange {
 }
 
 /** The version of the JSON statistics. A client such as `tangolog top` may be from another release. */
-export const FIGURES_FORMAT = 2;
+export const STATS_FORMAT = 2;
 
-export interface LogFigures {
-  readonly format: typeof FIGURES_FORMAT;
+export interface DashboardStats {
+  readonly format: typeof STATS_FORMAT;
   readonly tail: number;
   readonly decidedMark: number;
   /** All positions below this mark are durable. Undefined if the log is not on disk. */
@@ -66,7 +66,7 @@ export interface LogFigures {
   readonly units: readonly UnitStats[];
   readonly newUnits: readonly UnitId[];
   readonly spareUnits: number;
-  readonly threads: readonly ThreadFigures[];
+  readonly threads: readonly DashboardThread[];
   readonly moreThreads: number;
   readonly totals: Readonly<Record<ThreadCounter, number>>;
   /** The rates of recent samples, oldest first. Empty in the first sample. */
@@ -74,32 +74,32 @@ export interface LogFigures {
   readonly changes: readonly LogChange[];
 }
 
-interface Look {
+interface Sample {
   readonly ms: number;
   readonly tail: number;
   readonly trimMark: number;
   readonly counted: ReadonlyMap<ThreadIndex, CounterValues<ThreadCounter>>;
   readonly totals: CounterValues<ThreadCounter>;
-  readonly tenants: readonly ThreadFigures[];
+  readonly tenants: readonly DashboardThread[];
 }
 
-export interface FiguresSource {
+export interface StatsSource {
   readonly memory: LogMemory;
   readonly link: Pick<MailboxLink, 'thread'>;
   readonly clock: { now(): number };
 }
 
-export class FiguresReader {
-  readonly #source: FiguresSource;
+export class StatsReader {
+  readonly #source: StatsSource;
   readonly #projection: LatestProjection;
   readonly #history: Rates[] = [];
   readonly #changes: { readonly ms: number | undefined; readonly what: string }[];
   /** When each unit was first seen. Units that predate the first viewer never count as new. */
   readonly #seenMs = new Map<UnitId, number>();
   #epoch: number;
-  #before: Look | undefined;
+  #before: Sample | undefined;
 
-  constructor(source: FiguresSource) {
+  constructor(source: StatsSource) {
     this.#source = source;
     const { layoutStore } = source.memory;
     this.#projection = new LatestProjection(layoutStore);
@@ -108,19 +108,19 @@ export class FiguresReader {
     this.#changes = earlier.map((what) => ({ ms: undefined, what }));
   }
 
-  read(): LogFigures {
+  read(): DashboardStats {
     const { memory, clock } = this.#source;
     const map = this.#projection.map();
     const { sequencer, unitCount } = memory;
     const tail = tailOf(memory, map);
-    const look = this.#look(map, tail, clock.now());
-    this.#noteChanges(look, map.epoch);
+    const sample = this.#sample(map, tail, clock.now());
+    this.#recordChanges(sample, map.epoch);
     const { ranges } = map.projection;
     const units = map.units();
-    const seenMs = this.#history.length === 0 ? Number.NEGATIVE_INFINITY : look.ms;
+    const seenMs = this.#history.length === 0 ? Number.NEGATIVE_INFINITY : sample.ms;
     for (const unit of units) if (!this.#seenMs.has(unit)) this.#seenMs.set(unit, seenMs);
     return {
-      format: FIGURES_FORMAT,
+      format: STATS_FORMAT,
       tail,
       decidedMark: Math.min(tail, sequencer.decidedMark()),
       durableMark: memory.capabilities.hasDurableMark
@@ -134,27 +134,27 @@ export class FiguresReader {
       ranges: ranges.slice(-RANGES_MAX),
       earlierRanges: Math.max(0, ranges.length - RANGES_MAX),
       units: units.map((unit) => unitStats(memory, unit)),
-      newUnits: [...this.#seenMs].filter(([, ms]) => look.ms - ms < NEW_MS).map(([unit]) => unit),
+      newUnits: [...this.#seenMs].filter(([, ms]) => sample.ms - ms < NEW_MS).map(([unit]) => unit),
       spareUnits: unitCount - units.length,
-      threads: look.tenants.slice(0, THREADS_MAX),
-      moreThreads: Math.max(0, look.tenants.length - THREADS_MAX),
-      totals: look.totals,
+      threads: sample.tenants.slice(0, THREADS_MAX),
+      moreThreads: Math.max(0, sample.tenants.length - THREADS_MAX),
+      totals: sample.totals,
       history: [...this.#history],
       changes: this.#changes.toReversed().map(({ ms, what }) => ({
-        secondsAgo: ms === undefined ? undefined : (look.ms - ms) / 1000,
+        secondsAgo: ms === undefined ? undefined : (sample.ms - ms) / 1000,
         what,
       })),
     };
   }
 
-  #look(map: ProjectionMap, tail: number, ms: number): Look {
+  #sample(map: ProjectionMap, tail: number, ms: number): Sample {
     const { memory, link } = this.#source;
     const { threads, counters, sequencer } = memory;
     const before = this.#before;
     const seconds = before === undefined ? 0 : Math.max(0.001, (ms - before.ms) / 1000);
-    const tenantsOf = tenantsIn(memory, map);
+    const rolesOf = rolesIn(memory, map);
     const counted = new Map<ThreadIndex, CounterValues<ThreadCounter>>();
-    const tenants: ThreadFigures[] = [];
+    const tenants: DashboardThread[] = [];
     for (let thread = 0; thread < threads.count; thread++) {
       const state = threads.state(thread);
       if (state === ThreadState.FREE) continue;
@@ -164,34 +164,34 @@ export class FiguresReader {
         thread,
         incarnation: threads.incarnation(thread),
         isAlive: state === ThreadState.ALIVE,
-        ...tenantsOf(thread),
+        ...rolesOf(thread),
         isThis: thread === link.thread,
         rates: threadRates(before?.counted.get(thread), now, seconds),
       });
     }
     const trimMark = sequencer.trimMark();
-    const look: Look = { ms, tail, trimMark, counted, totals: counters.sum(), tenants };
+    const sample: Sample = { ms, tail, trimMark, counted, totals: counters.sum(), tenants };
     if (before !== undefined) {
-      this.#history.push(ratesBetween(before, look, seconds));
+      this.#history.push(ratesBetween(before, sample, seconds));
       if (this.#history.length > HISTORY_MAX) this.#history.shift();
     }
-    return look;
+    return sample;
   }
 
-  #noteChanges(look: Look, epoch: number): void {
+  #recordChanges(sample: Sample, epoch: number): void {
     const found: string[] = [];
     for (const before of this.#before?.tenants ?? []) {
       const { thread, incarnation, isAlive } = before;
       // Only actor threads are reported: attached threads may exit at any time.
       if (!isAlive || thread >= this.#source.memory.sizes.actorThreads) continue;
-      const now = look.tenants.find((one) => one.thread === thread);
+      const now = sample.tenants.find((one) => one.thread === thread);
       if (now?.isAlive && now.incarnation === incarnation) continue;
-      found.push(`thread ${thread} exited: ${describeTenants(before)}`);
+      found.push(`thread ${thread} exited: ${describeRoles(before)}`);
     }
     found.push(...changesSince(this.#source.memory.layoutStore, this.#epoch, epoch));
     this.#epoch = epoch;
-    this.#before = look;
-    for (const what of found) this.#changes.push({ ms: look.ms, what });
+    this.#before = sample;
+    for (const what of found) this.#changes.push({ ms: sample.ms, what });
     this.#changes.splice(0, this.#changes.length - CHANGES_MAX);
   }
 }
@@ -200,13 +200,13 @@ function threadRates(
   before: CounterValues<ThreadCounter> | undefined,
   now: CounterValues<ThreadCounter>,
   seconds: number,
-): ThreadFigures['rates'] {
+): DashboardThread['rates'] {
   if (before === undefined) return undefined;
   const rate = (name: ThreadCounter): number => (now[name] - before[name]) / seconds;
   return { appends: rate('appends'), reads: rate('reads'), received: rate('received') };
 }
 
-function ratesBetween(before: Look, now: Look, seconds: number): Rates {
+function ratesBetween(before: Sample, now: Sample, seconds: number): Rates {
   const counted = difference(now.totals, before.totals);
   const { timedAppends, timedAppendNs } = counted;
   const perSecond = Object.entries(counted).map(([name, count]) => [name, count / seconds]);
@@ -224,7 +224,7 @@ function isReconfiguring(memory: LogMemory, map: ProjectionMap): boolean {
   return isSealed({ memory, map }) || !isBuilt;
 }
 
-function tenantsIn({ homes, sizes }: LogMemory, map: ProjectionMap) {
+function rolesIn({ hosts, sizes }: LogMemory, map: ProjectionMap) {
   const { actorThreads } = sizes;
   const places: [role: string, thread: ThreadIndex][] = [
     ['journal', journalThread(sizes)],
@@ -233,10 +233,10 @@ function tenantsIn({ homes, sizes }: LogMemory, map: ProjectionMap) {
     ['owner', actorThreads],
   ];
   if (map.sequencer !== NO_SEQUENCER) {
-    places.unshift(['sequencer', homes.home(homeIndexOf(map.sequencer))]);
+    places.unshift(['sequencer', hosts.hostOf(hostIndexOf(map.sequencer))]);
   }
-  const units = map.units().map((id) => ({ id, home: homes.home(homeIndexOf(unitActor(id))) }));
-  return (thread: ThreadIndex): Tenants => {
+  const units = map.units().map((id) => ({ id, home: hosts.hostOf(hostIndexOf(unitActor(id))) }));
+  return (thread: ThreadIndex): ThreadRoles => {
     if (thread > actorThreads) return { roles: ['attached'], units: [] };
     return {
       roles: places.filter(([, home]) => home === thread).map(([role]) => role),
@@ -245,22 +245,22 @@ function tenantsIn({ homes, sizes }: LogMemory, map: ProjectionMap) {
   };
 }
 
-const LOOK_MS = 1000;
+const SAMPLE_INTERVAL_MS = 1000;
 
 interface Viewer {
-  show(figures: LogFigures): void;
+  show(figures: DashboardStats): void;
   /** Called when sampling has failed. No more samples follow. */
   end(): void;
 }
 
 /** Samples the log once per second for all viewers, and not at all while there are no viewers. */
 export class Viewers {
-  readonly #source: FiguresSource;
+  readonly #source: StatsSource;
   readonly #viewers = new Set<Viewer>();
-  #latest: LogFigures | undefined;
-  #looking: AbortController | undefined;
+  #latest: DashboardStats | undefined;
+  #polling: AbortController | undefined;
 
-  constructor(source: FiguresSource) {
+  constructor(source: StatsSource) {
     this.#source = source;
   }
 
@@ -268,8 +268,8 @@ export class Viewers {
     return this.#viewers.size;
   }
 
-  now(): LogFigures {
-    return this.#latest ?? new FiguresReader(this.#source).read();
+  now(): DashboardStats {
+    return this.#latest ?? new StatsReader(this.#source).read();
   }
 
   /**
@@ -277,24 +277,24 @@ export class Viewers {
    */
   add(viewer: Viewer): () => void {
     this.#viewers.add(viewer);
-    if (this.#latest === undefined) this.#look();
+    if (this.#latest === undefined) this.#poll();
     else viewer.show(this.#latest);
     return () => {
       if (!this.#viewers.delete(viewer) || this.#viewers.size > 0) return;
-      this.#looking?.abort();
+      this.#polling?.abort();
       this.#latest = undefined;
     };
   }
 
-  async #look(): Promise<void> {
-    const looking = new AbortController();
-    this.#looking = looking;
+  async #poll(): Promise<void> {
+    const polling = new AbortController();
+    this.#polling = polling;
     try {
-      const reader = new FiguresReader(this.#source);
-      while (!looking.signal.aborted) {
+      const reader = new StatsReader(this.#source);
+      while (!polling.signal.aborted) {
         this.#latest = reader.read();
         for (const viewer of this.#viewers) viewer.show(this.#latest);
-        await unheldDelay(LOOK_MS, looking.signal);
+        await unrefDelay(SAMPLE_INTERVAL_MS, polling.signal);
       }
     } catch {
       // A dashboard error must not crash the monitored program. The page reports the disconnection.

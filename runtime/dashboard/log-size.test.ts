@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { open } from '../open.ts';
-import { FiguresReader } from './log-figures.ts';
+import { StatsReader } from './log-figures.ts';
 import { panels } from './panels.ts';
 
 const sizes = suite('size of a log in the dashboard');
@@ -31,7 +31,7 @@ for (const [what, options, log, unit] of [
     const entries = Array.from({ length: 24 }, () => new Uint8Array(50_000));
     await Promise.all(entries.map((entry) => tango.log.append(entry)));
     const memory = new LogMemory(tango.handle.buffers);
-    const figures = new FiguresReader({ memory, link: { thread: 0 }, clock: performance }).read();
+    const figures = new StatsReader({ memory, link: { thread: 0 }, clock: performance }).read();
     // Serialize the statistics, as for `tangolog top`.
     const { chains } = panels(JSON.parse(JSON.stringify(figures)));
     assert.match(chains, log);

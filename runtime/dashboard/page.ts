@@ -89,7 +89,7 @@ export function page(panels: Panels): string {
 }
 
 /** Renders a static page with a link back to the dashboard. */
-export function stillPage(content: Html): string {
+export function staticPage(content: Html): string {
   return documentOf(html`<header><h1>tangolog</h1><a href="./">all objects</a></header>
 <main><section class="wide">${content}</section></main>`);
 }

@@ -2,28 +2,28 @@
 import type { Extent, Range } from '../../actors/projection.ts';
 import type { UnitStats } from '../stats/tango-stats.ts';
 import { type Html, html } from './html.ts';
-import { describeTenants } from './log-changes.ts';
-import type { LogFigures, ThreadFigures } from './log-figures.ts';
+import { describeRoles } from './log-changes.ts';
+import type { DashboardStats, DashboardThread } from './log-figures.ts';
 import { type LogSize, unitUsage } from './log-size.ts';
 import {
-  ago,
   COUNTS,
-  counted,
   describeSize,
+  formatAge,
+  formatCount,
+  formatInteger,
+  formatShort,
   percent,
   RATES,
-  short,
   shortBytes,
-  whole,
 } from './shown-figures.ts';
-import { PLACES, type Place, type Tape } from './tape.ts';
+import { POSITION_STATES, type PositionState, type Tape } from './tape.ts';
 
 export type PanelId = 'state' | 'rates' | 'tape' | 'chains' | 'threads' | 'changes';
 
 /** These panels are rendered by tango-objects/, which knows the object classes. */
 export type ObjectPanels = Readonly<Record<'objects' | 'locks' | 'jobs', string>>;
 
-export function panels(figures: LogFigures): Record<PanelId, string> {
+export function panels(figures: DashboardStats): Record<PanelId, string> {
   return {
     state: statePanel(figures).text,
     rates: ratesPanel(figures).text,
@@ -34,30 +34,30 @@ export function panels(figures: LogFigures): Record<PanelId, string> {
   };
 }
 
-function statePanel({ epoch, isReconfiguring, tail, streams }: LogFigures): Html {
+function statePanel({ epoch, isReconfiguring, tail, streams }: DashboardStats): Html {
   const state = isReconfiguring
     ? html`<b class="busy">reconfiguring</b>`
     : html`<b class="well">serving</b>`;
-  return html`${state} epoch ${whole(epoch)} · tail ${whole(tail)} · ${counted(streams, 'stream')}`;
+  return html`${state} epoch ${formatInteger(epoch)} · tail ${formatInteger(tail)} · ${formatCount(streams, 'stream')}`;
 }
 
-function ratesPanel({ history, totals }: LogFigures): Html {
+function ratesPanel({ history, totals }: DashboardStats): Html {
   const now = history.at(-1);
   const charts = RATES.map(({ title, name, show }) => {
     const values = history.map((rates) => rates[name]);
     const value = now === undefined ? '–' : show(now[name]);
-    return html`<div class="chart"><h3>${title}</h3><p><b>${value}</b></p>${curve(values)}
+    return html`<div class="chart"><h3>${title}</h3><p><b>${value}</b></p>${chart(values)}
 <small>peak ${show(Math.max(0, ...values))}</small></div>`;
   });
   const counts = COUNTS.map(([name, title]) => {
-    const rate = now === undefined || now[name] === 0 ? '' : `${short(now[name])}/s`;
-    return html`<div><dt>${title}</dt><dd>${whole(totals[name])} <i>${rate}</i></dd></div>`;
+    const rate = now === undefined || now[name] === 0 ? '' : `${formatShort(now[name])}/s`;
+    return html`<div><dt>${title}</dt><dd>${formatInteger(totals[name])} <i>${rate}</i></dd></div>`;
   });
   return html`<div class="charts">${charts}</div><dl>${counts}</dl>`;
 }
 
 /** Draws a chart of the last minute, with the newest value on the right. */
-function curve(values: readonly number[]): Html {
+function chart(values: readonly number[]): Html {
   const top = Math.max(1, ...values);
   const points = values.map((value, i) => {
     const x = 60 - values.length + i;
@@ -70,25 +70,26 @@ function curve(values: readonly number[]): Html {
 <path class="area" d="${area}"/><path class="line" d="${line}"/></svg>`;
 }
 
-function chainsPanel(figures: LogFigures): Html {
+function chainsPanel(figures: DashboardStats): Html {
   const { ranges, earlierRanges, spareUnits, size } = figures;
   const all = ranges.map((range) => rangeRow(range, figures)).reverse();
-  const earlier = earlierRanges > 0 ? ` ${counted(earlierRanges, 'earlier range')} not shown.` : '';
+  const earlier =
+    earlierRanges > 0 ? ` ${formatCount(earlierRanges, 'earlier range')} not shown.` : '';
   const log = size === undefined ? '' : html`<p>The log: ${describeSize(size)}</p>`;
-  return html`${log}${all}<p><small>${counted(spareUnits, 'spare unit')}.${earlier}</small></p>`;
+  return html`${log}${all}<p><small>${formatCount(spareUnits, 'spare unit')}.${earlier}</small></p>`;
 }
 
 /** Renders a range. For a closed range, shows only the units of its chains. */
-function rangeRow({ from, to, extents }: Range, figures: LogFigures): Html {
+function rangeRow({ from, to, extents }: Range, figures: DashboardStats): Html {
   if (to === undefined) {
     const chains = extents.map((extent) => chainRow(extent, figures));
-    return html`<h3>from ${whole(from)} on</h3>${chains}`;
+    return html`<h3>from ${formatInteger(from)} on</h3>${chains}`;
   }
   const chains = extents.map(({ chain }) => (chain.length === 0 ? 'lost' : chain.join(' → ')));
-  return html`<p><small>from ${whole(from)} to ${whole(to)}:</small> ${chains.join(', ')}</p>`;
+  return html`<p><small>from ${formatInteger(from)} to ${formatInteger(to)}:</small> ${chains.join(', ')}</p>`;
 }
 
-function chainRow({ chain }: Extent, { units, newUnits, threads, size }: LogFigures): Html {
+function chainRow({ chain }: Extent, { units, newUnits, threads, size }: DashboardStats): Html {
   if (chain.length === 0) return html`<p class="chain lost">every replica is lost</p>`;
   const boxes = chain.map((unit, i) => {
     const stats = units.find((one) => one.unit === unit);
@@ -97,12 +98,12 @@ function chainRow({ chain }: Extent, { units, newUnits, threads, size }: LogFigu
     const kind = home?.isAlive ? (newUnits.includes(unit) ? 'unit new' : 'unit') : 'unit dead';
     const arrow = i === 0 ? html`` : html`<span class="arrow">→</span>`;
     return html`${arrow}<span class="${kind}"><b>unit ${unit}</b> <small>${where}</small>
-${full(stats, size)}</span>`;
+${usageBar(stats, size)}</span>`;
   });
   return html`<p class="chain">${boxes}</p>`;
 }
 
-function full(stats: UnitStats | undefined, size: LogSize | undefined): Html {
+function usageBar(stats: UnitStats | undefined, size: LogSize | undefined): Html {
   if (stats === undefined) return html``;
   const usage = unitUsage(stats, size);
   if ('bytes' in usage) return html`<small>${shortBytes(usage.bytes)} in memory</small>`;
@@ -112,34 +113,35 @@ function full(stats: UnitStats | undefined, size: LogSize | undefined): Html {
 <rect width="${width}" height="1"/></svg><small>${percent(share)} full</small>`;
 }
 
-function threadsPanel({ threads, moreThreads }: LogFigures): Html {
+function threadsPanel({ threads, moreThreads }: DashboardStats): Html {
   const rows = threads.map(threadRow);
   const more =
     moreThreads === 0
       ? ''
-      : html`<p class="note"><small>And ${whole(moreThreads)} more.</small></p>`;
+      : html`<p class="note"><small>And ${formatInteger(moreThreads)} more.</small></p>`;
   return html`<table class="threads"><thead><tr><th>thread</th><th>roles</th><th>appends/s</th>
 <th>reads/s</th><th>messages/s</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
 }
 
-function threadRow(figures: ThreadFigures): Html {
+function threadRow(figures: DashboardThread): Html {
   const { thread, isAlive, isThis, rates } = figures;
-  const what = `${describeTenants(figures)}${isThis ? ' (serves this page)' : ''}`;
-  const cell = (value = 0): Html => html`<td>${value === 0 ? '' : short(value)}</td>`;
+  const what = `${describeRoles(figures)}${isThis ? ' (serves this page)' : ''}`;
+  const cell = (value = 0): Html => html`<td>${value === 0 ? '' : formatShort(value)}</td>`;
   const ended = isAlive ? '' : 'exited: ';
   return html`<tr class="${isAlive ? '' : 'dead'}"><td>${thread}</td><td>${ended}${what}</td>
 ${cell(rates?.appends)}${cell(rates?.reads)}${cell(rates?.received)}</tr>`;
 }
 
-function changesPanel({ changes }: LogFigures): Html {
+function changesPanel({ changes }: DashboardStats): Html {
   if (changes.length === 0) return html`<p><small>no events since the log was opened</small></p>`;
   const rows = changes.map(
-    ({ secondsAgo, what }) => html`<li><small>${ago(secondsAgo)}</small><span>${what}</span></li>`,
+    ({ secondsAgo, what }) =>
+      html`<li><small>${formatAge(secondsAgo)}</small><span>${what}</span></li>`,
   );
   return html`<ul>${rows}</ul>`;
 }
 
-const PLACE_NAMES: Readonly<Record<Place, string>> = {
+const STATE_NAMES: Readonly<Record<PositionState, string>> = {
   entry: 'entries',
   junk: 'junk',
   open: 'unwritten',
@@ -149,24 +151,25 @@ const PLACE_NAMES: Readonly<Record<Place, string>> = {
 const TAPE_HEIGHT = 20;
 
 /** Draws the log as a tape that shows the state of its positions, with a legend. */
-function tapePanel({ tape, decidedMark, durableMark }: LogFigures): Html {
+function tapePanel({ tape, decidedMark, durableMark }: DashboardStats): Html {
   const { from, to, last } = tape;
-  if (from === to) return html`<p>The log is empty: everything below ${whole(to)} is trimmed.</p>`;
-  const disk = durableMark === undefined ? '' : `, durable below ${whole(durableMark)}`;
+  if (from === to)
+    return html`<p>The log is empty: everything below ${formatInteger(to)} is trimmed.</p>`;
+  const disk = durableMark === undefined ? '' : `, durable below ${formatInteger(durableMark)}`;
   return html`${overview(tape, durableMark)}
-<p class="ends"><small>${whole(from)}, the trim mark</small><small>${whole(to)}, the tail</small></p>
+<p class="ends"><small>${formatInteger(from)}, the trim mark</small><small>${formatInteger(to)}, the tail</small></p>
 <h3>The last ${last.length} positions</h3>${positions(last)}
 <p class="legend">${legend(tape)}</p>
-<p><small>Decided below ${whole(decidedMark)}${disk}.</small></p>`;
+<p><small>Decided below ${formatInteger(decidedMark)}${disk}.</small></p>`;
 }
 
 function overview({ from, to, cells }: Tape, durableMark: number | undefined): Html {
-  const paths = PLACES.map((place) => {
+  const paths = POSITION_STATES.map((place) => {
     const parts = cells.map((cell, i) => {
       const count = cell[place];
       if (count === undefined) return '';
-      const all = sumOf(cell, PLACES);
-      const bottom = sumOf(cell, PLACES.slice(0, PLACES.indexOf(place)));
+      const all = sumOf(cell, POSITION_STATES);
+      const bottom = sumOf(cell, POSITION_STATES.slice(0, POSITION_STATES.indexOf(place)));
       const top = TAPE_HEIGHT * (1 - (bottom + count) / all);
       return `M${i} ${top.toFixed(1)}h1v${((TAPE_HEIGHT * count) / all).toFixed(1)}h-1z`;
     });
@@ -177,15 +180,15 @@ function overview({ from, to, cells }: Tape, durableMark: number | undefined): H
   const disk = html`<rect class="disk" y="${TAPE_HEIGHT + 1}" width="${width}" height="2"/>`;
   const box = `0 0 ${cells.length} ${TAPE_HEIGHT + 3}`;
   return html`<svg class="tape" viewBox="${box}" preserveAspectRatio="none"
-role="img" aria-label="the log from ${whole(from)} to ${whole(to)}">${paths}${disk}</svg>`;
+role="img" aria-label="the log from ${formatInteger(from)} to ${formatInteger(to)}">${paths}${disk}</svg>`;
 }
 
-function sumOf(cell: Tape['cells'][number], places: readonly Place[]): number {
+function sumOf(cell: Tape['cells'][number], places: readonly PositionState[]): number {
   return places.reduce((sum, one) => sum + (cell[one] ?? 0), 0);
 }
 
-function positions(last: readonly Place[]): Html {
-  const paths = PLACES.map((place) => {
+function positions(last: readonly PositionState[]): Html {
+  const paths = POSITION_STATES.map((place) => {
     const parts = last.map((one, i) => (one === place ? `M${i} 0h.8v1h-.8z` : ''));
     return html`<path class="${place}" d="${parts.join('')}"/>`;
   });
@@ -194,11 +197,13 @@ role="img" aria-label="the last positions">${paths}</svg>`;
 }
 
 function legend({ cells }: Tape): readonly Html[] {
-  const sums = PLACES.map((place) => cells.reduce((sum, cell) => sum + (cell[place] ?? 0), 0));
+  const sums = POSITION_STATES.map((place) =>
+    cells.reduce((sum, cell) => sum + (cell[place] ?? 0), 0),
+  );
   const all = sums.reduce((sum, one) => sum + one, 0);
-  return PLACES.flatMap((place, i) => {
+  return POSITION_STATES.flatMap((place, i) => {
     if (sums[i] === 0 && place === 'lost') return [];
     const share = sums[i] === 0 ? '' : ` ${percent(sums[i] / all)}`;
-    return [html`<span><i class="${place}"></i>${PLACE_NAMES[place]}${share}</span> `];
+    return [html`<span><i class="${place}"></i>${STATE_NAMES[place]}${share}</span> `];
   });
 }

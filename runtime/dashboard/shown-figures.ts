@@ -10,11 +10,11 @@ interface ShownRate {
 }
 
 export const RATES: readonly ShownRate[] = [
-  { title: 'Appends', name: 'positions', show: (value) => `${short(value)}/s` },
+  { title: 'Appends', name: 'positions', show: (value) => `${formatShort(value)}/s` },
   { title: 'Append time', name: 'appendNs', show: shortTime },
-  { title: 'Reads', name: 'reads', show: (value) => `${short(value)}/s` },
+  { title: 'Reads', name: 'reads', show: (value) => `${formatShort(value)}/s` },
   { title: 'Bytes', name: 'appendedBytes', show: (value) => `${shortBytes(value)}/s` },
-  { title: 'Trimmed', name: 'trimmed', show: (value) => `${short(value)}/s` },
+  { title: 'Trimmed', name: 'trimmed', show: (value) => `${formatShort(value)}/s` },
 ];
 
 /** The counters to display, most important first. */
@@ -31,18 +31,18 @@ const THREE_DIGITS = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 }
 const WHOLE = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 
 /** Formats a number like `1.23 M`. */
-export function short(value: number): string {
+export function formatShort(value: number): string {
   return scaled(value, ['', ' K', ' M', ' G']);
 }
 
 /** Formats a number like `1,234,567`. */
-export function whole(value: number): string {
+export function formatInteger(value: number): string {
   return WHOLE.format(value);
 }
 
 /** Formats a count like `1 stream` or `2,000 streams`. */
-export function counted(value: number, what: string): string {
-  return `${whole(value)} ${what}${value === 1 ? '' : 's'}`;
+export function formatCount(value: number, what: string): string {
+  return `${formatInteger(value)} ${what}${value === 1 ? '' : 's'}`;
 }
 
 /** Formats a size like `12.3 MB`. */
@@ -56,7 +56,7 @@ export function shortTime(nanoseconds: number): string {
 }
 
 /** Formats an age like `5 s ago`, `3 min ago` or `2 h ago`. An unknown age yields `earlier`. */
-export function ago(seconds: number | undefined): string {
+export function formatAge(seconds: number | undefined): string {
   if (seconds === undefined) return 'earlier';
   if (seconds < 60) return `${Math.floor(seconds)} s ago`;
   const [of, unit] = seconds < 3600 ? [60, 'min'] : [3600, 'h'];

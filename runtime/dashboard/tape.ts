@@ -11,9 +11,9 @@ import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
  * The states of a position. `open` means granted but not yet written to the whole chain. `lost` means that
  * no replica remains.
  */
-export const PLACES = ['entry', 'junk', 'open', 'trimmed', 'lost'] as const;
-export type Place = (typeof PLACES)[number];
-type Cell = Readonly<Partial<Record<Place, number>>>;
+export const POSITION_STATES = ['entry', 'junk', 'open', 'trimmed', 'lost'] as const;
+export type PositionState = (typeof POSITION_STATES)[number];
+type Cell = Readonly<Partial<Record<PositionState, number>>>;
 
 const CELLS_MAX = 120;
 const SAMPLES_PER_CELL = 8;
@@ -31,7 +31,7 @@ export interface Tape {
   /** Equal parts of the tape, from left to right. Each cell counts its samples by state. */
   readonly cells: readonly Cell[];
   /** The state of each of the last positions before `to`. */
-  readonly last: readonly Place[];
+  readonly last: readonly PositionState[];
 }
 
 export function readTape(memory: LogMemory, map: ProjectionMap, tail: number): Tape {
@@ -44,35 +44,35 @@ export function readTape(memory: LogMemory, map: ProjectionMap, tail: number): T
     return sampled(memory, map, start, end);
   });
   const lastFrom = tail - Math.min(LAST_MAX, length);
-  const last: Place[] = [];
-  for (let at = lastFrom; at < tail; at++) last.push(placeAt(memory, map, at));
+  const last: PositionState[] = [];
+  for (let at = lastFrom; at < tail; at++) last.push(stateAt(memory, map, at));
   return { from, to: tail, cells, last };
 }
 
 function sampled(memory: LogMemory, map: ProjectionMap, start: number, end: number): Cell {
-  const found: Partial<Record<Place, number>> = {};
+  const found: Partial<Record<PositionState, number>> = {};
   const width = end - start;
   const samples = Math.min(SAMPLES_PER_CELL, width);
   for (let i = 0; i < samples; i++) {
     const offset = samples === width ? i : Math.floor(((i * SPREAD) % 1) * width);
-    const place = placeAt(memory, map, start + offset);
+    const place = stateAt(memory, map, start + offset);
     found[place] = (found[place] ?? 0) + 1;
   }
   return found;
 }
 
 /** Returns a position's state as a reader sees it, at the last replica of the chain. */
-function placeAt(memory: LogMemory, map: ProjectionMap, position: number): Place {
+function stateAt(memory: LogMemory, map: ProjectionMap, position: number): PositionState {
   // Positions that are only in the store's file count as entries: the dashboard does not read the file.
   if (position < memory.sequencer.windowMark()) return 'entry';
   const chain = map.chainOf(position);
   if (chain.length === 0) return 'lost';
   const unit = chain[chain.length - 1];
-  const there = memory.unit(unit).slots.look(map.addressOf(position));
+  const outcome = memory.unit(unit).slots.stateOf(map.addressOf(position));
   // Check the tenancy AFTER reading the slot: if the memory was wiped meanwhile, the slot did not belong to
   // this unit.
   if (memory.unit(unit).tenancy() !== unitTenancy(unit)) return 'open';
-  if (there === SlotOutcome.WRITTEN) return 'entry';
-  if (there === SlotOutcome.JUNK) return 'junk';
-  return there === SlotOutcome.TRIMMED ? 'trimmed' : 'open';
+  if (outcome === SlotOutcome.WRITTEN) return 'entry';
+  if (outcome === SlotOutcome.JUNK) return 'junk';
+  return outcome === SlotOutcome.TRIMMED ? 'trimmed' : 'open';
 }

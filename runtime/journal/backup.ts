@@ -10,8 +10,13 @@ import { countTrimmed } from '../log/trimmed-count.ts';
 import type { JournalFolder } from './journal-folder.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
-import { hasStore, takeDirectory, unusable } from './store-directory.ts';
-import { beginStore, nameStore, removeUnnamed, type StoreFile } from './store-file.ts';
+import { acquireDirectory, directoryError, hasStore } from './store-directory.ts';
+import {
+  createTemporaryStore,
+  installStore,
+  removeTemporaryStore,
+  type StoreFile,
+} from './store-file.ts';
 import { ID_END, shapeOf } from './store-shape.ts';
 
 export interface LogToCopy {
@@ -33,7 +38,7 @@ const ATTEMPTS_MAX = 3;
  * trims invalidate every attempt.
  */
 export async function backUp(log: BackupSource, directory: string): Promise<Position> {
-  const { path, lock, folder } = await takeDirectory(directory, 'backup');
+  const { path, lock, folder } = await acquireDirectory(directory, 'backup');
   try {
     if (hasStore(path)) throw new Error('the directory already contains a store');
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -46,7 +51,7 @@ export async function backUp(log: BackupSource, directory: string): Promise<Posi
       `${text}; do not call log.trim() or log.trimPrefix() during a backup`,
     );
   } catch (error) {
-    throw unusable(path, error);
+    throw directoryError(path, error);
   } finally {
     await lock.release();
   }
@@ -54,16 +59,16 @@ export async function backUp(log: BackupSource, directory: string): Promise<Posi
 
 /** Makes one attempt. Resolves to undefined if a trim invalidated it. An incomplete copy is removed. */
 async function tryBackUp(log: BackupSource, folder: JournalFolder): Promise<Position | undefined> {
-  const store = beginStore(folder, shapeOf(log.client.memory.sizes, randomInt(ID_END)));
+  const store = createTemporaryStore(folder, shapeOf(log.client.memory.sizes, randomInt(ID_END)));
   let isComplete = false;
   try {
     const end = await log.run(copy(log, store));
     if (end === undefined) return undefined;
-    nameStore(folder);
+    installStore(folder);
     isComplete = true;
     return end;
   } finally {
-    if (!isComplete) removeUnnamed(folder);
+    if (!isComplete) removeTemporaryStore(folder);
     store.file.close();
   }
 }
@@ -92,7 +97,7 @@ function* copy(
       const threads = backend.incarnationsUsed(batches.writtenBy);
       // The window is 0 because the new store has never granted a position beyond its end.
       const head = { trimMark, threads, window: 0, hasNoTrims: true };
-      client.outside(() => writer.write(batches.batch, head));
+      client.outsideFlight(() => writer.write(batches.batch, head));
     };
     // Write at least one batch, because a store's end position comes from its last batch.
     do {

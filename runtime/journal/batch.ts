@@ -65,7 +65,7 @@ export const BATCH_HEADER_BYTES = 56;
 /** The size of a record for a run of positions without entries. */
 export const RUN_BYTES = 8;
 /** File offsets that differ by a multiple of this value give the same header checksum seed. */
-export const PLACE_PERIOD = 2 ** 32 * LONG_BYTES;
+export const OFFSET_PERIOD = 2 ** 32 * LONG_BYTES;
 const CRC32_POLYNOMIAL = 0xedb8_8320;
 const HAS_NO_TRIMS = 1 << 30;
 const IS_RUN = 0x8000_0000 | 0;
@@ -110,9 +110,9 @@ export class BatchWriter {
     this.#bytes = new Uint8Array(buffer);
   }
 
-  begin(room: number): void {
+  begin(capacity: number): void {
     this.#end = BATCH_HEADER_BYTES;
-    this.#limit = Math.min(room, this.#bytes.length);
+    this.#limit = Math.min(capacity, this.#bytes.length);
     this.#positions = 0;
     this.#run = 0;
   }
@@ -130,7 +130,7 @@ export class BatchWriter {
   }
 
   /**
-   * Copies an entry, or returns false if it does not fit. Call takeBack() if the source changed meanwhile.
+   * Copies an entry, or returns false if it does not fit. Call removeLastEntry() if the source changed meanwhile.
    */
   addEntry(from: Uint8Array, offset: number, bytes: number): boolean {
     if (this.#end + bytes > this.#limit) return false;
@@ -141,7 +141,7 @@ export class BatchWriter {
     return true;
   }
 
-  takeBack(bytes: number): void {
+  removeLastEntry(bytes: number): void {
     this.#end -= bytes;
     this.#positions--;
   }
@@ -165,8 +165,8 @@ export class BatchWriter {
     return true;
   }
 
-  /** Fills in the header for store id `store` and file offset `place`. The result is valid until begin(). */
-  finish(store: number, place: number, head: BatchHead): Uint8Array {
+  /** Fills in the header for store id `store` and file offset `fileOffset`. The result is valid until begin(). */
+  finish(store: number, fileOffset: number, head: BatchHead): Uint8Array {
     const words = this.#words;
     const whole = this.#bytes.subarray(0, this.#end);
     words[BYTES] = this.#end;
@@ -179,7 +179,7 @@ export class BatchWriter {
     words[THREADS] = head.threads;
     words[SEGMENTS] = head.segments;
     words[WINDOW] = head.window | (head.hasNoTrims ? HAS_NO_TRIMS : 0);
-    words[CHECKSUM] = headerChecksum(whole, store, place);
+    words[CHECKSUM] = headerChecksum(whole, store, fileOffset);
     return whole;
   }
 
@@ -197,7 +197,7 @@ export class BatchWriter {
 /** Parses batches in an 8-byte-aligned buffer, such as a whole segment. */
 export class BatchReader {
   /** The file offset at which the buffer's bytes were first written. A moved segment keeps its checksums. */
-  place = 0;
+  fileOffset = 0;
   readonly #store: number;
   readonly #bytes: Uint8Array;
   readonly #words: Int32Array;
@@ -221,7 +221,7 @@ export class BatchReader {
     if (bytes === 0) return undefined;
     const header = this.#bytes.subarray(at, at + BATCH_HEADER_BYTES);
     const checksum = words[base + CHECKSUM];
-    if (headerChecksum(header, this.#store, this.place + at) !== checksum) return undefined;
+    if (headerChecksum(header, this.#store, this.fileOffset + at) !== checksum) return undefined;
     return {
       checksum,
       bytes,
@@ -238,22 +238,22 @@ export class BatchReader {
   }
 
   /**
-   * Computes the file offset, modulo PLACE_PERIOD, for which the checksum of the header at `at` is valid,
+   * Computes the file offset, modulo OFFSET_PERIOD, for which the checksum of the header at `at` is valid,
    * and returns it with the header's segment count. Any bytes yield some offset, so the caller must
    * validate it.
    */
-  claimedOriginAt(at: number): { place: number; segments: number } | undefined {
+  claimedOriginAt(at: number): { fileOffset: number; segments: number } | undefined {
     if (this.#claimedAt(at, Number.POSITIVE_INFINITY) === 0) return undefined;
     const base = at / WORD_BYTES;
     const header = this.#bytes.subarray(at + WORD_BYTES, at + BATCH_HEADER_BYTES);
     const seed = crc32Seed(header, this.#words[base + CHECKSUM]);
     return {
-      place: ((seed ^ this.#store) >>> 0) * LONG_BYTES,
+      fileOffset: ((seed ^ this.#store) >>> 0) * LONG_BYTES,
       segments: this.#words[base + SEGMENTS],
     };
   }
 
-  wholeAt(at: number): FoundBatch | undefined {
+  verifiedAt(at: number): FoundBatch | undefined {
     const found = this.headerAt(at);
     if (found === undefined) return undefined;
     const whole = this.#bytes.subarray(at, at + found.bytes);
@@ -282,15 +282,15 @@ export class BatchReader {
     return isNext || follows ? Math.max(this.#claimedAt(at), BATCH_HEADER_BYTES) : 0;
   }
 
-  /** Passes each record of the verified batch at `at` to `taker`, in position order. */
-  records(at: number, { first, bytes }: FoundBatch, taker: RecordTaker): void {
-    this.recordsIn({ start: at, end: at + bytes, first, nextHeader: at }, taker);
+  /** Passes each record of the verified batch at `at` to `visitor`, in position order. */
+  records(at: number, { first, bytes }: FoundBatch, visitor: RecordVisitor): void {
+    this.recordsIn({ start: at, end: at + bytes, first, nextHeader: at }, visitor);
   }
 
   /**
    * Like records(), for a verified range that may start and end inside batches. Returns the next position.
    */
-  recordsIn({ start, end, first, nextHeader }: RecordRange, taker: RecordTaker): number {
+  recordsIn({ start, end, first, nextHeader }: RecordRange, visitor: RecordVisitor): number {
     const words = this.#words;
     let position = first;
     for (let from = start; from < end; ) {
@@ -306,19 +306,19 @@ export class BatchReader {
         const what = words[base + 1] & ~IS_RUN;
         from += RUN_BYTES;
         if (what === EARLIER) {
-          taker.trimmed(first - count);
+          visitor.trimmed(first - count);
           continue;
         }
         if (what < Absent.JUNK || what > Absent.LOST) {
           throw unknownFormat('record in the store', `kind=${what}, position=${position}`);
         }
-        taker.absent(position, count, what as Absent);
+        visitor.absent(position, count, what as Absent);
         position += count;
         continue;
       }
       const entryBytes = this.#entryBytes(base);
       this.#checkKind(base, position);
-      taker.entry(position++, this.#bytes, from, entryBytes);
+      visitor.entry(position++, this.#bytes, from, entryBytes);
       from += entryBytes;
     }
     return position;
@@ -360,7 +360,7 @@ export function follows(batch: FoundBatch, last: FoundBatch): boolean {
   return isNext && batch.first === last.first + last.positions;
 }
 
-export interface RecordTaker {
+export interface RecordVisitor {
   /** Receives an entry in its in-memory layout, as `bytes` bytes of `from` starting at `offset`. */
   entry(position: number, from: Uint8Array, offset: number, bytes: number): void;
   absent(position: number, count: number, what: Absent): void;
@@ -369,9 +369,9 @@ export interface RecordTaker {
 }
 
 /** The seed includes the offset, so a copy of a batch inside an entry's payload is not a valid batch. */
-function headerChecksum(batch: Uint8Array, store: number, place: number): number {
+function headerChecksum(batch: Uint8Array, store: number, fileOffset: number): number {
   const header = batch.subarray(WORD_BYTES, BATCH_HEADER_BYTES);
-  return crc32(header, (store ^ (place / LONG_BYTES)) >>> 0) | 0;
+  return crc32(header, (store ^ (fileOffset / LONG_BYTES)) >>> 0) | 0;
 }
 
 /** Runs CRC-32 backwards: returns the seed for which `crc32(bytes, seed)` is `checksum`. */

@@ -1,13 +1,13 @@
 /**
  * Lets a thread that is waiting for durability write and sync the next batch itself, if the file's write
- * lock (JournalPen) is free. A round trip to the journal thread would take as long as the sync. Starting
+ * lock (WriteLock) is free. A round trip to the journal thread would take as long as the sync. Starting
  * segments, recording trims and handling errors are left to the journal.
  */
 import { join } from 'node:path';
-import { Pen } from '../../shared-memory/journal-lock.ts';
-import type { OwnStep } from '../log/durable-results.ts';
+import { WriteLockState } from '../../shared-memory/journal-lock.ts';
+import type { InlineSync } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { DiskFolder, type FileIdentity, type PlaceCheck, placeCheck } from './disk-folder.ts';
+import { DiskFolder, type FileCheck, type FileIdentity, fileCheck } from './disk-folder.ts';
 import { isFailedSync, type JournalFolder } from './journal-folder.ts';
 import { JournalStep } from './journal-step.ts';
 import { JournalWriter, StoreReplaced } from './journal-writer.ts';
@@ -15,47 +15,47 @@ import { LogBatches } from './log-batches.ts';
 import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
 
 /** The location of an open log's store. */
-export interface StorePlace {
+export interface StoreLocation {
   readonly directory: string;
   readonly file: FileIdentity;
 }
 
-export function callerSteps({ directory, file }: StorePlace): (client: LogClient) => CallerStep {
+export function callerSteps({ directory, file }: StoreLocation): (client: LogClient) => CallerStep {
   const path = join(directory, STORE_NAME);
-  return (client) => new CallerStep(client, new DiskFolder(directory), placeCheck(path, file));
+  return (client) => new CallerStep(client, new DiskFolder(directory), fileCheck(path, file));
 }
 
-export class CallerStep implements OwnStep {
+export class CallerStep implements InlineSync {
   readonly #client: LogClient;
   readonly #folder: JournalFolder;
-  readonly #isInPlace: PlaceCheck;
+  readonly #isCurrentFile: FileCheck;
   #store: StoreFile | undefined;
   #step: JournalStep | undefined;
   isClosed = false;
 
-  constructor(client: LogClient, folder: JournalFolder, isInPlace: PlaceCheck) {
+  constructor(client: LogClient, folder: JournalFolder, isCurrentFile: FileCheck) {
     this.#client = client;
     this.#folder = folder;
-    this.#isInPlace = isInPlace;
+    this.#isCurrentFile = isCurrentFile;
   }
 
   tryWrite(): void {
     const { incarnation, memory } = this.#client;
-    const { journalPen, sequencer, threads } = memory;
-    if (this.isClosed || !journalPen.isOffered) return;
+    const { writeLock, sequencer, threads } = memory;
+    if (this.isClosed || !writeLock.isAvailable) return;
     const store = this.#store ?? this.#open();
-    if (store === undefined || !journalPen.pass(Pen.FREE, incarnation)) return;
-    let next: number = Pen.DROPPED;
+    if (store === undefined || !writeLock.transfer(WriteLockState.FREE, incarnation)) return;
+    let next: number = WriteLockState.DROPPED;
     try {
       // Check AFTER taking the lock: the owner closes the log and THEN waits for the lock's holder.
-      if (!threads.closed() && sequencer.refused() === 0) this.#write(this.#stepIn(store));
-      next = Pen.FREE;
+      if (!threads.closed() && sequencer.rejectReason() === 0) this.#write(this.#stepIn(store));
+      next = WriteLockState.FREE;
     } catch (error) {
       // Report these two errors, which the journal could not detect. It will run into any other itself.
-      if (error instanceof StoreReplaced) next = Pen.REPLACED;
-      if (isFailedSync(error)) next = Pen.SYNC_FAILED;
+      if (error instanceof StoreReplaced) next = WriteLockState.REPLACED;
+      if (isFailedSync(error)) next = WriteLockState.SYNC_FAILED;
     } finally {
-      journalPen.pass(incarnation, next);
+      writeLock.transfer(incarnation, next);
     }
   }
 
@@ -83,21 +83,21 @@ export class CallerStep implements OwnStep {
     step.write();
     // This is an estimate. Only the journal knows the free segments, and its next step corrects the value.
     usage.setDiskFree(usage.diskFree() - bytes);
-    step.tell();
+    step.announce();
     step.handOver();
   }
 
   /** Returns a JournalStep whose writer is positioned in the journal's current segment. */
   #stepIn({ file, shape }: StoreFile): JournalStep {
-    const { journalPen } = this.#client.memory;
-    const { index, count } = journalPen.segment;
+    const { writeLock } = this.#client.memory;
+    const { index, count } = writeLock.segment;
     const known = this.#step;
     if (known?.writer.segments.index === index && known.writer.segments.count === count)
       return known;
-    const end = { ...journalPen.end, segments: [{ index, first: 0 }] };
+    const end = { ...writeLock.end, segments: [{ index, first: 0 }] };
     const writer = new JournalWriter(file, shape, end, count);
     const batches = known?.batches ?? new LogBatches(this.#client, shape.segmentBytes);
-    this.#step = new JournalStep(this.#client, writer, batches, this.#isInPlace);
+    this.#step = new JournalStep(this.#client, writer, batches, this.#isCurrentFile);
     return this.#step;
   }
 
@@ -107,7 +107,7 @@ export class CallerStep implements OwnStep {
   #open(): StoreFile | undefined {
     try {
       this.#store = openStore(this.#folder);
-      if (this.#store !== undefined && this.#isInPlace(this.#store.file)) return this.#store;
+      if (this.#store !== undefined && this.#isCurrentFile(this.#store.file)) return this.#store;
     } catch {
       // The process may have dropped its privileges or run out of file descriptors.
     }

@@ -33,7 +33,7 @@ export function readHolder(file: string): DirectoryHolder {
   }
 }
 
-export function lockedBy(holder: DirectoryHolder, directory: string): TangoError {
+export function lockedError(holder: DirectoryHolder, directory: string): TangoError {
   const { pid, host, since } = holder;
   const isOwn = isThisProcess(holder);
   const thread = isOwn ? threadOf(holder) : undefined;

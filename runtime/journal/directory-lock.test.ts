@@ -19,9 +19,9 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../actors/testing/simulation/random.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
-import { lockedBy, thisThread } from './directory-holder.ts';
+import { lockedError, thisThread } from './directory-holder.ts';
 import { type DirectoryLock, holderOf, lockDirectory } from './directory-lock.ts';
-import type { LockOrder } from './testing/lock-worker.ts';
+import type { LockCommand } from './testing/lock-worker.ts';
 
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const TAKES = amount('LOCK_TAKES', { short: 2, long: 200 });
@@ -62,7 +62,7 @@ async function said(child: ChildProcess, what: string): Promise<void> {
   assert.is(message, what);
 }
 
-function tell(child: ChildProcess, order: LockOrder): void {
+function tell(child: ChildProcess, order: LockCommand): void {
   child.send(order);
 }
 
@@ -143,7 +143,7 @@ directoryLock('names a backup or an import that holds it', async () => {
 });
 
 directoryLock('distinguishes a process with the same pid in another container', () => {
-  const { message } = lockedBy({ ...thisThread('open'), pidNamespace: 'pid:[1]' }, directory);
+  const { message } = lockedError({ ...thisThread('open'), pidNamespace: 'pid:[1]' }, directory);
   assert.match(message, 'open in another process: directory=');
 });
 
@@ -266,7 +266,7 @@ directoryLock('is free even if a child process of its holder is still running', 
 directoryLock('of a store stays held after the lock file is deleted', async () => {
   writeFileSync(join(directory, 'log'), '');
   const held = await lock();
-  await held.holdStore();
+  await held.lockStore();
   rmSync(join(directory, 'lock'));
   assert.match(await refusal(), /^ERR_LOCKED: .* its lock file does not name the holder/);
   assert.ok((await holderOf(directory)) !== undefined);
@@ -284,7 +284,7 @@ directoryLock('of a store is granted while others check which process holds it',
     while (!isGranted) await holderOf(directory);
   };
   const looks = Array.from({ length: 8 }, look);
-  await within(DEADLINE_MS, 'the lock of a store', held.holdStore());
+  await within(DEADLINE_MS, 'the lock of a store', held.lockStore());
   isGranted = true;
   await Promise.all(looks);
   await held.release();

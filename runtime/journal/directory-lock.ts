@@ -12,8 +12,8 @@ import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
-import { type DirectoryUse, lockedBy, readHolder, thisThread } from './directory-holder.ts';
-import { type FileIdentity, leadsTo } from './disk-folder.ts';
+import { type DirectoryUse, lockedError, readHolder, thisThread } from './directory-holder.ts';
+import { type FileIdentity, isSameFile } from './disk-folder.ts';
 import { folderHolder, isFolderLock, QUIET_MS, removeDeadFolder } from './folder-lock.ts';
 import { isFull } from './journal-folder.ts';
 import { STORE_NAME } from './store-file.ts';
@@ -22,7 +22,7 @@ import { dropLock, isLocked, tryLock, unlock } from './system-lock.ts';
 const LOCK_NAME = 'lock';
 const TRIES_MAX = 10;
 /** Attempts to lock the store. A reader that checks whether it is open locks it for a few microseconds. */
-const READER_LOOKS_MAX = 1000;
+const STORE_LOCK_ATTEMPTS_MAX = 1000;
 /** How many times to read a locked file, 1 ms apart, while waiting for its new holder to identify itself. */
 const NAME_READS_MAX = 500;
 
@@ -37,23 +37,23 @@ export function lockDirectory(
   use: DirectoryUse = 'open',
   quietMs = QUIET_MS,
 ): Promise<DirectoryLock> {
-  return retried(directory, () => take(realpathSync(directory), use, quietMs));
+  return withRetries(directory, () => acquire(realpathSync(directory), use, quietMs));
 }
 
 /** Finds the process that has the store open, if any. Rejects with ERR_INVALID_ARGUMENT if unreadable. */
 export function holderOf(directory: string, quietMs = QUIET_MS) {
   const lock = join(directory, LOCK_NAME);
-  return retried(directory, async () => {
+  return withRetries(directory, async () => {
     if (isFolderLock(lock)) return folderHolder(lock, quietMs);
     return (await isLocked(join(directory, STORE_NAME))) ? readHolder(lock) : undefined;
   });
 }
 
 /** Retries after system errors, because another process may be releasing the lock and deleting its files. */
-async function retried<T>(directory: string, look: () => Promise<T>): Promise<T> {
+async function withRetries<T>(directory: string, attempt: () => Promise<T>): Promise<T> {
   for (let tries = 1; ; tries++) {
     try {
-      return await look();
+      return await attempt();
     } catch (cause) {
       if (cause instanceof TangoError) throw cause;
       if (tries < TRIES_MAX) continue;
@@ -76,11 +76,11 @@ export class DirectoryLock {
   }
 
   /** Also locks the store's file and resolves to its identity. The lock and the identity survive a rename. */
-  async holdStore(name = STORE_NAME): Promise<FileIdentity> {
+  async lockStore(name = STORE_NAME): Promise<FileIdentity> {
     const file = await open(join(this.directory, name), 'r+');
     this.#files.push(file);
-    for (let looks = 1; !tryLock(file); looks++) {
-      if (looks === READER_LOOKS_MAX) throw lockedBy({}, this.directory);
+    for (let attempts = 1; !tryLock(file); attempts++) {
+      if (attempts === STORE_LOCK_ATTEMPTS_MAX) throw lockedError({}, this.directory);
       await millisecond();
     }
     const { dev, ino } = await file.stat({ bigint: true });
@@ -94,7 +94,7 @@ export class DirectoryLock {
     const path = join(this.directory, LOCK_NAME);
     try {
       // Delete the file BEFORE unlocking it. Afterwards it may belong to another holder.
-      if (leadsTo(path, await files[0].stat({ bigint: true }))) await unlink(path);
+      if (isSameFile(path, await files[0].stat({ bigint: true }))) await unlink(path);
     } catch {
       // A leftover lock file is harmless: the next holder reuses it.
     }
@@ -103,11 +103,15 @@ export class DirectoryLock {
   }
 }
 
-async function take(directory: string, use: DirectoryUse, quietMs: number): Promise<DirectoryLock> {
+async function acquire(
+  directory: string,
+  use: DirectoryUse,
+  quietMs: number,
+): Promise<DirectoryLock> {
   const path = join(directory, LOCK_NAME);
   if (isFolderLock(path)) {
     const holder = await removeDeadFolder(path, quietMs);
-    if (holder !== undefined) throw lockedBy(holder, directory);
+    if (holder !== undefined) throw lockedError(holder, directory);
   }
   const file = await open(path, 'a+');
   const lock = new DirectoryLock(directory, file);
@@ -115,15 +119,16 @@ async function take(directory: string, use: DirectoryUse, quietMs: number): Prom
   try {
     for (let reads = 1; !tryLockCleared(file); reads++) {
       const holder = readHolder(path);
-      if (holder.pid !== undefined || reads === NAME_READS_MAX) throw lockedBy(holder, directory);
+      if (holder.pid !== undefined || reads === NAME_READS_MAX)
+        throw lockedError(holder, directory);
       await millisecond();
     }
     isOwn = true;
     // The previous holder may have deleted the file after this thread opened it.
-    if (!leadsTo(path, await file.stat({ bigint: true })))
+    if (!isSameFile(path, await file.stat({ bigint: true })))
       throw new Error('the lock was released concurrently');
     // If the store is locked, its holder's lock file was deleted, or the holder is releasing it right now.
-    if (await isLocked(join(directory, STORE_NAME))) throw lockedBy({}, directory);
+    if (await isLocked(join(directory, STORE_NAME))) throw lockedError({}, directory);
     ftruncateSync(file.fd);
     writeHolder(file, use);
     return lock;

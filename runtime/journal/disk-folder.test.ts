@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DiskFolder, makeFolder, type SystemCalls } from './disk-folder.ts';
-import { writeWhole } from './journal-folder.ts';
+import { writeFully } from './journal-folder.ts';
 
 const disk = suite('disk folder');
 
@@ -46,8 +46,8 @@ disk('reads what was written, also from and into shared memory', () => {
   const folder = new DiskFolder(path);
   const file = folder.create('log');
   const shared = new Uint8Array(new SharedArrayBuffer(4)).fill(7);
-  writeWhole(file, bytes('abcdef'), 0);
-  writeWhole(file, shared, 4);
+  writeFully(file, bytes('abcdef'), 0);
+  writeFully(file, shared, 4);
   assert.is(file.size(), 8);
   file.sync();
   file.close();
@@ -61,7 +61,7 @@ disk('reads what was written, also from and into shared memory', () => {
 
 disk('reads fewer bytes only at the end of the file', () => {
   const file = new DiskFolder(path).create('log');
-  writeWhole(file, bytes('abc'), 0);
+  writeFully(file, bytes('abc'), 0);
   const found = new Uint8Array(8);
   assert.is(file.read(found, 1), 2);
   assert.is(file.read(found, 3), 0);
@@ -71,7 +71,7 @@ disk('reads fewer bytes only at the end of the file', () => {
 
 disk('fills the gap with zeros when writing past the end of the file', () => {
   const file = new DiskFolder(path).create('log');
-  writeWhole(file, bytes('a'), 3);
+  writeFully(file, bytes('a'), 3);
   assert.is(contents('log'), '\0\0\0a');
   file.close();
 });
@@ -85,8 +85,8 @@ disk('ignores the file position of a shared descriptor', () => {
     },
   });
   const file = new DiskFolder(path, system).create('log');
-  writeWhole(file, bytes('ab'), 0);
-  writeWhole(file, bytes('c'), 2);
+  writeFully(file, bytes('ab'), 0);
+  writeFully(file, bytes('c'), 2);
   assert.is(contents('log'), 'abcer');
   file.close();
 });
@@ -113,7 +113,7 @@ disk('continues after short reads, short writes and EINTR', () => {
   });
   const file = new DiskFolder(path, system).create('log');
   assert.is(file.write(bytes('abcdefgh'), 0), 2);
-  writeWhole(file, bytes('abcdefgh'), 0);
+  writeFully(file, bytes('abcdefgh'), 0);
   const found = new Uint8Array(10);
   assert.is(file.read(found, 0), 8);
   assert.equal(found.subarray(0, 8), bytes('abcdefgh'));
@@ -141,7 +141,7 @@ disk('tolerates a missing file in open and remove, and throws any other error', 
 disk('replaces a file without affecting its open descriptors', () => {
   const folder = new DiskFolder(path);
   const old = folder.create('log');
-  writeWhole(old, bytes('old'), 0);
+  writeFully(old, bytes('old'), 0);
   const created = folder.create('log');
   assert.is(created.size(), 0);
   assert.is(old.size(), 3);
@@ -153,7 +153,7 @@ disk('renames over another file, and removes', () => {
   const folder = new DiskFolder(path);
   for (const name of ['log', 'log.new']) {
     const file = folder.create(name);
-    writeWhole(file, bytes(name), 0);
+    writeFully(file, bytes(name), 0);
     file.close();
   }
   folder.rename('log.new', 'log');

@@ -101,7 +101,7 @@ class DiskFile implements JournalFile {
   }
 
   read(bytes: Uint8Array, at: number): number {
-    assertPlace(at);
+    assertOffset(at);
     let done = 0;
     while (done < bytes.length) {
       const count = this.#readSome(bytes, done, at + done);
@@ -112,7 +112,7 @@ class DiskFile implements JournalFile {
   }
 
   write(bytes: Uint8Array, at: number): number {
-    assertPlace(at);
+    assertOffset(at);
     const length = Math.min(bytes.length, CALL_BYTES_MAX);
     const count = this.#system.writeSync(this.#descriptor, bytes, 0, length, at);
     assert(count > 0 || length === 0, 'a successful write must write at least one byte');
@@ -124,11 +124,11 @@ class DiskFile implements JournalFile {
   }
 
   truncate(size: number): void {
-    assertPlace(size);
+    assertOffset(size);
     this.#system.ftruncateSync(this.#descriptor, size);
   }
 
-  /** Takes the size as an argument to avoid a stat call, which slows the next sync (see placeCheck()). */
+  /** Takes the size as an argument to avoid a stat call, which slows the next sync (see fileCheck()). */
   growthMax(size: number): number {
     // Read a finite limit again, because it can be raised while the process runs.
     if (Number.isFinite(this.#sizeLimit)) this.#sizeLimit = fileSizeLimit();
@@ -215,12 +215,12 @@ function fileSizeLimit(): number {
 }
 
 /** Validates a file offset. Node would treat an invalid one as "the current file position". */
-function assertPlace(at: number): void {
+function assertOffset(at: number): void {
   assert(Number.isSafeInteger(at) && at >= 0, 'a place in a file is a safe integer, not negative');
 }
 
 /** Returns a file's modification time. It opens the file first, because NFS may otherwise use its cache. */
-export function writtenMs(path: string): number {
+export function modifiedMs(path: string): number {
   const file = fs.openSync(path, 'r');
   try {
     return fs.fstatSync(file).mtimeMs;
@@ -249,14 +249,14 @@ export function makeFolder(path: string): string | undefined {
 }
 
 /** Returns true if the store's path still refers to this open file. */
-export type PlaceCheck = (file: JournalFile) => boolean;
+export type FileCheck = (file: JournalFile) => boolean;
 
 /**
- * Creates a PlaceCheck. After a stat, Linux updates the timestamp on the next write, which makes its sync
+ * Creates a FileCheck. After a stat, Linux updates the timestamp on the next write, which makes its sync
  * 50% slower. So most checks read the path of the open descriptor instead. That detects a removal or
  * rename, but not a new mount, so every CHECKS_PER_STAT-th check uses stat.
  */
-export function placeCheck(path: string, identity: FileIdentity): PlaceCheck {
+export function fileCheck(path: string, identity: FileIdentity): FileCheck {
   let checked: JournalFile | undefined;
   let checks = 0;
   let hasNames = true;
@@ -266,12 +266,12 @@ export function placeCheck(path: string, identity: FileIdentity): PlaceCheck {
       if (hasNames) return true;
     }
     checked = file;
-    return leadsTo(path, identity);
+    return isSameFile(path, identity);
   };
 }
 
 /** Returns true if `path` exists and refers to the file with this identity. */
-export function leadsTo(path: string, { dev, ino }: FileIdentity): boolean {
+export function isSameFile(path: string, { dev, ino }: FileIdentity): boolean {
   const there = unlessMissing(() => fs.statSync(path, { bigint: true }));
   return there?.ino === ino && there.dev === dev;
 }

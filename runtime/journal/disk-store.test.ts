@@ -22,26 +22,26 @@ import { open } from '../open.ts';
 import { checkOpenOptions, type OpenOptions } from '../options/open-options.ts';
 import { Absent, BATCH_HEADER_BYTES, BatchWriter, RUN_BYTES } from './batch.ts';
 import { DiskFolder } from './disk-folder.ts';
-import { KeptStore } from './disk-store.ts';
+import { DiskStore } from './disk-store.ts';
 import { JournalReader } from './journal-reader.ts';
 import { JournalWriter } from './journal-writer.ts';
 import { journalOn } from './journaling.ts';
 import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
 
 const MIB = 1024 * 1024;
-const keptStore = suite('kept store');
+const diskStore = suite('kept store');
 
 let directory = '';
 
-keptStore.before.each(() => {
+diskStore.before.each(() => {
   directory = mkdtempSync(join(tmpdir(), 'tangolog-store-'));
 });
 
-keptStore.after.each(() => rmSync(directory, { recursive: true }));
+diskStore.after.each(() => rmSync(directory, { recursive: true }));
 
 /** Opens the store and closes it without running a journal, as after a crash. Returns the log's memory. */
 async function fill(options: OpenOptions): Promise<LogMemory> {
-  const store = await KeptStore.open(directory);
+  const store = await DiskStore.open(directory);
   const units = { storageUnits: 1, replicas: 1, spareUnits: 0 };
   const checked = checkOpenOptions(store.optionsFor({ directory, ...units, ...options }));
   const memory = new LogMemory(allocateLog(checked));
@@ -58,7 +58,7 @@ for (const [name, options] of Object.entries<OpenOptions>({
   'as it is': {},
   'with larger entries, in less memory': { logBytes: MIB, entryBytesMax: 8192 },
 })) {
-  keptStore(`no position is granted again after a crash: ${name}`, async () => {
+  diskStore(`no position is granted again after a crash: ${name}`, async () => {
     const { sequencer } = await fill({ logBytes: 8 * MIB, entryBytesMax: 4096 });
     assert.is(sequencer.tail(), 0, 'a new log begins at the beginning');
     assert.ok(sequencer.grantLimit() > 0);
@@ -67,25 +67,25 @@ for (const [name, options] of Object.entries<OpenOptions>({
   });
 }
 
-keptStore('opens if the disk is too full for the name in its lock file', async () => {
+diskStore('opens if the disk is too full for the name in its lock file', async () => {
   const before = fs.writeFileSync;
   fs.writeFileSync = () => {
     throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
   };
   syncBuiltinESMExports();
   try {
-    const store = await KeptStore.open(directory);
-    const error = await KeptStore.open(directory).catch((cause) => cause);
+    const store = await DiskStore.open(directory);
+    const error = await DiskStore.open(directory).catch((cause) => cause);
     await store.close();
     assert.is(error.code, 'ERR_LOCKED');
   } finally {
     fs.writeFileSync = before;
     syncBuiltinESMExports();
   }
-  await (await KeptStore.open(directory)).close();
+  await (await DiskStore.open(directory)).close();
 });
 
-keptStore(
+diskStore(
   'a new journal extends the grant limit if its predecessor died right after a batch',
   async () => {
     const memory = await fill({ logBytes: 8 * MIB, entryBytesMax: 4096 });
@@ -103,7 +103,7 @@ keptStore(
   },
 );
 
-keptStore('a position granted while the log is closing is not granted again', async () => {
+diskStore('a position granted while the log is closing is not granted again', async () => {
   for (const isWithin of [false, true]) {
     const memory = await fill({ logBytes: 8 * MIB, entryBytesMax: 4096 });
     const journal = startJournal(memory);
@@ -125,7 +125,7 @@ function startJournal(memory: LogMemory): HostedActors {
   return journal;
 }
 
-inLongRun(keptStore)('explicit sizes are merged with the sizes recorded in the store', async () => {
+inLongRun(diskStore)('explicit sizes are merged with the sizes recorded in the store', async () => {
   const units = { storageUnits: 3, replicas: 3, spareUnits: 0 };
   for (const options of [{ ...units, logBytes: MIB, entryBytesMax: 4096 }, { replicas: 3 }]) {
     const tango = await open({ directory, ...options });
@@ -134,7 +134,7 @@ inLongRun(keptStore)('explicit sizes are merged with the sizes recorded in the s
   }
 });
 
-inLongRun(keptStore)('a store remembers a larger number of storage units', async () => {
+inLongRun(diskStore)('a store remembers a larger number of storage units', async () => {
   await fill({ logBytes: MIB, entryBytesMax: 4096 });
   for (const options of [{ storageUnits: 3 }, {}]) {
     const tango = await open({ directory, ...options });
@@ -143,14 +143,14 @@ inLongRun(keptStore)('a store remembers a larger number of storage units', async
   }
 });
 
-keptStore('a failed open leaves no file open', async () => {
+diskStore('a failed open leaves no file open', async () => {
   await fill({ logBytes: MIB, entryBytesMax: 4096 });
   const before = openFiles();
-  const store = await KeptStore.open(directory);
+  const store = await DiskStore.open(directory);
   assert.throws(() => store.optionsFor({ backpointers: 8 }), /backpointers/);
   await store.close();
   writeFileSync(join(directory, 'log'), new Uint8Array(100), { flag: 'r+' });
-  const error = await KeptStore.open(directory).catch((cause) => cause);
+  const error = await DiskStore.open(directory).catch((cause) => cause);
   assert.is(error.code, 'ERR_CORRUPT');
   assert.equal(openFiles(), before);
 });
@@ -162,4 +162,4 @@ function openFiles(): string[] {
   return paths.filter((path) => path.startsWith(directory));
 }
 
-keptStore.run();
+diskStore.run();

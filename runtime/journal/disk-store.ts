@@ -5,7 +5,7 @@
  *   fill()     finds the end of the store. A new or larger store is prepared under a temporary name
  *   commit()   makes the first write to the store, once no check can reject the open() any more
  *
- * In between, the owner holds the file's write lock (JournalPen), so the journal does not touch the file.
+ * In between, the owner holds the file's write lock (WriteLock), so the journal does not touch the file.
  */
 
 import { randomInt } from 'node:crypto';
@@ -13,10 +13,10 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { checkSignal, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
-import { Figure } from '../../shared-memory/journal-figures.ts';
-import { Pen } from '../../shared-memory/journal-lock.ts';
+import { JournalStat } from '../../shared-memory/journal-figures.ts';
+import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { performance } from '../../shared-memory/real-time.ts';
-import { untilRefused, untilTrimsKept } from '../log/durable-results.ts';
+import { untilRefused, untilTrimsDurable } from '../log/durable-results.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { checkOpenOptions } from '../options/open-options.ts';
@@ -25,16 +25,21 @@ import type { FileIdentity } from './disk-folder.ts';
 import { readFromStore } from './file-reader.ts';
 import { firstWindow } from './grant-windows.ts';
 import type { JournalFile } from './journal-folder.ts';
-import { type JournalContents, JournalReader, settle } from './journal-reader.ts';
+import { type JournalContents, JournalReader, syncRecovered } from './journal-reader.ts';
 import { JournalWriter } from './journal-writer.ts';
 import { checkNotMoved } from './moved-store.ts';
-import { hasStore, type StoreDirectory, takeDirectory, unusable } from './store-directory.ts';
 import {
-  beginStore,
+  acquireDirectory,
+  directoryError,
+  hasStore,
+  type StoreDirectory,
+} from './store-directory.ts';
+import {
+  createTemporaryStore,
+  installStore,
   NEW_NAME,
-  nameStore,
   openStore,
-  removeUnnamed,
+  removeTemporaryStore,
   STORE_NAME,
   type StoreFile,
 } from './store-file.ts';
@@ -63,13 +68,13 @@ export interface Recovered {
   readonly ms: number;
 }
 
-export class KeptStore {
+export class DiskStore {
   readonly #directory: StoreDirectory;
   #store: StoreFile | undefined;
   /** The contents of #store, known after fill(). */
   #contents: JournalContents | undefined;
   /** Whether #store still has the temporary name. */
-  #isUnnamed = false;
+  #isTemporary = false;
   /** The log whose threads read #store. */
   #memory: LogMemory | undefined;
   file: FileIdentity | undefined;
@@ -79,23 +84,23 @@ export class KeptStore {
     this.#store = openStore(directory.folder);
   }
 
-  /** Creates and locks the directory. Rejects a store that may have migrated, unless `moves` is set. */
+  /** Creates and locks the directory. Rejects a store that may have migrated, unless `isMigrating` is set. */
   static async open(
     directory: string,
     options: OpenOptions = {},
-    moves = false,
-  ): Promise<KeptStore> {
+    isMigrating = false,
+  ): Promise<DiskStore> {
     // Validate before creating anything. For an existing store, options are validated later, with its
     // sizes.
     if (!hasStore(directory)) checkOpenOptions(options);
     checkSignal(options.signal);
-    const taken = await takeDirectory(directory, 'open');
+    const taken = await acquireDirectory(directory, 'open');
     try {
-      if (!moves) checkNotMoved(taken.folder, taken.path);
-      return new KeptStore(taken);
+      if (!isMigrating) checkNotMoved(taken.folder, taken.path);
+      return new DiskStore(taken);
     } catch (error) {
       await taken.lock.release();
-      throw unusable(taken.path, error);
+      throw directoryError(taken.path, error);
     }
   }
 
@@ -140,7 +145,7 @@ export class KeptStore {
     const startedMs = performance.now();
     try {
       const store = this.#store ?? this.#beginNew(shapeOf(options, randomInt(ID_END)));
-      const found = new JournalReader(store.file, STORE_NAME, store.shape).look();
+      const found = new JournalReader(store.file, STORE_NAME, store.shape).scan();
       const { end, cutBytes, recordBytes } = found;
       checkFits(recordBytes, store.shape, options);
       this.#contents = found;
@@ -148,11 +153,11 @@ export class KeptStore {
       this.#memory = memory;
       fillFrom(this.#store ?? store, memory, this.#contents);
       readFromStore(memory);
-      this.file = await this.#directory.lock.holdStore(this.#isUnnamed ? NEW_NAME : STORE_NAME);
+      this.file = await this.#directory.lock.lockStore(this.#isTemporary ? NEW_NAME : STORE_NAME);
       const ms = performance.now() - startedMs;
       return { positions: end.mark - end.trimMark, cutBytes, ms };
     } catch (error) {
-      throw unusable(this.#directory.path, error);
+      throw directoryError(this.#directory.path, error);
     }
   }
 
@@ -162,12 +167,12 @@ export class KeptStore {
     const [store, contents] = [this.#store, this.#contents];
     assert(store !== undefined && contents !== undefined, 'fill() must be called before commit()');
     try {
-      if (!this.#isUnnamed) removeUnnamed(folder);
+      if (!this.#isTemporary) removeTemporaryStore(folder);
       beginAppends(store, contents, memory);
-      if (this.#isUnnamed) nameStore(folder);
-      this.#isUnnamed = false;
+      if (this.#isTemporary) installStore(folder);
+      this.#isTemporary = false;
     } catch (error) {
-      throw unusable(path, error);
+      throw directoryError(path, error);
     }
   }
 
@@ -175,14 +180,14 @@ export class KeptStore {
   async startJournal(link: MailboxLink): Promise<void> {
     const { client } = link;
     this.commit(client.memory);
-    client.memory.journalPen.pass(client.incarnation, Pen.JOURNAL);
+    client.memory.writeLock.transfer(client.incarnation, WriteLockState.JOURNAL);
     // The journal must open the file before open() resolves, since the process may then drop privileges.
     let hasAnswered = false;
     const answered = (): void => {
       hasAnswered = true;
     };
     // If the disk fails now, the first change reports it.
-    link.run(untilTrimsKept(client)).then(answered, answered);
+    link.run(untilTrimsDurable(client)).then(answered, answered);
     await link.run(untilRefused(client, () => hasAnswered));
   }
 
@@ -190,7 +195,7 @@ export class KeptStore {
     this.#memory?.sharedFile.close();
     try {
       this.#store?.file.close();
-      if (this.#isUnnamed) removeUnnamed(this.#directory.folder);
+      if (this.#isTemporary) removeTemporaryStore(this.#directory.folder);
     } catch {
       // Ignore this so that the error of the failed open() is reported. The next open() removes the file.
     }
@@ -198,8 +203,8 @@ export class KeptStore {
   }
 
   #beginNew(shape: StoreShape): StoreFile {
-    this.#store = beginStore(this.#directory.folder, shape);
-    this.#isUnnamed = true;
+    this.#store = createTemporaryStore(this.#directory.folder, shape);
+    this.#isTemporary = true;
     return this.#store;
   }
 
@@ -210,11 +215,11 @@ export class KeptStore {
     const larger = this.#beginNew(shapeOf(sizes, randomInt(ID_END)));
     try {
       const copy = new StoreRewriter(larger);
-      copy.end(new JournalReader(file, STORE_NAME, shape).look(copy));
+      copy.end(new JournalReader(file, STORE_NAME, shape).scan(copy));
     } finally {
       file.close();
     }
-    this.#contents = new JournalReader(larger.file, NEW_NAME, larger.shape).look();
+    this.#contents = new JournalReader(larger.file, NEW_NAME, larger.shape).scan();
   }
 }
 
@@ -234,12 +239,12 @@ function checkFits(recordBytes: readonly number[], shape: StoreShape, options: L
 export function fillFrom(
   store: StoreFile,
   memory: LogMemory,
-  contents = new JournalReader(store.file, STORE_NAME, store.shape).look(),
+  contents = new JournalReader(store.file, STORE_NAME, store.shape).scan(),
 ): JournalContents {
   openWindow(memory, store, contents, contents.window);
   const tail = memory.sequencer.tail();
   // Mark the log as on-disk, with no grantable positions, BEFORE other threads can access the memory.
-  if (memory.sizes.isKept) memory.sequencer.grantBelow(tail);
+  if (memory.sizes.isKept) memory.sequencer.raiseGrantLimit(tail);
   return contents;
 }
 
@@ -250,12 +255,12 @@ export function beginAppends(
   memory: LogMemory,
 ): void {
   const first = firstWindow(memory);
-  settle(file, shape, contents.end);
+  syncRecovered(file, shape, contents.end);
   writeOpened(file, shape, contents, first);
   // Upgrade AFTER that batch, which any version can read and a full disk may reject, and BEFORE any append.
   upgradeFormat(file);
-  memory.journalFigures[Figure.FILE_BYTES] = file.size();
-  memory.sequencer.grantBelow(memory.sequencer.tail() + first);
+  memory.journalStats[JournalStat.FILE_BYTES] = file.size();
+  memory.sequencer.raiseGrantLimit(memory.sequencer.tail() + first);
 }
 
 /**

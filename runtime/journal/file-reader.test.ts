@@ -3,11 +3,11 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { NO_FAULTS } from '../../actors/testing/simulation/faults.ts';
 import { Random } from '../../actors/testing/simulation/random.ts';
-import { World } from '../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../actors/testing/simulation/world.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { trimEntry } from '../log/asked-trim.ts';
 import { Deadline } from '../log/deadline.ts';
-import { untilKept } from '../log/durable-results.ts';
+import { untilDurable } from '../log/durable-results.ts';
 import type { Position } from '../log/log-entry.ts';
 import { readComplete } from '../log/read.ts';
 import { buildSequencer } from '../recovery/sequencer-build.ts';
@@ -15,7 +15,7 @@ import { SimulatedLog } from '../testing/simulation/simulated-log.ts';
 import { replace } from '../testing/simulation/simulated-memory.ts';
 import { STORE_NAME } from './store-file.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
-import { KeptDisk } from './testing/simulation/kept-disk.ts';
+import { LogDisk } from './testing/simulation/kept-disk.ts';
 import { smallShape } from './testing/store-entries.ts';
 
 const APPENDS_MAX = 1000;
@@ -26,8 +26,8 @@ class Bench {
   readonly log: SimulatedLog;
 
   constructor(disk = new SimulatedDisk()) {
-    const world = new World({ seed: 1, faults: NO_FAULTS });
-    const kept = new KeptDisk(disk, world, smallShape(1024), new Random(1));
+    const world = new Simulation({ seed: 1, faults: NO_FAULTS });
+    const kept = new LogDisk(disk, world, smallShape(1024), new Random(1));
     kept.slowness = 0;
     kept.byteWeight = 1;
     this.disk = disk;
@@ -37,7 +37,7 @@ class Bench {
 
   append(text: string): Position {
     const position = this.log.appended(WRITER, text);
-    this.log.ran(WRITER, (client) => untilKept(client, position + 1));
+    this.log.ran(WRITER, (client) => untilDurable(client, position + 1));
     return position;
   }
 

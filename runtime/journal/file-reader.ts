@@ -19,11 +19,11 @@ import {
   UNIT_HEADER_BYTES,
 } from '../../shared-memory/slots-layout.ts';
 import { countOf } from '../objects/values/count-of.ts';
-import { Absent, BatchReader, type RecordTaker } from './batch.ts';
+import { Absent, BatchReader, type RecordVisitor } from './batch.ts';
 import { sharedDiskFile } from './disk-folder.ts';
 import type { ReadableFile } from './journal-folder.ts';
 import { BatchLoader, type FileShape, type Page, SegmentIndex } from './segment-index.ts';
-import { placeOf, segmentsIn } from './segments.ts';
+import { segmentOffset, segmentsIn } from './segments.ts';
 import { STORE_NAME } from './store-file.ts';
 
 /** How many times to list the segments again. A listing can miss a segment that is being moved. */
@@ -78,13 +78,13 @@ export class FileReader implements EntryFile {
     if (!isLoaded && !this.#retry(position, () => this.#tryLoad(position))) return 'trimmed';
     const offset = this.#offsets[countOf(this.#positions, (first) => first <= position) - 1];
     if (offset === -Absent.JUNK)
-      return !ignoresTrims && this.#isTrimmedAlone(position) ? 'trimmed' : 'junk';
+      return !ignoresTrims && this.#isTrimmedIndividually(position) ? 'trimmed' : 'junk';
     // A position whose replicas were all lost before it was written counts as trimmed.
     if (offset < 0) return 'trimmed';
     this.#found = offset;
     if (!this.reader.find(position, position)) throw this.#damaged(position);
     const mayBeTrimmed = !ignoresTrims && this.reader.kind !== EntryKind.OBJECTS;
-    return mayBeTrimmed && this.#isTrimmedAlone(position) ? 'trimmed' : 'entry';
+    return mayBeTrimmed && this.#isTrimmedIndividually(position) ? 'trimmed' : 'entry';
   }
 
   verify(position: number): number {
@@ -140,7 +140,9 @@ export class FileReader implements EntryFile {
     // wins.
     for (let index = segmentsIn(this.#file, segmentBytes) - 1; index >= 0; index--) {
       const segment = known.get(index);
-      const batch = segment ? undefined : this.#batches.firstHeaderAt(placeOf(index, segmentBytes));
+      const batch = segment
+        ? undefined
+        : this.#batches.firstHeaderAt(segmentOffset(index, segmentBytes));
       if (segment) segments.push(segment);
       // A durable batch that only records trims begins at the durable mark.
       else if (batch && (batch.first < durable || batch.number <= trimsBatch))
@@ -187,11 +189,11 @@ export class FileReader implements EntryFile {
     this.#offsets = [];
     const nextHeader = PAGE_OFFSET + page.nextHeader - page.start;
     const range = { start: PAGE_OFFSET, end: PAGE_OFFSET + length, first: page.first, nextHeader };
-    this.#end = this.#records.recordsIn(range, this.#taker);
+    this.#end = this.#records.recordsIn(range, this.#visitor);
     return position < this.#end;
   }
 
-  readonly #taker: RecordTaker = {
+  readonly #visitor: RecordVisitor = {
     entry: (position, _from, offset) => {
       this.#positions.push(position);
       this.#offsets.push(offset);
@@ -210,7 +212,7 @@ export class FileReader implements EntryFile {
     // The page is this thread's own copy, so nothing can overwrite an entry while it is read.
     const slots: EntrySlots = {
       load: () => this.#found >> REFERENCE_SHIFT,
-      look: () => SlotOutcome.WRITTEN,
+      stateOf: () => SlotOutcome.WRITTEN,
       watermark: () => 0,
       addressLimit: () => Number.POSITIVE_INFINITY,
     };
@@ -219,7 +221,7 @@ export class FileReader implements EntryFile {
   }
 
   /** Returns true if `log.trim` removed this position. Each thread reads the store's trim records once. */
-  #isTrimmedAlone(position: number): boolean {
+  #isTrimmedIndividually(position: number): boolean {
     const { sharedFile } = this.#memory;
     if (position >= sharedFile.trimsEnd()) return false;
     const last = sharedFile.trimsBatch();
@@ -262,7 +264,7 @@ export class FileReader implements EntryFile {
 
   #damaged(position: number): TangoError {
     const segment = this.#segments[countOf(this.#segments, ({ first }) => first <= position) - 1];
-    const offset = segment?.damageNear(position) ?? placeOf(0, 0);
+    const offset = segment?.damageNear(position) ?? segmentOffset(0, 0);
     const text = `the store is damaged: file=${STORE_NAME}, offset=${offset}`;
     return new TangoError('ERR_CORRUPT', text, { position });
   }

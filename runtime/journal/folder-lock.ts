@@ -14,14 +14,14 @@ import { connect } from 'node:net';
 import { basename, join } from 'node:path';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import { type DirectoryHolder, machine, readHolder } from './directory-holder.ts';
-import { writtenMs } from './disk-folder.ts';
+import { modifiedMs } from './disk-folder.ts';
 
-const LOOK_MS = 200;
+const POLL_MS = 200;
 /** Long enough to tolerate a holder whose timers are delayed by disk I/O or garbage collection. */
 export const QUIET_MS = 10_000;
 const HOLDER = /^[\da-f]{12}\.json$/;
 /** The files that are safe to delete: a holder's own, and those that file managers leave in any folder. */
-const REMOVED = /^([\da-f]{12}(\.json)?|\.DS_Store|\._.*|\.directory|Thumbs\.db|desktop\.ini)$/i;
+const REMOVABLE = /^([\da-f]{12}(\.json)?|\.DS_Store|\._.*|\.directory|Thumbs\.db|desktop\.ini)$/i;
 
 export function isFolderLock(lock: string): boolean {
   return lstatSync(lock, { throwIfNoEntry: false })?.isDirectory() === true;
@@ -37,7 +37,7 @@ export async function folderHolder(
   if (file === undefined) return undefined;
   const path = join(lock, file);
   const holder = readHolder(path);
-  const answer = await ask(lock, basename(file, '.json'));
+  const answer = await probeSocket(lock, basename(file, '.json'));
   // EAGAIN means that the holder is alive, but its listen backlog is full.
   if (answer === undefined || answer === 'EAGAIN') return holder;
   if (answer === 'ECONNREFUSED' && holder.machine === machine()) return undefined;
@@ -50,7 +50,7 @@ export async function removeDeadFolder(lock: string, quietMs: number) {
   const names = readdirSync(lock);
   const holder = await folderHolder(lock, quietMs, names);
   if (holder !== undefined) return holder;
-  const foreign = names.find((name) => !REMOVED.test(name));
+  const foreign = names.find((name) => !REMOVABLE.test(name));
   if (foreign !== undefined)
     throw new Error(`the lock folder has an unknown file: ${join(lock, foreign)}`);
   for (const name of names) rmSync(join(lock, name), { force: true });
@@ -59,7 +59,7 @@ export async function removeDeadFolder(lock: string, quietMs: number) {
 }
 
 /** Connects to the holder's socket. Resolves to undefined on success, and to the error code otherwise. */
-async function ask(lock: string, id: string): Promise<string | undefined> {
+async function probeSocket(lock: string, id: string): Promise<string | undefined> {
   if (process.platform === 'win32') return errorAt(`\\\\.\\pipe\\tangolog-${id}`);
   if (process.platform !== 'linux') return errorAt(join(lock, id));
   // Go through a descriptor, because socket paths are limited to about 100 bytes.
@@ -82,11 +82,11 @@ function errorAt(path: string): Promise<string | undefined> {
 }
 
 async function isTouched(path: string, quietMs: number): Promise<boolean> {
-  const touchedMs = writtenMs(path);
+  const touchedMs = modifiedMs(path);
   // Count polls instead of elapsed time, so that a process that was suspended still polls long enough.
-  for (let leftMs = quietMs; leftMs > 0; leftMs -= LOOK_MS) {
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-    if (writtenMs(path) !== touchedMs) return true;
+  for (let leftMs = quietMs; leftMs > 0; leftMs -= POLL_MS) {
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    if (modifiedMs(path) !== touchedMs) return true;
   }
   return false;
 }

@@ -4,21 +4,21 @@
  */
 import type { LogMemory } from '../../actors/log-memory.ts';
 
-const FIRST_MAX = 1024;
-const MOST_MAX = 32_768;
+const INITIAL_WINDOW_MAX = 1024;
+const WINDOW_MAX = 32_768;
 /** The initial and maximum windows are also limited to 1/256 and 1/8 of the positions that fit in memory. */
-const FIRST_PART = 256;
-const MOST_PART = 8;
+const INITIAL_DIVISOR = 256;
+const MAX_DIVISOR = 8;
 
 export function firstWindow(memory: LogMemory): number {
-  return Math.ceil(Math.min(FIRST_MAX, positionsOf(memory) / FIRST_PART));
+  return Math.ceil(Math.min(INITIAL_WINDOW_MAX, positionsOf(memory) / INITIAL_DIVISOR));
 }
 
 /** Returns the next window. It doubles, up to the maximum, if `ahead` positions fill half of this one. */
 export function nextWindow(memory: LogMemory, window: number, ahead: number): number {
   if (2 * ahead < window) return window;
-  const most = Math.min(2 * window, MOST_MAX, positionsOf(memory) / MOST_PART);
-  return Math.ceil(Math.max(window, most));
+  const limit = Math.min(2 * window, WINDOW_MAX, positionsOf(memory) / MAX_DIVISOR);
+  return Math.ceil(Math.max(window, limit));
 }
 
 function positionsOf(memory: LogMemory): number {

@@ -44,7 +44,7 @@ export function isFailedSync(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).syscall === 'fdatasync';
 }
 
-export function writeWhole(file: JournalFile, bytes: Uint8Array, at: number): void {
+export function writeFully(file: JournalFile, bytes: Uint8Array, at: number): void {
   for (let done = 0; done < bytes.length; ) {
     done += file.write(done === 0 ? bytes : bytes.subarray(done), at + done);
   }

@@ -15,11 +15,17 @@ import {
   BatchReader,
   type FoundBatch,
   follows,
-  type RecordTaker,
+  type RecordVisitor,
 } from './batch.ts';
-import { type JournalFile, writeWhole } from './journal-folder.ts';
+import { type JournalFile, writeFully } from './journal-folder.ts';
 import { EMPTY, type JournalEnd } from './journal-writer.ts';
-import { displacementOf, placeOf, SEGMENTS_MIN, type Segment, segmentsIn } from './segments.ts';
+import {
+  displacementOf,
+  SEGMENTS_MIN,
+  type Segment,
+  segmentOffset,
+  segmentsIn,
+} from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
 /** The result of recovery: what the file contains, and where the journal continues. */
@@ -35,20 +41,20 @@ export interface JournalContents {
   readonly mayHaveTrims: boolean;
 }
 
-export interface JournalTaker extends RecordTaker {
+export interface JournalVisitor extends RecordVisitor {
   /** Called once, before any record. Every position below `trimMark` is trimmed. */
   begin(trimMark: number): void;
 }
 
-interface Found extends Segment {
+interface FoundSegment extends Segment {
   readonly number: number;
   /** See displacementOf(). */
   readonly displacement: number;
 }
 
-interface Last {
+interface LastBatch {
   readonly batch: FoundBatch;
-  readonly segment: Found;
+  readonly segment: FoundSegment;
   readonly at: number;
 }
 
@@ -68,21 +74,21 @@ export class JournalReader {
     this.#batches = new BatchReader(this.#bytes, shape.id, shape.backpointers);
   }
 
-  /** Passes all untrimmed records to `taker` and makes them durable. Throws ERR_CORRUPT with the offset. */
-  read(taker?: JournalTaker): JournalContents {
-    const contents = this.look(taker);
-    settle(this.#file, this.#shape, contents.end);
+  /** Passes all untrimmed records to `visitor` and makes them durable. Throws ERR_CORRUPT with the offset. */
+  read(visitor?: JournalVisitor): JournalContents {
+    const contents = this.scan(visitor);
+    syncRecovered(this.#file, this.#shape, contents.end);
     return contents;
   }
 
   /**
-   * Like read(), but writes nothing, so the last batch may exist only in the page cache. Without a `taker`,
+   * Like read(), but writes nothing, so the last batch may exist only in the page cache. Without a `visitor`,
    * it verifies only the last segment and the first batch of every other segment.
    */
-  look(taker?: JournalTaker): JournalContents {
+  scan(visitor?: JournalVisitor): JournalContents {
     const count = segmentsIn(this.#file, this.#shape.segmentBytes);
     if (count < SEGMENTS_MIN) throw this.#damaged(this.#file.size());
-    const all = this.#begunSegments(count);
+    const all = this.#startedSegments(count);
     // Drop the originals of moved segments. They are free and may be partly overwritten.
     const begun = all.filter(({ number }, i) => number !== all[i - 1]?.number);
     const newest = begun.at(-1);
@@ -93,10 +99,10 @@ export class JournalReader {
     const cutBytes = this.#cutAfter(last, count, all);
     const trimMark = last?.batch.trimMark ?? 0;
     const segments = begun.filter((one, i) => one === newest || begun[i + 1].first > trimMark);
-    if (taker !== undefined && segments.length > 0 && segments[0].first > trimMark) {
-      throw this.#damaged(this.#placeOf(segments[0], 0));
+    if (visitor !== undefined && segments.length > 0 && segments[0].first > trimMark) {
+      throw this.#damaged(this.#fileOffsetOf(segments[0], 0));
     }
-    if (taker !== undefined) this.#handOut(segments, trimMark, taker);
+    if (visitor !== undefined) this.#deliver(segments, trimMark, visitor);
     if (last === undefined) {
       return { end: EMPTY, threads: 0, window: 0, cutBytes, recordBytes: [], mayHaveTrims: false };
     }
@@ -116,7 +122,7 @@ export class JournalReader {
         offset: at + batch.bytes,
         number: batch.number,
         checksum: batch.checksum,
-        last: this.#placeOf(last.segment, at),
+        last: this.#fileOffsetOf(last.segment, at),
         mark: batch.first + batch.positions,
         trimMark,
       },
@@ -128,30 +134,32 @@ export class JournalReader {
     };
   }
 
-  #handOut(segments: readonly Found[], trimMark: number, taker: JournalTaker): void {
-    taker.begin(trimMark);
-    let before: Last | undefined;
+  #deliver(segments: readonly FoundSegment[], trimMark: number, visitor: JournalVisitor): void {
+    visitor.begin(trimMark);
+    let before: LastBatch | undefined;
     for (const segment of segments) {
-      before = this.#walk(segment, before, (at, batch) => this.#batches.records(at, batch, taker));
+      before = this.#walk(segment, before, (at, batch) =>
+        this.#batches.records(at, batch, visitor),
+      );
     }
   }
 
   /** Returns the segments that start with a valid batch, ordered by batch number and then by index. */
-  #begunSegments(count: number): Found[] {
-    const begun: Found[] = [];
+  #startedSegments(count: number): FoundSegment[] {
+    const begun: FoundSegment[] = [];
     for (let index = 0; index < count; index++) {
       this.#load(index, BATCH_HEADER_BYTES);
       const displacement = displacementOf(
         this.#batches,
         0,
-        this.#batches.place,
+        this.#batches.fileOffset,
         this.#shape.segmentBytes,
       );
-      this.#batches.place += displacement;
+      this.#batches.fileOffset += displacement;
       const bytes = this.#batches.headerAt(0)?.bytes ?? 0;
       if (bytes === 0) continue;
       this.#load(index, bytes, displacement);
-      const batch = this.#batches.wholeAt(0);
+      const batch = this.#batches.verifiedAt(0);
       if (batch !== undefined)
         begun.push({ index, first: batch.first, number: batch.number, displacement });
     }
@@ -159,11 +167,15 @@ export class JournalReader {
   }
 
   /** Loads a segment, visits its consecutive valid batches, and returns the last one. */
-  #walk(segment: Found, before?: Last, visit?: (at: number, batch: FoundBatch) => void): Last {
+  #walk(
+    segment: FoundSegment,
+    before?: LastBatch,
+    visit?: (at: number, batch: FoundBatch) => void,
+  ): LastBatch {
     this.#load(segment.index, this.#bytes.length, segment.displacement);
     let last = before;
     for (let at = 0; ; ) {
-      const batch = this.#batches.wholeAt(at);
+      const batch = this.#batches.verifiedAt(at);
       if (batch === undefined || (last !== undefined && !follows(batch, last.batch))) break;
       visit?.(at, batch);
       last = { batch, segment, at };
@@ -175,7 +187,7 @@ export class JournalReader {
   }
 
   /** Returns the size of a torn final batch, or throws ERR_CORRUPT. The last segment must be loaded. */
-  #cutAfter(last: Last | undefined, count: number, begun: readonly Found[]): number {
+  #cutAfter(last: LastBatch | undefined, count: number, begun: readonly FoundSegment[]): number {
     let cut = last === undefined ? 0 : this.#tornAt(last.at + last.batch.bytes, last);
     const known = new Set(begun.map(({ index }) => index));
     for (let index = 0; index < count; index++) {
@@ -187,15 +199,17 @@ export class JournalReader {
   }
 
   /** Returns the size of a torn batch at `from`, or 0. Throws ERR_CORRUPT if a later header follows. */
-  #tornAt(from: number, last: Last | undefined): number {
+  #tornAt(from: number, last: LastBatch | undefined): number {
     const after = last?.batch ?? EMPTY;
     if (this.#batches.hasLater(from, after.number + 1)) throw this.#damagedAfter(last);
     return this.#batches.tornBytesAt(from, after);
   }
 
-  #damagedAfter(last: Last | undefined): TangoError {
+  #damagedAfter(last: LastBatch | undefined): TangoError {
     return this.#damaged(
-      last === undefined ? placeOf(0, 0) : this.#placeOf(last.segment, last.at + last.batch.bytes),
+      last === undefined
+        ? segmentOffset(0, 0)
+        : this.#fileOffsetOf(last.segment, last.at + last.batch.bytes),
     );
   }
 
@@ -204,14 +218,14 @@ export class JournalReader {
     return new TangoError('ERR_CORRUPT', text);
   }
 
-  #placeOf({ index }: Segment, at: number): number {
-    return placeOf(index, this.#shape.segmentBytes) + at;
+  #fileOffsetOf({ index }: Segment, at: number): number {
+    return segmentOffset(index, this.#shape.segmentBytes) + at;
   }
 
   #load(index: number, bytes: number, displacement = 0): void {
-    const place = placeOf(index, this.#shape.segmentBytes);
-    this.#batches.place = place + displacement;
-    this.#file.read(this.#bytes.subarray(0, bytes), place);
+    const fileOffset = segmentOffset(index, this.#shape.segmentBytes);
+    this.#batches.fileOffset = fileOffset + displacement;
+    this.#file.read(this.#bytes.subarray(0, bytes), fileOffset);
   }
 }
 
@@ -219,19 +233,19 @@ export class JournalReader {
  * Makes the recovered state durable. It rewrites the last batch and the headers of moved segments before it
  * syncs, because after a failed sync they may exist only in the page cache, marked as clean.
  */
-export function settle(file: JournalFile, shape: StoreShape, end: JournalEnd): void {
+export function syncRecovered(file: JournalFile, shape: StoreShape, end: JournalEnd): void {
   for (const index of end.copies ?? []) {
     const header = new Uint8Array(BATCH_HEADER_BYTES);
-    file.read(header, placeOf(index, shape.segmentBytes));
-    writeWhole(file, header, placeOf(index, shape.segmentBytes));
+    file.read(header, segmentOffset(index, shape.segmentBytes));
+    writeFully(file, header, segmentOffset(index, shape.segmentBytes));
   }
   const segment = end.segments.at(-1);
   if (segment !== undefined) {
     const batch = new Uint8Array(
-      placeOf(segment.index, shape.segmentBytes) + end.offset - end.last,
+      segmentOffset(segment.index, shape.segmentBytes) + end.offset - end.last,
     );
     file.read(batch, end.last);
-    writeWhole(file, batch, end.last);
+    writeFully(file, batch, end.last);
   }
   file.sync();
 }

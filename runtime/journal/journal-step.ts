@@ -1,14 +1,14 @@
 /**
- * One write cycle of the journal, run by the thread that holds the file's write lock (JournalPen):
+ * One write cycle of the journal, run by the thread that holds the file's write lock (WriteLock):
  *
  *   next decided positions, in order ──▶ one batch ──▶ write ──▶ sync ──▶ durable mark
  */
 
 import { assert } from '../../shared-memory/assert.ts';
-import { Figure } from '../../shared-memory/journal-figures.ts';
-import { LOG_NEWS } from '../../shared-memory/view-table.ts';
+import { JournalStat } from '../../shared-memory/journal-figures.ts';
+import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
-import type { PlaceCheck } from './disk-folder.ts';
+import type { FileCheck } from './disk-folder.ts';
 import { nextWindow } from './grant-windows.ts';
 import { isFailedSync, isFull } from './journal-folder.ts';
 import { type JournalWriter, StoreReplaced } from './journal-writer.ts';
@@ -24,40 +24,40 @@ export class JournalStep {
   /** The grant window. It never shrinks, because that many positions may already have been granted. */
   window = 0;
   readonly #client: LogClient;
-  readonly #isInPlace: PlaceCheck;
+  readonly #isCurrentFile: FileCheck;
   /** How many bytes the file could grow, with the time and the file size at which that was measured. */
   #growth = { bytes: 0, atMs: 0, size: -1 };
-  /** The earliest time at which keepReserve() retries after finding the disk full. */
+  /** The earliest time at which ensureReserve() retries after finding the disk full. */
   #reserveRetryMs = 0;
 
   constructor(
     client: LogClient,
     writer: JournalWriter,
     batches: LogBatches,
-    isInPlace: PlaceCheck,
+    isCurrentFile: FileCheck,
   ) {
     this.#client = client;
     this.writer = writer;
     this.batches = batches;
-    this.#isInPlace = isInPlace;
+    this.#isCurrentFile = isCurrentFile;
   }
 
   /** Loads the file's end as the previous lock holder left it. Call it AFTER taking the write lock. */
   takeOver(): void {
-    const { journalPen } = this.#client.memory;
-    this.writer.goOnFrom(journalPen.end);
-    this.window = journalPen.window;
+    const { writeLock } = this.#client.memory;
+    this.writer.continueFrom(writeLock.end);
+    this.window = writeLock.window;
   }
 
   /** Publishes the file's end for the next lock holder. Call it BEFORE releasing the write lock. */
   handOver(): void {
-    this.#client.memory.journalPen.setEnd(this.writer.end, this.window);
+    this.#client.memory.writeLock.setEnd(this.writer.end, this.window);
   }
 
   /** Writes and syncs the batch that `batches` has collected. Throws system errors and StoreReplaced. */
   write(isClosed = false, beginsSegment = false): void {
     const client = this.#client;
-    const { sequencer, threads, journalFigures, sharedFile } = client.memory;
+    const { sequencer, threads, journalStats, sharedFile } = client.memory;
     const { batch } = this.batches;
     assert(
       this.writer.mark >= sequencer.durableMark(),
@@ -71,24 +71,24 @@ export class JournalStep {
     const hasNoTrims = this.batches.trimmed === 0 && sharedFile.trimsEnd() <= trimMark;
     const head = {
       trimMark,
-      threads: threads.numbered(),
+      threads: threads.lastIncarnation(),
       window: isClosed ? 0 : this.window,
       hasNoTrims,
     };
     const startedMs = client.context.now();
-    const bytes = client.outside(() => {
+    const bytes = client.outsideFlight(() => {
       const written = this.writer.write(batch, head, beginsSegment);
       // Check BEFORE the batch is acknowledged.
-      if (!this.#isInPlace(this.writer.file)) throw new StoreReplaced();
+      if (!this.#isCurrentFile(this.writer.file)) throw new StoreReplaced();
       return written;
     });
-    if (this.batches.trimmed > 0) sharedFile.noteTrims(this.writer.end.number, first);
+    if (this.batches.trimmed > 0) sharedFile.recordTrims(this.writer.end.number, first);
     const ms = client.context.now() - startedMs;
-    journalFigures[Figure.SYNCS]++;
-    journalFigures[Figure.BYTES] += bytes;
-    journalFigures[Figure.LAST_MS] = ms;
-    journalFigures[Figure.SLOWEST_MS] = Math.max(journalFigures[Figure.SLOWEST_MS], ms);
-    journalFigures[Figure.FILE_BYTES] = this.writer.bytes;
+    journalStats[JournalStat.SYNCS]++;
+    journalStats[JournalStat.BYTES] += bytes;
+    journalStats[JournalStat.LAST_MS] = ms;
+    journalStats[JournalStat.SLOWEST_MS] = Math.max(journalStats[JournalStat.SLOWEST_MS], ms);
+    journalStats[JournalStat.FILE_BYTES] = this.writer.bytes;
   }
 
   /** Runs one step of shrinking the file and returns true if it was the last. Throws like write(). */
@@ -99,19 +99,19 @@ export class JournalStep {
         this.batches.collect(this.writer, this.writer.mark);
         this.write(isClosed, beginsSegment);
       },
-      blocking: (call) => client.outside(call),
+      blocking: (call) => client.outsideFlight(call),
     });
   }
 
   /** Grows the file if its free space is below the reserve for deletions. Only the journal calls this. */
-  keepReserve(): void {
+  ensureReserve(): void {
     const { writer } = this;
     const client = this.#client;
     if (writer.freeBytes(0) >= client.space.reserveBytes) return;
     if (client.context.now() < this.#reserveRetryMs) return;
     try {
-      client.outside(() => writer.segments.grow());
-      client.memory.journalFigures[Figure.FILE_BYTES] = writer.bytes;
+      client.outsideFlight(() => writer.segments.grow());
+      client.memory.journalStats[JournalStat.FILE_BYTES] = writer.bytes;
     } catch (error) {
       if (!isFull(error as Error) || isFailedSync(error)) throw error;
       this.#reserveRetryMs = client.context.now() + GROWTH_CACHE_MS;
@@ -128,17 +128,17 @@ export class JournalStep {
     const [atMs, size] = [client.context.now(), writer.bytes];
     if (size !== this.#growth.size || atMs >= this.#growth.atMs + GROWTH_CACHE_MS) {
       const { file } = writer;
-      const bytes = file.growthMax && client.outside(() => file.growthMax?.(size));
+      const bytes = file.growthMax && client.outsideFlight(() => file.growthMax?.(size));
       this.#growth = { bytes: bytes ?? Number.POSITIVE_INFINITY, atMs, size };
     }
     client.memory.usage.setDiskFree(writer.freeBytes(this.#growth.bytes));
   }
 
   /** Advances the durable mark, wakes waiting threads, and allows the sequencer to grant more positions. */
-  tell(): void {
+  announce(): void {
     const { sequencer, views } = this.#client.memory;
     sequencer.raiseDurableMark(this.writer.mark);
-    views.ring(LOG_NEWS);
-    sequencer.grantBelow(this.writer.mark + this.window);
+    views.wakeWaiters(WAKE_ON_LOG);
+    sequencer.raiseGrantLimit(this.writer.mark + this.window);
   }
 }

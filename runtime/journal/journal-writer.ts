@@ -4,8 +4,8 @@
  */
 import type { BatchEnd } from '../../shared-memory/journal-lock.ts';
 import { BATCH_HEADER_BYTES, type BatchHead, type BatchWriter, RUN_BYTES } from './batch.ts';
-import { type JournalFile, writeWhole } from './journal-folder.ts';
-import { placeOf, type Segment, Segments } from './segments.ts';
+import { type JournalFile, writeFully } from './journal-folder.ts';
+import { type Segment, Segments, segmentOffset } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
 /** The end of the journal, where the next batch continues. */
@@ -57,7 +57,7 @@ export class JournalWriter {
   }
 
   /** Continues after another writer has appended and synced batches in the same segment. */
-  goOnFrom(end: BatchEnd): void {
+  continueFrom(end: BatchEnd): void {
     this.#end = end;
     this.segments.trimmedTo(end.trimMark);
   }
@@ -72,7 +72,7 @@ export class JournalWriter {
   }
 
   get bytes(): number {
-    return placeOf(this.segments.count, this.#shape.segmentBytes);
+    return segmentOffset(this.segments.count, this.#shape.segmentBytes);
   }
 
   /** False once a batch has used the spare segment on a full disk. */
@@ -96,7 +96,7 @@ export class JournalWriter {
   }
 
   /** Returns the capacity of the next batch: the rest of this segment if `wanted` fits, else a whole one. */
-  roomFor(wanted: number): number {
+  capacityFor(wanted: number): number {
     const left = this.left;
     return left >= BATCH_HEADER_BYTES + wanted ? left : this.#shape.segmentBytes;
   }
@@ -126,7 +126,7 @@ export class JournalWriter {
       this.#end = { ...this.#end, offset: 0 };
     }
     const { offset } = this.#end;
-    const place = placeOf(this.segments.index ?? 0, this.#shape.segmentBytes) + offset;
+    const fileOffset = segmentOffset(this.segments.index ?? 0, this.#shape.segmentBytes) + offset;
     const segments = this.segments.count;
     const { trimMark, threads, window, hasNoTrims = false } = head;
     const whole = {
@@ -139,14 +139,14 @@ export class JournalWriter {
       first,
       segments,
     };
-    const bytes = batch.finish(this.#shape.id, place, whole);
-    writeWhole(this.file, bytes, place);
+    const bytes = batch.finish(this.#shape.id, fileOffset, whole);
+    writeFully(this.file, bytes, fileOffset);
     this.file.sync();
     this.#end = {
       offset: offset + bytes.length,
       number: number + 1,
       checksum: batch.checksum,
-      last: place,
+      last: fileOffset,
       mark: first + batch.positions,
       trimMark: head.trimMark,
     };

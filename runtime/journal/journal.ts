@@ -2,7 +2,7 @@
  * The journal actor follows the log and writes it to disk. It has its own thread, because disk calls block.
  * It reads entries inside a flight, like any reader, and leaves the flight before it waits for the disk.
  *
- * While no thread is waiting for the journal, it releases the file's write lock (JournalPen), so that
+ * While no thread is waiting for the journal, it releases the file's write lock (WriteLock), so that
  * callers can write batches themselves (caller-step.ts). If its thread dies, a successor recovers from the
  * file.
  */
@@ -10,13 +10,13 @@
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
-import { Figure } from '../../shared-memory/journal-figures.ts';
-import { Pen } from '../../shared-memory/journal-lock.ts';
+import { JournalStat } from '../../shared-memory/journal-figures.ts';
+import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition } from '../log/chain.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { Settled } from '../log/settled.ts';
-import type { PlaceCheck } from './disk-folder.ts';
+import type { FileCheck } from './disk-folder.ts';
 import { isFailedSync, isFull, type JournalFolder } from './journal-folder.ts';
 import { JournalReader } from './journal-reader.ts';
 import { JournalStep } from './journal-step.ts';
@@ -28,13 +28,13 @@ import { evict } from './window.ts';
 
 /** Timer ids are negative, to distinguish them from the log client's timers. */
 const TIMER_STEP = -1;
-const TIMER_LOOK = -2;
+const TIMER_POLL = -2;
 /** The maximum poll interval. The interval doubles while there is nothing to write. */
-const LOOK_MS_MAX = 80;
+const POLL_MS_MAX = 80;
 /** The initial poll interval while a thread waits for a position that is still being written. */
 const HOLE_MS = 0.02;
 /** The minimum poll interval while no thread is waiting. */
-const LOOK_MS = 1;
+const POLL_MS = 1;
 /** The poll interval while callers write the file. Their batches also include other threads' entries. */
 const CALLERS_MS = 10;
 const FULL_PAUSE_MS = 100;
@@ -56,7 +56,7 @@ export class Journal implements Actor {
   readonly role = 'journal';
   readonly #client: LogClient;
   readonly #folder: JournalFolder;
-  readonly #isInPlace: PlaceCheck;
+  readonly #isCurrentFile: FileCheck;
   readonly #reply = new Message();
   #requests: Request[] = [];
   /** Individually trimmed positions whose trim is not on disk yet. */
@@ -64,9 +64,9 @@ export class Journal implements Actor {
   readonly #shrinking = new ShrinkSchedule();
   #pauseMs = HOLE_MS;
   /** True while a TIMER_STEP is pending. Timers cannot be cancelled, so only one is set at a time. */
-  #stepsSoon = false;
-  /** The deadline of the earliest pending TIMER_LOOK. Timers that fire before it are stale and ignored. */
-  #nextLookMs = Number.POSITIVE_INFINITY;
+  #isStepScheduled = false;
+  /** The deadline of the earliest pending TIMER_POLL. Timers that fire before it are stale and ignored. */
+  #nextPollMs = Number.POSITIVE_INFINITY;
   /** The reason why the journal has stopped writing, or 0 while it works. */
   #failure = 0;
   #store: StoreFile | undefined;
@@ -75,18 +75,19 @@ export class Journal implements Actor {
   /** The durable mark after the last step. */
   #seenMark = 0;
   /** Callers are expected to continue writing the file until this time. */
-  #carriedMs = 0;
+  #callersActiveUntilMs = 0;
 
-  constructor(client: LogClient, folder: JournalFolder, isInPlace: PlaceCheck) {
+  constructor(client: LogClient, folder: JournalFolder, isCurrentFile: FileCheck) {
     this.#client = client;
     this.#folder = folder;
-    this.#isInPlace = isInPlace;
+    this.#isCurrentFile = isCurrentFile;
   }
 
   start(context: ActorContext): void {
     this.#client.start(context);
     // Do not resume after finish(): positions that threads are still writing may be junk on disk.
-    if (this.#client.memory.sequencer.refused() === JOURNAL_ENDED) this.#failure = JOURNAL_ENDED;
+    if (this.#client.memory.sequencer.rejectReason() === JOURNAL_ENDED)
+      this.#failure = JOURNAL_ENDED;
     this.#step();
   }
 
@@ -105,9 +106,9 @@ export class Journal implements Actor {
 
   onTimer(timer: number): void {
     if (timer >= 0) return this.#client.onTimer(timer);
-    if (timer === TIMER_STEP) this.#stepsSoon = false;
-    else if (this.#client.context.now() < this.#nextLookMs) return;
-    else this.#nextLookMs = Number.POSITIVE_INFINITY;
+    if (timer === TIMER_STEP) this.#isStepScheduled = false;
+    else if (this.#client.context.now() < this.#nextPollMs) return;
+    else this.#nextPollMs = Number.POSITIVE_INFINITY;
     this.#step();
   }
 
@@ -121,14 +122,17 @@ export class Journal implements Actor {
    */
   finish(): void {
     // FIRST stop the sequencer from granting positions to threads that are still running.
-    const { sequencer, journalFigures } = this.#client.memory;
-    sequencer.refuse(JOURNAL_ENDED);
+    const { sequencer, journalStats } = this.#client.memory;
+    sequencer.setRejectReason(JOURNAL_ENDED);
     try {
       if (this.#failure === 0) this.#writeEnd();
-      else if (this.#failure !== JOURNAL_ENDED) journalFigures[Figure.LACKS_END] = this.#failure;
+      else if (this.#failure !== JOURNAL_ENDED)
+        journalStats[JournalStat.FINAL_FLUSH_FAILURE] = this.#failure;
     } catch (error) {
       // The next open() recovers whatever was synced.
-      journalFigures[Figure.LACKS_END] = isFull(error as Error) ? DISK_FULL : failureOf(error);
+      journalStats[JournalStat.FINAL_FLUSH_FAILURE] = isFull(error as Error)
+        ? DISK_FULL
+        : failureOf(error);
     }
     this.#failure = JOURNAL_ENDED;
     this.#store?.file.close();
@@ -138,10 +142,10 @@ export class Journal implements Actor {
     const isClosed = this.#grantsHaveEnded();
     let steps: JournalStep | undefined;
     // Spin: a caller releases the write lock as soon as it sees that the log is closed.
-    while (steps === undefined) steps = this.#tryTake(() => false);
+    while (steps === undefined) steps = this.#tryLock(() => false);
     const { batches, writer } = steps;
     do {
-      while (this.#writeNext(steps, false)) steps.tell();
+      while (this.#writeNext(steps, false)) steps.announce();
     } while (writer.mark < this.#client.tail() && this.#tryFill(writer.mark));
     // Write the remaining holes as junk without advancing the durable mark. Their writers may still be
     // running and must not be acknowledged.
@@ -149,7 +153,7 @@ export class Journal implements Actor {
     batches.collect(writer, writer.mark);
     steps.write(isClosed);
     try {
-      steps.keepReserve();
+      steps.ensureReserve();
       if (isWorthShrinking(writer.segments)) while (!steps.shrink(isClosed));
     } catch {
       // Shrinking is optional. The file already holds the whole log.
@@ -176,68 +180,69 @@ export class Journal implements Actor {
 
   /** Schedules a step to run after the messages that are already queued. */
   #stepSoon(): void {
-    if (this.#stepsSoon) return;
-    this.#stepsSoon = true;
+    if (this.#isStepScheduled) return;
+    this.#isStepScheduled = true;
     this.#client.context.after(0, TIMER_STEP);
   }
 
-  #lookIn(ms: number): void {
+  #pollIn(ms: number): void {
     const atMs = this.#client.context.now() + ms;
-    if (atMs >= this.#nextLookMs) return;
-    this.#nextLookMs = atMs;
-    this.#client.context.after(ms, TIMER_LOOK);
+    if (atMs >= this.#nextPollMs) return;
+    this.#nextPollMs = atMs;
+    this.#client.context.after(ms, TIMER_POLL);
   }
 
   #step(): void {
     if (this.#failure !== 0) return this.#answer(this.#failure);
-    const { sequencer, journalPen } = this.#client.memory;
+    const { sequencer, writeLock } = this.#client.memory;
     const mark = sequencer.durableMark();
-    const isCarried = this.#steps !== undefined && mark > this.#seenMark && !this.#isAsked;
+    const callersAreWriting =
+      this.#steps !== undefined && mark > this.#seenMark && !this.#hasRequests;
     this.#seenMark = mark;
     const nowMs = this.#client.context.now();
     if (this.#steps !== undefined) evict(this.#client);
-    if (isCarried && !this.#shrinking.isUnderWay) {
-      this.#carriedMs = nowMs + LOOK_MS_MAX;
-      return this.#lookIn(CALLERS_MS);
+    if (callersAreWriting && !this.#shrinking.isInProgress) {
+      this.#callersActiveUntilMs = nowMs + POLL_MS_MAX;
+      return this.#pollIn(CALLERS_MS);
     }
     try {
-      const steps = this.#tryTake(this.#client.membership.lives);
-      journalPen.want(steps === undefined && this.#isAsked);
+      const steps = this.#tryLock(this.#client.membership.lives);
+      writeLock.setWanted(steps === undefined && this.#hasRequests);
       const isIdle = steps === undefined || !this.#serve(steps);
-      this.#pauseMs = isIdle ? Math.min(2 * this.#pauseMs, LOOK_MS_MAX) : HOLE_MS;
+      this.#pauseMs = isIdle ? Math.min(2 * this.#pauseMs, POLL_MS_MAX) : HOLE_MS;
       const isBehind = !isIdle && this.#seenMark < this.#client.tail();
-      if (!isIdle && !isBehind && this.#shrinking.isUnderWay) this.#lookIn(LOOK_MS);
-      else if (nowMs < this.#carriedMs && !this.#isAsked) this.#lookIn(CALLERS_MS);
+      if (!isIdle && !isBehind && this.#shrinking.isInProgress) this.#pollIn(POLL_MS);
+      else if (nowMs < this.#callersActiveUntilMs && !this.#hasRequests) this.#pollIn(CALLERS_MS);
       else if (isBehind) this.#stepSoon();
-      else this.#lookIn(Math.max(this.#pauseMs, this.#isAsked ? HOLE_MS : LOOK_MS));
+      else this.#pollIn(Math.max(this.#pauseMs, this.#hasRequests ? HOLE_MS : POLL_MS));
     } catch (error) {
       this.#failed(error);
     }
   }
 
-  get #isAsked(): boolean {
+  get #hasRequests(): boolean {
     return this.#requests.length > 0 || this.#trimmed.size > 0;
   }
 
   /** Writes the next batch and answers requests. Needs the write lock. Returns false if it found no work. */
   #serve(steps: JournalStep): boolean {
-    const { sequencer, journalPen } = this.#client.memory;
+    const { sequencer, writeLock } = this.#client.memory;
     const hasWritten = this.#writeNext(steps, false);
     // Publish BEFORE waking or answering threads, which use the value to decide whether changes fit.
     steps.publishFreeSpace();
-    if (hasWritten) steps.tell();
+    if (hasWritten) steps.announce();
     this.#seenMark = steps.writer.mark;
-    sequencer.refuse(0);
+    sequencer.setRejectReason(0);
     this.#answer(SlotOutcome.OK);
-    if (hasWritten) steps.keepReserve();
+    if (hasWritten) steps.ensureReserve();
     const shrinks = this.#shrinking.isDue(steps.writer.segments, this.#client.context.now());
     if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;
     // Keep the lock if there is no spare segment, because callers do not know about the reserve.
-    if (!this.#isAsked && index !== undefined && steps.writer.hasSpare) {
-      journalPen.setSegment(index, count);
+    if (!this.#hasRequests && index !== undefined && steps.writer.hasSpare) {
+      writeLock.setSegment(index, count);
       steps.handOver();
-      journalPen.pass(Pen.JOURNAL, Pen.FREE);
+      writeLock.transfer(WriteLockState.JOURNAL, WriteLockState.FREE);
     }
     return hasWritten || shrinks;
   }
@@ -247,7 +252,7 @@ export class Journal implements Actor {
     try {
       if (steps.shrink()) this.#shrinking.finished(steps.writer.segments);
       steps.publishFreeSpace();
-      steps.tell();
+      steps.announce();
       return true;
     } catch (error) {
       if (!isFull(error as Error) || isFailedSync(error)) throw error;
@@ -258,15 +263,17 @@ export class Journal implements Actor {
   }
 
   /** Takes the write lock. Returns undefined if a caller holds it and `mayWrite` is true for that caller. */
-  #tryTake(mayWrite: (caller: number) => boolean): JournalStep | undefined {
-    const { journalPen } = this.#client.memory;
-    const holder = journalPen.holder();
-    if (holder === Pen.REPLACED) throw new StoreReplaced();
-    if (holder === Pen.SYNC_FAILED) throw new Error('a sync by another thread has failed');
-    if ((holder > 0 && mayWrite(holder)) || !journalPen.pass(holder, Pen.JOURNAL)) return undefined;
-    if (holder === Pen.FREE) this.#steps?.takeOver();
-    else if (holder !== Pen.JOURNAL) this.#steps = undefined;
-    this.#steps ??= this.#client.outside(() => this.#read());
+  #tryLock(mayWrite: (caller: number) => boolean): JournalStep | undefined {
+    const { writeLock } = this.#client.memory;
+    const holder = writeLock.holder();
+    if (holder === WriteLockState.REPLACED) throw new StoreReplaced();
+    if (holder === WriteLockState.SYNC_FAILED)
+      throw new Error('a sync by another thread has failed');
+    if ((holder > 0 && mayWrite(holder)) || !writeLock.transfer(holder, WriteLockState.JOURNAL))
+      return undefined;
+    if (holder === WriteLockState.FREE) this.#steps?.takeOver();
+    else if (holder !== WriteLockState.JOURNAL) this.#steps = undefined;
+    this.#steps ??= this.#client.outsideFlight(() => this.#read());
     return this.#steps;
   }
 
@@ -275,18 +282,18 @@ export class Journal implements Actor {
     const client = this.#client;
     // Open the file only once, because the process may have dropped its privileges since.
     const store = (this.#store ??= openStore(this.#folder));
-    if (store === undefined || !this.#isInPlace(store.file)) throw new StoreReplaced();
+    if (store === undefined || !this.#isCurrentFile(store.file)) throw new StoreReplaced();
     const { file, shape } = store;
     const { end, window, mayHaveTrims } = new JournalReader(file, STORE_NAME, shape).read();
-    if (mayHaveTrims) client.memory.sharedFile.noteTrims(end.number, end.mark);
+    if (mayHaveTrims) client.memory.sharedFile.recordTrims(end.number, end.mark);
     if (end.mark < client.memory.sequencer.durableMark()) throw new StoreReplaced();
     const batches = new LogBatches(client, shape.segmentBytes);
     const writer = new JournalWriter(file, shape, end);
-    const steps = new JournalStep(client, writer, batches, this.#isInPlace);
+    const steps = new JournalStep(client, writer, batches, this.#isCurrentFile);
     steps.window = window;
     // The previous writer may have synced a batch without announcing it. Announce it now: if all threads
     // are waiting for grants, no further batch would be written.
-    steps.tell();
+    steps.announce();
     return steps;
   }
 
@@ -294,7 +301,7 @@ export class Journal implements Actor {
   #writeNext(steps: JournalStep, isLast: boolean): boolean {
     const { batches, writer } = steps;
     batches.collect(writer, this.#client.tail(), isLast, this.#trimmed);
-    if (batches.batch.positions === 0 && !this.#owesTrims(writer)) return false;
+    if (batches.batch.positions === 0 && !this.#mustRecordTrims(writer)) return false;
     steps.write();
     let left = batches.trimmed;
     for (const position of this.#trimmed) {
@@ -305,7 +312,7 @@ export class Journal implements Actor {
   }
 
   /** Returns true if a thread waits for a trim to be durable, or recording the trim mark frees a segment. */
-  #owesTrims({ trimMark, segments }: JournalWriter): boolean {
+  #mustRecordTrims({ trimMark, segments }: JournalWriter): boolean {
     if (segments.isFreedBy(this.#client.memory.sequencer.trimMark())) return true;
     return this.#trimmed.size > 0 || this.#requests.some((request) => request.trimMark > trimMark);
   }
@@ -332,12 +339,12 @@ export class Journal implements Actor {
     if (isFull(error as Error) && !isFailedSync(error)) {
       // Requests stay pending. Their entries are written once space is available.
       this.#steps?.publishFreeSpace();
-      sequencer.refuse(DISK_FULL);
-      return this.#lookIn(FULL_PAUSE_MS);
+      sequencer.setRejectReason(DISK_FULL);
+      return this.#pollIn(FULL_PAUSE_MS);
     }
     // Stop for good. The disk's contents are unknown, and a second sync would wrongly report success.
     this.#failure = failureOf(error);
-    sequencer.refuse(this.#failure);
+    sequencer.setRejectReason(this.#failure);
     this.#answer(this.#failure);
   }
 }

@@ -8,7 +8,7 @@ import type { Flight } from '../../shared-memory/flight.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes } from '../log/client-options.ts';
 import { clientOn } from '../log/thread-client.ts';
-import { DiskFolder, type FileIdentity, placeCheck } from './disk-folder.ts';
+import { DiskFolder, type FileIdentity, fileCheck } from './disk-folder.ts';
 import { Journal } from './journal.ts';
 import { STORE_NAME } from './store-file.ts';
 
@@ -27,7 +27,7 @@ export function journalOn(
   assert(directory !== undefined && store !== undefined, 'an on-disk log must have a store');
   const client = clientOn({ memory, flight, thread, times });
   const path = join(directory, STORE_NAME);
-  const actor = new Journal(client, new DiskFolder(directory), placeCheck(path, store));
+  const actor = new Journal(client, new DiskFolder(directory), fileCheck(path, store));
   const finish = (): void => actor.finish();
   return { specs: [{ id: clientActor(thread), actor }], adopt: () => undefined, finish };
 }

@@ -10,8 +10,9 @@ const logBatches = suite('batches of a log');
 
 logBatches('continue in the next segment, even for junk', () => {
   // The current segment has space only for an empty batch.
-  const roomFor = (wanted: number): number => (wanted === 0 ? BATCH_HEADER_BYTES : SEGMENT_BYTES);
-  const writer = { mark: 0, roomFor } as JournalWriter;
+  const capacityFor = (wanted: number): number =>
+    wanted === 0 ? BATCH_HEADER_BYTES : SEGMENT_BYTES;
+  const writer = { mark: 0, capacityFor } as JournalWriter;
   const batches = new LogBatches(clientOfLog(10, { entryBytesMax: 1024 }), SEGMENT_BYTES);
   batches.collect(writer, 10, true);
   assert.is(batches.batch.positions, 10);

@@ -3,7 +3,7 @@ import { footprintMax } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
-import { Look } from '../log/look.ts';
+import { PositionReader } from '../log/look.ts';
 import { Absent, BATCH_HEADER_BYTES, BatchWriter } from './batch.ts';
 import type { JournalWriter } from './journal-writer.ts';
 
@@ -21,17 +21,17 @@ export class LogBatches {
   /** The highest writer incarnation among the collected entries. */
   writtenBy = 0;
   readonly #client: LogAccess;
-  readonly #look: Look;
+  readonly #lookup: PositionReader;
   readonly #segmentBytes: number;
   /** True if the last batch ended because the next record did not fit. */
-  #lacksRoom = false;
+  #isOutOfSpace = false;
 
   constructor(client: LogAccess, segmentBytes: number) {
     this.#client = client;
     this.#segmentBytes = segmentBytes;
     const largest = footprintMax(client.memory.sizes) + BATCH_HEADER_BYTES;
     this.batch = new BatchWriter(Math.min(segmentBytes, Math.max(largest, BATCH_BYTES_MAX)));
-    this.#look = new Look(client);
+    this.#lookup = new PositionReader(client);
   }
 
   /**
@@ -41,22 +41,28 @@ export class LogBatches {
    * @param trimmed Individually trimmed positions to record, whose entries are already in the file.
    */
   collect(writer: JournalWriter, end: number, isLast = false, trimmed: Iterable<number> = []) {
-    this.#fill(writer.mark, writer.roomFor(0), end, isLast, trimmed);
-    if (this.batch.positions > 0 || !this.#lacksRoom) return;
-    this.#fill(writer.mark, writer.roomFor(Number.POSITIVE_INFINITY), end, isLast, trimmed);
+    this.#fill(writer.mark, writer.capacityFor(0), end, isLast, trimmed);
+    if (this.batch.positions > 0 || !this.#isOutOfSpace) return;
+    this.#fill(writer.mark, writer.capacityFor(Number.POSITIVE_INFINITY), end, isLast, trimmed);
   }
 
-  #fill(from: number, room: number, end: number, isLast: boolean, trimmed: Iterable<number>): void {
-    this.batch.begin(room);
+  #fill(
+    from: number,
+    capacity: number,
+    end: number,
+    isLast: boolean,
+    trimmed: Iterable<number>,
+  ): void {
+    this.batch.begin(capacity);
     this.trimmed = 0;
-    this.#lacksRoom = false;
+    this.#isOutOfSpace = false;
     for (const position of trimmed) {
-      this.#lacksRoom = !this.batch.addTrimmed(from - position);
-      if (this.#lacksRoom) return;
+      this.#isOutOfSpace = !this.batch.addTrimmed(from - position);
+      if (this.#isOutOfSpace) return;
       this.trimmed++;
     }
     let position = from;
-    const enough = room === this.#segmentBytes ? FIRST_BATCH_BYTES : Number.POSITIVE_INFINITY;
+    const enough = capacity === this.#segmentBytes ? FIRST_BATCH_BYTES : Number.POSITIVE_INFINITY;
     while (position < end && this.batch.bytes < enough && this.#add(position, isLast)) position++;
   }
 
@@ -71,31 +77,31 @@ export class LogBatches {
       }
       if (found === 'lost') return this.#addAbsent(Absent.LOST);
       if (found === 'undecided') return isLast && this.#addAbsent(Absent.JUNK);
-      const { reader, address } = this.#look;
+      const { reader, address } = this.#lookup;
       const { backpointers } = this.#client.memory.sizes;
       const bytes = entryFootprint(reader.payloadBytes, reader.streamCount, backpointers);
       if (!this.batch.addEntry(reader.bytes, reader.entryOffset, bytes)) {
-        this.#lacksRoom = true;
+        this.#isOutOfSpace = true;
         return false;
       }
       // Validate AFTER copying, to be sure that the entry was not overwritten during the copy.
       const { writerThread } = reader;
-      if (reader.confirm(address) && this.#look.isValid()) {
+      if (reader.confirm(address) && this.#lookup.isValid()) {
         this.writtenBy = Math.max(this.writtenBy, writerThread);
         return true;
       }
-      this.batch.takeBack(bytes);
+      this.batch.removeLastEntry(bytes);
     }
   }
 
   #addAbsent(what: Absent): boolean {
-    this.#lacksRoom = !this.batch.addAbsent(what);
-    return !this.#lacksRoom;
+    this.#isOutOfSpace = !this.batch.addAbsent(what);
+    return !this.#isOutOfSpace;
   }
 
   #found(position: number) {
     try {
-      return this.#look.at(position);
+      return this.#lookup.at(position);
     } catch (error) {
       // Damage in the file must fail a backup: the copy would hide it behind valid checksums.
       const isCorrupt = error instanceof TangoError && error.code === 'ERR_CORRUPT';

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
 import { DiskFolder } from './disk-folder.ts';
-import { type JournalFolder, writeWhole } from './journal-folder.ts';
-import { unusable } from './store-directory.ts';
+import { type JournalFolder, writeFully } from './journal-folder.ts';
+import { directoryError } from './store-directory.ts';
 
 const NAME = 'moved-to-etcd.json';
 const NEW_NAME = `${NAME}.new`;
@@ -46,14 +46,14 @@ export class StoreMove {
     try {
       writeMove(this.#directory, this.#move);
     } catch (error) {
-      throw unusable(this.#directory, error);
+      throw directoryError(this.#directory, error);
     }
   }
 
   /** Removes the marker of an abandoned copy. Disk errors are ignored: the next open() asks the cluster. */
   cancel(): void {
     const folder = new DiskFolder(this.#directory);
-    unlessRefused(() => {
+    ignoringDiskErrors(() => {
       folder.remove(NAME);
       folder.sync();
     });
@@ -61,11 +61,11 @@ export class StoreMove {
 
   /** Records that the copy HAS become the log. Disk errors are ignored: the next open() asks the cluster. */
   finish(): void {
-    unlessRefused(() => writeMove(this.#directory, { ...this.#move, isOver: true }));
+    ignoringDiskErrors(() => writeMove(this.#directory, { ...this.#move, isOver: true }));
   }
 }
 
-function unlessRefused(change: () => void): void {
+function ignoringDiskErrors(change: () => void): void {
   try {
     change();
   } catch (error) {
@@ -77,7 +77,7 @@ function writeMove(directory: string, move: Move): void {
   const folder = new DiskFolder(directory);
   const file = folder.create(NEW_NAME);
   try {
-    writeWhole(file, Buffer.from(JSON.stringify(move)), 0);
+    writeFully(file, Buffer.from(JSON.stringify(move)), 0);
     file.sync();
   } finally {
     file.close();

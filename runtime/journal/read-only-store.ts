@@ -1,16 +1,16 @@
-/** Reads a store without locking it. checkAlone() detects whether another process opened it meanwhile. */
+/** Reads a store without locking it. checkUnmodified() detects whether another process opened it meanwhile. */
 import { join, resolve } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
-import { lockedBy } from './directory-holder.ts';
+import { lockedError } from './directory-holder.ts';
 import { holderOf } from './directory-lock.ts';
-import { DiskFolder, sharedDiskFile, unlessMissing, writtenMs } from './disk-folder.ts';
+import { DiskFolder, modifiedMs, sharedDiskFile, unlessMissing } from './disk-folder.ts';
 import { FileReader } from './file-reader.ts';
 import type { JournalFile, ReadableFile } from './journal-folder.ts';
-import { type JournalContents, JournalReader, type JournalTaker } from './journal-reader.ts';
+import { type JournalContents, JournalReader, type JournalVisitor } from './journal-reader.ts';
 import type { JournalEnd } from './journal-writer.ts';
-import { placeOf } from './segments.ts';
+import { segmentOffset } from './segments.ts';
 import { STORE_NAME } from './store-file.ts';
 import { readHeader, type StoreShape } from './store-shape.ts';
 import { openWindow } from './window.ts';
@@ -23,13 +23,13 @@ export interface ReadOptions {
 }
 
 /** Makes a JournalReader decode and verify all batches. */
-const DISCARDING_TAKER: JournalTaker = { begin() {}, entry() {}, absent() {}, trimmed() {} };
+const DISCARDING_VISITOR: JournalVisitor = { begin() {}, entry() {}, absent() {}, trimmed() {} };
 
 const NO_WRITES: Omit<JournalFile, keyof ReadableFile> = {
-  write: refuse,
-  sync: refuse,
-  truncate: refuse,
-  close: refuse,
+  write: throwReadOnly,
+  sync: throwReadOnly,
+  truncate: throwReadOnly,
+  close: throwReadOnly,
 };
 
 export class ReadOnlyStore implements Disposable {
@@ -48,7 +48,7 @@ export class ReadOnlyStore implements Disposable {
   constructor(directory: string, options: ReadOptions = {}) {
     this.#options = options;
     this.directory = resolve(directory);
-    this.#file = toRead(this.directory);
+    this.#file = openForReading(this.directory);
     try {
       this.#writtenMs = this.#lastWrittenMs();
       this.bytes = this.#file.size();
@@ -64,18 +64,18 @@ export class ReadOnlyStore implements Disposable {
   /**
    * Rejects with ERR_LOCKED if the store is open or was written since construction. Discard what was read.
    */
-  async checkAlone(): Promise<void> {
+  async checkUnmodified(): Promise<void> {
     const holder = await holderOf(this.directory);
-    if (holder !== undefined) throw lockedBy(holder, this.directory);
+    if (holder !== undefined) throw lockedError(holder, this.directory);
     if (this.#lastWrittenMs() === this.#writtenMs) return;
     const text = 'the store was opened for writing while it was read: try again';
     throw new TangoError('ERR_LOCKED', `${text}: directory=${this.directory}`);
   }
 
   /** Returns the file offset at which the last batch ends, or undefined if there is no batch. */
-  placeOf({ segments, offset }: JournalEnd): number | undefined {
+  endOffsetOf({ segments, offset }: JournalEnd): number | undefined {
     const last = segments.at(-1);
-    return last && placeOf(last.index, this.shape.segmentBytes) + offset;
+    return last && segmentOffset(last.index, this.shape.segmentBytes) + offset;
   }
 
   /** Initializes a log from the store. No other thread may have the log's memory yet. Throws ERR_CORRUPT. */
@@ -85,7 +85,7 @@ export class ReadOnlyStore implements Disposable {
       STORE_NAME,
       this.shape,
     );
-    this.#contents = reader.look(this.#options.verifiesAll ? DISCARDING_TAKER : undefined);
+    this.#contents = reader.scan(this.#options.verifiesAll ? DISCARDING_VISITOR : undefined);
     openWindow(memory, { file: this.#file, shape: this.shape }, this.#contents, 0);
     const shared = sharedDiskFile(() => memory.sharedFile.descriptor());
     memory.file = new FileReader(memory, this.#counted(shared));
@@ -115,15 +115,15 @@ export class ReadOnlyStore implements Disposable {
   }
 
   #lastWrittenMs(): number | undefined {
-    return unlessMissing(() => writtenMs(join(this.directory, STORE_NAME)));
+    return unlessMissing(() => modifiedMs(join(this.directory, STORE_NAME)));
   }
 }
 
-function refuse(): never {
+function throwReadOnly(): never {
   throw new Error('a read-only store cannot be written');
 }
 
-function toRead(directory: string): JournalFile {
+function openForReading(directory: string): JournalFile {
   let file: JournalFile | undefined;
   try {
     file = new DiskFolder(directory).open(STORE_NAME, 'r');

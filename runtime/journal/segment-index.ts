@@ -10,10 +10,10 @@ import {
   BatchReader,
   type FoundBatch,
   follows,
-  type RecordTaker,
+  type RecordVisitor,
 } from './batch.ts';
 import type { ReadableFile } from './journal-folder.ts';
-import { displacementOf, placeOf } from './segments.ts';
+import { displacementOf, segmentOffset } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
 const PAGE_BYTES = 8 * 1024;
@@ -56,33 +56,36 @@ export class BatchLoader {
     this.#end = 0;
   }
 
-  /** Returns the first header of the segment at `place`, if it is valid, and sets `displacement`. */
-  firstHeaderAt(place: number): FoundBatch | undefined {
-    const at = this.load(place, BATCH_HEADER_BYTES, BATCH_HEADER_BYTES);
+  /** Returns the first header of the segment at `fileOffset`, if it is valid, and sets `displacement`. */
+  firstHeaderAt(fileOffset: number): FoundBatch | undefined {
+    const at = this.load(fileOffset, BATCH_HEADER_BYTES, BATCH_HEADER_BYTES);
     if (at < 0) return undefined;
-    this.displacement = displacementOf(this.reader, at, place, this.#shape.segmentBytes);
-    return this.headerAt(place);
+    this.displacement = displacementOf(this.reader, at, fileOffset, this.#shape.segmentBytes);
+    return this.headerAt(fileOffset);
   }
 
-  /** Returns the batch header at `place`, if it is valid. Does not load the records. */
-  headerAt(place: number): FoundBatch | undefined {
-    const at = this.load(place, BATCH_HEADER_BYTES);
+  /** Returns the batch header at `fileOffset`, if it is valid. Does not load the records. */
+  headerAt(fileOffset: number): FoundBatch | undefined {
+    const at = this.load(fileOffset, BATCH_HEADER_BYTES);
     return at < 0 ? undefined : this.reader.headerAt(at, this.#shape.segmentBytes);
   }
 
   /**
-   * Loads `length` bytes from `place` and returns their offset in `bytes`, or -1 if the file is too short.
+   * Loads `length` bytes from `fileOffset` and returns their offset in `bytes`, or -1 if the file is too short.
    */
-  load(place: number, length: number, readAhead = READ_AHEAD_BYTES): number {
-    if (place < this.#start || place + length > this.#end) {
+  load(fileOffset: number, length: number, readAhead = READ_AHEAD_BYTES): number {
+    if (fileOffset < this.#start || fileOffset + length > this.#end) {
       if (length > this.bytes.length) this.#allocate(length);
       this.invalidate();
-      const count = this.#file.read(this.bytes.subarray(0, Math.max(length, readAhead)), place);
-      this.#start = place;
-      this.#end = place + count;
+      const count = this.#file.read(
+        this.bytes.subarray(0, Math.max(length, readAhead)),
+        fileOffset,
+      );
+      this.#start = fileOffset;
+      this.#end = fileOffset + count;
     }
-    this.reader.place = this.#start + this.displacement;
-    return place + length <= this.#end ? place - this.#start : -1;
+    this.reader.fileOffset = this.#start + this.displacement;
+    return fileOffset + length <= this.#end ? fileOffset - this.#start : -1;
   }
 
   #allocate(length: number): void {
@@ -99,7 +102,7 @@ export class SegmentIndex {
   /** The first position that is not indexed. */
   end: number;
   /** The file offset of the next batch to index. */
-  #place: number;
+  #nextOffset: number;
   #trimmed: number[] = [];
   #pages: Page[] = [];
   #last: FoundBatch | undefined;
@@ -117,7 +120,7 @@ export class SegmentIndex {
     this.index = index;
     this.first = this.end = first;
     this.number = number;
-    this.#place = this.#start = placeOf(index, segmentBytes);
+    this.#nextOffset = this.#start = segmentOffset(index, segmentBytes);
     this.#limit = this.#start + segmentBytes;
   }
 
@@ -144,7 +147,7 @@ export class SegmentIndex {
   /** Returns the file offset of the damage that prevents reading `position`. */
   damageNear(position: number): number {
     const page = this.#pages[countOf(this.#pages, ({ first }) => first <= position) - 1];
-    return position < this.end ? page.start : this.#place;
+    return position < this.end ? page.start : this.#nextOffset;
   }
 
   /** Returns the individually trimmed positions found since the last call. */
@@ -158,48 +161,55 @@ export class SegmentIndex {
     this.#last = undefined;
     this.#trimmed.length = 0;
     this.end = this.first;
-    this.#place = this.#start;
+    this.#nextOffset = this.#start;
   }
 
   /** Indexes one more batch, if there is one. Call only while the next batch is known to be durable. */
   tryExtend(loader: BatchLoader): boolean {
-    const place = this.#place;
+    const fileOffset = this.#nextOffset;
     loader.displacement = this.#displacement;
-    const batch = place + BATCH_HEADER_BYTES <= this.#limit ? loader.headerAt(place) : undefined;
-    if (batch === undefined || place + batch.bytes > this.#limit) return false;
+    const batch =
+      fileOffset + BATCH_HEADER_BYTES <= this.#limit ? loader.headerAt(fileOffset) : undefined;
+    if (batch === undefined || fileOffset + batch.bytes > this.#limit) return false;
     if (this.#last ? !follows(batch, this.#last) : batch.number !== this.number) return false;
-    const at = loader.load(place, batch.bytes);
-    if (at >= 0 && loader.reader.wholeAt(at) !== undefined) this.#addPages(loader, at, batch);
+    const at = loader.load(fileOffset, batch.bytes);
+    if (at >= 0 && loader.reader.verifiedAt(at) !== undefined) this.#addPages(loader, at, batch);
     // A crash may have torn the first batch of a segment. Its positions were then written elsewhere.
     else if (this.#last === undefined) return false;
     else {
       this.#pages.push({
         first: batch.first,
-        start: place,
-        end: place,
-        nextHeader: place,
+        start: fileOffset,
+        end: fileOffset,
+        nextHeader: fileOffset,
         checksum: undefined,
       });
     }
     this.#last = batch;
     this.end += batch.positions;
-    this.#place += batch.bytes;
+    this.#nextOffset += batch.bytes;
     return true;
   }
 
   /** Splits the valid batch at offset `at` of the loader's buffer into pages. */
   #addPages({ reader, bytes }: BatchLoader, at: number, batch: FoundBatch): void {
-    const place = this.#place;
-    const end = place + batch.bytes;
+    const fileOffset = this.#nextOffset;
+    const end = fileOffset + batch.bytes;
     const splits: [position: number, start: number][] = [];
     let page = this.#pages.at(-1);
     if (page?.checksum === undefined || end - page.start > PAGE_BYTES) {
-      page = { first: batch.first, start: place, end: place, nextHeader: place, checksum: 0 };
+      page = {
+        first: batch.first,
+        start: fileOffset,
+        end: fileOffset,
+        nextHeader: fileOffset,
+        checksum: 0,
+      };
     }
     let { start } = page;
-    const taker: RecordTaker = {
+    const visitor: RecordVisitor = {
       entry: (position, _from, offset, length) => {
-        const entryStart = place + offset - at;
+        const entryStart = fileOffset + offset - at;
         if (entryStart + length - start <= PAGE_BYTES || position === batch.first) return;
         splits.push([position, (start = entryStart)]);
       },
@@ -207,13 +217,16 @@ export class SegmentIndex {
       trimmed: (position) => void this.#trimmed.push(position),
     };
     // Parse FIRST, so that the index is unchanged if a record of an unknown kind throws.
-    reader.records(at, batch, taker);
+    reader.records(at, batch, visitor);
     const pages = [page];
     for (const [first, start] of splits)
       pages.push({ first, start, end: start, nextHeader: end, checksum: 0 });
     for (const [i, one] of pages.entries()) {
       const to = pages[i + 1]?.start ?? end;
-      one.checksum = crc32(bytes.subarray(at + one.end - place, at + to - place), one.checksum);
+      one.checksum = crc32(
+        bytes.subarray(at + one.end - fileOffset, at + to - fileOffset),
+        one.checksum,
+      );
       one.end = to;
       if (one !== this.#pages.at(-1)) this.#pages.push(one);
     }

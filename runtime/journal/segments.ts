@@ -10,13 +10,13 @@
  * lower one is authoritative.
  */
 import { assert } from '../../shared-memory/assert.ts';
-import { BATCH_HEADER_BYTES, type BatchReader, PLACE_PERIOD } from './batch.ts';
+import { BATCH_HEADER_BYTES, type BatchReader, OFFSET_PERIOD } from './batch.ts';
 import {
   isFailedSync,
   isFull,
   type JournalFile,
   type ReadableFile,
-  writeWhole,
+  writeFully,
 } from './journal-folder.ts';
 import { SHAPE_BYTES } from './store-shape.ts';
 
@@ -89,8 +89,8 @@ export class Segments {
    */
   next(first: number, trimMark: number, mayUseSpare = false): void {
     const ends = this.#used.map((_, i) => this.#used[i + 1]?.first ?? first);
-    const kept = ends.filter((end) => end > trimMark).length;
-    const needed = Math.max(this.#used.length + 1, kept + SEGMENTS_MIN);
+    const retained = ends.filter((end) => end > trimMark).length;
+    const needed = Math.max(this.#used.length + 1, retained + SEGMENTS_MIN);
     try {
       while (this.#count < needed) this.grow();
     } catch (error) {
@@ -112,20 +112,20 @@ export class Segments {
     );
     const file = this.#file;
     const bytes = new Uint8Array(this.#bytes);
-    const count = file.read(bytes, placeOf(from, this.#bytes));
+    const count = file.read(bytes, segmentOffset(from, this.#bytes));
     assert(count === bytes.length, 'the file has the whole segment');
-    const place = placeOf(to, this.#bytes);
+    const fileOffset = segmentOffset(to, this.#bytes);
     // Erase the old header FIRST. It may belong to a torn batch that the copied records would complete.
-    writeBlank(file, place, BATCH_HEADER_BYTES);
+    writeZeros(file, fileOffset, BATCH_HEADER_BYTES);
     file.sync();
     for (let at = BATCH_HEADER_BYTES; at < bytes.length; ) {
       const end = at - (at % SLICE_BYTES) + SLICE_BYTES;
-      writeWhole(file, bytes.subarray(at, end), place + at);
+      writeFully(file, bytes.subarray(at, end), fileOffset + at);
       at = end;
     }
     // Sync the body BEFORE writing the header, which makes the copy valid.
     file.sync();
-    writeWhole(file, bytes.subarray(0, BATCH_HEADER_BYTES), place);
+    writeFully(file, bytes.subarray(0, BATCH_HEADER_BYTES), fileOffset);
     file.sync();
     const moved = this.#used.findIndex(({ index }) => index === from);
     this.#used[moved] = { index: to, first: this.#used[moved].first };
@@ -146,32 +146,33 @@ export class Segments {
 
   /** Adds a free segment to the file. If it throws, the number of segments is unchanged. */
   grow(): void {
-    writeBlank(this.#file, placeOf(this.#count, this.#bytes), this.#bytes);
+    writeZeros(this.#file, segmentOffset(this.#count, this.#bytes), this.#bytes);
     // Sync BEFORE any batch records the new segment count.
     this.#file.sync();
     this.#count++;
   }
 }
 
-export function placeOf(index: number, segmentBytes: number): number {
+export function segmentOffset(index: number, segmentBytes: number): number {
   return SHAPE_BYTES + index * segmentBytes;
 }
 
 /**
- * Returns how many bytes the segment at `place` was moved down, according to its first header at offset
+ * Returns how many bytes the segment at `fileOffset` was moved down, according to its first header at offset
  * `at` of `reader`. Returns 0 if the segment was not moved or has no valid header.
  */
 export function displacementOf(
   reader: BatchReader,
   at: number,
-  place: number,
+  fileOffset: number,
   segmentBytes: number,
 ): number {
   const claimed = reader.claimedOriginAt(at);
   if (claimed === undefined) return 0;
-  const end = placeOf(Math.min(claimed.segments, MOVABLE_MAX), segmentBytes);
-  for (let origin = claimed.place; origin < end; origin += PLACE_PERIOD) {
-    if (origin >= place && (origin - place) % segmentBytes === 0) return origin - place;
+  const end = segmentOffset(Math.min(claimed.segments, MOVABLE_MAX), segmentBytes);
+  for (let origin = claimed.fileOffset; origin < end; origin += OFFSET_PERIOD) {
+    if (origin >= fileOffset && (origin - fileOffset) % segmentBytes === 0)
+      return origin - fileOffset;
   }
   return 0;
 }
@@ -182,9 +183,9 @@ export function segmentsIn(file: ReadableFile, segmentBytes: number): number {
 }
 
 /** Preallocates by writing zeros, so a full disk is detected early and later syncs write no metadata. */
-export function writeBlank(file: JournalFile, place: number, bytes: number): void {
+export function writeZeros(file: JournalFile, fileOffset: number, bytes: number): void {
   const blank = new Uint8Array(Math.min(SLICE_BYTES, bytes));
   for (let done = 0; done < bytes; done += blank.length) {
-    writeWhole(file, blank.subarray(0, bytes - done), place + done);
+    writeFully(file, blank.subarray(0, bytes - done), fileOffset + done);
   }
 }

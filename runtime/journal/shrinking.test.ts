@@ -4,12 +4,12 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../actors/testing/simulation/random.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
 import { BATCH_HEADER_BYTES, BatchWriter } from './batch.ts';
-import { placeOf } from './segments.ts';
+import { segmentOffset } from './segments.ts';
 import { isWorthShrinking, ShrinkSchedule, shrinkStep } from './shrinking.ts';
 import { STORE_NAME } from './store-file.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { entryWith, payloadFor, smallShape } from './testing/store-entries.ts';
-import { StoreLife } from './testing/store-life.ts';
+import { StoreRun } from './testing/store-life.ts';
 import { StoreModel } from './testing/store-model.ts';
 
 const SHAPE = smallShape(2048);
@@ -21,41 +21,41 @@ const shrinking = suite('shrinking');
 interface Store {
   readonly disk: SimulatedDisk;
   readonly model: StoreModel;
-  readonly life: StoreLife;
+  readonly run: StoreRun;
 }
 
 function opened(disk = new SimulatedDisk(), model = new StoreModel()): Store {
-  const life = new StoreLife(disk, model, SHAPE);
-  life.open();
-  return { disk, model, life };
+  const run = new StoreRun(disk, model, SHAPE);
+  run.open();
+  return { disk, model, run };
 }
 
 /** Writes batches of one entry each, and then trims all but the last `kept` of them. */
-function fill({ life }: Store, random: Random, batches: number, kept: number): void {
+function fill({ run }: Store, random: Random, batches: number, kept: number): void {
   for (let i = 0; i < batches; i++) {
-    life.write([entryWith(life.writer.mark, new Uint8Array(200 + random.below(500)).fill(i))]);
+    run.write([entryWith(run.writer.mark, new Uint8Array(200 + random.below(500)).fill(i))]);
   }
-  life.write([], { trimMark: life.writer.mark - kept });
+  run.write([], { trimMark: run.writer.mark - kept });
 }
 
 function mostlyFree(random: Random): Store {
   const store = opened();
   fill(store, random, 50, 10);
-  assert.ok(isWorthShrinking(store.life.writer.segments));
+  assert.ok(isWorthShrinking(store.run.writer.segments));
   return store;
 }
 
 /** Shrinks the file, with random batches written between the steps. */
-function shrink({ life, model }: Store, random: Random): void {
+function shrink({ run, model }: Store, random: Random): void {
   const writeEmpty = (beginsSegment: boolean): void => {
     const batch = new BatchWriter(BATCH_HEADER_BYTES);
     const { trimMark } = model.synced;
     const step = model.begin({ contents: [], trimmed: [], trimMark, window: 0 });
-    life.writer.write(batch, { trimMark, threads: step.serial, window: 0 }, beginsSegment);
+    run.writer.write(batch, { trimMark, threads: step.serial, window: 0 }, beginsSegment);
     model.settle(step);
   };
-  while (!shrinkStep(life.writer, { writeEmpty, blocking: (call) => call() })) {
-    if (random.chance(0.3)) life.write([entryWith(life.writer.mark, new Uint8Array(900))]);
+  while (!shrinkStep(run.writer, { writeEmpty, blocking: (call) => call() })) {
+    if (random.chance(0.3)) run.write([entryWith(run.writer.mark, new Uint8Array(900))]);
   }
 }
 
@@ -72,12 +72,15 @@ shrinking('leaves the segments in use and two more, also if they were moved befo
   const store = opened();
   fill(store, random, 200, 60);
   for (const kept of [60, 15, 0]) {
-    const { writer } = store.life;
-    store.life.write([], { trimMark: Math.max(writer.trimMark, writer.mark - kept) });
+    const { writer } = store.run;
+    store.run.write([], { trimMark: Math.max(writer.trimMark, writer.mark - kept) });
     shrink(store, random);
-    const { segments } = opened(store.disk.crashed(random), store.model.copy()).life.writer;
+    const { segments } = opened(store.disk.crashed(random), store.model.copy()).run.writer;
     assert.ok(segments.count <= segments.usedCount + 2);
-    assert.is(store.disk.contents(STORE_NAME).length, placeOf(segments.count, SHAPE.segmentBytes));
+    assert.is(
+      store.disk.contents(STORE_NAME).length,
+      segmentOffset(segments.count, SHAPE.segmentBytes),
+    );
   }
 });
 
@@ -134,15 +137,15 @@ shrinking('stops under a steady workload, and resumes when the file is nearly em
 });
 
 shrinking('is not needed to write a batch without entries on a full disk', () => {
-  const { disk, model, life } = opened();
+  const { disk, model, run } = opened();
   const largest = entryWith(0, new Uint8Array(payloadFor(SHAPE.segmentBytes - BATCH_HEADER_BYTES)));
-  life.write([largest]);
+  run.write([largest]);
   disk.calls.fail({ code: 'ENOSPC', calls: ['write'], call: 1 });
-  assert.throws(() => life.write([largest]), /ENOSPC/);
+  assert.throws(() => run.write([largest]), /ENOSPC/);
   disk.calls.fail({ code: 'ENOSPC', calls: ['write'], call: 1 });
-  life.write([]);
-  assert.is(life.writer.segments.count, 2);
-  assert.ok(life.writer.left < SHAPE.segmentBytes - 2 * BATCH_HEADER_BYTES, 'a reserve stays');
+  run.write([]);
+  assert.is(run.writer.segments.count, 2);
+  assert.ok(run.writer.left < SHAPE.segmentBytes - 2 * BATCH_HEADER_BYTES, 'a reserve stays');
   opened(disk.restarted(), model);
 });
 

@@ -9,7 +9,7 @@ import type { JournalWriter } from './journal-writer.ts';
 import { MOVABLE_MAX, type Segments } from './segments.ts';
 
 /** The free segments to retain: the spare, and the next one to be written. */
-const FREE_KEPT = 2;
+const FREE_RETAINED = 2;
 /** A file with at most this many free segments does not shrink. */
 const FREE_TOLERATED = 4;
 /** How long the file must be mostly free before it shrinks. The delay grows after each premature shrink. */
@@ -34,7 +34,7 @@ export function isWorthShrinking({ count, usedCount }: SegmentCounts): boolean {
 /** Runs the next step and returns true if it was the last. If it throws, the file must be read again. */
 export function shrinkStep(writer: JournalWriter, { writeEmpty, blocking }: ShrinkCalls): boolean {
   const { segments } = writer;
-  const count = segments.usedCount + FREE_KEPT;
+  const count = segments.usedCount + FREE_RETAINED;
   if (count >= segments.count) return true;
   if (!writer.hasBegunSegment || (segments.index ?? 0) >= count) writeEmpty(true);
   else if (segments.highest >= count) blocking(() => writer.moveHighest());
@@ -53,7 +53,7 @@ export function shrinkStep(writer: JournalWriter, { writeEmpty, blocking }: Shri
  * cycle.
  */
 export class ShrinkSchedule {
-  isUnderWay = false;
+  isInProgress = false;
   #delayMs = DELAY_MS_MIN;
   #hasFailed = false;
   /** The time since which the file has been worth shrinking, or undefined if it is not. */
@@ -63,7 +63,7 @@ export class ShrinkSchedule {
 
   /** Call at each step of the journal. Returns whether to call shrinkStep(). */
   isDue(segments: SegmentCounts, nowMs: number): boolean {
-    if (this.isUnderWay) return true;
+    if (this.isInProgress) return true;
     if (segments.count >= this.#regrownCount) {
       this.#regrownCount = Number.POSITIVE_INFINITY;
       this.#backOff();
@@ -71,8 +71,8 @@ export class ShrinkSchedule {
     this.#sinceMs = isWorthShrinking(segments) ? (this.#sinceMs ?? nowMs) : undefined;
     if (this.#sinceMs === undefined) return false;
     const isUrgent = segments.usedCount < NEARLY_EMPTY_SHARE * segments.count && !this.#hasFailed;
-    this.isUnderWay = nowMs - this.#sinceMs >= (isUrgent ? DELAY_MS_MIN : this.#delayMs);
-    return this.isUnderWay;
+    this.isInProgress = nowMs - this.#sinceMs >= (isUrgent ? DELAY_MS_MIN : this.#delayMs);
+    return this.isInProgress;
   }
 
   finished({ usedCount }: SegmentCounts): void {
@@ -86,7 +86,7 @@ export class ShrinkSchedule {
   }
 
   #end(hasFailed: boolean): void {
-    this.isUnderWay = false;
+    this.isInProgress = false;
     this.#hasFailed = hasFailed;
     this.#sinceMs = undefined;
   }

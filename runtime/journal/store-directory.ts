@@ -20,7 +20,10 @@ export function hasStore(directory: string): boolean {
 }
 
 /** Creates and locks a directory. Rejects with ERR_LOCKED, ERR_INVALID_ARGUMENT or ERR_DISK_FULL. */
-export async function takeDirectory(directory: string, use: DirectoryUse): Promise<StoreDirectory> {
+export async function acquireDirectory(
+  directory: string,
+  use: DirectoryUse,
+): Promise<StoreDirectory> {
   const path = resolve(directory);
   loadLocks();
   try {
@@ -29,11 +32,11 @@ export async function takeDirectory(directory: string, use: DirectoryUse): Promi
     return { path: lock.directory, lock, folder: new DiskFolder(lock.directory) };
   } catch (error) {
     const { cause } = error as Error;
-    throw unusable(path, isFull((cause ?? {}) as NodeJS.ErrnoException) ? cause : error);
+    throw directoryError(path, isFull((cause ?? {}) as NodeJS.ErrnoException) ? cause : error);
   }
 }
 
-export function unusable(path: string, cause: unknown): TangoError {
+export function directoryError(path: string, cause: unknown): TangoError {
   if (cause instanceof TangoError) return cause;
   const { code, message } = cause as NodeJS.ErrnoException;
   if (isFull(cause as NodeJS.ErrnoException)) {

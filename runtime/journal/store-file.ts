@@ -1,7 +1,7 @@
 /** Creates and opens the single file of a store. A new file is built under NEW_NAME and then renamed. */
 import type { JournalFile, JournalFolder } from './journal-folder.ts';
-import { writeWhole } from './journal-folder.ts';
-import { SEGMENTS_MIN, writeBlank } from './segments.ts';
+import { writeFully } from './journal-folder.ts';
+import { SEGMENTS_MIN, writeZeros } from './segments.ts';
 import { encodeShape, readHeader, SHAPE_BYTES, type StoreShape } from './store-shape.ts';
 
 export const STORE_NAME = 'log';
@@ -24,24 +24,24 @@ export function openStore(folder: JournalFolder): StoreFile | undefined {
   });
 }
 
-/** Creates an empty store under the temporary name. openStore() does not see it until nameStore(). */
-export function beginStore(folder: JournalFolder, shape: StoreShape): StoreFile {
+/** Creates an empty store under the temporary name. openStore() does not see it until installStore(). */
+export function createTemporaryStore(folder: JournalFolder, shape: StoreShape): StoreFile {
   const file = folder.create(NEW_NAME);
   return orClose(file, folder, () => {
-    writeWhole(file, encodeShape(shape), 0);
-    writeBlank(file, SHAPE_BYTES, SEGMENTS_MIN * shape.segmentBytes);
+    writeFully(file, encodeShape(shape), 0);
+    writeZeros(file, SHAPE_BYTES, SEGMENTS_MIN * shape.segmentBytes);
     file.sync();
     return { file, shape };
   });
 }
 
 /** Renames the new store into place, replacing any existing store. Call it AFTER syncing its contents. */
-export function nameStore(folder: JournalFolder): void {
+export function installStore(folder: JournalFolder): void {
   folder.rename(NEW_NAME, STORE_NAME);
   folder.sync();
 }
 
-export function removeUnnamed(folder: JournalFolder): void {
+export function removeTemporaryStore(folder: JournalFolder): void {
   folder.remove(NEW_NAME);
 }
 

@@ -1,11 +1,11 @@
 /** Copies a store into a new file, when a log is reopened with larger sizes. */
 import { type Absent, BatchWriter } from './batch.ts';
-import type { JournalContents, JournalTaker } from './journal-reader.ts';
+import type { JournalContents, JournalVisitor } from './journal-reader.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { FIRST_BATCH_BYTES } from './log-batches.ts';
 import type { StoreFile } from './store-file.ts';
 
-export class StoreRewriter implements JournalTaker {
+export class StoreRewriter implements JournalVisitor {
   readonly #to: StoreFile;
   readonly #batch: BatchWriter;
   #writer: JournalWriter | undefined;
@@ -45,31 +45,31 @@ export class StoreRewriter implements JournalTaker {
 
   /** Writes the final batch. Call it AFTER the last record. */
   end({ end, threads, window }: JournalContents): void {
-    this.#write(this.#begun(end.mark), { threads, window });
+    this.#write(this.#writerAt(end.mark), { threads, window });
   }
 
   #add(position: number, add: () => boolean): void {
-    const writer = this.#begun(position);
+    const writer = this.#writerAt(position);
     if (this.#isFirstBatch && this.#batch.bytes >= FIRST_BATCH_BYTES) this.#write(writer);
     if (add()) return;
     this.#write(writer);
-    this.#beginBatch(writer.roomFor(Number.POSITIVE_INFINITY));
+    this.#beginBatch(writer.capacityFor(Number.POSITIVE_INFINITY));
     add();
   }
 
-  #begun(position: number): JournalWriter {
+  #writerAt(position: number): JournalWriter {
     if (this.#writer === undefined) {
       const { file, shape } = this.#to;
       const end = { ...EMPTY, mark: position, trimMark: this.#trimMark };
       this.#writer = new JournalWriter(file, shape, end);
-      this.#beginBatch(this.#writer.roomFor(0));
+      this.#beginBatch(this.#writer.capacityFor(0));
     }
     return this.#writer;
   }
 
   #write(writer: JournalWriter, head = { threads: 0, window: 0 }): void {
     writer.write(this.#batch, { trimMark: this.#trimMark, hasNoTrims: this.#hasNoTrims, ...head });
-    this.#beginBatch(writer.roomFor(0));
+    this.#beginBatch(writer.capacityFor(0));
   }
 
   #beginBatch(capacity: number): void {

@@ -18,7 +18,7 @@ import { footprintMax, type LogSizes, limitOf, nominalBytes } from '../../actors
 import { TangoError } from '../../common/tango-error.ts';
 import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
-import { type JournalFile, writeWhole } from './journal-folder.ts';
+import { type JournalFile, writeFully } from './journal-folder.ts';
 
 /** The format that this version writes. It reads all earlier formats as well. */
 export const FORMAT = 2;
@@ -127,7 +127,7 @@ export function readHeader(file: Pick<JournalFile, 'read'>, name: string): Store
 export function upgradeFormat(file: JournalFile): void {
   const block = Buffer.alloc(SHAPE_BYTES);
   file.read(block, 0);
-  writeWhole(file, withFormat(block, FORMAT).subarray(CHECKSUM_AT, TEXT_AT), CHECKSUM_AT);
+  writeFully(file, withFormat(block, FORMAT).subarray(CHECKSUM_AT, TEXT_AT), CHECKSUM_AT);
   file.sync();
 }
 

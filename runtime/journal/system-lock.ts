@@ -4,7 +4,7 @@
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { requirePackage } from '../../actors/start-thread.ts';
-import { refuseDeno } from '../../common/other-runtimes.ts';
+import { throwIfDeno } from '../../common/other-runtimes.ts';
 import { TangoError } from '../../common/tango-error.ts';
 
 /** The native addon of `fs-native-extensions`. Each call throws a system error with a `code`. */
@@ -67,7 +67,7 @@ export async function isLocked(path: string): Promise<boolean> {
 /** Loads the addon directly, because its package searches another path on Alpine. Throws ERR_UNSUPPORTED. */
 export function loadLocks(): SystemLocks {
   // Deno loads the addon, but crashes at the first call: `undefined symbol: uv_get_osfhandle`.
-  refuseDeno('a log in a directory', 'Deno cannot run the addon that locks it');
+  throwIfDeno('a log in a directory', 'Deno cannot run the addon that locks it');
   const { platform, arch } = process;
   const path = `fs-native-extensions/prebuilds/${platform}-${arch}/fs-native-extensions.node`;
   // Check the package first: if it is missing entirely, the cause is a bundler and not the platform.

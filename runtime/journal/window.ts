@@ -49,9 +49,9 @@ export function openWindow(
   sequencer.setTail(mark + junk);
   sequencer.raiseDecidedMark(mark + junk);
   sequencer.raiseDurableMark(mark + junk);
-  threads.numberFrom(contents.threads);
+  threads.setLastIncarnation(contents.threads);
   sharedFile.open(file.descriptor ?? -1, shape.id, shape.segmentBytes);
-  if (contents.mayHaveTrims) sharedFile.noteTrims(number, mark);
+  if (contents.mayHaveTrims) sharedFile.recordTrims(number, mark);
   countBytes(memory, contents);
 }
 

@@ -2,7 +2,12 @@
 
 import { abortedError } from '../../common/arguments.ts';
 import { withCaller } from '../../common/tango-error.ts';
-import { clearTimeout, setImmediate, setTimeout, turnMs } from '../../shared-memory/real-time.ts';
+import {
+  clearTimeout,
+  setImmediate,
+  setTimeout,
+  tickElapsedMs,
+} from '../../shared-memory/real-time.ts';
 
 /** One listener per signal, shared by all callers, because Node warns about more than ten listeners. */
 const listeners = new WeakMap<AbortSignal, ReturnType<typeof listen>>();
@@ -63,11 +68,11 @@ export function wakeAfter(ms: number, wake: () => void): () => void {
 }
 
 /** Yields to the event loop, and resolves in its next tick. */
-export function nextTurn(): Promise<void> {
+export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(() => {
-      // Start timing this tick now. Otherwise it would be timed only from the first later call of turnMs().
-      turnMs();
+      // Start timing this tick now. Otherwise it would be timed only from the first later call of tickElapsedMs().
+      tickElapsedMs();
       resolve();
     });
   });

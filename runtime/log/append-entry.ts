@@ -6,14 +6,14 @@ import { type Procedure, pause } from './procedure.ts';
 
 const POLL_MS = 0.05;
 /** The most concurrent appends to etcd. A round trip is slow, and a checkpoint consists of many entries. */
-const UNDER_WAY_MAX = 64;
+const CONCURRENCY_MAX = 64;
 
 /** Runs several appends concurrently. Their positions may be in a different order than the calls. */
 export class EntryAppends {
   readonly #client: LogAccess;
   readonly urgent: boolean;
-  readonly #underWayMax: number;
-  #underWay = 0;
+  readonly #concurrencyMax: number;
+  #pending = 0;
   #failure: { readonly error: unknown } | undefined;
 
   /** @param urgent See Appended.urgent. */
@@ -21,7 +21,7 @@ export class EntryAppends {
     this.#client = client;
     this.urgent = urgent;
     // A local append has no network latency to hide, so one at a time is enough.
-    this.#underWayMax = client.memory.capabilities.appendsLocally ? 1 : UNDER_WAY_MAX;
+    this.#concurrencyMax = client.memory.capabilities.appendsLocally ? 1 : CONCURRENCY_MAX;
   }
 
   /**
@@ -35,25 +35,25 @@ export class EntryAppends {
     kind: EntryKind,
     appended: (position: Position) => void,
   ): Procedure<void> {
-    this.#underWay++;
+    this.#pending++;
     const completion = {
       done: (position: Position) => {
-        this.#underWay--;
+        this.#pending--;
         appended(position);
       },
       failed: (error: unknown) => {
-        this.#underWay--;
+        this.#pending--;
         this.#failure ??= { error };
       },
     };
     this.#client.append(payload, streams, this.urgent, completion, kind);
-    while (this.#underWay >= this.#underWayMax) yield* pause(POLL_MS);
+    while (this.#pending >= this.#concurrencyMax) yield* pause(POLL_MS);
     if (this.#failure !== undefined) yield* this.end();
   }
 
   /** Waits until every entry is on all of its replicas. Throws the error of the first append that failed. */
   *end(): Procedure<void> {
-    while (this.#underWay > 0) yield* pause(POLL_MS);
+    while (this.#pending > 0) yield* pause(POLL_MS);
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 }

@@ -3,7 +3,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { describeSizes } from './log-space.ts';
-import { Look } from './look.ts';
+import { PositionReader } from './look.ts';
 
 /** The fraction of the bytes and positions that `log.append` may use. The rest is reserved for objects. */
 export const APPEND_SHARE = 15 / 16;
@@ -20,7 +20,7 @@ export class AppendLimit {
   }
 
   /** Returns an ERR_LOG_FULL error if an entry of `bytes` would exceed the limit, and otherwise undefined. */
-  refusalOf(bytes: number): TangoError | undefined {
+  errorIfExceeded(bytes: number): TangoError | undefined {
     this.#credit -= bytes;
     if (this.#credit >= 0) return undefined;
     this.#start = Math.max(this.#start, this.#client.memory.sequencer.trimMark());
@@ -62,10 +62,14 @@ export class AppendLimit {
    * against the limit. Returns true if #start has moved.
    */
   #skipTrimmed(): boolean {
-    const [look, before, tail] = [new Look(this.#client), this.#start, this.#client.tail()];
+    const [reader, before, tail] = [
+      new PositionReader(this.#client),
+      this.#start,
+      this.#client.tail(),
+    ];
     try {
       for (; this.#start < tail; this.#start++) {
-        const found = look.at(this.#start);
+        const found = reader.at(this.#start);
         if (found !== 'trimmed' && found !== 'junk') break;
       }
     } catch (error) {

@@ -20,14 +20,14 @@ import { ENTRY_ALIGNMENT, EntryKind, payloadOffset } from '../../shared-memory/e
 import { type EntryHeader, stageHeader } from '../../shared-memory/entry-writer.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { alignUp } from '../../shared-memory/words.ts';
-import type { Appended, LogAccess } from './log-access.ts';
+import type { AppendRequest, LogAccess } from './log-access.ts';
 import { NO_ANSWER } from './procedure.ts';
 import type { Operation } from './procedure-runs.ts';
 import type { RequestHandler } from './request-table.ts';
 import type { Completion } from './settled.ts';
 
 /** Describes the reply that interrupted an append. */
-export interface Disturbance {
+export interface Interruption {
   readonly outcome: number;
   /** The epoch in which the request was sent. */
   readonly epoch: number;
@@ -39,7 +39,7 @@ export interface AppendClient extends LogAccess {
   /** Sends `message` and passes the reply to `handler`. The caller has set `to`, `type` and the arguments. */
   request(message: Message, handler: RequestHandler): void;
   /** Continues an interrupted append with finishAppend(). */
-  finish(append: AppendOperation, disturbance: Disturbance): void;
+  finish(append: AppendOperation, interruption: Interruption): void;
   /** Returns a completed append to the pool. */
   recycle(append: AppendOperation): void;
 }
@@ -80,14 +80,17 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   #headersWords = 0;
   #completion: Completion<number> | undefined;
   /** The start time, or undefined if this append is not sampled for the latency statistics. */
-  #begunMs: number | undefined;
+  #startMs: number | undefined;
 
   constructor(client: AppendClient) {
     this.#client = client;
   }
 
   /** Initializes the append and copies the payload. Returns false if the log has no space for it. */
-  prepare({ payload, streams, urgent, kind }: Appended, completion: Completion<number>): boolean {
+  prepare(
+    { payload, streams, urgent, kind }: AppendRequest,
+    completion: Completion<number>,
+  ): boolean {
     const { memory, map, space } = this.#client;
     this.#completion = completion;
     this.urgent = urgent;
@@ -98,7 +101,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     this.header.writerThread = this.#client.incarnation;
     this.header.writerSequence = ++this.#client.sequence;
     const isTimed = this.header.writerSequence % APPENDS_PER_TIMED === 0;
-    this.#begunMs = isTimed ? this.#client.context.now() : undefined;
+    this.#startMs = isTimed ? this.#client.context.now() : undefined;
     this.header.payloadBytes = payload.length;
     this.header.streamCount = streams.length;
     space.inFlight += space.footprint(payload.length, streams.length);
@@ -118,7 +121,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     if (link === 'direct') {
       return this.#client.finish(this, { outcome: NO_ANSWER, epoch: map.epoch });
     }
-    if (map.sequencer === NO_SEQUENCER) return this.#disturbed(NO_ANSWER);
+    if (map.sequencer === NO_SEQUENCER) return this.#interrupt(NO_ANSWER);
     const message = this.#client.outgoing;
     message.to = map.sequencer;
     message.type = MessageType.SEQUENCER_NEXT;
@@ -133,15 +136,15 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   }
 
   onReply(message: Message): void {
-    if (message.outcome !== SlotOutcome.OK) return this.#disturbed(message.outcome);
+    if (message.outcome !== SlotOutcome.OK) return this.#interrupt(message.outcome);
     if (!this.hasToken) {
       // A token is valid only in the epoch in which it was granted (protocol.md#token).
       if (message.epoch !== this.#client.map.epoch) {
-        return this.#disturbed(SlotOutcome.SEALED, message.position);
+        return this.#interrupt(SlotOutcome.SEALED, message.position);
       }
-      if (!this.grant(message.position, message.extra)) return this.#disturbed(SlotOutcome.FULL);
+      if (!this.grant(message.position, message.extra)) return this.#interrupt(SlotOutcome.FULL);
       // Every replica of the position is lost.
-      if (this.extent.chain.length === 0) return this.#disturbed(SlotOutcome.SEALED);
+      if (this.extent.chain.length === 0) return this.#interrupt(SlotOutcome.SEALED);
       return this.#write();
     }
     if (++this.index < this.extent.chain.length) this.#write();
@@ -179,11 +182,11 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   done(): void {
     const { position } = this.header;
     const { counters, context, memory } = this.#client;
-    memory.views.ring();
+    memory.views.wakeWaiters();
     counters.appends++;
     counters.appendedBytes += this.header.payloadBytes;
     this.#client.space.add(this.header.payloadBytes, this.header.streamCount);
-    if (this.#begunMs !== undefined) counters.timed(context.now() - this.#begunMs);
+    if (this.#startMs !== undefined) counters.recordAppendTime(context.now() - this.#startMs);
     this.#end()?.done(position);
   }
 
@@ -214,7 +217,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     this.#client.request(message, this);
   }
 
-  #disturbed(outcome: number, unused?: number): void {
+  #interrupt(outcome: number, unused?: number): void {
     this.#client.counters.disturbedAppends++;
     this.#client.finish(this, { outcome, epoch: this.header.epoch, unused });
   }
@@ -250,10 +253,10 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   /** Copies the staged payload from a unit that is still in the log. A removed unit may already be wiped. */
   #stagedPayload(): Uint8Array | undefined {
     const { map, memory } = this.#client;
-    const held = this.extent.chain.findIndex((unit) => map.has(unit));
-    if (held < 0 || held >= this.#staged) return undefined;
-    const { bytes } = memory.unit(this.extent.chain[held]);
-    const start = this.#offsets[held] + payloadOffset(this.#headersWords);
+    const replica = this.extent.chain.findIndex((unit) => map.has(unit));
+    if (replica < 0 || replica >= this.#staged) return undefined;
+    const { bytes } = memory.unit(this.extent.chain[replica]);
+    const start = this.#offsets[replica] + payloadOffset(this.#headersWords);
     return bytes.slice(start, start + this.header.payloadBytes);
   }
 

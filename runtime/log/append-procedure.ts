@@ -20,36 +20,36 @@ import {
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import type { AppendOperation, Disturbance } from './append-operation.ts';
+import type { AppendOperation, Interruption } from './append-operation.ts';
 import { completePosition, fillPosition, finishPrefixTrim } from './chain.ts';
 import {
-  afterRefusal,
   Deadline,
-  freeSequencer,
-  lateError,
-  newerProjection,
   noSequencerError,
-  Patience,
+  RepairBackoff,
+  timeoutError,
+  waitBeforeRetry,
+  waitForNewProjection,
+  waitForSequencer,
 } from './deadline.ts';
-import { diskError, journalAwayError } from './disk-error.ts';
-import { hurryJournal } from './durable-results.ts';
+import { diskError, journalDownError } from './disk-error.ts';
+import { wakeJournal } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { LogEntry } from './log-entry.ts';
 import { lostError } from './look.ts';
 import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
 /** 'done': every replica holds the entry. 'lost': the position holds another entry or junk. */
-type Fate = 'done' | 'lost';
+type WriteOutcome = 'done' | 'lost';
 
-/** Resumes `append` after `disturbance`. Returns once the entry is in the log, and throws otherwise. */
+/** Resumes `append` after `interruption`. Returns once the entry is in the log, and throws otherwise. */
 export function* finishAppend(
   client: LogAccess,
   append: AppendOperation,
-  disturbance: Disturbance,
+  interruption: Interruption,
 ): Procedure<void> {
-  if (append.isStagingGone) throw noRoom(append);
+  if (append.isStagingGone) throw stagingError(append);
   const deadline = new Deadline(client);
-  for (let answer: Disturbance | undefined = disturbance; ; answer = undefined) {
+  for (let answer: Interruption | undefined = interruption; ; answer = undefined) {
     // Pass the reply to writeChain() only if it answers a write, and not a request for a token.
     const answered = append.hasToken ? answer : undefined;
     if (!append.hasToken) yield* takeToken(client, append, deadline, answer);
@@ -64,14 +64,14 @@ function* takeToken(
   client: LogAccess,
   append: AppendOperation,
   deadline: Deadline,
-  answer: Disturbance | undefined,
+  answer: Interruption | undefined,
 ): Procedure<void> {
-  const patience = new Patience(client);
+  const backoff = new RepairBackoff(client);
   for (;;) {
-    if (answer !== undefined) yield* reactToRefusal(client, answer, deadline, patience);
-    if (answer?.unused !== undefined) yield* giveUp(client, answer.unused);
+    if (answer !== undefined) yield* handleTokenRejection(client, answer, deadline, backoff);
+    if (answer?.unused !== undefined) yield* abandonPosition(client, answer.unused);
     const { map } = client;
-    if (map.sequencer === NO_SEQUENCER) return takeNext(client, append);
+    if (map.sequencer === NO_SEQUENCER) return pickNextPosition(client, append);
     const { epoch } = map;
     const { outcome, position, extra } = yield* call({
       to: map.sequencer,
@@ -84,26 +84,26 @@ function* takeToken(
     // A token is valid only in the epoch in which it was granted (protocol.md#token).
     else if (client.map !== map) answer = { outcome: SlotOutcome.SEALED, epoch, unused: position };
     else if (append.grant(position, extra)) return;
-    else throw noRoom(append);
+    else throw stagingError(append);
   }
 }
 
 /** Handles a rejected request for a token. Returns when a retry is worthwhile, and throws otherwise. */
-function* reactToRefusal(
+function* handleTokenRejection(
   client: LogAccess,
-  { outcome, epoch }: Disturbance,
+  { outcome, epoch }: Interruption,
   deadline: Deadline,
-  patience: Patience,
+  backoff: RepairBackoff,
 ): Procedure<void> {
   const { sequencer } = client.memory;
   switch (outcome) {
     case SlotOutcome.SEALED:
     case ACTOR_EXITED:
-      return yield* afterRefusal(client, deadline, epoch, outcome, client.map.sequencer);
+      return yield* waitBeforeRetry(client, deadline, epoch, outcome, client.map.sequencer);
     case SEQUENCER_BUSY:
       // At the grant limit, the sequencer issues no tokens until the journal has caught up.
       if (sequencer.tail() >= sequencer.grantLimit()) yield* waitForJournal(client);
-      return yield* freeSequencer(deadline, patience);
+      return yield* waitForSequencer(deadline, backoff);
     case SlotOutcome.FULL: {
       const { extents, from } = client.map.active;
       if (extents.some(({ chain }) => chain.length === 0)) throw lostError(client, from);
@@ -111,7 +111,7 @@ function* reactToRefusal(
         throw new TangoError('ERR_LOG_FULL', 'the log has no free position; trim the log');
       // The journal frees slots by evicting durable positions.
       yield* waitForJournal(client);
-      return yield* freeSequencer(deadline, patience);
+      return yield* waitForSequencer(deadline, backoff);
     }
     case DISK_FULL:
     case DISK_FAILED:
@@ -124,26 +124,26 @@ function* reactToRefusal(
         'the log has reached the maximum number of streams',
       );
     case NO_ANSWER:
-      if (deadline.passed) throw lateError('a token', 'nothing was appended');
+      if (deadline.passed) throw timeoutError('a token', 'nothing was appended');
   }
 }
 
 function* waitForJournal(client: LogAccess): Procedure<void> {
-  if (client.membership.keepsJournalAway?.()) throw journalAwayError('nothing was changed');
-  yield* hurryJournal(client);
+  if (client.membership.blocksJournalRestart?.()) throw journalDownError('nothing was changed');
+  yield* wakeJournal(client);
 }
 
 /**
  * Picks a position without a sequencer: the first that is neither written nor already tried by this append
  * (protocol.md#no-sequencer).
  */
-function takeNext(client: LogAccess, append: AppendOperation): void {
+function pickNextPosition(client: LogAccess, append: AppendOperation): void {
   if (append.header.streamCount > 0) throw noSequencerError();
   const position = Math.max(client.tail(), append.header.position + 1);
-  if (!append.grant(position, new Int32Array(0))) throw noRoom(append);
+  if (!append.grant(position, new Int32Array(0))) throw stagingError(append);
 }
 
-function noRoom(append: AppendOperation): TangoError {
+function stagingError(append: AppendOperation): TangoError {
   return append.isStagingGone
     ? new TangoError('ERR_ACTOR_EXITED', 'the storage units that held the entry are gone')
     : new TangoError('ERR_LOG_FULL', 'the log has no space for the entry');
@@ -158,8 +158,8 @@ function* writeChain(
   client: LogAccess,
   append: AppendOperation,
   deadline: Deadline,
-  answer: Pick<Disturbance, 'outcome'> | undefined,
-): Procedure<Fate> {
+  answer: Pick<Interruption, 'outcome'> | undefined,
+): Procedure<WriteOutcome> {
   const { chain } = append.extent;
   const { position } = append.header;
   /** Set once a write to the head got no reply, so that the head may or may not hold the entry. */
@@ -197,31 +197,31 @@ function* writeChain(
         // succeeded.
         if (!atHead) append.index++;
         else if (!uncertain) return 'lost';
-        else if (client.isEvicted(position)) return yield* settle(client, append, deadline);
-        else throw unknownFate(append, 'the position was trimmed in the meantime');
+        else if (client.isEvicted(position)) return yield* resolveOutcome(client, append, deadline);
+        else throw unknownOutcomeError(append, 'the position was trimmed in the meantime');
         break;
       case SlotOutcome.SEALED:
         if (atHead && !uncertain) {
-          yield* newerProjection(client, deadline, epoch);
-          yield* giveUp(client, position);
+          yield* waitForNewProjection(client, deadline, epoch);
+          yield* abandonPosition(client, position);
           return 'lost';
         }
-        yield* newerProjection(client, deadline, epoch, position);
-        return yield* settle(client, append, deadline);
+        yield* waitForNewProjection(client, deadline, epoch, position);
+        return yield* resolveOutcome(client, append, deadline);
       case SlotOutcome.FULL:
         if (atHead) throw new TangoError('ERR_LOG_FULL', 'the position is outside the memory');
-        if (deadline.passed) throw unknownFate(append, 'a storage unit has no slot for it');
+        if (deadline.passed) throw unknownOutcomeError(append, 'a storage unit has no slot for it');
         yield* finishPrefixTrim(client, chain, append.index, epoch);
         yield* pause(1);
         break;
       case NO_ANSWER:
         uncertain ||= atHead;
-        if (deadline.passed) throw unknownFate(append, 'a storage unit does not respond');
+        if (deadline.passed) throw unknownOutcomeError(append, 'a storage unit does not respond');
         break;
       case ACTOR_EXITED:
         // The unit may have served the last request before it exited. Check what the position holds.
-        yield* afterRefusal(client, deadline, epoch, outcome, to, position);
-        return yield* settle(client, append, deadline);
+        yield* waitBeforeRetry(client, deadline, epoch, outcome, to, position);
+        return yield* resolveOutcome(client, append, deadline);
       default:
         assert(false, `unexpected outcome of a write: outcome=${outcome}`);
     }
@@ -230,7 +230,7 @@ function* writeChain(
 }
 
 /** Fills a granted position that this append will not write, so that readers need not wait for it. */
-function* giveUp(client: LogAccess, position: number): Procedure<void> {
+function* abandonPosition(client: LogAccess, position: number): Procedure<void> {
   if (client.tail() <= position) return;
   try {
     yield* fillPosition(client, position);
@@ -256,10 +256,10 @@ function* isOurs(client: LogAccess, append: AppendOperation): Procedure<boolean>
     }
   }
   if (client.isEvicted(header.position)) {
-    return (yield* settle(client, append, new Deadline(client))) === 'done';
+    return (yield* resolveOutcome(client, append, new Deadline(client))) === 'done';
   }
   // The position was written, but trimmed during this check, so its writer can no longer be identified.
-  throw unknownFate(append, 'the position was trimmed in the meantime');
+  throw unknownOutcomeError(append, 'the position was trimmed in the meantime');
 }
 
 /**
@@ -267,34 +267,38 @@ function* isOurs(client: LogAccess, append: AppendOperation): Procedure<boolean>
  * head may hold the entry (protocol.md#unknown-fate). A position at or above the new tail was never
  * written. A position below it is filled, and the writer id then shows whose entry it holds.
  */
-function* settle(client: LogAccess, append: AppendOperation, deadline: Deadline): Procedure<Fate> {
+function* resolveOutcome(
+  client: LogAccess,
+  append: AppendOperation,
+  deadline: Deadline,
+): Procedure<WriteOutcome> {
   const { position, writerThread, writerSequence } = append.header;
-  const patience = new Patience(client);
+  const backoff = new RepairBackoff(client);
   // A new sequencer's tail is not valid until its state has been built.
   while (client.map.sequencer !== NO_SEQUENCER && !knowsTail(client.memory, client.map)) {
-    if (deadline.passed) throw unknownFate(append, 'the new sequencer is not ready');
-    yield* freeSequencer(deadline, patience);
+    if (deadline.passed) throw unknownOutcomeError(append, 'the new sequencer is not ready');
+    yield* waitForSequencer(deadline, backoff);
   }
   if (position >= client.tail()) return 'lost';
-  const entry = yield* decided(client, append);
+  const entry = yield* fillOwnPosition(client, append);
   if (entry.kind === 'trimmed')
-    throw unknownFate(append, 'the position was trimmed in the meantime');
+    throw unknownOutcomeError(append, 'the position was trimmed in the meantime');
   if (entry.kind === 'junk') return 'lost';
   const { writer } = entry;
   return writer.thread === writerThread && writer.sequence === writerSequence ? 'done' : 'lost';
 }
 
 /** Fills the append's position. If the head has the entry but a replica is full, the outcome is unknown. */
-function* decided(client: LogAccess, append: AppendOperation): Procedure<LogEntry> {
+function* fillOwnPosition(client: LogAccess, append: AppendOperation): Procedure<LogEntry> {
   try {
     return yield* fillPosition(client, append.header.position);
   } catch (error) {
     const isFull = error instanceof TangoError && error.code === 'ERR_LOG_FULL';
-    throw isFull ? unknownFate(append, 'a replica has no space for it') : error;
+    throw isFull ? unknownOutcomeError(append, 'a replica has no space for it') : error;
   }
 }
 
-function unknownFate(append: AppendOperation, why: string): TangoError {
+function unknownOutcomeError(append: AppendOperation, why: string): TangoError {
   const { position, epoch } = append.header;
   const text = `the entry may or may not be in the log: position=${position}, ${why}`;
   return new TangoError('ERR_TIMEOUT', text, { position, epoch });

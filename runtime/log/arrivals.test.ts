@@ -15,10 +15,10 @@ arrivals('a notification wakes every waiter, including one that started later', 
   const own = new Arrivals(table, NEVER_MS);
   const first = own.next(nothing);
   const second = own.next(nothing);
-  table.ring();
+  table.wakeWaiters();
   await within(5000, 'both', Promise.all([first, second]));
   const third = own.next(nothing);
-  table.ring();
+  table.wakeWaiters();
   await within(5000, 'one after a ring', third);
 });
 

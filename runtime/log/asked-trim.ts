@@ -6,22 +6,22 @@
 import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { trimPosition, trimPrefix } from './chain.ts';
-import { keepTrim, untilKept, untilTrimsKept } from './durable-results.ts';
+import { persistTrim, untilDurable, untilTrimsDurable } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
-import { Look } from './look.ts';
+import { PositionReader } from './look.ts';
 import { type Procedure, pause } from './procedure.ts';
 import { decidePosition } from './read.ts';
 
 /** The number of positions to check before yielding to other work. */
-const LOOKED_AT_ONCE = 4096;
+const POSITIONS_PER_SLICE = 4096;
 
 export function* trimEntry(client: LogAccess, position: Position): Procedure<void> {
   yield* decidePosition(client, position);
-  refuseObjects(client, position);
+  rejectObjectEntry(client, position);
   if (client.gateway !== undefined) return yield* client.gateway.trimOne(position);
   // Make the trim durable FIRST, before any thread can read the position as trimmed.
-  yield* keepTrim(client, position);
+  yield* persistTrim(client, position);
   yield* trimPosition(client, position);
 }
 
@@ -29,28 +29,28 @@ export function* trimBelow(client: LogAccess, position: Position): Procedure<voi
   const { sequencer, capabilities } = client.memory;
   if (!capabilities.outlivesProcess) return yield* trimPrefix(client, position);
   // Once the tail is durable, every position below it is decided.
-  yield* untilKept(client, client.tail());
+  yield* untilDurable(client, client.tail());
   // Reject a prefix with changes of objects. Running threads have already applied those changes, but the
   // next process to open the log could not rebuild the objects.
   for (let at = sequencer.trimMark(); at < position; at++) {
-    refuseReadableObjects(client, at);
-    if (at % LOOKED_AT_ONCE === 0) yield* pause(0);
+    rejectReadableObjectEntry(client, at);
+    if (at % POSITIONS_PER_SLICE === 0) yield* pause(0);
   }
   yield* trimPrefix(client, position);
-  yield* untilTrimsKept(client);
+  yield* untilTrimsDurable(client);
 }
 
 /** Throws if the entry holds changes of objects. Without the entry, views would differ between threads. */
-function refuseObjects(client: LogAccess, position: Position): void {
-  if (new Look(client).read(position, ({ kind }) => kind) !== EntryKind.OBJECTS) return;
+function rejectObjectEntry(client: LogAccess, position: Position): void {
+  if (new PositionReader(client).read(position, ({ kind }) => kind) !== EntryKind.OBJECTS) return;
   const text = `cannot trim an entry with changes of objects: position=${position}; use tango.forget()`;
   throw new TangoError('ERR_UNSUPPORTED', text, { position });
 }
 
-/** Like refuseObjects(), but ignores a damaged entry in the store's file: only a trim can remove it. */
-function refuseReadableObjects(client: LogAccess, position: Position): void {
+/** Like rejectObjectEntry(), but ignores a damaged entry in the store's file: only a trim can remove it. */
+function rejectReadableObjectEntry(client: LogAccess, position: Position): void {
   try {
-    refuseObjects(client, position);
+    rejectObjectEntry(client, position);
   } catch (error) {
     const isCorrupt = error instanceof TangoError && error.code === 'ERR_CORRUPT';
     if (!isCorrupt || !client.isEvicted(position)) throw error;

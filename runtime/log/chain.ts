@@ -11,11 +11,11 @@ import { assert } from '../../shared-memory/assert.ts';
 import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { alignUp, WORD_BYTES } from '../../shared-memory/words.ts';
-import { afterRefusal, Deadline, lateError } from './deadline.ts';
-import { untilKept } from './durable-results.ts';
+import { Deadline, timeoutError, waitBeforeRetry } from './deadline.ts';
+import { untilDurable } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
-import { Look, lostError } from './look.ts';
+import { lostError, PositionReader } from './look.ts';
 import { ACTOR_EXITED, type Call, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
 /**
@@ -46,11 +46,11 @@ export class Chain {
     this.epoch = client.map.epoch;
     this.units = client.map.chainOf(position);
     this.address = client.map.addressOf(position);
-    if (this.units.length === 0 && !this.isForgotten) throw lostError(client, position);
+    if (this.units.length === 0 && !this.isUnmapped) throw lostError(client, position);
   }
 
   /** Whether the projection no longer maps the position, because it was trimmed or evicted from memory. */
-  get isForgotten(): boolean {
+  get isUnmapped(): boolean {
     return this.units.length === 0 && this.position < this.client.memory.sequencer.memoryMark();
   }
 
@@ -63,28 +63,28 @@ export class Chain {
   }
 
   /** Returns the state of the position in replica `index`. */
-  look(index: number): SlotOutcome {
-    return this.client.memory.unit(this.units[index]).slots.look(this.address);
+  slotState(index: number): SlotOutcome {
+    return this.client.memory.unit(this.units[index]).slots.stateOf(this.address);
   }
 
   /** Sends a request to replica `index` and returns the outcome, or undefined if the epoch has changed. */
-  *ask(index: number, type: MessageType, value = 0): Procedure<number | undefined> {
+  *request(index: number, type: MessageType, value = 0): Procedure<number | undefined> {
     const { address: position, epoch } = this;
     const to = unitActor(this.units[index]);
-    const outcome = yield* askUnit(this, { to, type, epoch, position, value });
+    const outcome = yield* requestFromUnit(this, { to, type, epoch, position, value });
     return this.isCurrent ? outcome : undefined;
   }
 }
 
 /** The context of a request to a storage unit: the client, the log position and the deadline. */
-type Asker = Pick<Chain, 'client' | 'position' | 'deadline'>;
+type RequestContext = Pick<Chain, 'client' | 'position' | 'deadline'>;
 
 /**
  * Retries `request` until the unit replies, and returns the outcome. Returns undefined if the epoch has
  * changed. `what` and `state` go into the message of ERR_TIMEOUT.
  */
-function* askUnit(
-  { client, position, deadline }: Asker,
+function* requestFromUnit(
+  { client, position, deadline }: RequestContext,
   request: Call,
   what = 'a storage unit',
   state = 'no reply arrived',
@@ -92,11 +92,11 @@ function* askUnit(
   for (;;) {
     const { outcome } = yield* call(request);
     if (outcome === SlotOutcome.SEALED || outcome === ACTOR_EXITED) {
-      yield* afterRefusal(client, deadline, request.epoch, outcome, request.to, position);
+      yield* waitBeforeRetry(client, deadline, request.epoch, outcome, request.to, position);
       return undefined;
     }
     if (outcome !== NO_ANSWER) return outcome;
-    if (deadline.passed) throw lateError(what, state, position);
+    if (deadline.passed) throw timeoutError(what, state, position);
   }
 }
 
@@ -109,34 +109,34 @@ export function* fillPosition(client: LogAccess, position: Position): Procedure<
   const entry = yield* fillInUnits(client, position);
   // Check for eviction AFTER asking the units: they also report an evicted position as trimmed.
   if (entry.kind !== 'trimmed' || !client.isEvicted(position)) return entry;
-  const found = new Look(client).read(position, copyEntry);
+  const found = new PositionReader(client).read(position, copyEntry);
   assert(found !== 'undecided', 'a position in the file must be decided');
   return typeof found === 'string' ? { kind: found, position } : found;
 }
 
 function* fillInUnits(client: LogAccess, position: Position): Procedure<LogEntry> {
   for (const chain = new Chain(client, position); ; chain.begin()) {
-    if (chain.isForgotten) return { kind: 'trimmed', position };
-    let atHead: number | undefined = chain.look(0);
+    if (chain.isUnmapped) return { kind: 'trimmed', position };
+    let atHead: number | undefined = chain.slotState(0);
     if (atHead === SlotOutcome.UNWRITTEN) {
-      atHead = yield* chain.ask(0, MessageType.UNIT_FILL);
+      atHead = yield* chain.request(0, MessageType.UNIT_FILL);
       if (atHead === undefined) continue;
-      if (atHead === SlotOutcome.FULL) throw noSlot(position);
+      if (atHead === SlotOutcome.FULL) throw noSlotError(position);
       if (atHead === SlotOutcome.OK) client.counters.fills++;
     }
     const entry = yield* followHead(chain, atHead);
     if (entry !== undefined && chain.isCurrent) return entry;
-    if (chain.deadline.passed) throw lateError('filling a position', 'try again', position);
+    if (chain.deadline.passed) throw timeoutError('filling a position', 'try again', position);
   }
 }
 
 /** Copies whatever the head holds at `position` to the other replicas. Does nothing if it is unwritten. */
 export function* completePosition(client: LogAccess, position: Position): Procedure<void> {
-  for (const chain = new Chain(client, position); !chain.isForgotten; chain.begin()) {
-    const atHead = chain.look(0);
+  for (const chain = new Chain(client, position); !chain.isUnmapped; chain.begin()) {
+    const atHead = chain.slotState(0);
     const isDone = atHead === SlotOutcome.UNWRITTEN || (yield* followHead(chain, atHead));
     if (isDone && chain.isCurrent) return;
-    if (chain.deadline.passed) throw lateError('completing an entry', 'try again', position);
+    if (chain.deadline.passed) throw timeoutError('completing an entry', 'try again', position);
   }
 }
 
@@ -147,7 +147,7 @@ function* followHead(chain: Chain, atHead: number): Procedure<LogEntry | undefin
       return yield* copyDown(chain);
     case SlotOutcome.OK:
     case SlotOutcome.JUNK:
-      return yield* pushDown(chain);
+      return yield* copyJunkDown(chain);
     case SlotOutcome.TRIMMED:
       return yield* trimAll(chain);
     default:
@@ -165,18 +165,18 @@ function* copyDown(chain: Chain): Procedure<LogEntry | undefined> {
   if (!reader.confirm(address)) return undefined;
   let trimmed = false;
   for (let i = 1; i < units.length; i++) {
-    let there: number | undefined = chain.look(i);
-    if (there === SlotOutcome.UNWRITTEN) {
-      there = yield* copyTo(chain, i);
-      if (there === undefined) return undefined;
-      if (there === SlotOutcome.OK) client.counters.repairs++;
+    let state: number | undefined = chain.slotState(i);
+    if (state === SlotOutcome.UNWRITTEN) {
+      state = yield* copyTo(chain, i);
+      if (state === undefined) return undefined;
+      if (state === SlotOutcome.OK) client.counters.repairs++;
     }
-    if (there === SlotOutcome.JUNK) {
+    if (state === SlotOutcome.JUNK) {
       // This is possible only under a later projection, in which the head and its entry have been removed.
       assert(!chain.isCurrent, 'a replica must not hold junk if its head holds an entry');
       return undefined;
     }
-    if (there === SlotOutcome.TRIMMED) trimmed = true;
+    if (state === SlotOutcome.TRIMMED) trimmed = true;
   }
   return trimmed ? yield* trimAll(chain) : entry;
 }
@@ -188,8 +188,8 @@ function* copyDown(chain: Chain): Procedure<LogEntry | undefined> {
  */
 function* trimAll(chain: Chain): Procedure<LogEntry | undefined> {
   for (let index = 0; index < chain.units.length; index++) {
-    if (chain.look(index) === SlotOutcome.TRIMMED) continue;
-    const outcome = yield* chain.ask(index, MessageType.UNIT_TRIM);
+    if (chain.slotState(index) === SlotOutcome.TRIMMED) continue;
+    const outcome = yield* chain.request(index, MessageType.UNIT_TRIM);
     if (outcome === undefined) return undefined;
     if (outcome !== SlotOutcome.UNWRITTEN) continue;
     // Only a prefix trim can overtake a writer. Filling here would briefly show junk in place of the
@@ -247,10 +247,10 @@ function* copyTo(chain: Chain, index: number): Procedure<number | undefined> {
   if (copy === undefined) return undefined;
   try {
     for (;;) {
-      const outcome = yield* chain.ask(index, MessageType.UNIT_WRITE, copy.reference);
+      const outcome = yield* chain.request(index, MessageType.UNIT_WRITE, copy.reference);
       if (outcome !== SlotOutcome.FULL) return outcome;
       yield* finishPrefixTrim(client, units, index, chain.epoch);
-      if (chain.deadline.passed) throw noSlot(position);
+      if (chain.deadline.passed) throw noSlotError(position);
       yield* pause(1);
     }
   } finally {
@@ -259,11 +259,11 @@ function* copyTo(chain: Chain, index: number): Procedure<number | undefined> {
 }
 
 /** Writes junk to every replica after the head. Returns undefined if the caller must start again. */
-function* pushDown(chain: Chain): Procedure<LogEntry | undefined> {
+function* copyJunkDown(chain: Chain): Procedure<LogEntry | undefined> {
   const { client, position, units } = chain;
   for (let i = 1; i < units.length; i++) {
-    if (chain.look(i) === SlotOutcome.JUNK) continue;
-    const outcome = yield* chain.ask(i, MessageType.UNIT_FILL);
+    if (chain.slotState(i) === SlotOutcome.JUNK) continue;
+    const outcome = yield* chain.request(i, MessageType.UNIT_FILL);
     if (outcome === SlotOutcome.FULL) {
       yield* finishPrefixTrim(client, units, i, chain.epoch);
       yield* pause(1);
@@ -279,10 +279,10 @@ function* pushDown(chain: Chain): Procedure<LogEntry | undefined> {
 export function* trimPosition(client: LogAccess, position: Position): Procedure<void> {
   const isTrimmed = (yield* fillInUnits(client, position)).kind === 'trimmed';
   if (isTrimmed && !client.isEvicted(position)) return;
-  for (const chain = new Chain(client, position); !chain.isForgotten; chain.begin()) {
+  for (const chain = new Chain(client, position); !chain.isUnmapped; chain.begin()) {
     // Trim the units being rebuilt FIRST, so that they cannot bring the entry back when they join the
     // chain.
-    if ((yield* forgetInCopies(chain)) && (yield* trimAll(chain)) !== undefined) break;
+    if ((yield* trimRebuildTargets(chain)) && (yield* trimAll(chain)) !== undefined) break;
   }
   client.counters.trims++;
 }
@@ -291,18 +291,18 @@ export function* trimPosition(client: LogAccess, position: Position): Procedure<
  * Trims the position in every unit that is being rebuilt from this chain, whether or not the entry has been
  * copied there yet (protocol.md#full-copy). Returns false if the caller must start again.
  */
-function* forgetInCopies(chain: Chain): Procedure<boolean> {
+function* trimRebuildTargets(chain: Chain): Procedure<boolean> {
   const { address: position, epoch } = chain;
-  for (const unit of copiesOf(chain.client.map, chain.units)) {
+  for (const unit of rebuildTargetsOf(chain.client.map, chain.units)) {
     const request = { to: unitActor(unit), type: MessageType.UNIT_FORGET, epoch, position };
-    const outcome = yield* askUnit(chain, request, 'a trim', 'it is partly done');
+    const outcome = yield* requestFromUnit(chain, request, 'a trim', 'it is partly done');
     if (outcome === undefined) return false;
   }
   return chain.isCurrent;
 }
 
 /** Returns the units that are being rebuilt from `chain`: those that a later range adds to its units. */
-function copiesOf(map: ProjectionMap, chain: readonly UnitId[]): Set<UnitId> {
+function rebuildTargetsOf(map: ProjectionMap, chain: readonly UnitId[]): Set<UnitId> {
   const copies = new Set<UnitId>();
   for (const { extents } of map.projection.ranges) {
     for (const extent of extents) {
@@ -329,7 +329,7 @@ export function* trimPrefix(
     return;
   }
   // The checkpoint that replaces the trimmed entries must be durable first (protocol.md#durable).
-  if (end > sequencer.trimMark()) yield* untilKept(client, client.tail());
+  if (end > sequencer.trimMark()) yield* untilDurable(client, client.tail());
   // Read the holds AFTER waiting for the disk, so that a hold taken during the wait is respected.
   const position = Math.min(end, lowestHold());
   sequencer.raiseTrimMark(position);
@@ -348,20 +348,20 @@ export function* dropFromUnits(client: LogAccess, position: Position): Procedure
 }
 
 /** Trims every unit below the position. Returns false if the caller must start again. */
-function* trimUnits(trim: Asker): Procedure<boolean> {
+function* trimUnits(trim: RequestContext): Procedure<boolean> {
   const { client } = trim;
   if (!client.isCurrent) client.refreshProjection();
   const { map } = client;
   const type = MessageType.UNIT_TRIM_PREFIX;
   // Send one request per unit, including the units that are being rebuilt.
-  const withCopies = (chain: readonly UnitId[]) => [...chain, ...copiesOf(map, chain)];
+  const withCopies = (chain: readonly UnitId[]) => [...chain, ...rebuildTargetsOf(map, chain)];
   const ends = new Map<UnitId, number>();
   for (const { unit, address } of map.prefixAddresses(trim.position, withCopies)) {
     ends.set(unit, Math.max(ends.get(unit) ?? 0, address));
   }
   for (const [unit, position] of ends) {
     const request = { to: unitActor(unit), type, epoch: map.epoch, position };
-    const outcome = yield* askUnit(trim, request, 'a prefix trim', 'it may be partly done');
+    const outcome = yield* requestFromUnit(trim, request, 'a prefix trim', 'it may be partly done');
     if (outcome === undefined) return false;
   }
   return client.map === map && client.isCurrent;
@@ -386,7 +386,7 @@ export function* finishPrefixTrim(
   }
 }
 
-function noSlot(position: Position): TangoError {
+function noSlotError(position: Position): TangoError {
   const text = `the position is outside the memory of its chain: position=${position}`;
   return new TangoError('ERR_LOG_FULL', text, { position });
 }

@@ -44,5 +44,5 @@ export interface Membership {
   /** Returns false once the thread has exited. */
   lives(incarnation: number): boolean;
   /** Returns true if the journal's thread has died and cannot be restarted while this thread blocks. */
-  readonly keepsJournalAway?: () => boolean;
+  readonly blocksJournalRestart?: () => boolean;
 }

@@ -5,9 +5,9 @@
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import type { TangoError } from '../../common/tango-error.ts';
-import { Figure } from '../../shared-memory/journal-figures.ts';
+import { JournalStat } from '../../shared-memory/journal-figures.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
-import { endLostError } from './disk-error.ts';
+import { unflushedChangesError } from './disk-error.ts';
 import { untilDurableOrRefused } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { MailboxLink } from './mailbox-link.ts';
@@ -24,29 +24,29 @@ export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError 
   // The wait rejects if the owner exits in the meantime. The durable mark decides in that case too.
   await link.run(untilDurableOrRefused(client, tail)).catch(() => {});
   if (sequencer.durableMark() >= tail || threads.closed()) return undefined;
-  return endLostError(sequencer.refused());
+  return unflushedChangesError(sequencer.rejectReason());
 }
 
 /**
  * Waits until any attached thread that is writing to the store's file has released the write lock. Call it
  * AFTER the log is marked as closed, and BEFORE attached threads are treated as gone.
  */
-export async function waitForWriteLock({ journalPen, threads }: LogMemory): Promise<void> {
-  const holder = journalPen.holder();
-  while (holder > 0 && journalPen.holder() === holder && threads.lives(holder)) {
+export async function waitForWriteLock({ writeLock, threads }: LogMemory): Promise<void> {
+  const holder = writeLock.holder();
+  while (holder > 0 && writeLock.holder() === holder && threads.isAlive(holder)) {
     await new Promise((resolve) => setTimeout(resolve, 1));
   }
 }
 
 /** For the owner, after the journal has stopped. Throws if acknowledged changes may be missing on disk. */
 export function checkDurableEnd(client: LogAccess): void {
-  const { sequencer, journalFigures } = client.memory;
+  const { sequencer, journalStats } = client.memory;
   // The journal may have died before it could tell the sequencer to reject further appends.
-  sequencer.refuse(JOURNAL_ENDED);
-  if (journalFigures[Figure.TOLD_EARLY] === 0) return;
-  const reason = journalFigures[Figure.LACKS_END];
+  sequencer.setRejectReason(JOURNAL_ENDED);
+  if (journalStats[JournalStat.ACKNOWLEDGED_EARLY] === 0) return;
+  const reason = journalStats[JournalStat.FINAL_FLUSH_FAILURE];
   // The durable mark of a replaced store describes a file that is gone.
   if (sequencer.durableMark() < client.tail() || reason === STORE_REPLACED) {
-    throw endLostError(reason);
+    throw unflushedChangesError(reason);
   }
 }

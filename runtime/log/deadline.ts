@@ -2,7 +2,7 @@
 import type { ActorId } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
-import { hasThreads } from './membership.ts';
+import { hasActorThreads } from './membership.ts';
 import { ACTOR_EXITED, type Procedure, pause } from './procedure.ts';
 
 /**
@@ -31,7 +31,7 @@ export class Deadline {
  * Exponential backoff for an operation that waits for the log to be repaired. If no other thread has
  * repaired the log after `takeoverMs`, this thread does so itself.
  */
-export class Patience {
+export class RepairBackoff {
   readonly #client: LogAccess;
   #endMs: number;
   #pauseMs = FIRST_PAUSE_MS;
@@ -42,15 +42,15 @@ export class Patience {
   }
 
   /** Whether waiting would deadlock: this thread is blocked, and its migration holds the sequencer's lock. */
-  get isInVain(): boolean {
-    return this.#client.isBlocked && this.#client.isMoving;
+  get wouldDeadlock(): boolean {
+    return this.#client.isBlocked && this.#client.isMigrating;
   }
 
   /** Pauses once. Repairs the log first if the other threads have had enough time to do so. */
   *pause(): Procedure<void> {
     const { memory } = this.#client;
     // Detect that the owner has closed the log. A blocked thread gets no event for that.
-    if (memory.threads.closed() && !hasThreads(memory)) {
+    if (memory.threads.closed() && !hasActorThreads(memory)) {
       throw new TangoError('ERR_ACTOR_EXITED', 'the log was closed before the operation completed');
     }
     if (this.#client.context.now() >= this.#endMs) {
@@ -73,23 +73,23 @@ export class Patience {
  * reconfiguration itself, because the thread that sealed the epoch may have died.
  *
  * @param position The position at which the caller may have written an entry. It is added to the error.
- * @param isEnough Ends the wait without a new projection once it returns true.
+ * @param canStop Ends the wait without a new projection once it returns true.
  */
-export function* newerProjection(
+export function* waitForNewProjection(
   client: LogAccess,
   deadline: Deadline,
   epoch: number,
   position?: number,
-  isEnough = () => false,
+  canStop = () => false,
 ): Procedure<void> {
-  const patience = new Patience(client);
-  while (client.map.epoch <= epoch && !client.refreshProjection() && !isEnough()) {
+  const backoff = new RepairBackoff(client);
+  while (client.map.epoch <= epoch && !client.refreshProjection() && !canStop()) {
     if (deadline.passed) {
       const text = `the log is sealed and was not reconfigured in time: epoch=${epoch}`;
       const details = position === undefined ? { epoch } : { epoch, position };
       throw new TangoError('ERR_SEALED', text, details);
     }
-    yield* patience.pause();
+    yield* backoff.pause();
   }
 }
 
@@ -98,7 +98,7 @@ export function* newerProjection(
  * thread has to host `actor`. That usually comes with a projection above `epoch`, but an actor can also
  * move without one, so the wait ends in either case.
  */
-export function* afterRefusal(
+export function* waitBeforeRetry(
   client: LogAccess,
   deadline: Deadline,
   epoch: number,
@@ -106,27 +106,28 @@ export function* afterRefusal(
   actor: ActorId,
   position?: number,
 ): Procedure<void> {
-  if (outcome !== ACTOR_EXITED) return yield* newerProjection(client, deadline, epoch, position);
+  if (outcome !== ACTOR_EXITED)
+    return yield* waitForNewProjection(client, deadline, epoch, position);
   if (client.map.epoch <= epoch && !client.refreshProjection()) {
-    if (deadline.passed) throw lateError('an actor', 'its threads keep exiting', position);
+    if (deadline.passed) throw timeoutError('an actor', 'its threads keep exiting', position);
     // Always pause once. A client that is leaving also gets ACTOR_EXITED, and stops procedures only at a
     // pause.
     yield* pause(FIRST_PAUSE_MS);
   }
   const isServed = (): boolean => client.membership.receiverOf(actor) !== 0;
-  yield* newerProjection(client, deadline, epoch, position, isServed);
+  yield* waitForNewProjection(client, deadline, epoch, position, isServed);
 }
 
 /** Waits briefly for a sequencer that is busy or being built. Patience eventually replaces a broken one. */
-export function* freeSequencer(deadline: Deadline, patience: Patience): Procedure<void> {
-  if (deadline.passed) throw lateError('the sequencer', 'it is not serving requests');
-  if (patience.isInVain)
-    throw lateError('the sequencer', 'this thread is blocked while it migrates the log');
-  yield* patience.pause();
+export function* waitForSequencer(deadline: Deadline, backoff: RepairBackoff): Procedure<void> {
+  if (deadline.passed) throw timeoutError('the sequencer', 'it is not serving requests');
+  if (backoff.wouldDeadlock)
+    throw timeoutError('the sequencer', 'this thread is blocked while it migrates the log');
+  yield* backoff.pause();
 }
 
 /** Returns an ERR_TIMEOUT error. `what` took too long, and `state` explains why or what to do. */
-export function lateError(what: string, state: string, position?: number): TangoError {
+export function timeoutError(what: string, state: string, position?: number): TangoError {
   const where = position === undefined ? '' : `: position=${position}`;
   const details = position === undefined ? {} : { position };
   return new TangoError('ERR_TIMEOUT', `${what} took too long, ${state}${where}`, details);

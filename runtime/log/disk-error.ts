@@ -6,12 +6,12 @@ import { TangoError } from '../../common/tango-error.ts';
  * Returns whether `error` is ERR_DISK_FULL. That error means that nothing was changed. It must be reported
  * without waiting for the disk, because the caller may be the one to free space.
  */
-export function isRefusedByDisk(error: unknown): boolean {
+export function isDiskFullError(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_DISK_FULL';
 }
 
 /** The error for a blocked owner whose journal has died. Only the owner's event loop can restart it. */
-export function journalAwayError(state: string): TangoError {
+export function journalDownError(state: string): TangoError {
   const text =
     "the journal's thread has exited, and cannot be restarted while this thread is blocked";
   return new TangoError('ERR_ACTOR_EXITED', `${text}: ${state}`);
@@ -22,7 +22,7 @@ export function journalAwayError(state: string): TangoError {
  *
  * @param reason DISK_FULL, DISK_FAILED or STORE_REPLACED, or 0 if a thread has died.
  */
-export function endLostError(reason: number): TangoError {
+export function unflushedChangesError(reason: number): TangoError {
   const code = reason === DISK_FULL ? 'ERR_DISK_FULL' : 'ERR_DISK_FAILED';
   const why = reason === 0 ? ': a thread of the log exited during close()' : '';
   const text = `the log is closed, and its last changes could not be flushed${why}`;

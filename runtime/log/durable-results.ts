@@ -5,27 +5,27 @@ import { MessageType } from '../../actors/message.ts';
 import { journalThread } from '../../actors/placement.ts';
 import { DISK_FAILED, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import type { TangoError } from '../../common/tango-error.ts';
-import { Figure } from '../../shared-memory/journal-figures.ts';
+import { JournalStat } from '../../shared-memory/journal-figures.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import { diskError, isRefusedByDisk, journalAwayError } from './disk-error.ts';
+import { diskError, isDiskFullError, journalDownError } from './disk-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { ACTOR_EXITED, type Answer, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
-import { Line } from './queue.ts';
+import { Queue } from './queue.ts';
 import type { Completion } from './settled.ts';
 
-const LOOK_MS = 1;
+const POLL_MS = 1;
 /** The pause before a retry after the journal's thread has died, while its replacement starts. */
-const SUCCESSOR_MS = 5;
+const JOURNAL_RESTART_MS = 5;
 /**
  * If the last sync took longer than this, async callers leave the next to the journal instead of blocking.
  */
-const OWN_SYNC_MS_MAX = 1;
+const INLINE_SYNC_MS_MAX = 1;
 /**
  * After this many consecutive results with a single caller, the thread syncs in the same tick. Only one in
  * this many results then waits a tick to see whether other callers could share the sync.
  */
-const LONE_MAX = 16;
+const SOLO_STREAK_MAX = 16;
 const MAY_BE_LOST = 'the latest changes may be lost';
 
 /**
@@ -33,7 +33,7 @@ const MAY_BE_LOST = 'the latest changes may be lost';
  *
  * @param mayBlock Whether a blocking call may depend on this wait. See checkJournal().
  */
-export function* untilKept(
+export function* untilDurable(
   client: LogAccess,
   position: Position,
   mayBlock = true,
@@ -50,10 +50,10 @@ export function* untilKept(
 export function* untilDurableOrRefused(client: LogAccess, position: Position): Procedure<void> {
   const { sequencer, capabilities } = client.memory;
   if (!capabilities.hasDurableMark) return;
-  while (sequencer.durableMark() < position && sequencer.refused() === 0) {
+  while (sequencer.durableMark() < position && sequencer.rejectReason() === 0) {
     checkJournal(client);
     const { outcome } = yield* send(client, MessageType.JOURNAL_SYNC, position);
-    if (outcome === ACTOR_EXITED) yield* pause(SUCCESSOR_MS);
+    if (outcome === ACTOR_EXITED) yield* pause(JOURNAL_RESTART_MS);
   }
 }
 
@@ -62,29 +62,29 @@ export function* untilDurableOrRefused(client: LogAccess, position: Position): P
  * loop can start another thread, so the owner would wait for itself.
  */
 function checkJournal(client: LogAccess): void {
-  if (client.membership.keepsJournalAway?.()) throw journalAwayError(MAY_BE_LOST);
+  if (client.membership.blocksJournalRestart?.()) throw journalDownError(MAY_BE_LOST);
 }
 
 /** Waits until the trim mark is durable. */
-export function* untilTrimsKept(client: LogAccess): Procedure<void> {
+export function* untilTrimsDurable(client: LogAccess): Procedure<void> {
   if (!client.memory.capabilities.hasDurableMark) return;
   while (!(yield* ask(client, MessageType.JOURNAL_SYNC, 0))) checkJournal(client);
 }
 
 /** Waits until `isDone()` returns true, or until the disk rejects writes. */
 export function* untilRefused(client: LogAccess, isDone: () => boolean): Procedure<void> {
-  while (!isDone() && client.memory.sequencer.refused() === 0) yield* pause(LOOK_MS);
+  while (!isDone() && client.memory.sequencer.rejectReason() === 0) yield* pause(POLL_MS);
 }
 
 /** Trims `position` in the store's file, and waits until the trim is durable. */
-export function* keepTrim(client: LogAccess, position: Position): Procedure<void> {
+export function* persistTrim(client: LogAccess, position: Position): Procedure<void> {
   if (!client.memory.capabilities.hasDurableMark) return;
-  yield* untilKept(client, position + 1);
+  yield* untilDurable(client, position + 1);
   while (!(yield* ask(client, MessageType.JOURNAL_TRIM, position))) checkJournal(client);
 }
 
 /** Wakes the journal, which otherwise only polls. Returns once it has written, or the request times out. */
-export function* hurryJournal(client: LogAccess): Procedure<void> {
+export function* wakeJournal(client: LogAccess): Procedure<void> {
   yield* send(client, MessageType.JOURNAL_SYNC, client.memory.sequencer.durableMark() + 1);
 }
 
@@ -99,36 +99,36 @@ function send(client: LogAccess, type: MessageType, position: Position): Procedu
 function* ask(client: LogAccess, type: MessageType, position: Position): Procedure<boolean> {
   const { outcome } = yield* send(client, type, position);
   if (outcome === SlotOutcome.OK) return true;
-  const hasEnded = client.memory.sequencer.refused() === JOURNAL_ENDED;
+  const hasEnded = client.memory.sequencer.rejectReason() === JOURNAL_ENDED;
   if (hasEnded) throw diskError(JOURNAL_ENDED, MAY_BE_LOST);
-  if (outcome === ACTOR_EXITED) yield* pause(SUCCESSOR_MS);
+  if (outcome === ACTOR_EXITED) yield* pause(JOURNAL_RESTART_MS);
   else if (outcome !== NO_ANSWER) throw diskError(outcome, MAY_BE_LOST);
   return false;
 }
 
 /** Returns the end of the durable prefix of the log. Only entries below it may be sent out of the process. */
-export function keptTail(client: LogAccess): Position {
+export function durableTail(client: LogAccess): Position {
   const { sequencer, capabilities } = client.memory;
   return capabilities.hasDurableMark
     ? Math.min(client.tail(), sequencer.durableMark())
     : client.tail();
 }
 
-/** Throws ERR_DISK_FAILED if keptTail() will never reach the tail. */
-export function checkKept(client: LogAccess): void {
+/** Throws ERR_DISK_FAILED if durableTail() will never reach the tail. */
+export function checkCanBecomeDurable(client: LogAccess): void {
   const { sequencer } = client.memory;
-  const refused = sequencer.refused();
+  const refused = sequencer.rejectReason();
   const hasFailed = refused === DISK_FAILED || refused === STORE_REPLACED;
   if (hasFailed && sequencer.durableMark() < client.tail()) throw diskError(refused, MAY_BE_LOST);
 }
 
-interface Waiting {
+interface Waiter {
   readonly position: Position;
   readonly end: (refusal: TangoError | undefined) => void;
 }
 
 /** Lets a thread that waits for durability write the store's file itself, instead of waking the journal. */
-export interface OwnStep {
+export interface InlineSync {
   readonly isClosed: boolean;
   /**
    * Writes and syncs the pending entries, unless another thread is writing or it cannot write now. Blocks.
@@ -137,15 +137,15 @@ export interface OwnStep {
   close(): void;
 }
 
-/** What KeptResults needs from its thread. */
-export interface KeptThread {
+/** What DurableResults needs from its thread. */
+export interface DurableResultsHost {
   /** Called after a request has been queued, so that the thread sends it. */
   kick(): void;
-  readonly own: OwnStep | undefined;
+  readonly inlineSync: InlineSync | undefined;
   /**
-   * Schedules `task` after pending I/O has been handled, or at the end of this tick if `isAtOnce` is true.
+   * Schedules `task` after pending I/O has been handled, or at the end of this tick if `inThisTick` is true.
    */
-  soon(task: () => void, isAtOnce: boolean): void;
+  schedule(task: () => void, inThisTick: boolean): void;
 }
 
 /**
@@ -153,37 +153,37 @@ export interface KeptThread {
  * Callers share syncs (group commit). A lone caller on a fast disk syncs the file itself, which saves
  * waking the journal's thread.
  */
-export class KeptResults {
+export class DurableResults {
   readonly #client: LogAccess;
-  readonly #thread: KeptThread;
+  readonly #thread: DurableResultsHost;
   /** The waiting callers, in the order of their positions. */
-  readonly #waiting = new Line<Waiting>();
+  readonly #waiting = new Queue<Waiter>();
   #isRunning = false;
-  #writesSoon = false;
-  #asksSoon = false;
+  #isWriteScheduled = false;
+  #isRequestScheduled = false;
   /** The number of consecutive results that had no other caller waiting. */
-  #lone = 0;
+  #soloStreak = 0;
 
-  constructor(client: LogAccess, thread: KeptThread) {
+  constructor(client: LogAccess, thread: DurableResultsHost) {
     this.#client = client;
     this.#thread = thread;
   }
 
-  get isWaitedFor(): boolean {
+  get hasWaiters(): boolean {
     return this.#waiting.length > 0;
   }
 
   /** Returns a wrapper that forwards the outcome to `completion` once the log is durable. */
-  after<T>(completion: Completion<T>): Completion<T> {
+  wrap<T>(completion: Completion<T>): Completion<T> {
     return {
       done: (value) =>
-        this.when((refusal) =>
+        this.onDurable((refusal) =>
           refusal === undefined ? completion.done(value) : completion.failed(refusal),
         ),
       failed: (error) =>
-        isRefusedByDisk(error)
+        isDiskFullError(error)
           ? completion.failed(error)
-          : this.when(() => completion.failed(error)),
+          : this.onDurable(() => completion.failed(error)),
     };
   }
 
@@ -191,62 +191,63 @@ export class KeptResults {
    * Settles like `result`, once the log is durable. It uses `await` so that async stack traces include the
    * callers.
    */
-  async told<T>(result: Promise<T>): Promise<T> {
+  async whenDurable<T>(result: Promise<T>): Promise<T> {
     let value: T;
     try {
       value = await result;
     } catch (error) {
-      if (!isRefusedByDisk(error)) await new Promise((done) => this.when(done));
+      if (!isDiskFullError(error)) await new Promise((done) => this.onDurable(done));
       throw error;
     }
-    const refusal = await new Promise<TangoError | undefined>((done) => this.when(done));
+    const refusal = await new Promise<TangoError | undefined>((done) => this.onDurable(done));
     if (refusal !== undefined) throw refusal;
     return value;
   }
 
   /** Calls `end` once every position granted so far is durable, or with an error if that cannot happen. */
-  when(end: Waiting['end']): void {
+  onDurable(end: Waiter['end']): void {
     const position = this.#client.tail();
-    const isKept = position <= this.#client.memory.sequencer.durableMark();
+    const isDurable = position <= this.#client.memory.sequencer.durableMark();
     // Results are reported in order, so this one waits behind any earlier results, even if it is durable.
-    if (isKept && this.#waiting.length === 0) return end(undefined);
+    if (isDurable && this.#waiting.length === 0) return end(undefined);
     this.#waiting.add({ position, end });
-    const { journalFigures, journalPen } = this.#client.memory;
+    const { journalStats, writeLock } = this.#client.memory;
     // A thread with several callers has other work to do, and must not block on the disk.
-    const isAlone = this.#thread.own?.isClosed === false && this.#waiting.length === 1;
-    const isQuick = journalPen.isOffered && journalFigures[Figure.LAST_MS] < OWN_SYNC_MS_MAX;
-    this.#lone = isAlone ? this.#lone + 1 : 0;
+    const isAlone = this.#thread.inlineSync?.isClosed === false && this.#waiting.length === 1;
+    const isQuick = writeLock.isAvailable && journalStats[JournalStat.LAST_MS] < INLINE_SYNC_MS_MAX;
+    this.#soloStreak = isAlone ? this.#soloStreak + 1 : 0;
     if (!isAlone || !isQuick) {
       // Ask at the end of the tick, so that one sync covers all the changes of the tick.
-      if (!this.#asksSoon) this.#thread.soon(() => this.ask(), true);
-      this.#asksSoon = true;
+      if (!this.#isRequestScheduled) this.#thread.schedule(() => this.requestSync(), true);
+      this.#isRequestScheduled = true;
       return;
     }
-    const isAtOnce = this.#lone > LONE_MAX && this.#lone % LONE_MAX !== 0;
-    if (!this.#writesSoon) this.#thread.soon(this.#writeOrAsk, isAtOnce);
-    this.#writesSoon = true;
+    const inThisTick =
+      this.#soloStreak > SOLO_STREAK_MAX && this.#soloStreak % SOLO_STREAK_MAX !== 0;
+    if (!this.#isWriteScheduled) this.#thread.schedule(this.#syncInlineOrRequest, inThisTick);
+    this.#isWriteScheduled = true;
   }
 
   /** Syncs the file in this thread, for a blocking call. Returns true if the whole log is now durable. */
-  tryKeep(): boolean {
+  trySyncInline(): boolean {
     if (this.#waiting.length > 0) return false;
     const { sequencer } = this.#client.memory;
     const position = this.#client.tail();
-    if (sequencer.durableMark() < position) this.#thread.own?.tryWrite();
+    if (sequencer.durableMark() < position) this.#thread.inlineSync?.tryWrite();
     return sequencer.durableMark() >= position;
   }
 
-  readonly #writeOrAsk = (): void => {
-    this.#writesSoon = false;
+  readonly #syncInlineOrRequest = (): void => {
+    this.#isWriteScheduled = false;
     if (this.#isRunning || this.#waiting.length === 0) return;
-    this.#thread.own?.tryWrite();
-    this.#end(this.#client.memory.sequencer.durableMark(), undefined);
-    this.ask();
+    this.#thread.inlineSync?.tryWrite();
+    this.#resolveUpTo(this.#client.memory.sequencer.durableMark(), undefined);
+    this.requestSync();
   };
 
   /** Starts asking the journal to sync what the waiting callers need. */
-  ask(): void {
-    this.#asksSoon = false;
+  requestSync(): void {
+    this.#isRequestScheduled = false;
     if (this.#isRunning || this.#waiting.length === 0) return;
     this.#isRunning = true;
     this.#client.run(this.#serve(), {
@@ -254,7 +255,7 @@ export class KeptResults {
       // This happens only when the thread leaves the log.
       failed: (error) => {
         this.#isRunning = false;
-        this.#end(Number.POSITIVE_INFINITY, error as TangoError);
+        this.#resolveUpTo(Number.POSITIVE_INFINITY, error as TangoError);
       },
     });
     this.#thread.kick();
@@ -266,10 +267,10 @@ export class KeptResults {
       while (this.#waiting.first !== undefined) {
         const { position } = this.#waiting.first;
         try {
-          yield* untilKept(this.#client, position, false);
-          this.#end(this.#client.memory.sequencer.durableMark(), undefined);
+          yield* untilDurable(this.#client, position, false);
+          this.#resolveUpTo(this.#client.memory.sequencer.durableMark(), undefined);
         } catch (error) {
-          this.#end(position, error as TangoError);
+          this.#resolveUpTo(position, error as TangoError);
         }
       }
     } finally {
@@ -278,10 +279,10 @@ export class KeptResults {
   }
 
   /** Reports the result to every caller that waits for a position up to `position`. */
-  #end(position: Position, refusal: TangoError | undefined): void {
-    const ended: Waiting[] = [];
+  #resolveUpTo(position: Position, refusal: TangoError | undefined): void {
+    const ended: Waiter[] = [];
     while (this.#waiting.first !== undefined && this.#waiting.first.position <= position) {
-      ended.push(this.#waiting.take() as Waiting);
+      ended.push(this.#waiting.take() as Waiter);
     }
     for (const { end } of ended) end(refusal);
   }

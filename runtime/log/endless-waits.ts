@@ -12,12 +12,12 @@ import { isMainThread } from 'node:worker_threads';
 import { stackOf } from '../../common/tango-error.ts';
 import { clearInterval, setInterval, type Timer } from '../../shared-memory/real-time.ts';
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /**
  * The number of consecutive idle polls before a warning. The delay allows for threads that are about to
  * attach, and for unreferenced timers that may still end a wait.
  */
-const LOOKS = 4;
+const IDLE_POLLS_MAX = 4;
 
 /** One connection of this thread to a log. */
 export interface WaitingClient {
@@ -32,75 +32,75 @@ export interface WaitingClient {
 
 const clients = new Set<WaitingClient>();
 /** The pending waits, oldest first. `place` holds the stack of the call. */
-const waits = new Set<{ readonly hasSignal: boolean; readonly place: Error | undefined }>();
+const waits = new Set<{ readonly hasSignal: boolean; readonly callSite: Error | undefined }>();
 /** The poll timer. It is referenced during a wait, which keeps the thread alive. */
-let looking: Timer | undefined;
+let pollTimer: Timer | undefined;
 /** The number of consecutive polls that found nothing but waits. */
-let looks = 0;
-let isTold = false;
+let idlePolls = 0;
+let hasWarned = false;
 
 export function addClient(client: WaitingClient): void {
   clients.add(client);
-  looking ??= setInterval(look, LOOK_MS).unref();
+  pollTimer ??= setInterval(poll, POLL_MS).unref();
 }
 
 export function removeClient(client: WaitingClient): void {
   clients.delete(client);
-  letGo();
+  releaseTimer();
 }
 
 /**
  * Unrefs the timer if no wait is left, and stops it if no client is left either. Call it after removing a
  * client or a wait: a wait can briefly outlive its log.
  */
-function letGo(): void {
+function releaseTimer(): void {
   if (waits.size > 0) return;
-  looking?.unref();
+  pollTimer?.unref();
   if (clients.size > 0) return;
-  clearInterval(looking);
-  looking = undefined;
+  clearInterval(pollTimer);
+  pollTimer = undefined;
 }
 
 /** Registers a call that starts to wait. Returns the function to call when the wait ends. */
 export function beginWait(signal: AbortSignal | undefined): () => void {
   const hasSignal = signal !== undefined;
-  const isNamed = isMainThread && !isTold && !hasSignal;
-  const wait = { hasSignal, place: isNamed ? new Error('waits') : undefined };
-  if (waits.size === 0) looking?.ref();
+  const needsStack = isMainThread && !hasWarned && !hasSignal;
+  const wait = { hasSignal, callSite: needsStack ? new Error('waits') : undefined };
+  if (waits.size === 0) pollTimer?.ref();
   waits.add(wait);
   return () => {
     if (!waits.delete(wait)) return;
-    goOn();
-    letGo();
+    resetIdlePolls();
+    releaseTimer();
   };
 }
 
-function look(): void {
+function poll(): void {
   // A wait with a signal does not count as forgotten, because the signal may still end it.
   const isForgotten = [...waits].some(({ hasSignal }) => !hasSignal);
   if (!isMainThread) {
-    if (!isForgotten || !isIdle()) return goOn();
-    looks++;
+    if (!isForgotten || !isIdle()) return resetIdlePolls();
+    idlePolls++;
     for (const client of clients) client.setHeld(true);
-  } else if (!isTold) {
-    if ((waits.size > 0 && !isForgotten) || !areOthersHeld()) return goOn();
-    looks++;
-    if (looks === LOOKS && waits.size > 0) {
-      process.on('beforeExit', tell);
-      looking?.unref();
+  } else if (!hasWarned) {
+    if ((waits.size > 0 && !isForgotten) || !areOthersHeld()) return resetIdlePolls();
+    idlePolls++;
+    if (idlePolls === IDLE_POLLS_MAX && waits.size > 0) {
+      process.on('beforeExit', warn);
+      pollTimer?.unref();
     }
     // Workers keep the main thread alive, so `beforeExit` has not fired. Warn directly.
-    if (looks > LOOKS && isIdle()) tell();
+    if (idlePolls > IDLE_POLLS_MAX && isIdle()) warn();
   }
 }
 
 /** Resets the count of idle polls, because there is other work or a wait has ended. */
-function goOn(): void {
-  if (looks === 0) return;
-  looks = 0;
+function resetIdlePolls(): void {
+  if (idlePolls === 0) return;
+  idlePolls = 0;
   if (!isMainThread) for (const client of clients) client.setHeld(false);
-  process.off('beforeExit', tell);
-  if (waits.size > 0) looking?.ref();
+  process.off('beforeExit', warn);
+  if (waits.size > 0) pollTimer?.ref();
 }
 
 /** Returns whether all other threads only wait, in every log that this thread has open. */
@@ -117,10 +117,10 @@ function areOthersHeld(): boolean {
 /** Returns whether this thread has no active resource, as listed by Node, that could run code by itself. */
 function isIdle(): boolean {
   // Count the streams FIRST: accessing a standard stream creates it, which changes the list below.
-  const atRest = isMainThread ? standardStreams() : 0;
+  const idleStreams = isMainThread ? standardStreams() : 0;
   const left = process.getActiveResourcesInfo().filter((resource) => resource !== 'CloseReq');
   // With an IPC channel, the main thread may still get a message from another process.
-  if (isMainThread) return !process.connected && left.length === atRest;
+  if (isMainThread) return !process.connected && left.length === idleStreams;
   // The one remaining resource is the poll timer.
   return left.filter((resource) => resource !== 'MessagePort').length <= 1;
 }
@@ -135,13 +135,13 @@ function standardStreams(): number {
   return new Set(handles.filter((handle) => handle?.hasRef?.())).size;
 }
 
-function tell(): void {
-  isTold = true;
-  goOn();
+function warn(): void {
+  hasWarned = true;
+  resetIdlePolls();
   const text =
     'this process is kept alive only by calls that wait for a change, and no thread is left to make one; ' +
     'abort the calls with a signal, terminate their threads, or close the log';
-  const place = [...waits].find((wait) => wait.place !== undefined)?.place;
-  const detail = (stackOf(place ?? {}) ?? '').replace(/^.*\n/, '');
+  const callSite = [...waits].find((wait) => wait.callSite !== undefined)?.callSite;
+  const detail = (stackOf(callSite ?? {}) ?? '').replace(/^.*\n/, '');
   process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_ENDLESS_WAIT', detail });
 }

@@ -54,10 +54,10 @@ export interface TangoEvents {
  * The most events that may be queued. A thread that only makes blocking calls never runs the microtasks
  * that deliver them, and must not run out of memory.
  */
-const WAITING_MAX = 10_000;
+const QUEUED_MAX = 10_000;
 
 const channels: Partial<Record<keyof TangoEvents, Channel>> = {};
-let waiting = 0;
+let queued = 0;
 
 /**
  * Publishes an event. `message` is called immediately, and only if there are subscribers. The subscribers
@@ -65,11 +65,11 @@ let waiting = 0;
  */
 export function publish<N extends keyof TangoEvents>(name: N, message: () => TangoEvents[N]): void {
   const to = (channels[name] ??= channel(`tangolog:${name}`));
-  if (!to.hasSubscribers || waiting === WAITING_MAX) return;
-  const made = message();
-  waiting++;
+  if (!to.hasSubscribers || queued === QUEUED_MAX) return;
+  const event = message();
+  queued++;
   queueMicrotask(() => {
-    waiting--;
-    to.publish(made);
+    queued--;
+    to.publish(event);
   });
 }

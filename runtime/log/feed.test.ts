@@ -20,12 +20,12 @@ function busyClient(): LogClient {
 }
 
 feeds('a feed that finds no matching entries yields to the event loop', async () => {
-  let looks = 0;
+  let reads = 0;
   let found: string | undefined;
-  const bounds = { to: undefined, isKept: true, signal: undefined, checkOpen: () => {} };
+  const bounds = { to: undefined, isDurableOnly: true, signal: undefined, checkOpen: () => {} };
   const next = async (): Promise<string | undefined> => {
     // Without this limit, a loop that never yields would hang the test instead of failing it.
-    if (++looks === 1e5) throw new Error('the feed polls without yielding');
+    if (++reads === 1e5) throw new Error('the feed polls without yielding');
     return found;
   };
   const delivered = new Feed(busyClient(), bounds, { position: 0, next }).next();

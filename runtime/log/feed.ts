@@ -6,13 +6,13 @@
 
 import { abortedError } from '../../common/arguments.ts';
 import { unlessAborted, wakeAfter, whenAborted } from './abort.ts';
-import { checkKept, keptTail } from './durable-results.ts';
+import { checkCanBecomeDurable, durableTail } from './durable-results.ts';
 import { beginWait } from './endless-waits.ts';
 import type { LogClient } from './log-client.ts';
 import type { Position } from './log-entry.ts';
 import { isClosing } from './open-gate.ts';
 import { type Pin, pinLog } from './pins.ts';
-import { inTurns } from './turns.ts';
+import { timeSliced } from './turns.ts';
 
 /**
  * The pause after a read that found nothing, which doubles each time. Other threads may constantly append
@@ -24,10 +24,10 @@ export interface FeedSource<T> {
   /** The lowest position that the source has yet to read. */
   readonly position: Position;
   /** Reads the next item below `reach.limit`. Resolves to undefined if there is none at present. */
-  next(reach: Reach): Promise<T | undefined>;
+  next(readLimit: ReadLimit): Promise<T | undefined>;
 }
 
-export interface Reach {
+export interface ReadLimit {
   /** The position up to which the source may read, exclusive. It becomes -1 when the feed is ended. */
   readonly limit: Position;
 }
@@ -36,7 +36,7 @@ export interface FeedBounds {
   /** The end, exclusive. It is capped at the tail when iteration begins. Undefined for an endless feed. */
   readonly to: Position | undefined;
   /** Whether the feed delivers only durable entries, and waits for entries to become durable. */
-  readonly isKept: boolean;
+  readonly isDurableOnly: boolean;
   readonly signal: AbortSignal | undefined;
   /** Throws if the log is closed. */
   readonly checkOpen: () => void;
@@ -73,7 +73,7 @@ export function feedIterable<T>(
     async return() {
       hasEnded = true;
       pin.release();
-      await inTurns(Promise.all(feeds.map((one) => one.deref()?.return())));
+      await timeSliced(Promise.all(feeds.map((one) => one.deref()?.return())));
       return { done: true, value: undefined };
     },
   };
@@ -84,7 +84,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   readonly #bounds: FeedBounds;
   readonly #source: FeedSource<T>;
   readonly #pin: Pin;
-  readonly #reach = { limit: 0 };
+  readonly #readLimit = { limit: 0 };
   readonly #delivered = this.#deliver();
   #pauseMs = PAUSE_MS;
   /** Unregisters the wait from beginWait(). It is set while there is nothing to deliver. */
@@ -100,11 +100,11 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   }
 
   get hasEnded(): boolean {
-    return this.#reach.limit < 0;
+    return this.#readLimit.limit < 0;
   }
 
   next(): Promise<IteratorResult<T, undefined>> {
-    return inTurns(this.#delivered.next());
+    return timeSliced(this.#delivered.next());
   }
 
   /** Ends the feed, including every pending next(). */
@@ -128,13 +128,13 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   }
 
   #end(): void {
-    this.#reach.limit = -1;
+    this.#readLimit.limit = -1;
     this.#pin.release();
-    this.#goOn();
+    this.#stopWaiting();
   }
 
   /** Stops waiting, because there is an item to deliver or the feed has ended. */
-  #goOn(): void {
+  #stopWaiting(): void {
     this.#wake();
     this.#endWait?.();
     this.#endWait = undefined;
@@ -142,10 +142,10 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   }
 
   /** Returns whether the log has grown past the last read. It also returns true once the feed has ended. */
-  readonly #hasNews = (): boolean => {
+  readonly #hasNewEntries = (): boolean => {
     this.#bounds.checkOpen();
-    checkKept(this.#client);
-    return keptTail(this.#client) > this.#reach.limit;
+    checkCanBecomeDurable(this.#client);
+    return durableTail(this.#client) > this.#readLimit.limit;
   };
 
   /**
@@ -158,47 +158,48 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     this.#endWait ??= beginWait(signal);
     const pauseMs = this.#pauseMs;
     this.#pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
-    let forget: (() => void)[] = [];
+    let cleanups: (() => void)[] = [];
     await new Promise<void>((wake) => {
       this.#wake = wake;
       // An error only ends the pause. The next read throws it again.
-      const listen = (): void => void this.#untilNews().then(wake, wake);
-      forget = [whenAborted(signal, wake), wakeAfter(pauseMs, listen)];
+      const listen = (): void => void this.#untilNewEntries().then(wake, wake);
+      cleanups = [whenAborted(signal, wake), wakeAfter(pauseMs, listen)];
     });
-    for (const one of forget) one();
+    for (const one of cleanups) one();
   }
 
-  async #untilNews(): Promise<void> {
+  async #untilNewEntries(): Promise<void> {
     const client = this.#client;
     let tail = client.tail();
-    while (!this.#hasNews()) {
-      await client.arrivals.next(this.#hasNews);
+    while (!this.#hasNewEntries()) {
+      await client.arrivals.next(this.#hasNewEntries);
       const before = tail;
       tail = client.tail();
       // The log was idle during the wait, so reset the backoff to deliver the next entry promptly.
       if (tail === before) this.#pauseMs = PAUSE_MS;
       // The new entries are not durable yet.
-      else if (!this.#hasNews()) await new Promise<void>((go) => void wakeAfter(PAUSE_MS, go));
+      else if (!this.#hasNewEntries())
+        await new Promise<void>((go) => void wakeAfter(PAUSE_MS, go));
     }
   }
 
   async *#deliver(): AsyncGenerator<T, undefined, undefined> {
-    const { to, isKept, signal, checkOpen } = this.#bounds;
+    const { to, isDurableOnly, signal, checkOpen } = this.#bounds;
     const end = to === undefined ? Number.POSITIVE_INFINITY : Math.min(to, this.#client.tail());
     try {
-      while (this.#reach.limit >= 0) {
+      while (this.#readLimit.limit >= 0) {
         if (signal?.aborted) throw abortedError(signal);
         checkOpen();
-        const limit = isKept ? Math.min(end, keptTail(this.#client)) : end;
-        this.#reach.limit = limit;
-        const next = await unlessAborted(this.#source.next(this.#reach), signal);
+        const limit = isDurableOnly ? Math.min(end, durableTail(this.#client)) : end;
+        this.#readLimit.limit = limit;
+        const next = await unlessAborted(this.#source.next(this.#readLimit), signal);
         this.#pin.advance(this.#source.position);
         if (next !== undefined) {
-          this.#goOn();
+          this.#stopWaiting();
           yield next;
         } else if (limit >= end) return;
-        else if (this.#reach.limit >= 0) {
-          checkKept(this.#client);
+        else if (this.#readLimit.limit >= 0) {
+          checkCanBecomeDurable(this.#client);
           await this.#pause(signal);
         }
       }

@@ -9,7 +9,7 @@ import type { LogCapacity } from '../../actors/sequencer.ts';
 import { APPENDED_BYTES, APPENDS, APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { type AppendGuard, DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
-import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
+import { WAKE_ON_LOG, WAKE_STREAM_BITS } from '../../shared-memory/view-table.ts';
 import type { LogAccess } from './log-access.ts';
 import { ENTRY_BYTES } from './log-space.ts';
 
@@ -19,7 +19,7 @@ import { ENTRY_BYTES } from './log-space.ts';
  */
 const PAYLOAD_BYTES_MAX = 64 * 1024;
 
-export class LaneKeeper {
+export class LaneManager {
   readonly #client: LogAccess;
   readonly #capacity: LogCapacity;
   #lane: Lane | undefined;
@@ -41,7 +41,7 @@ export class LaneKeeper {
     const client = this.#client;
     const { counters, flight, space } = client;
     const sequence = client.sequence + 1;
-    const begunMs = sequence % APPENDS_PER_TIMED === 0 ? client.context.now() : undefined;
+    const startMs = sequence % APPENDS_PER_TIMED === 0 ? client.context.now() : undefined;
     const entry = { payload, streams, kind, sequence };
     let position = DECLINED;
     flight.enter();
@@ -64,9 +64,9 @@ export class LaneKeeper {
       return DECLINED;
     }
     client.sequence = sequence;
-    let news = LOG_NEWS;
-    for (let i = 0; i < streams.length; i++) news |= 1 << (streams[i] % NEWS_STREAMS);
-    client.memory.views.ring(news);
+    let news = WAKE_ON_LOG;
+    for (let i = 0; i < streams.length; i++) news |= 1 << (streams[i] % WAKE_STREAM_BITS);
+    client.memory.views.wakeWaiters(news);
     const { own, shared } = counters;
     own[APPENDS]++;
     shared[APPENDS]++;
@@ -75,8 +75,8 @@ export class LaneKeeper {
     // This is LogSpace.add(), inlined: two more calls are measurable while this code is cold.
     space.pending += ENTRY_BYTES + streams.length * space.streamBytes + length;
     if (space.pending >= space.flushBytes) space.flush();
-    if (begunMs !== undefined) {
-      counters.timed(client.context.now() - begunMs);
+    if (startMs !== undefined) {
+      counters.recordAppendTime(client.context.now() - startMs);
       client.onTimedAppend();
     }
     return position;
@@ -105,7 +105,7 @@ export class LaneKeeper {
     if (!client.isCurrent) client.refreshProjection();
     const { map } = client;
     const isServed = map.sequencer !== NO_SEQUENCER && sequencer.serves(map.epoch);
-    if (!isServed || sequencer.refused() !== 0) return undefined;
+    if (!isServed || sequencer.rejectReason() !== 0) return undefined;
     for (const { chain } of map.active.extents) {
       if (chain.length === 0) return undefined;
       for (const unit of chain) {

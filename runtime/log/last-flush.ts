@@ -5,25 +5,25 @@
 import { TangoError } from '../../common/tango-error.ts';
 
 /** The part of the owner's Tango that is needed to flush an on-disk log. */
-export interface LaggingLog {
+export interface FlushableLog {
   flush(): Promise<void>;
   stats(): { thread: { appends: number }; disk: { behind: number } | undefined };
 }
 
 /** The registered logs. `appends` is this thread's append count at the last flush from `beforeExit`. */
-const logs = new Map<LaggingLog, { readonly mayLag: () => boolean; appends?: number }>();
+const logs = new Map<FlushableLog, { readonly mayLag: () => boolean; appends?: number }>();
 
 /**
  * Registers a log to be flushed on `beforeExit`.
  *
  * @param mayLag Returns whether any thread has used `durability: 'later'`.
  */
-export function flushAtEnd(log: LaggingLog, mayLag: () => boolean): void {
+export function flushBeforeExit(log: FlushableLog, mayLag: () => boolean): void {
   if (logs.size === 0) process.on('beforeExit', flushAll);
   logs.set(log, { mayLag });
 }
 
-export function forgetEnd(log: LaggingLog): void {
+export function cancelFlushBeforeExit(log: FlushableLog): void {
   if (logs.delete(log) && logs.size === 0) process.off('beforeExit', flushAll);
 }
 

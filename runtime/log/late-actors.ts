@@ -6,49 +6,51 @@
 import type { ActorContext } from '../../actors/actor.ts';
 import type { Completion } from './settled.ts';
 
-/** The actors count as slow if most appends in a sample of APPENDS take longer than LATE_MS. */
-const APPENDS = 32;
-const LATE_MS = 0.1;
+/** The actors count as slow if most appends in a sample of APPENDS take longer than SLOW_MS. */
+const SAMPLE_SIZE = 32;
+const SLOW_MS = 0.1;
 /** The smaller sample size that is used if the actors were slow in the previous sample. */
-const APPENDS_AGAIN = 8;
+const RETRY_SAMPLE_SIZE = 8;
 /** The number of appends that bypass slow actors. It doubles each time that they are still slow. */
-const SPARED = 256;
-const SPARED_MAX = 4096;
+const BYPASS_COUNT = 256;
+const BYPASS_COUNT_MAX = 4096;
 
-export class LateActors {
+export class SlowActorDetector {
   #appends = 0;
-  #late = 0;
-  #judgedAfter = APPENDS;
+  #slowAppends = 0;
+  #sampleSize = SAMPLE_SIZE;
   /** The number of appends that will still bypass the actors. */
-  #spared = 0;
-  #sparedNext = SPARED;
+  #bypassesLeft = 0;
+  #nextBypassCount = BYPASS_COUNT;
 
   /** Returns whether the next append bypasses the actors, and counts it if so. */
-  isSpared(): boolean {
-    if (this.#spared === 0) return false;
-    this.#spared--;
+  takeBypass(): boolean {
+    if (this.#bypassesLeft === 0) return false;
+    this.#bypassesLeft--;
     return true;
   }
 
   /** Wraps `completion` to time an append. Use it only if no other operation is in progress. */
   timed(completion: Completion<number>, context: ActorContext): Completion<number> {
-    const begunMs = context.now();
+    const startMs = context.now();
     return {
       done: (position) => {
-        this.#waited(context.now() - begunMs);
+        this.#recordLatency(context.now() - startMs);
         completion.done(position);
       },
       failed: (error) => completion.failed(error),
     };
   }
 
-  #waited(ms: number): void {
-    if (ms > LATE_MS) this.#late++;
-    if (++this.#appends < this.#judgedAfter) return;
-    const areLate = 2 * this.#late > this.#appends;
-    this.#appends = this.#late = 0;
-    this.#judgedAfter = areLate ? APPENDS_AGAIN : APPENDS;
-    if (areLate) this.#spared = this.#sparedNext;
-    this.#sparedNext = areLate ? Math.min(2 * this.#sparedNext, SPARED_MAX) : SPARED;
+  #recordLatency(ms: number): void {
+    if (ms > SLOW_MS) this.#slowAppends++;
+    if (++this.#appends < this.#sampleSize) return;
+    const areSlow = 2 * this.#slowAppends > this.#appends;
+    this.#appends = this.#slowAppends = 0;
+    this.#sampleSize = areSlow ? RETRY_SAMPLE_SIZE : SAMPLE_SIZE;
+    if (areSlow) this.#bypassesLeft = this.#nextBypassCount;
+    this.#nextBypassCount = areSlow
+      ? Math.min(2 * this.#nextBypassCount, BYPASS_COUNT_MAX)
+      : BYPASS_COUNT;
   }
 }

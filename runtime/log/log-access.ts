@@ -10,7 +10,7 @@ import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { PayloadScratch } from '../../shared-memory/entry-writer.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
-import { NOWHERE, Staging, type StagingPlace } from '../../shared-memory/staging.ts';
+import { NO_STAGING, Staging, type StagingArea } from '../../shared-memory/staging.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes, LinkKind, Membership } from './client-options.ts';
 import { publish } from './events.ts';
@@ -19,10 +19,10 @@ import { fillRequest, type Procedure } from './procedure.ts';
 import type { Completion } from './settled.ts';
 
 /** Once a unit has used this much memory, the actor threads are started so that they can reclaim it. */
-const UNSERVED_BYTES = 4 * 1024 * 1024;
+const START_ACTORS_BYTES = 4 * 1024 * 1024;
 
 /** An entry to append. Its fields have been validated. */
-export interface Appended {
+export interface AppendRequest {
   readonly payload: Uint8Array;
   readonly streams: ArrayLike<number>;
   /** Whether the entry frees space, like a checkpoint. Neither the limit nor a full disk rejects it. */
@@ -33,7 +33,7 @@ export interface Appended {
 /** The calls through which a thread changes a log in etcd. See runtime/cluster/gateway-calls.ts. */
 export interface GatewayCalls {
   /** Appends an entry, like LogAccess.append. */
-  append(entry: Appended, completion: Completion<number>): void;
+  append(entry: AppendRequest, completion: Completion<number>): void;
   /** Trims the prefix below `position` in every process. Returns once this process has trimmed it. */
   trim(position: number): Procedure<void>;
   /** Trims one position in every process. Returns once this process has trimmed it. */
@@ -70,7 +70,7 @@ export abstract class LogAccess {
   /** Whether the thread is inside a blocking call. */
   isBlocked = false;
   /** Starts the actor threads if the owner has deferred starting them. */
-  needsActors = (): void => {};
+  startActors = (): void => {};
   /** Called after one in APPENDS_PER_TIMED fast-path appends. They never wait, so polling happens here. */
   onTimedAppend = (): void => {};
   /** The sequence number of this thread's last append. */
@@ -79,7 +79,7 @@ export abstract class LogAccess {
   readonly outgoing = new Message();
   readonly #repair: LogAccessOptions['repair'];
   /** This thread's staging area in each unit, by unitIndex(). */
-  #places: ({ unit: UnitId; staging: Staging } | undefined)[] = [];
+  #stagingAreas: ({ unit: UnitId; staging: Staging } | undefined)[] = [];
   /** The last epoch in which the sequencer was known to be serving. See isTail(). */
   #tailEpoch = -1;
   #repairing = false;
@@ -145,7 +145,7 @@ export abstract class LogAccess {
    * Whether this thread holds the sequencer's lock to migrate the log. No thread can append until this
    * thread's event loop has received the reply from etcd.
    */
-  get isMoving(): boolean {
+  get isMigrating(): boolean {
     return this.memory.sequencer.lockOwner() === this.incarnation;
   }
 
@@ -160,7 +160,9 @@ export abstract class LogAccess {
     if (latest === undefined || latest.epoch <= this.map.epoch) return false;
     this.map = new ProjectionMap(latest);
     // Forget the staging areas in removed units, whose memory may already have been wiped.
-    this.#places = this.#places.map((one) => (one && this.map.has(one.unit) ? one : undefined));
+    this.#stagingAreas = this.#stagingAreas.map((one) =>
+      one && this.map.has(one.unit) ? one : undefined,
+    );
     publish('reconfigured', () => ({ epoch: latest.epoch }));
     return true;
   }
@@ -191,41 +193,41 @@ export abstract class LogAccess {
   /**
    * Suspends the flight while application code runs, so that a reconfiguration need not wait for that code.
    */
-  outside<T>(body: () => T): T {
+  outsideFlight<T>(body: () => T): T {
     if (this.flight.depth === 0) return body();
     try {
-      return this.flight.outside(body);
+      return this.flight.runOutside(body);
     } finally {
       if (!this.isCurrent) this.refreshProjection();
     }
   }
 
   /** Returns this thread's staging area in `unit`, or NOWHERE if the unit has been removed. */
-  staging(unit: UnitId): StagingPlace {
-    const place = this.#places[unitIndex(unit)];
+  staging(unit: UnitId): StagingArea {
+    const place = this.#stagingAreas[unitIndex(unit)];
     if (place?.unit === unit) return place.staging;
-    return this.map.has(unit) ? this.stagingOf(unit) : NOWHERE;
+    return this.map.has(unit) ? this.stagingOf(unit) : NO_STAGING;
   }
 
   /** Returns this thread's staging area in a unit of the current projection, and creates it if necessary. */
   stagingOf(unit: UnitId): Staging {
     const { chunks } = this.memory.unit(unit);
     const index = unitIndex(unit);
-    this.#places[index] ??= {
+    this.#stagingAreas[index] ??= {
       unit,
       staging: new Staging(chunks, this.incarnation, (chunk) => {
-        if (chunk * chunks.chunkBytes > UNSERVED_BYTES) this.needsActors();
+        if (chunk * chunks.chunkBytes > START_ACTORS_BYTES) this.startActors();
       }),
     };
-    return this.#places[index].staging;
+    return this.#stagingAreas[index].staging;
   }
 
   /** Releases the staging chunks that no append is using. They are leased again when they are needed. */
-  rest(): void {
+  releaseChunks(): void {
     this.memory.sequencer.recover(this.incarnation);
     this.space.flush();
     this.inFlight(() => {
-      for (const place of this.#places) place?.staging.leave();
+      for (const place of this.#stagingAreas) place?.staging.leave();
     });
   }
 
@@ -247,9 +249,9 @@ export abstract class LogAccess {
   }
 
   /** Asks a unit's actor to reclaim trimmed memory. The actor sends no reply. */
-  nudge(to: ActorId): void {
+  requestReclaim(to: ActorId): void {
     assert(isUnitActor(to), 'only storage units have memory to reclaim');
-    this.needsActors();
+    this.startActors();
     const request = { to, type: MessageType.UNIT_RECLAIM, epoch: this.map.epoch };
     const message = fillRequest(this.outgoing, request);
     message.tenant = this.incarnation;

@@ -27,7 +27,7 @@ export interface DataEntry {
   readonly streams: readonly StreamId[];
   /** The append that wrote the entry. */
   readonly writer: WriterId;
-  /** @internal Marks an entry that the log wrote for its own use. shown() presents it as junk. */
+  /** @internal Marks an entry that the log wrote for its own use. toPublicEntry() presents it as junk. */
   readonly system?: true;
 }
 
@@ -59,7 +59,7 @@ export function copyEntry(reader: EntryReader, position: Position): DataEntry {
 }
 
 /** Returns `entry` as an application sees it: the log's internal entries appear as junk. */
-export function shown(entry: LogEntry): LogEntry {
+export function toPublicEntry(entry: LogEntry): LogEntry {
   if (entry.kind !== 'data' || entry.system === undefined) return entry;
   return { kind: 'junk', position: entry.position };
 }

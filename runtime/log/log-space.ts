@@ -142,7 +142,7 @@ export class LogSpace {
   /** Returns whether any storage unit has yet to free the memory of trimmed positions. */
   isReclaiming(): boolean {
     const { memory, map } = this.#client;
-    return map.units().some((unit) => memory.unit(unit).slots.owesReclaim);
+    return map.units().some((unit) => memory.unit(unit).slots.needsReclaim);
   }
 
   /** Returns the bytes that are not yet durable. */

@@ -15,9 +15,9 @@ import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 
 /** 'undecided' means unwritten, or trimmed on only some replicas. readPosition() decides such a position. */
-export type Found = 'entry' | 'junk' | 'trimmed' | 'undecided';
+export type PositionState = 'entry' | 'junk' | 'trimmed' | 'undecided';
 
-export class Look {
+export class PositionReader {
   readonly #client: LogAccess;
   /** The reader that has located the entry, after at() has returned 'entry'. */
   reader!: EntryReader;
@@ -29,11 +29,11 @@ export class Look {
   }
 
   /** Returns what `position` holds. Throws ERR_CORRUPT if every replica of the position is lost. */
-  at(position: Position): Found {
+  at(position: Position): PositionState {
     const client = this.#client;
     for (;;) {
       const { map } = client;
-      const found = this.#under(position);
+      const found = this.#find(position);
       // Check the projection AFTER the read, to know that the unit was last in its chain and not wiped.
       if (found === 'entry' || (client.map === map && client.isCurrent)) {
         if (found !== 'lost') return found;
@@ -66,7 +66,7 @@ export class Look {
     return false;
   }
 
-  #under(position: Position): Found | 'lost' {
+  #find(position: Position): PositionState | 'lost' {
     const client = this.#client;
     const { memory } = client;
     // The trim mark makes a prefix trim atomic for all chains, even if some units have not been trimmed
@@ -78,7 +78,7 @@ export class Look {
     return found !== 'entry' && client.isEvicted(position) ? this.#inFile(position) : found;
   }
 
-  #inFile(position: Position): Found {
+  #inFile(position: Position): PositionState {
     const { file } = this.#client.memory;
     assert(file !== undefined, 'a log with a window must have a file');
     const found = file.at(position);
@@ -87,7 +87,7 @@ export class Look {
     return found;
   }
 
-  #inUnits(position: Position): Found | 'lost' {
+  #inUnits(position: Position): PositionState | 'lost' {
     const client = this.#client;
     const { map, memory } = client;
     const { chain } = map.extentOf(position);
@@ -101,8 +101,8 @@ export class Look {
     if (outcome === SlotOutcome.JUNK) return 'junk';
     // The position counts as trimmed only if no replica holds an entry or could still accept one.
     const isGone = (replica: number): boolean => {
-      const there = memory.unit(replica).slots.look(this.address);
-      return there === SlotOutcome.TRIMMED || there === SlotOutcome.JUNK;
+      const state = memory.unit(replica).slots.stateOf(this.address);
+      return state === SlotOutcome.TRIMMED || state === SlotOutcome.JUNK;
     };
     return outcome === SlotOutcome.TRIMMED && chain.every(isGone) ? 'trimmed' : 'undecided';
   }

@@ -6,10 +6,10 @@
 
 import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
-import { directoryOf } from '../../actors/placement.ts';
+import { hostLookupOf } from '../../actors/placement.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { type Duty, Idle } from '../../shared-memory/idle.ts';
-import { Figure } from '../../shared-memory/journal-figures.ts';
+import { Idle, type PollTask } from '../../shared-memory/idle.ts';
+import { JournalStat } from '../../shared-memory/journal-figures.ts';
 import {
   clearInterval,
   clearTimeout,
@@ -22,22 +22,22 @@ import {
 } from '../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { LinkKind, Membership } from './client-options.ts';
-import { isRefusedByDisk, journalAwayError } from './disk-error.ts';
+import { isDiskFullError, journalDownError } from './disk-error.ts';
 import type { Durability } from './durability.ts';
-import { KeptResults, type KeptThread, type OwnStep } from './durable-results.ts';
+import { DurableResults, type DurableResultsHost, type InlineSync } from './durable-results.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { isJournalMissing, membershipOf } from './membership.ts';
 import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';
 import { Settled } from './settled.ts';
-import { inNextTurn, isTurnOver } from './turns.ts';
+import { isSliceOver, settleNextTick } from './turns.ts';
 
 const WORK_MS = 2;
-const FOR_EVER_MS = 0x7fff_ffff;
+const FOREVER_MS = 0x7fff_ffff;
 const DRAIN_POLL_MS = 1;
-const REST_AFTER_MS = 100;
+const IDLE_AFTER_MS = 100;
 /** A blocked thread checks whether the owner has exited once per this many loop iterations. */
-const TURNS_PER_POLL = 32;
+const ITERATIONS_PER_POLL = 32;
 
 export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'membership'> {
   readonly kind: LinkKind;
@@ -46,29 +46,29 @@ export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'mem
   /** Whether results wait, by default, until they are durable. */
   readonly waitsForDisk?: boolean | undefined;
   /** Lets this thread write the store's file. If it is undefined, only the journal writes the file. */
-  readonly ownStep?: ((client: LogClient) => OwnStep) | undefined;
+  readonly ownStep?: ((client: LogClient) => InlineSync) | undefined;
 }
 
 export class MailboxLink {
   readonly client: LogClient;
   readonly thread: ThreadIndex;
   /** Delays results for calls with the default durability. Undefined if they do not wait for the disk. */
-  readonly kept: KeptResults | undefined;
+  readonly durableResults: DurableResults | undefined;
   /** Delays results until they are durable. Undefined if the log is not on disk. */
-  readonly #disk: KeptResults | undefined;
-  readonly #ownStep: OwnStep | undefined;
+  readonly #disk: DurableResults | undefined;
+  readonly #inlineSync: InlineSync | undefined;
   readonly #host: ActorHost;
   readonly #idle: Idle;
-  readonly #duty: Duty;
+  readonly #duty: PollTask;
   /**
    * Referenced while operations are in progress: a pending Atomics.waitAsync does not keep a thread alive.
    */
-  readonly #keepAlive = setInterval(() => {}, FOR_EVER_MS).unref();
+  readonly #keepAlive = setInterval(() => {}, FOREVER_MS).unref();
   /** Set by leave(). The thread's index may then belong to another thread, and must not be used. */
   #left = false;
-  #restTimer: Timer | undefined;
-  #turnScheduled = false;
-  #blockedTurns = 0;
+  #idleTimer: Timer | undefined;
+  #isProcessingScheduled = false;
+  #blockedIterations = 0;
   /** Whether this thread may acknowledge changes before they are durable. */
   acknowledgesEarly = false;
 
@@ -77,7 +77,7 @@ export class MailboxLink {
     this.thread = thread;
     const membership: Membership = {
       ...membershipOf(memory),
-      keepsJournalAway: this.#keepsJournalAway,
+      blocksJournalRestart: this.#blocksJournalRestart,
     };
     this.client = new LogClient({ ...options, link: kind, membership });
     openPins(this.client, thread);
@@ -85,7 +85,7 @@ export class MailboxLink {
       thread,
       threads: memory.threads,
       grid: memory.grid(),
-      directory: directoryOf(memory.homes),
+      directory: hostLookupOf(memory.hosts),
       flight,
       onMembership: () => this.client.onMembership(),
     });
@@ -95,34 +95,34 @@ export class MailboxLink {
       this.#host.flush();
       this.kick();
     };
-    this.#ownStep = options.ownStep?.(this.client);
-    const soon = (task: () => void, isAtOnce: boolean): void =>
-      isAtOnce ? this.atTurnEnd(task) : setImmediate(task);
-    const waiting: KeptThread = { kick: kickNow, own: this.#ownStep, soon };
+    this.#inlineSync = options.ownStep?.(this.client);
+    const schedule = (task: () => void, isAtOnce: boolean): void =>
+      isAtOnce ? this.atTickEnd(task) : setImmediate(task);
+    const waiting: DurableResultsHost = { kick: kickNow, inlineSync: this.#inlineSync, schedule };
     this.#disk = memory.capabilities.hasDurableMark
-      ? new KeptResults(this.client, waiting)
+      ? new DurableResults(this.client, waiting)
       : undefined;
-    this.kept = this.keptFor(options.waitsForDisk ? 'commit' : 'later');
+    this.durableResults = this.durableResultsFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);
     let settled = 0;
     this.#duty = {
-      turn: () => {
+      poll: () => {
         settled = this.client.settled;
-        return this.#turn();
+        return this.#processMessages();
       },
-      wanted: () => this.#isBusy(),
-      untilTimer: () => this.#host.untilTimer(),
+      shouldContinue: () => this.#isBusy(),
+      msUntilTimer: () => this.#host.msUntilTimer(),
       yieldsAfterWork: () => this.client.settled !== settled,
       // Replies from etcd take milliseconds, so the event loop must not block to wait for them.
-      isForIo: !memory.capabilities.appendsLocally,
-      resting: (isAsleep) => {
+      servesIo: !memory.capabilities.appendsLocally,
+      onSleepChange: (isAsleep) => {
         if (isAsleep) this.client.counters.sleeps++;
       },
     };
   }
 
-  /** Called each time the idle timer fires. The timer runs again only after another restLater(). */
-  rested = (): void => {};
+  /** Called each time the idle timer fires. The timer runs again only after another startIdleTimer(). */
+  onIdle = (): void => {};
 
   /**
    * Checks whether the owner has exited, and leaves the log if so. A blocked thread gets no event for that.
@@ -130,7 +130,7 @@ export class MailboxLink {
   pollOwner = (): void => {};
 
   /** Keeps the thread alive while `what` is pending. Use it only BEFORE the first operation. */
-  async holding(what: Promise<void>): Promise<void> {
+  async keepAliveUntil(what: Promise<void>): Promise<void> {
     this.#keepAlive.ref();
     await what;
     this.#keepAlive.unref();
@@ -143,30 +143,30 @@ export class MailboxLink {
     if (this.client.busy === 0) {
       // The operation has already completed, but may have queued a message for a storage unit.
       if (!this.#left) this.#host.flush();
-      this.restLater();
+      this.startIdleTimer();
     } else if (!this.#idle.running) {
       this.#keepAlive.ref();
       this.#idle.run(this.#duty);
-    } else if (this.#idle.asleep && !this.#turnScheduled) {
-      this.#turnScheduled = true;
+    } else if (this.#idle.asleep && !this.#isProcessingScheduled) {
+      this.#isProcessingScheduled = true;
       setImmediate(() => {
-        this.#turnScheduled = false;
-        this.#turn();
+        this.#isProcessingScheduled = false;
+        this.#processMessages();
         // Wake the idle loop: its timeout was computed before this operation set its timers.
-        if (!this.#left) this.client.memory.threads.ring(this.thread);
+        if (!this.#left) this.client.memory.threads.wake(this.thread);
       });
     }
   }
 
-  /** Like inTurns() in turns.ts, and also starts the idle timer. */
-  inTurns<T>(result: Promise<T>): Promise<T> {
-    this.restLater();
-    return isTurnOver() ? inNextTurn(result) : result;
+  /** Like timeSliced() in turns.ts, and also starts the idle timer. */
+  timeSliced<T>(result: Promise<T>): Promise<T> {
+    this.startIdleTimer();
+    return isSliceOver() ? settleNextTick(result) : result;
   }
 
   /** Calls `task` at the end of this event-loop tick, or in the next tick if the time slice is used up. */
-  atTurnEnd(task: () => void): void {
-    if (isTurnOver()) setImmediate(task);
+  atTickEnd(task: () => void): void {
+    if (isSliceOver()) setImmediate(task);
     else queueMicrotask(task);
   }
 
@@ -179,7 +179,7 @@ export class MailboxLink {
   /** Runs a procedure, and blocks until it has completed. */
   runSync<T>(procedure: Procedure<T>): T {
     const outcome = new Settled<T>();
-    this.called();
+    this.noteBlockingCall();
     this.client.run(procedure, outcome);
     this.drive(outcome.isSettled);
     return outcome.take();
@@ -189,12 +189,12 @@ export class MailboxLink {
   work(): void {
     this.#host.flush();
     const end = performance.now() + WORK_MS;
-    while (this.#turn() && performance.now() < end);
+    while (this.#processMessages() && performance.now() < end);
   }
 
   /** Blocks until `done()` returns true. Throws ERR_CLOSED if the thread leaves the log before that. */
   drive(done: () => boolean): void {
-    this.client.flight.ground();
+    this.client.flight.reset();
     // This is needed even on the direct link: a step may have queued a message for a storage unit.
     this.#host.flush();
     if (done()) return;
@@ -202,53 +202,53 @@ export class MailboxLink {
     const wasBlocked = this.client.isBlocked;
     this.client.isBlocked = true;
     try {
-      this.#idle.drive(this.#duty, () => done() || this.#hasLeft());
+      this.#idle.runSync(this.#duty, () => done() || this.#hasLeft());
     } finally {
       this.client.isBlocked = wasBlocked;
     }
     if (this.#left && !done()) throw new TangoError('ERR_CLOSED', 'the log is closed');
-    this.restLater();
+    this.startIdleTimer();
   }
 
   /** Called in every iteration of the blocking loop. */
   #hasLeft(): boolean {
-    if (++this.#blockedTurns % TURNS_PER_POLL === 0) this.pollOwner();
+    if (++this.#blockedIterations % ITERATIONS_PER_POLL === 0) this.pollOwner();
     return this.#left;
   }
 
-  /** Like `kept`, for a call that may specify its own durability. Records any use of 'later' for close(). */
-  keptFor(durability: Durability | undefined): KeptResults | undefined {
-    if (durability !== 'later') return durability === undefined ? this.kept : this.#disk;
+  /** Like `durableResults`, for a call that may specify its own durability. Records any use of 'later' for close(). */
+  durableResultsFor(durability: Durability | undefined): DurableResults | undefined {
+    if (durability !== 'later') return durability === undefined ? this.durableResults : this.#disk;
     this.acknowledgesEarly = this.#disk !== undefined;
-    if (this.acknowledgesEarly) this.client.memory.journalFigures[Figure.TOLD_EARLY] = 1;
+    if (this.acknowledgesEarly) this.client.memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 1;
     return undefined;
   }
 
-  /** Returns the value of a blocking call, or throws its error. With `kept`, first waits for durability. */
-  takeKept<T>(outcome: Settled<T>, kept: KeptResults | undefined): T {
-    this.called();
-    if (kept !== undefined && !isRefusedByDisk(outcome.error)) this.awaitKept();
+  /** Returns the value of a blocking call, or throws its error. With `durableResults`, first waits for durability. */
+  takeWhenDurable<T>(outcome: Settled<T>, durableResults: DurableResults | undefined): T {
+    this.noteBlockingCall();
+    if (durableResults !== undefined && !isDiskFullError(outcome.error)) this.blockUntilDurable();
     return outcome.take();
   }
 
   /** Blocks until the log is durable up to its current tail. Throws ERR_DISK_FAILED or ERR_ACTOR_EXITED. */
-  readonly awaitKept = (): void => {
-    if (this.#disk === undefined || this.#disk.tryKeep()) return;
+  readonly blockUntilDurable = (): void => {
+    if (this.#disk === undefined || this.#disk.trySyncInline()) return;
     const ended = new Settled<void>();
-    this.#disk.after(ended).done();
-    this.#disk.ask();
-    this.drive(() => ended.isSettled() || this.#keepsJournalAway());
-    if (!ended.isSettled()) throw journalAwayError('the latest changes may be lost');
+    this.#disk.wrap(ended).done();
+    this.#disk.requestSync();
+    this.drive(() => ended.isSettled() || this.#blocksJournalRestart());
+    if (!ended.isSettled()) throw journalDownError('the latest changes may be lost');
     ended.take();
   };
 
   /** Call for each blocking call. Starts the idle timer unless it is already running. */
-  called(): void {
-    if (this.#restTimer === undefined) this.restLater();
+  noteBlockingCall(): void {
+    if (this.#idleTimer === undefined) this.startIdleTimer();
   }
 
   /** Returns whether this thread is the owner and is blocked, so that it cannot replace a dead journal. */
-  readonly #keepsJournalAway = (): boolean => {
+  readonly #blocksJournalRestart = (): boolean => {
     const { isBlocked, memory } = this.client;
     return isBlocked && this.thread === memory.sizes.actorThreads && isJournalMissing(memory);
   };
@@ -256,7 +256,7 @@ export class MailboxLink {
   /** Resolves once no operation is in progress and `isDone()` returns true, or after `timeoutMs`. */
   async drained(timeoutMs: number, isDone: () => boolean = () => true): Promise<void> {
     const end = performance.now() + timeoutMs;
-    const isBusy = () => this.client.busy > 0 || this.#disk?.isWaitedFor || !isDone();
+    const isBusy = () => this.client.busy > 0 || this.#disk?.hasWaiters || !isDone();
     while (isBusy() && performance.now() < end) {
       await new Promise((resolve) => setTimeout(resolve, DRAIN_POLL_MS));
     }
@@ -265,35 +265,35 @@ export class MailboxLink {
   /** Fails all pending operations with ERR_ACTOR_EXITED. Call it BEFORE releasing the thread's index. */
   leave(): void {
     if (this.#left) return;
-    this.#ownStep?.close();
-    this.#disk?.ask();
-    this.#host.turn();
+    this.#inlineSync?.close();
+    this.#disk?.requestSync();
+    this.#host.poll();
     this.client.leave();
     closePins(this.client);
     this.client.counters.detach();
     this.#left = true;
-    this.client.flight.end();
-    this.#idle.leave();
+    this.client.flight.detach();
+    this.#idle.detach();
     clearInterval(this.#keepAlive);
-    clearTimeout(this.#restTimer);
+    clearTimeout(this.#idleTimer);
   }
 
-  #turn(): boolean {
+  #processMessages(): boolean {
     if (this.#left) return false;
-    const hasWorked = this.#host.turn();
+    const hasWorked = this.#host.poll();
     if (hasWorked) this.client.counters.received = this.#host.received;
     return hasWorked;
   }
 
   /** Starts the idle timer. When it fires, an idle thread releases its chunks for other threads to use. */
-  restLater(): void {
-    if (this.#left || this.#restTimer !== undefined) return;
-    this.#restTimer = setTimeout(() => {
-      this.#restTimer = undefined;
-      if (!this.#left) this.client.flight.ground();
-      if (this.client.busy === 0 && !this.#left) this.client.rest();
-      this.rested();
-    }, REST_AFTER_MS).unref();
+  startIdleTimer(): void {
+    if (this.#left || this.#idleTimer !== undefined) return;
+    this.#idleTimer = setTimeout(() => {
+      this.#idleTimer = undefined;
+      if (!this.#left) this.client.flight.reset();
+      if (this.client.busy === 0 && !this.#left) this.client.releaseChunks();
+      this.onIdle();
+    }, IDLE_AFTER_MS).unref();
   }
 
   /** Returns whether operations are in progress. If there are none, it allows the thread to exit. */
@@ -301,7 +301,7 @@ export class MailboxLink {
     if (this.client.busy > 0 && !this.#left) return true;
     if (!this.#left) this.#host.flush();
     this.#keepAlive.unref();
-    this.restLater();
+    this.startIdleTimer();
     return false;
   }
 }

@@ -1,25 +1,25 @@
 /** Reads from shared memory which thread hosts an actor, and which threads are alive. */
 import type { LogMemory } from '../../actors/log-memory.ts';
-import { directoryOf, journalThread, outsideThread } from '../../actors/placement.ts';
+import { hostLookupOf, ioThread, journalThread } from '../../actors/placement.ts';
 import { NO_THREAD } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { Membership } from './client-options.ts';
 
-export function membershipOf({ homes, threads }: LogMemory): Membership {
-  const directory = directoryOf(homes);
+export function membershipOf({ hosts, threads }: LogMemory): Membership {
+  const directory = hostLookupOf(hosts);
   return {
     receiverOf: (actor) => {
-      const home = directory(actor);
-      return home < 0 ? 0 : threads.tenant(home);
+      const host = directory(actor);
+      return host < 0 ? 0 : threads.tenant(host);
     },
-    lives: (incarnation) => threads.lives(incarnation),
+    lives: (incarnation) => threads.isAlive(incarnation),
   };
 }
 
 /** Returns whether any thread that can host the sequencer or a storage unit is alive. */
-export function hasThreads({ sizes, threads }: LogMemory): boolean {
+export function hasActorThreads({ sizes, threads }: LogMemory): boolean {
   for (let thread = 0; thread < sizes.actorThreads; thread++) {
-    if (thread !== outsideThread(sizes) && threads.state(thread) === ThreadState.ALIVE) return true;
+    if (thread !== ioThread(sizes) && threads.state(thread) === ThreadState.ALIVE) return true;
   }
   return false;
 }

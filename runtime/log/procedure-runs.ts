@@ -1,7 +1,7 @@
 /** Runs operations and limits how many are in progress. Each runs until it has to wait for its client. */
 import type { Message } from '../../actors/message.ts';
 import { AFTER_PAUSE, type Answer, answerOf, type Effect, type Procedure } from './procedure.ts';
-import { Line } from './queue.ts';
+import { Queue } from './queue.ts';
 import type { RequestHandler } from './request-table.ts';
 import type { Completion } from './settled.ts';
 
@@ -24,23 +24,24 @@ export interface Performer {
 
 /** A flow-control window that bounds a client's use of mailboxes. Operations that do not fit are queued. */
 export class Window {
-  readonly #waiting = new Line<Operation>();
-  #room: number;
+  readonly #waiting = new Queue<Operation>();
+  #freeCapacity: number;
   #admitted: Operation | undefined;
 
-  constructor(room: number) {
-    this.#room = room;
+  constructor(capacity: number) {
+    this.#freeCapacity = capacity;
   }
 
   /** Starts the operation now, or queues it until there is capacity. */
   enter(operation: Operation): void {
-    if (operation.size > this.#room || this.#waiting.length > 0) this.#waiting.add(operation);
+    if (operation.size > this.#freeCapacity || this.#waiting.length > 0)
+      this.#waiting.add(operation);
     else this.#begin(operation);
   }
 
   /** Releases the capacity of a completed operation, and starts the queued operations that now fit. */
   leave(operation: Operation): void {
-    if (operation.inWindow) this.#room += operation.size;
+    if (operation.inWindow) this.#freeCapacity += operation.size;
     operation.inWindow = false;
     // If an operation completes inside its begin(), the outer loop starts the next. Recursion could
     // overflow.
@@ -48,7 +49,7 @@ export class Window {
     const outer = this.#admitted;
     try {
       for (let next = this.#waiting.first; next !== undefined; next = this.#waiting.first) {
-        if (next.size > this.#room) break;
+        if (next.size > this.#freeCapacity) break;
         this.#admitted = this.#waiting.take();
         this.#begin(next);
       }
@@ -64,7 +65,7 @@ export class Window {
 
   #begin(operation: Operation): void {
     operation.inWindow = true;
-    this.#room -= operation.size;
+    this.#freeCapacity -= operation.size;
     operation.begin();
   }
 }

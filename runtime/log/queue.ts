@@ -3,34 +3,34 @@
  * The built-in types are slower for long queues: Array.shift() moves the remaining elements, and finding
  * the first element of a Set skips over all deleted entries.
  */
-export class Line<T> implements Iterable<T> {
+export class Queue<T> implements Iterable<T> {
   /** The sentinel node of the circular list. It has no element, and sits between the last and the first. */
-  readonly #ends: Place<T>;
+  readonly #sentinel: QueueNode<T>;
   /** `length` and `first` are read-only for callers. They are fields, since every change reads them. */
   length = 0;
   first: T | undefined;
 
   constructor() {
-    const ends = { element: undefined, isTaken: true } as unknown as Place<T>;
-    this.#ends = ends.before = ends.next = ends;
+    const sentinel = { element: undefined, isRemoved: true } as unknown as QueueNode<T>;
+    this.#sentinel = sentinel.before = sentinel.next = sentinel;
   }
 
   get last(): T | undefined {
-    return this.#ends.before.element;
+    return this.#sentinel.before.element;
   }
 
   /** Adds an element at the end. Returns its node, which delete() accepts. */
-  add(element: T): Place<T> {
-    return this.#addAfter(this.#ends.before, element);
+  add(element: T): QueueNode<T> {
+    return this.#addAfter(this.#sentinel.before, element);
   }
 
-  addFirst(element: T): Place<T> {
-    return this.#addAfter(this.#ends, element);
+  addFirst(element: T): QueueNode<T> {
+    return this.#addAfter(this.#sentinel, element);
   }
 
   /** Removes and returns the first element, or undefined if the queue is empty. */
   take(): T | undefined {
-    const { next } = this.#ends;
+    const { next } = this.#sentinel;
     this.delete(next);
     return next.element;
   }
@@ -40,33 +40,34 @@ export class Line<T> implements Iterable<T> {
   }
 
   /** Removes an element. Returns false if it had already been removed. */
-  delete(place: Place<T>): boolean {
-    if (place.isTaken) return false;
-    place.isTaken = true;
-    place.before.next = place.next;
-    place.next.before = place.before;
+  delete(node: QueueNode<T>): boolean {
+    if (node.isRemoved) return false;
+    node.isRemoved = true;
+    node.before.next = node.next;
+    node.next.before = node.before;
     this.length--;
-    this.first = this.#ends.next.element;
+    this.first = this.#sentinel.next.element;
     return true;
   }
 
   *[Symbol.iterator](): IterableIterator<T> {
-    for (let { next } = this.#ends; next !== this.#ends; { next } = next) yield next.element;
+    for (let { next } = this.#sentinel; next !== this.#sentinel; { next } = next)
+      yield next.element;
   }
 
-  #addAfter(before: Place<T>, element: T): Place<T> {
-    const place = { element, before, next: before.next, isTaken: false };
-    place.next.before = before.next = place;
+  #addAfter(before: QueueNode<T>, element: T): QueueNode<T> {
+    const node = { element, before, next: before.next, isRemoved: false };
+    node.next.before = before.next = node;
     this.length++;
-    this.first = this.#ends.next.element;
-    return place;
+    this.first = this.#sentinel.next.element;
+    return node;
   }
 }
 
 /** A node of the linked list. */
-export interface Place<T> {
+export interface QueueNode<T> {
   readonly element: T;
-  before: Place<T>;
-  next: Place<T>;
-  isTaken: boolean;
+  before: QueueNode<T>;
+  next: QueueNode<T>;
+  isRemoved: boolean;
 }

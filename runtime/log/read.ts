@@ -3,7 +3,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { fillPosition } from './chain.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
-import { Look } from './look.ts';
+import { PositionReader } from './look.ts';
 import { type Procedure, pause } from './procedure.ts';
 
 /** The first pause while polling a position that is being written. It doubles up to PAUSE_MS_MAX. */
@@ -12,7 +12,7 @@ const PAUSE_MS_MAX = 1;
 
 /** Returns the entry at `position` if the whole chain holds it, or undefined if it is still undecided. */
 export function readComplete(client: LogAccess, position: Position): LogEntry | undefined {
-  const found = new Look(client).read(position, copyEntry);
+  const found = new PositionReader(client).read(position, copyEntry);
   if (found === 'undecided') return undefined;
   if (typeof found === 'string') return { kind: found, position };
   client.counters.fetches++;
@@ -27,7 +27,7 @@ export function* readPosition(client: LogAccess, position: Position): Procedure<
   client.counters.reads++;
   const complete = readComplete(client, position);
   if (complete !== undefined) return complete;
-  if (position >= client.tail()) throw unwritten(position);
+  if (position >= client.tail()) throw unwrittenError(position);
   const fillAt = client.context.now() + client.times.holeFillMs;
   for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
     const left = fillAt - client.context.now();
@@ -46,7 +46,7 @@ export function* decidePosition(client: LogAccess, position: Position): Procedur
   return isTrimmed ? { kind: 'trimmed', position } : entry;
 }
 
-export function unwritten(position: Position): TangoError {
+export function unwrittenError(position: Position): TangoError {
   const text = `nothing is written at or beyond the tail: position=${position}`;
   return new TangoError('ERR_UNWRITTEN', text, { position });
 }

@@ -12,46 +12,46 @@ import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { Backpointers, streamOfHeader } from '../../shared-memory/stream-header.ts';
 import {
-  afterRefusal,
   Deadline,
-  freeSequencer,
-  lateError,
   noSequencerError,
-  Patience,
+  RepairBackoff,
+  timeoutError,
+  waitBeforeRetry,
+  waitForSequencer,
 } from './deadline.ts';
 import type { LogAccess } from './log-access.ts';
 import type { DataEntry, LogEntry, Position, StreamId } from './log-entry.ts';
-import { Look } from './look.ts';
+import { PositionReader } from './look.ts';
 import { entryPlayer, type PlayedEntry } from './played-entry.ts';
 import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 import { isPrefixTrimmed, readPosition } from './read.ts';
-import { Turns } from './turns.ts';
+import { TimeSlice } from './turns.ts';
 
 /** The poll interval while a call waits for the previous call on the same reader. */
-const TURN_PAUSE_MS = 0.05;
-const STRIDES_AT_ONCE = 64;
+const BUSY_POLL_MS = 0.05;
+const STRIDES_PER_CLOCK_READ = 64;
 
 /** What a backward walk found at a position: backpointers to follow, nothing useful, or a trimmed prefix. */
-type Met = 'linked' | 'nothing' | 'trimmed';
+type WalkResult = 'linked' | 'nothing' | 'trimmed';
 
 export class StreamReader {
   readonly stream: StreamId;
   readonly #client: LogAccess;
-  readonly #look: Look;
+  readonly #reader: PositionReader;
   readonly #pointers: Backpointers;
   /** The known positions in ascending order. Those from index #next on are unread. Some may hold junk. */
   #positions: Position[] = [];
   #next = 0;
   /** Every position of the stream up to and including this one has been added to #positions. */
   #known: Position;
-  #occupied = false;
+  #isBusy = false;
   /** Whether the reader has a fixed start. If so, a prefix trim of unread entries is an error. */
   #anchored: boolean;
 
   /** @param from The first position to read. Defaults to the oldest entry that is not trimmed. */
   constructor(client: LogAccess, stream: StreamId, from?: Position) {
     this.#client = client;
-    this.#look = new Look(client);
+    this.#reader = new PositionReader(client);
     this.stream = stream;
     this.#pointers = new Backpointers(client.memory.sizes.backpointers);
     this.#known = (from ?? 0) - 1;
@@ -80,18 +80,18 @@ export class StreamReader {
    * Throws ERR_TRIMMED if unread entries have been trimmed.
    */
   *sync(): Procedure<Position> {
-    yield* this.#alone(this.#learn(Number.POSITIVE_INFINITY));
+    yield* this.#exclusively(this.#findPositions(Number.POSITIVE_INFINITY));
     return this.#positions.at(-1) ?? -1;
   }
 
-  /** Like sync(), but records nothing and returns false if there are more than `most` new positions. */
-  syncUpTo(most: number): Procedure<boolean> {
-    return this.#alone(this.#learn(most));
+  /** Like sync(), but records nothing and returns false if there are more than `maxCount` new positions. */
+  syncUpTo(maxCount: number): Procedure<boolean> {
+    return this.#exclusively(this.#findPositions(maxCount));
   }
 
   /** Reads the next entry, skipping junk. Returns undefined if no unread entry is known. */
   next(): Procedure<DataEntry | undefined> {
-    return this.#alone(this.#readNext());
+    return this.#exclusively(this.#readNext());
   }
 
   /**
@@ -99,17 +99,17 @@ export class StreamReader {
    * entries that are being written. If the handler throws, that entry remains unread.
    */
   play(handler: (entry: PlayedEntry) => void): Procedure<number> {
-    return this.#alone(this.#playAll(handler));
+    return this.#exclusively(this.#playAll(handler));
   }
 
   /** Serializes the calls on this reader: runs `call` once the previous call has completed. */
-  *#alone<T>(call: Procedure<T>): Procedure<T> {
-    while (this.#occupied) yield* pause(TURN_PAUSE_MS);
-    this.#occupied = true;
+  *#exclusively<T>(call: Procedure<T>): Procedure<T> {
+    while (this.#isBusy) yield* pause(BUSY_POLL_MS);
+    this.#isBusy = true;
     try {
       return yield* call;
     } finally {
-      this.#occupied = false;
+      this.#isBusy = false;
     }
   }
 
@@ -119,12 +119,12 @@ export class StreamReader {
     try {
       while (this.#next < this.#positions.length) {
         const position = this.#positions[this.#next];
-        const found = this.#look.read(position, load);
-        if (found === 'trimmed') this.#passTrimmed(position);
+        const found = this.#reader.read(position, load);
+        if (found === 'trimmed') this.#checkNotPrefixTrimmed(position);
         if (found === 'undecided') yield* this.#decideNext();
         else this.#next++;
         if (typeof found === 'string') continue;
-        this.#handOver(found, handler);
+        this.#callHandler(found, handler);
         count++;
       }
       return count;
@@ -133,11 +133,11 @@ export class StreamReader {
     }
   }
 
-  *#learn(most: number): Procedure<boolean> {
-    const tail = yield* this.#askTails();
+  *#findPositions(maxCount: number): Procedure<boolean> {
+    const tail = yield* this.#requestTails();
     const found: Position[] = [];
-    yield* this.#walk(tail, found, most);
-    if (found.length > most) return false;
+    yield* this.#walk(tail, found, maxCount);
+    if (found.length > maxCount) return false;
     if (!this.#anchored) {
       // A new reader starts after any trimmed prefix, so drop those positions.
       while (found.length > 0 && isPrefixTrimmed(this.#client, found.at(-1)!)) found.pop();
@@ -166,64 +166,64 @@ export class StreamReader {
   *#decideNext(): Procedure<LogEntry> {
     const position = this.#positions[this.#next];
     const entry = yield* readPosition(this.#client, position);
-    if (entry.kind === 'trimmed') this.#passTrimmed(position);
+    if (entry.kind === 'trimmed') this.#checkNotPrefixTrimmed(position);
     return entry;
   }
 
   /** Calls the handler, which may use this reader itself. If the handler throws, the entry remains unread. */
-  #handOver(played: PlayedEntry, handler: (entry: PlayedEntry) => void): void {
+  #callHandler(played: PlayedEntry, handler: (entry: PlayedEntry) => void): void {
     const positions = this.#positions;
     const next = this.#next;
-    this.#occupied = false;
+    this.#isBusy = false;
     try {
       // Leave the flight: the handler may run for any time, and must not delay a reconfiguration.
-      this.#client.outside(() => handler(played));
+      this.#client.outsideFlight(() => handler(played));
     } catch (error) {
       if (this.#positions === positions && this.#next === next) this.#next--;
       throw error;
     }
-    this.#occupied = true;
+    this.#isBusy = true;
   }
 
   /** Throws if a prefix trim has removed the position. An individually trimmed position can be skipped. */
-  #passTrimmed(position: Position): void {
+  #checkNotPrefixTrimmed(position: Position): void {
     if (isPrefixTrimmed(this.#client, position)) throw trimmedError(this.stream, position);
   }
 
   /** Asks the sequencer for the tail, and loads the stream's latest positions into #pointers. */
-  *#askTails(): Procedure<Position> {
+  *#requestTails(): Procedure<Position> {
     const client = this.#client;
     const deadline = new Deadline(client);
-    const patience = new Patience(client);
+    const backoff = new RepairBackoff(client);
     for (;;) {
       const { epoch, sequencer } = client.map;
       if (sequencer === NO_SEQUENCER) throw noSequencerError();
       const type = MessageType.SEQUENCER_TAILS;
-      const told = yield* call({ to: sequencer, type, epoch, extra: [this.stream] });
-      if (told.outcome === SlotOutcome.OK) {
-        this.#pointers.decode(told.extra, 0, told.position);
-        return told.position;
+      const reply = yield* call({ to: sequencer, type, epoch, extra: [this.stream] });
+      if (reply.outcome === SlotOutcome.OK) {
+        this.#pointers.decode(reply.extra, 0, reply.position);
+        return reply.position;
       }
-      if (told.outcome === SlotOutcome.SEALED || told.outcome === ACTOR_EXITED) {
-        yield* afterRefusal(client, deadline, epoch, told.outcome, sequencer);
+      if (reply.outcome === SlotOutcome.SEALED || reply.outcome === ACTOR_EXITED) {
+        yield* waitBeforeRetry(client, deadline, epoch, reply.outcome, sequencer);
       }
-      if (told.outcome === SEQUENCER_BUSY) yield* freeSequencer(deadline, patience);
-      if (told.outcome === NO_ANSWER && deadline.passed) {
-        throw lateError('the sequencer', 'no reply arrived');
+      if (reply.outcome === SEQUENCER_BUSY) yield* waitForSequencer(deadline, backoff);
+      if (reply.outcome === NO_ANSWER && deadline.passed) {
+        throw timeoutError('the sequencer', 'no reply arrived');
       }
     }
   }
 
   /**
    * Follows the backpointers, starting with #pointers, and adds the positions above #known to `found` in
-   * descending order. Stops early once it has found more than `most`.
+   * descending order. Stops early once it has found more than `maxCount`.
    */
-  *#walk(tail: Position, found: Position[], most: number): Procedure<void> {
+  *#walk(tail: Position, found: Position[], maxCount: number): Procedure<void> {
     const pointers = this.#pointers;
-    const turns = new Turns(this.#client.context, STRIDES_AT_ONCE);
+    const slice = new TimeSlice(this.#client.context, STRIDES_PER_CLOCK_READ);
     let lowest = tail;
-    while (found.length <= most) {
-      if (turns.isOver()) yield* turns.next();
+    while (found.length <= maxCount) {
+      if (slice.isOver()) yield* slice.next();
       for (let i = 0; i < pointers.count; i++) {
         const position = pointers.positions[i];
         if (position <= this.#known) return;
@@ -232,26 +232,26 @@ export class StreamReader {
         lowest = position;
       }
       if (pointers.complete) return;
-      const met = yield* this.#stride(lowest);
-      if (met === 'linked') continue;
-      if (met === 'trimmed') return;
+      const result = yield* this.#stride(lowest);
+      if (result === 'linked') continue;
+      if (result === 'trimmed') return;
       // Every pointer leads to junk, so scan the log backwards instead (protocol.md#junk-in-streams).
-      lowest = yield* this.#scanDown(lowest, found, turns);
+      lowest = yield* this.#scanDown(lowest, found, slice);
       if (lowest < 0) return;
     }
   }
 
   /** Loads the backpointers of the oldest entry in #pointers that has usable backpointers. */
-  *#stride(lowest: Position): Procedure<Met> {
+  *#stride(lowest: Position): Procedure<WalkResult> {
     const pointers = this.#pointers;
     const candidates = pointers.positions.slice(0, pointers.count);
     for (let i = candidates.length - 1; i >= 0; i--) {
-      const met = yield* this.#load(candidates[i]);
-      if (met === 'trimmed') return met;
+      const result = yield* this.#load(candidates[i]);
+      if (result === 'trimmed') return result;
       const { positions, count, complete } = pointers;
       // The new pointers are usable only if they lead below the positions found so far.
       const leadsOn = complete || (count > 0 && positions[count - 1] < lowest);
-      if (met === 'linked' && leadsOn) return met;
+      if (result === 'linked' && leadsOn) return result;
     }
     return 'nothing';
   }
@@ -259,12 +259,12 @@ export class StreamReader {
   /**
    * Scans backwards from `lowest` for an entry of the stream. Returns its position, or -1 if there is none.
    */
-  *#scanDown(lowest: Position, found: Position[], turns: Turns): Procedure<Position> {
+  *#scanDown(lowest: Position, found: Position[], slice: TimeSlice): Procedure<Position> {
     for (let position = lowest - 1; position > this.#known; position--) {
-      if (turns.isOver()) yield* turns.next();
-      const met = yield* this.#load(position);
-      if (met === 'trimmed') return -1;
-      if (met === 'nothing') continue;
+      if (slice.isOver()) yield* slice.next();
+      const result = yield* this.#load(position);
+      if (result === 'trimmed') return -1;
+      if (result === 'nothing') continue;
       found.push(position);
       return position;
     }
@@ -275,9 +275,9 @@ export class StreamReader {
    * Loads this stream's backpointers from the entry at `position` into #pointers. Throws ERR_TRIMMED if a
    * prefix trim has removed unread entries.
    */
-  *#load(position: Position): Procedure<Met> {
+  *#load(position: Position): Procedure<WalkResult> {
     for (;;) {
-      let found: Met | 'undecided' | LogEntry['kind'] = this.#look.read(
+      let found: WalkResult | 'undecided' | LogEntry['kind'] = this.#reader.read(
         position,
         this.#decodeHeader,
       );
@@ -292,7 +292,7 @@ export class StreamReader {
     }
   }
 
-  readonly #decodeHeader = (reader: EntryReader, position: Position): Met => {
+  readonly #decodeHeader = (reader: EntryReader, position: Position): WalkResult => {
     for (let i = 0; i < reader.streamCount; i++) {
       const at = reader.streamHeader(i);
       if (streamOfHeader(reader.words, at) !== this.stream) continue;

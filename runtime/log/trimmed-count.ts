@@ -2,28 +2,28 @@
 import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
-import { Look } from './look.ts';
+import { PositionReader } from './look.ts';
 import { type Procedure, pause } from './procedure.ts';
 
-const POSITIONS_PER_TURN = 4096;
+const POSITIONS_PER_SLICE = 4096;
 
 /**
  * Counts the trimmed positions in [from, to). Applications mostly trim their oldest entries, so the scan
  * runs backwards and reads those positions last, when their state is most up to date.
  */
 export function* countTrimmed(client: LogAccess, from: Position, to: Position): Procedure<number> {
-  const look = new Look(client);
+  const reader = new PositionReader(client);
   let count = 0;
   for (let position = to - 1; position >= from; position--) {
-    if (isTrimmed(look, position)) count++;
-    if ((to - position) % POSITIONS_PER_TURN === 0) yield* pause(0);
+    if (isTrimmed(reader, position)) count++;
+    if ((to - position) % POSITIONS_PER_SLICE === 0) yield* pause(0);
   }
   return count;
 }
 
-function isTrimmed(look: Look, position: Position): boolean {
+function isTrimmed(reader: PositionReader, position: Position): boolean {
   try {
-    return look.at(position) === 'trimmed';
+    return reader.at(position) === 'trimmed';
   } catch (error) {
     // A lost position does not count as trimmed.
     if (error instanceof TangoError && error.code === 'ERR_CORRUPT') return false;

@@ -7,10 +7,10 @@ import type { CheckpointIndex } from './base/checkpoint-index.ts';
 import type { ObjectPlayer } from './base/object-binding.ts';
 import { EncodedState, type FrozenBytes, NO_DIGEST } from './base/object-state.ts';
 import type { Player } from './base/player.ts';
-import type { StandingViews } from './base/standing-views.ts';
+import type { ViewScan } from './base/standing-views.ts';
 import type { Playback } from './playback/playback.ts';
 import type { ViewsLink } from './playback/thread-context.ts';
-import { type Position, type Procedure, Turns } from './records/log.ts';
+import { type Position, type Procedure, TimeSlice } from './records/log.ts';
 import type { ObjectId } from './records/record.ts';
 
 /** Larger states are not compared, because encoding them would delay every thread. */
@@ -18,9 +18,9 @@ const COMPARED_BYTES_MAX = 64 * 1024;
 /** How many marks are remembered. A checkpoint that completes does so soon after its mark. */
 const MARKS_MAX = 4;
 /** How many bytes are encoded while the mark is played. The remaining views are encoded in the background. */
-const AT_ONCE_BYTES = 64 * 1024;
+const IMMEDIATE_BYTES = 64 * 1024;
 /** The fixed cost of encoding one state, expressed in bytes. */
-const LOOK_BYTES = 512;
+const STATE_COST_BYTES = 512;
 
 type Digests = Map<ObjectId, number>;
 type Hosted = ReadonlyMap<ObjectId, { name: string; player: ObjectPlayer }>;
@@ -28,7 +28,7 @@ type Hosted = ReadonlyMap<ObjectId, { name: string; player: ObjectPlayer }>;
 export class ViewDigests {
   readonly #link: ViewsLink;
   readonly #hosted: Hosted;
-  readonly #standing: StandingViews;
+  readonly #scan: ViewScan;
   /**
    * Digests for each mark, keyed by `covered`. `theirs` holds digests that arrived before ours were ready.
    */
@@ -37,33 +37,34 @@ export class ViewDigests {
   /** Objects whose state was too large when it was last encoded. */
   readonly #large = new Set<ObjectId>();
   /** The bytes encoded since the last mark. */
-  #looked = 0;
-  #isLooking = false;
+  #encodedBytes = 0;
+  #isScanning = false;
 
   constructor(link: ViewsLink, playback: Playback, hosted: Hosted) {
     this.#link = link;
     this.#hosted = hosted;
-    this.#standing = playback.standing((object, player) => this.#look(object, player));
+    this.#scan = playback.standing((object, player) => this.#visit(object, player));
   }
 
   /** Called at a mark, when exactly the entries below `covered` have been played. */
   marked(covered: Position): void {
     // Views left over from the last mark stay first, so every view is checked even with frequent marks.
     for (const [object, { player }] of this.#hosted) {
-      if (!this.#large.has(object) && !player.failure()) this.#standing.add(object, player);
+      if (!this.#large.has(object) && !player.failure()) this.#scan.add(object, player);
     }
     this.#covered = covered;
     this.#marks.set(covered, { own: new Map(), theirs: new Map() });
     const [oldest] = this.#marks.keys();
     if (this.#marks.size > MARKS_MAX) this.#marks.delete(oldest);
-    this.#looked = 0;
-    while (this.#standing.left.size > 0 && this.#looked < AT_ONCE_BYTES) this.#standing.lookAtOne();
-    if (this.#standing.left.size === 0 || this.#isLooking) return;
-    this.#isLooking = true;
+    this.#encodedBytes = 0;
+    while (this.#scan.unvisited.size > 0 && this.#encodedBytes < IMMEDIATE_BYTES)
+      this.#scan.visitNext();
+    if (this.#scan.unvisited.size === 0 || this.#isScanning) return;
+    this.#isScanning = true;
     const ended = (): void => {
-      this.#isLooking = false;
+      this.#isScanning = false;
     };
-    this.#link.run(this.#lookAtRest()).then(ended, ended);
+    this.#link.run(this.#scanRemaining()).then(ended, ended);
   }
 
   /** Called at a checkpoint record. A view that differs is failed now, or when its digest is computed. */
@@ -74,17 +75,17 @@ export class ViewDigests {
       if (mark === undefined) continue;
       const ours = mark.own.get(object);
       if (ours !== undefined) this.#compare(object, covered, ours, digest);
-      else if (this.#standing.left.has(object)) mark.theirs.set(object, digest);
+      else if (this.#scan.unvisited.has(object)) mark.theirs.set(object, digest);
     }
     if (mark?.theirs.size === 0) this.#marks.delete(covered);
   }
 
-  *#lookAtRest(): Procedure<void> {
-    const turns = new Turns(this.#link.client.context);
-    while (yield* this.#standing.look()) if (turns.isOver()) yield* turns.next();
+  *#scanRemaining(): Procedure<void> {
+    const turns = new TimeSlice(this.#link.client.context);
+    while (yield* this.#scan.visit()) if (turns.isOver()) yield* turns.next();
   }
 
-  #look(object: ObjectId, player: Player): void {
+  #visit(object: ObjectId, player: Player): void {
     const mark = this.#marks.get(this.#covered);
     if (mark === undefined || this.#large.has(object)) return;
     const ours = this.#digest(object, player);
@@ -109,14 +110,14 @@ export class ViewDigests {
    * writes the checkpoint reports encoding errors.
    */
   #digest(object: ObjectId, player: Player): number | undefined {
-    this.#looked += LOOK_BYTES;
+    this.#encodedBytes += STATE_COST_BYTES;
     const state = new EncodedState();
     try {
       const { pieces, thaw }: FrozenBytes = player.freeze?.() ?? { pieces: [player.state()] };
       try {
         for (const piece of pieces) {
           state.add(piece);
-          this.#looked += piece.length;
+          this.#encodedBytes += piece.length;
           // An empty piece means that the state has many references, so it counts as large too.
           if (piece.length > 0 && state.length <= COMPARED_BYTES_MAX) continue;
           this.#large.add(object);

@@ -4,10 +4,14 @@
  */
 
 import { DIRECTORY_ID } from './base/checkpoint-index.ts';
-import { inBody, type ObjectBinding, type ObjectPlayer } from './base/object-binding.ts';
-import { checkName, keeperName, type ObjectType } from './base/object-type.ts';
+import {
+  inTransactionError,
+  type ObjectBinding,
+  type ObjectPlayer,
+} from './base/object-binding.ts';
+import { checkName, containerName, type ObjectType } from './base/object-type.ts';
 import type { PlaybackListener } from './base/playback-listener.ts';
-import { CallLine } from './changes/call-queue.ts';
+import { CallQueue } from './changes/call-queue.ts';
 import { FastPath } from './changes/fast-path.ts';
 import { Outbox } from './changes/outbox.ts';
 import { PlainChanges } from './changes/plain-changes.ts';
@@ -35,7 +39,7 @@ import {
   type Position,
   type Procedure,
   pause,
-  unwritten,
+  unwrittenError,
 } from './records/log.ts';
 import { type LogReference, ReferenceReader } from './records/log-reference.ts';
 import { isOfCheckpoint, type ObjectId, type Update } from './records/record.ts';
@@ -57,7 +61,7 @@ export class Views {
   readonly precedence: Precedence;
   readonly session: Sessions['own'];
   readonly limit: DataLimit;
-  readonly line: CallLine;
+  readonly calls: CallQueue;
   readonly link: ViewsLink;
   readonly gate: OpenGate;
   readonly listener: PlaybackListener;
@@ -96,9 +100,9 @@ export class Views {
     this.compaction = new Compaction(this, compactAt);
     this.limit = new DataLimit(this);
     this.fastPath = new FastPath(this);
-    link.rested = () => this.fastPath.invalidate();
+    link.onIdle = () => this.fastPath.invalidate();
     this.outbox = new Outbox(this);
-    this.line = new CallLine(link, this.outbox);
+    this.calls = new CallQueue(link, this.outbox);
     this.#plain = new PlainChanges(this);
     this.transactions = new Transactions(this);
     this.#time = new Timekeeper(this);
@@ -125,14 +129,14 @@ export class Views {
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
-    if (this.transactions.isInBody) throw inBody('an object is opened');
+    if (this.transactions.isInBody) throw inTransactionError('an object is opened');
     return this.#opened(type, name, options);
   }
 
   /** Brings all views up to date with every call that has completed. Resolves to their position. */
   readonly sync = (): Promise<Position> => {
     const { gateway } = this.client;
-    if (gateway === undefined) return this.link.inTurns(this.follow());
+    if (gateway === undefined) return this.link.timeSliced(this.follow());
     return this.run(gateway.sync()).then(this.follow);
   };
 
@@ -153,11 +157,11 @@ export class Views {
   /** See Tango.until. */
   until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     const found = this.#until(read, signal);
-    return this.link.kept?.told(found) ?? found;
+    return this.link.durableResults?.whenDurable(found) ?? found;
   }
 
   #until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
-    if (this.transactions.isInBody) throw inBody('until() is called');
+    if (this.transactions.isInBody) throw inTransactionError('until() is called');
     const { client } = this;
     const hasCome = (): boolean => !client.isTail(this.position);
     const next = (): Promise<void> => client.arrivals.next(hasCome, signal, this.playback.news);
@@ -172,7 +176,7 @@ export class Views {
 
   /** See Tango.drop. */
   drop(name: string): Promise<boolean> {
-    if (this.transactions.isInBody) throw inBody('an object is dropped');
+    if (this.transactions.isInBody) throw inTransactionError('an object is dropped');
     const { memory } = this.client;
     const drop = () => this.directory.drop(checkName(name), memory.sequencer.trimMark());
     const open = [...this.hosted.byId.values()].find((object) => object.name === name);
@@ -189,7 +193,7 @@ export class Views {
   async forget(position: Position): Promise<void> {
     this.gate.check();
     checkPosition(position);
-    if (position > this.client.tail()) throw unwritten(position);
+    if (position > this.client.tail()) throw unwrittenError(position);
     await this.run(this.compaction.history.forget(position));
   }
 
@@ -236,7 +240,7 @@ export class Views {
   async #opened<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
     const object = await this.hosted.open(type, name, options);
     const { keeper } = type;
-    const holder = keeper && (await this.hosted.open(keeper, keeperName(keeper), undefined));
+    const holder = keeper && (await this.hosted.open(keeper, containerName(keeper), undefined));
     await this.sessions.endDead(holder ?? object);
     return object;
   }
@@ -247,8 +251,9 @@ export class Views {
   ): ObjectBinding => {
     /** Set by bind(), which the object calls in its constructor. */
     let participant = undefined as unknown as ObjectPlayer;
-    let kept = this.link.keptFor(durabilityIn(options));
-    const told = <T>(result: Promise<T>): Promise<T> => kept?.told(result) ?? result;
+    let durableResults = this.link.durableResultsFor(durabilityIn(options));
+    const whenDurable = <T>(result: Promise<T>): Promise<T> =>
+      durableResults?.whenDurable(result) ?? result;
     return {
       id,
       name,
@@ -259,35 +264,35 @@ export class Views {
       read: (key) => {
         const { current } = this.transactions;
         if (current === undefined) return this.#catchUp();
-        current.readsWait ||= kept !== undefined;
+        current.readsWait ||= durableResults !== undefined;
         current.read(participant, key === undefined ? undefined : encodeKey(key));
       },
       isInBody: () => running.length > 0 && this.transactions.isInBody,
       learnDrops: this.learnDrops,
       change: (update, asksResult, term, operation) =>
-        this.#plain.change({ participant, update, asksResult, term, operation, kept }),
+        this.#plain.change({ participant, update, asksResult, term, operation, durableResults }),
       changeSync: (update, asksResult, term, operation) => {
-        const change = { participant, update, asksResult, term, operation, kept };
+        const change = { participant, update, asksResult, term, operation, durableResults };
         const isInBody = running.length > 0 && this.transactions.isInBody;
         return isInBody ? this.transactions.buffer(change) : this.#plain.changeSync(change);
       },
       transact: (body) => this.transactions.transact(body),
       transactSync: (body) => this.transactions.transactSync(body),
-      until: (read, signal) => told(this.#until(read, signal)),
-      told: this.client.memory.capabilities.hasDurableMark ? told : undefined,
+      until: (read, signal) => whenDurable(this.#until(read, signal)),
+      told: this.client.memory.capabilities.hasDurableMark ? whenDurable : undefined,
       withDurability: (durability, calls) => {
-        const before = kept;
-        if (durability !== undefined) kept = this.link.keptFor(durability);
+        const before = durableResults;
+        if (durability !== undefined) durableResults = this.link.durableResultsFor(durability);
         try {
           return calls();
         } finally {
-          kept = before;
+          durableResults = before;
         }
       },
       writer: this.client.incarnation,
       updateAt: (at) => this.#updateAt(at),
       turn: () => this.run(pause(0)),
-      inTurns: (result) => this.link.inTurns(result),
+      inTurns: (result) => this.link.timeSliced(result),
       syncCluster: this.client.memory.capabilities.hasOtherProcesses ? this.sync : undefined,
       sendNow: () => this.#sendNow(),
     };
@@ -296,7 +301,7 @@ export class Views {
   #sendNow(): void {
     const { client, gate, playback, transactions } = this;
     if (transactions.isInBody || playback.isApplying || !gate.isOpen) return;
-    if (client.memory.capabilities.appendsLocally && !client.isMoving) this.#plain.settle();
+    if (client.memory.capabilities.appendsLocally && !client.isMigrating) this.#plain.drain();
     else this.#plain.flush();
   }
 
@@ -334,13 +339,13 @@ export class Views {
   #catchUp(): void {
     // apply() sees the view as it is.
     if (this.playback.isApplying) return;
-    this.gate.checkInTime();
+    this.gate.checkSampled();
     // A read sees this thread's changes even if they were not awaited. In a cluster it does not wait for
     // them, because that would block the whole thread.
     const { client } = this;
     const { mayBePending } = this.#plain;
-    if (mayBePending && client.memory.capabilities.appendsLocally && !client.isMoving)
-      this.#plain.settle();
+    if (mayBePending && client.memory.capabilities.appendsLocally && !client.isMigrating)
+      this.#plain.drain();
     if (!client.isTail(this.playback.position)) this.play();
   }
 
@@ -365,8 +370,8 @@ export class Views {
    * Does the housekeeping that follows a change. A blocking call also advances a compaction in progress,
    * because a thread that makes only blocking calls never returns to its event loop.
    */
-  readonly called = (isBlocking: boolean): void => {
-    this.#plain.mayBePending ||= this.line.isPending;
+  readonly afterChange = (isBlocking: boolean): void => {
+    this.#plain.mayBePending ||= this.calls.isPending;
     this.compactSoon();
     if (isBlocking && this.compaction.isBusy) this.link.work();
   };

@@ -175,11 +175,11 @@ const MIB = 1024 * KIB;
 const COMPACT_AT = 0.5;
 const MS_MAX = 3_600_000;
 const ATTACH_MAX = 1024;
-const ATTACH_USUAL = 256;
+const ATTACH_DEFAULT_MIN = 256;
 const ATTACH_PER_CORE = 4;
 const HOUSEKEEPER_THREADS = 1;
 /** The backend thread, which hosts the journal or the gateway. */
-const OUTSIDE_THREADS = 1;
+const BACKEND_THREADS = 1;
 const KEYS = (
   'link sequencer storageUnits spareUnits replicas actorThreads logBytes entryBytesMax attachMax ' +
   'historyBytes holeFillMs sessionTimeoutMs backpointers compaction directory durability etcd signal'
@@ -202,7 +202,7 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
   checkInteger('backpointers', backpointers, BACKPOINTERS_MIN, BACKPOINTERS_MAX);
   if (backpointers % 4 !== 0) throw invalid('backpointers', backpointers, 'a multiple of 4');
   const cores = availableParallelism();
-  const isOutside = directory !== undefined || etcd !== undefined;
+  const hasBackendThread = directory !== undefined || etcd !== undefined;
   const threads = options.actorThreads ?? actorThreadsFor(cores);
   const sessionMs = options.sessionTimeoutMs ?? DEFAULT_TIMES.sessionTimeoutMs;
   const compactAt = checkCompaction(options.compaction);
@@ -222,12 +222,17 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
     isClustered: etcd !== undefined,
     actorThreads:
       HOUSEKEEPER_THREADS +
-      (isOutside ? OUTSIDE_THREADS : 0) +
+      (hasBackendThread ? BACKEND_THREADS : 0) +
       checkInteger('actorThreads', threads, 1, ACTOR_THREADS_MAX),
     logBytes: checkBytes('logBytes', options.logBytes ?? Infinity, UNIT_BYTES_MIN, UNIT_BYTES_MAX),
     historyBytes: checkHistory(options.historyBytes ?? undefined, compactAt),
     entryBytesMax: checkInteger('entryBytesMax', options.entryBytesMax ?? 64 * 1024, 1, 64 * MIB),
-    attachMax: checkInteger('attachMax', options.attachMax ?? usualThreads(cores), 1, ATTACH_MAX),
+    attachMax: checkInteger(
+      'attachMax',
+      options.attachMax ?? defaultAttachMax(cores),
+      1,
+      ATTACH_MAX,
+    ),
     holeFillMs: checkInteger('holeFillMs', options.holeFillMs ?? 100, 1, MS_MAX),
     sessionTimeoutMs: checkInteger('sessionTimeoutMs', sessionMs, 100, MS_MAX),
   };
@@ -236,8 +241,8 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
 }
 
 /** Returns the default of `attachMax`. It can be generous, because an unused slot touches no memory. */
-export function usualThreads(cores: number): number {
-  return Math.min(ATTACH_MAX, Math.max(ATTACH_USUAL, ATTACH_PER_CORE * cores));
+export function defaultAttachMax(cores: number): number {
+  return Math.min(ATTACH_MAX, Math.max(ATTACH_DEFAULT_MIN, ATTACH_PER_CORE * cores));
 }
 
 /**

@@ -76,7 +76,10 @@ function checkRemovable({ map }: LogAccess, unit: UnitId): void {
 }
 
 /** Performs a validated change, with one reconfiguration for each of its parts. */
-export function* changeAsAsked(client: LogAccess, change: ProjectionChange): Procedure<Projection> {
+export function* applyProjectionChange(
+  client: LogAccess,
+  change: ProjectionChange,
+): Procedure<Projection> {
   const { remove, add, sequencer } = change;
   const asked = true;
   if (remove !== undefined) {
@@ -90,8 +93,8 @@ export function* changeAsAsked(client: LogAccess, change: ProjectionChange): Pro
   if (add !== undefined) yield* reconfigure(client, () => ({ add, asked }));
   if (sequencer !== undefined) {
     yield* reconfigure(client, ({ map }) => {
-      const isSo = sequencer === 'none' && map.sequencer === NO_SEQUENCER;
-      return isSo ? undefined : { sequencer, asked };
+      const isAlreadyDone = sequencer === 'none' && map.sequencer === NO_SEQUENCER;
+      return isAlreadyDone ? undefined : { sequencer, asked };
     });
   }
   return client.map.projection;

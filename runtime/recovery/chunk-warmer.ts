@@ -11,7 +11,7 @@ import { type Procedure, pause } from '../log/procedure.ts';
 
 const AHEAD_BYTES_MAX = 8 * 2 ** 20;
 /** The bytes touched in one flight. This takes about a millisecond, and a reconfiguration may wait for it. */
-const AT_ONCE_BYTES = 128 * 1024;
+const STEP_BYTES = 128 * 1024;
 
 export class ChunkWarmer {
   readonly #client: LogAccess;
@@ -36,8 +36,8 @@ export class ChunkWarmer {
       const end = Math.min(chunks.allocated(), used + ahead);
       for (let chunk = Math.max(used, this.#touched.get(unit) ?? 0); chunk < end; chunk++) {
         this.#touched.set(unit, chunk + 1);
-        for (let start = 0; start < chunks.chunkBytes; start += AT_ONCE_BYTES) {
-          memory.unit(unit).touch(chunk, start, start + AT_ONCE_BYTES);
+        for (let start = 0; start < chunks.chunkBytes; start += STEP_BYTES) {
+          memory.unit(unit).prefault(chunk, start, start + STEP_BYTES);
           yield* pause(0);
         }
       }

@@ -40,7 +40,8 @@ export class HoleFiller {
   /** Reminds units to reclaim memory, in case a trimming thread or the unit's actor has died. */
   #reclaim(): void {
     for (const unit of this.#client.map.units()) {
-      if (this.#client.memory.unit(unit).slots.owesReclaim) this.#client.nudge(unitActor(unit));
+      if (this.#client.memory.unit(unit).slots.needsReclaim)
+        this.#client.requestReclaim(unitActor(unit));
     }
   }
 
@@ -69,6 +70,6 @@ export class HoleFiller {
       if (position < end && !(yield* this.#decide(position))) stuck = true;
     }
     if (!stuck) sequencer.raiseDecidedMark(end);
-    this.#client.rest();
+    this.#client.releaseChunks();
   }
 }

@@ -1,8 +1,8 @@
 /** Chooses a new host thread for an actor. The thread with the lowest cost wins. */
-import { homeIndexOf, unitActor } from '../../actors/actor-ids.ts';
+import { hostIndexOf, unitActor } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { ActorId } from '../../actors/message.ts';
-import { outsideThread } from '../../actors/placement.ts';
+import { ioThread } from '../../actors/placement.ts';
 import { NO_SEQUENCER, type ProjectionMap } from '../../actors/projection.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
@@ -18,30 +18,30 @@ const PEER_COST = 100;
 export function actorsAt(memory: LogMemory, map: ProjectionMap, thread: ThreadIndex): ActorId[] {
   const actors = map.units().map(unitActor);
   if (map.sequencer !== NO_SEQUENCER) actors.push(map.sequencer);
-  return actors.filter((actor) => memory.homes.home(homeIndexOf(actor)) === thread);
+  return actors.filter((actor) => memory.hosts.hostOf(hostIndexOf(actor)) === thread);
 }
 
 /**
  * Returns the best live actor thread for an actor, preferably one that hosts none of its `peers`. Returns
  * undefined if there is no live actor thread.
  */
-export function pickHome(
+export function pickHostThread(
   memory: LogMemory,
   map: ProjectionMap,
   suspects: ReadonlySet<ThreadIndex>,
   peers: readonly ActorId[],
 ): ThreadIndex | undefined {
   const last = memory.sizes.actorThreads - 1;
-  const peerHomes = peers.map((peer) => memory.homes.home(homeIndexOf(peer)));
+  const peerThreads = peers.map((peer) => memory.hosts.hostOf(hostIndexOf(peer)));
   let best: ThreadIndex | undefined;
   let lowest = Number.POSITIVE_INFINITY;
   for (let thread = 0; thread <= last; thread++) {
-    if (thread === outsideThread(memory.sizes)) continue;
+    if (thread === ioThread(memory.sizes)) continue;
     if (memory.threads.state(thread) !== ThreadState.ALIVE || suspects.has(thread)) continue;
     let cost = actorsAt(memory, map, thread).length;
     if (thread === last) cost += HOUSEKEEPER_COST;
-    if (!memory.threads.attends(thread)) cost += STARTING_COST;
-    cost += PEER_COST * peerHomes.filter((home) => home === thread).length;
+    if (!memory.threads.isServing(thread)) cost += STARTING_COST;
+    cost += PEER_COST * peerThreads.filter((home) => home === thread).length;
     if (cost >= lowest) continue;
     lowest = cost;
     best = thread;

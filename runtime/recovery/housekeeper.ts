@@ -38,7 +38,7 @@ const CHECKPOINT_MS = 100;
 const WARM_MS = 50;
 
 /** A periodic task: round() runs, and runs again `everyMs` after it has completed. */
-interface Chore {
+interface PeriodicTask {
   readonly everyMs: number;
   readonly round: () => Procedure<void>;
   isRunning?: boolean;
@@ -64,14 +64,14 @@ export function housekeeperOn(
 export class Housekeeper implements Actor {
   readonly role = 'housekeeper';
   readonly #client: LogClient;
-  readonly #chores: readonly Chore[];
+  readonly #tasks: readonly PeriodicTask[];
   #isScanWarm = false;
 
   constructor(client: LogClient, monitor: Monitor) {
     this.#client = client;
     const filler = new HoleFiller(client);
     const warmer = new ChunkWarmer(client);
-    this.#chores = [
+    this.#tasks = [
       { everyMs: MONITOR_MS, round: () => monitor.round() },
       { everyMs: RESTORE_MS, round: () => restore(client) },
       { everyMs: client.times.holeFillMs, round: () => filler.round() },
@@ -82,7 +82,7 @@ export class Housekeeper implements Actor {
 
   start(context: ActorContext): void {
     this.#client.start(context);
-    for (const [index, { everyMs }] of this.#chores.entries()) context.after(everyMs, -1 - index);
+    for (const [index, { everyMs }] of this.#tasks.entries()) context.after(everyMs, -1 - index);
   }
 
   receive(message: Message): void {
@@ -92,13 +92,13 @@ export class Housekeeper implements Actor {
   /** Negative timer numbers belong to the periodic tasks, and the other numbers to the client. */
   onTimer(timer: number): void {
     if (timer >= 0) this.#client.onTimer(timer);
-    else this.#run(this.#chores[-1 - timer]);
+    else this.#run(this.#tasks[-1 - timer]);
   }
 
   /** Called when threads have joined or exited. Runs the monitor immediately. */
   onMembership(): void {
     this.#client.onMembership();
-    this.#run(this.#chores[0]);
+    this.#run(this.#tasks[0]);
   }
 
   /**
@@ -111,16 +111,16 @@ export class Housekeeper implements Actor {
     warmUpScan(this.#client);
   }
 
-  #run(chore: Chore): void {
-    chore.again = chore.isRunning === true;
-    if (chore.again) return;
-    chore.isRunning = true;
+  #run(task: PeriodicTask): void {
+    task.again = task.isRunning === true;
+    if (task.again) return;
+    task.isRunning = true;
     const ended = (): void => {
-      chore.isRunning = false;
-      const delayMs = chore.again ? 0 : chore.everyMs;
-      this.#client.context.after(delayMs, -1 - this.#chores.indexOf(chore));
+      task.isRunning = false;
+      const delayMs = task.again ? 0 : task.everyMs;
+      this.#client.context.after(delayMs, -1 - this.#tasks.indexOf(task));
     };
-    this.#client.run(chore.round(), {
+    this.#client.run(task.round(), {
       done: ended,
       failed: (error) => {
         // The task cannot be done now, because the log is full or another thread won a race. It is retried.

@@ -7,7 +7,7 @@ import type { ActorThreadControl } from '../../actors/actor-thread.ts';
 import { connectControl } from '../../actors/control.ts';
 import { newAddress } from '../../actors/local-socket.ts';
 import { allocateLog, LogMemory } from '../../actors/log-memory.ts';
-import { monitorPlace, watchThreads } from '../../actors/watch.ts';
+import { monitorLocation, watchThreads } from '../../actors/watch.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
@@ -106,7 +106,7 @@ monitor(
       // Replies on one port arrive in order, so a reply to ready() would arrive before this reply.
       await within(DEADLINE_MS, 'a thread that serves', control.stats());
       assert.not(isReady, 'no monitor listens yet');
-      void watchThreads(monitorPlace(memory, watch));
+      void watchThreads(monitorLocation(memory, watch));
       await within(DEADLINE_MS, 'the ready thread', ready);
     } finally {
       await worker.terminate();

@@ -2,8 +2,8 @@
  * Detects dead threads from the thread table, and stalled threads from their heartbeats. It then
  * reconfigures the log without them.
  */
-import { outsideThread } from '../../actors/placement.ts';
-import { actorStalls, type Stalls } from '../../shared-memory/stalls.ts';
+import { ioThread } from '../../actors/placement.ts';
+import { actorStallDetector, type StallDetector } from '../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
@@ -22,7 +22,7 @@ interface MonitorOptions {
 
 export class Monitor {
   readonly #options: MonitorOptions;
-  readonly #stalls: Stalls;
+  readonly #stalls: StallDetector;
   #pingedMs = Number.NEGATIVE_INFINITY;
   /** The last epoch that was found sealed, and the time at which that was first observed. */
   #sealedEpoch = 0;
@@ -30,7 +30,7 @@ export class Monitor {
 
   constructor(options: MonitorOptions) {
     this.#options = options;
-    this.#stalls = actorStalls(options.client.memory.threads);
+    this.#stalls = actorStallDetector(options.client.memory.threads);
   }
 
   /** Checks all actor threads once, and reconfigures the log if necessary. */
@@ -49,18 +49,19 @@ export class Monitor {
     const { threads, sizes } = client.memory;
     for (let thread = 0; thread < sizes.actorThreads; thread++) {
       // Skip the backend thread: a slow disk would make it look stalled.
-      if (thread === outsideThread(sizes)) continue;
-      if (thread !== own && threads.state(thread) === ThreadState.ALIVE) this.#lookAt(thread);
+      if (thread === ioThread(sizes)) continue;
+      if (thread !== own && threads.state(thread) === ThreadState.ALIVE)
+        this.#checkHeartbeat(thread);
       else client.suspects.delete(thread);
     }
   }
 
-  #lookAt(thread: ThreadIndex): void {
+  #checkHeartbeat(thread: ThreadIndex): void {
     const { client, onStalled } = this.#options;
     const incarnation = client.memory.threads.incarnation(thread);
-    const seen = this.#stalls.look(thread, incarnation);
-    if (seen === 'alive') client.suspects.delete(thread);
-    if (seen !== 'stalled') return;
+    const status = this.#stalls.poll(thread, incarnation);
+    if (status === 'alive') client.suspects.delete(thread);
+    if (status !== 'stalled') return;
     client.suspects.add(thread);
     onStalled(thread, incarnation);
   }

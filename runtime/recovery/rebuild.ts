@@ -21,20 +21,20 @@ import { call, type Procedure, pause } from '../log/procedure.ts';
 import { reconfigure } from './reconfigure.ts';
 
 /** The number of addresses to copy before yielding to other work. */
-const ADDRESSES_PER_TURN = 512;
+const ADDRESSES_PER_SLICE = 512;
 const RETRY_PAUSE_MS = 1;
 
 /** Performs the first pending rebuild, and adds the unit to its chain. Returns false if none is pending. */
 export function* rebuildOne(client: LogAccess): Procedure<boolean> {
   client.refreshProjection();
-  const owed = rebuildOf(client.map.projection);
-  if (owed === undefined) return false;
-  if (yield* copyAll(client, owed)) {
+  const pending = rebuildOf(client.map.projection);
+  if (pending === undefined) return false;
+  if (yield* copyAll(client, pending)) {
     // Join only if the same rebuild is still pending. A reconfiguration may have changed it during the
     // copy.
     yield* reconfigure(client, ({ map }) => {
       const now = rebuildOf(map.projection);
-      return now !== undefined && isSame(now, owed) ? { joined: now } : undefined;
+      return now !== undefined && isSame(now, pending) ? { joined: now } : undefined;
     });
   }
   return true;
@@ -45,64 +45,65 @@ function isSame(a: Rebuild, b: Rebuild): boolean {
 }
 
 /** Copies every address. Returns false if the rebuild is no longer needed. */
-function* copyAll(client: LogAccess, owed: Rebuild): Procedure<boolean> {
+function* copyAll(client: LogAccess, pending: Rebuild): Procedure<boolean> {
   const { memory } = client;
-  const source = memory.unit(owed.source).slots;
-  const target = memory.unit(owed.unit).slots;
-  for (let address = owed.from; address < owed.to; address++) {
-    if ((address - owed.from) % ADDRESSES_PER_TURN === 0) {
+  const source = memory.unit(pending.source).slots;
+  const target = memory.unit(pending.unit).slots;
+  for (let address = pending.from; address < pending.to; address++) {
+    if ((address - pending.from) % ADDRESSES_PER_SLICE === 0) {
       yield* pause(0);
       // Apply the source's prefix trim to the target, so that trimmed addresses can be skipped.
-      yield* passTrim(client, owed, source.watermark());
+      yield* copyPrefixTrim(client, pending, source.watermark());
     }
-    address = Math.max(address, Math.min(target.watermark(), owed.to));
-    while (address < owed.to && !(yield* copyAddress(client, owed, address))) {
-      if (stillOwed(client, owed) === undefined) return false;
+    address = Math.max(address, Math.min(target.watermark(), pending.to));
+    while (address < pending.to && !(yield* copyAddress(client, pending, address))) {
+      if (stillPending(client, pending) === undefined) return false;
       yield* pause(RETRY_PAUSE_MS);
     }
   }
-  return stillOwed(client, owed) !== undefined;
+  return stillPending(client, pending) !== undefined;
 }
 
 /** Returns the rebuild with its range index in the latest projection, or undefined if it is not pending. */
-function stillOwed(client: LogAccess, owed: Rebuild): Rebuild | undefined {
+function stillPending(client: LogAccess, pending: Rebuild): Rebuild | undefined {
   if (!client.isCurrent) client.refreshProjection();
   const now = rebuildOf(client.map.projection);
-  return now !== undefined && isSame(now, owed) ? now : undefined;
+  return now !== undefined && isSame(now, pending) ? now : undefined;
 }
 
 /** Raises the target's watermark for a prefix trim that completed before the target was added. */
-function* passTrim(client: LogAccess, owed: Rebuild, watermark: number): Procedure<void> {
-  const { slots } = client.memory.unit(owed.unit);
-  const position = Math.min(watermark, owed.to);
+function* copyPrefixTrim(client: LogAccess, pending: Rebuild, watermark: number): Procedure<void> {
+  const { slots } = client.memory.unit(pending.unit);
+  const position = Math.min(watermark, pending.to);
   if (position <= slots.watermark()) return;
-  yield* call({ ...request(client, owed), type: MessageType.UNIT_TRIM_PREFIX, position });
+  yield* call({ ...request(client, pending), type: MessageType.UNIT_TRIM_PREFIX, position });
 }
 
-function request(client: LogAccess, owed: Rebuild) {
-  return { oneSided: true, to: unitActor(owed.unit), epoch: client.map.epoch } as const;
+function request(client: LogAccess, pending: Rebuild) {
+  return { oneSided: true, to: unitActor(pending.unit), epoch: client.map.epoch } as const;
 }
 
 /** Copies one address from the source to the target. Returns false if the caller must retry. */
-function* copyAddress(client: LogAccess, owed: Rebuild, address: number): Procedure<boolean> {
+function* copyAddress(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
   const { memory } = client;
-  const there = memory.unit(owed.source).slots.look(address);
-  const { slots } = memory.unit(owed.unit);
+  const sourceState = memory.unit(pending.source).slots.stateOf(address);
+  const { slots } = memory.unit(pending.unit);
   // This check sees any seal or wipe from before this flight. A later one waits for the flight to end.
-  const now = stillOwed(client, owed);
+  const now = stillPending(client, pending);
   if (now === undefined) return false;
   // Every attempt to copy uses bytes that only a trim frees. So make no attempt while the target is sealed,
   // or if an interrupted rebuild has already copied the address.
   if (slots.sealedEpoch() >= client.map.epoch) return false;
-  if (there === SlotOutcome.WRITTEN && slots.look(address) !== SlotOutcome.UNWRITTEN) return true;
-  switch (there) {
+  if (sourceState === SlotOutcome.WRITTEN && slots.stateOf(address) !== SlotOutcome.UNWRITTEN)
+    return true;
+  switch (sourceState) {
     case SlotOutcome.UNWRITTEN:
       return yield* decide(client, now, address);
     case SlotOutcome.JUNK:
     case SlotOutcome.TRIMMED: {
-      const isJunk = there === SlotOutcome.JUNK;
+      const isJunk = sourceState === SlotOutcome.JUNK;
       const type = isJunk ? MessageType.UNIT_FILL : MessageType.UNIT_FORGET;
-      const { outcome } = yield* call({ ...request(client, owed), type, position: address });
+      const { outcome } = yield* call({ ...request(client, pending), type, position: address });
       return outcome === SlotOutcome.OK || isDeleted(outcome);
     }
     default:
@@ -120,15 +121,15 @@ function* takeToken({ map }: LogAccess): Procedure<void> {
   yield* call({ oneSided: true, to: sequencer, type: MessageType.SEQUENCER_NEXT, epoch });
 }
 
-/** Converts an address to a log position. `owed` must come from the client's current projection. */
-function positionOf({ map }: LogAccess, owed: Rebuild, address: number): Position {
-  const { from, extents } = map.projection.ranges[owed.range];
-  return from + (address - owed.from) * extents.length + owed.extent;
+/** Converts an address to a log position. `pending` must come from the client's current projection. */
+function positionOf({ map }: LogAccess, pending: Rebuild, address: number): Position {
+  const { from, extents } = map.projection.ranges[pending.range];
+  return from + (address - pending.from) * extents.length + pending.extent;
 }
 
 /** Fills a hole in the source chain. Always returns false, so that the address is visited again. */
-function* decide(client: LogAccess, owed: Rebuild, address: number): Procedure<boolean> {
-  const position = positionOf(client, owed, address);
+function* decide(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
+  const position = positionOf(client, pending, address);
   try {
     // A range ends with a whole row of positions, so its last positions may not have been granted yet.
     const { sequencer } = client.map;
@@ -141,14 +142,19 @@ function* decide(client: LogAccess, owed: Rebuild, address: number): Procedure<b
   return false;
 }
 
-function* copyValue(client: LogAccess, owed: Rebuild, address: number): Procedure<boolean> {
-  const position = positionOf(client, owed, address);
-  const copy = stageCopy(client, owed.source, owed.unit, address, position);
+function* copyValue(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
+  const position = positionOf(client, pending, address);
+  const copy = stageCopy(client, pending.source, pending.unit, address, position);
   if (copy === undefined) return false;
   try {
     const type = MessageType.UNIT_WRITE;
     const value = copy.reference;
-    const { outcome } = yield* call({ ...request(client, owed), type, position: address, value });
+    const { outcome } = yield* call({
+      ...request(client, pending),
+      type,
+      position: address,
+      value,
+    });
     return outcome === SlotOutcome.OK || outcome === SlotOutcome.WRITTEN || isDeleted(outcome);
   } finally {
     copy.settle();

@@ -8,7 +8,7 @@
  * may die at any point: any thread that finds a seal without a next projection finishes the
  * reconfiguration, and a spare that the caller had claimed is claimed and wiped again.
  */
-import { homeIndexOf, sequencerActor, type UnitId, unitActor } from '../../actors/actor-ids.ts';
+import { hostIndexOf, sequencerActor, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { DRAIN_CHECK_MS, DRAIN_CHECK_MS_MAX } from '../../actors/config.ts';
 import { slowTailOf, tailOf } from '../../actors/log-memory.ts';
 import { type ActorId, MessageType } from '../../actors/message.ts';
@@ -26,10 +26,10 @@ import { NO_SEQUENCER, type Projection, type ProjectionMap } from '../../actors/
 import { REPLACED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { Quiescence } from '../../shared-memory/quiescence.ts';
-import { Deadline, lateError } from '../log/deadline.ts';
+import { Deadline, timeoutError } from '../log/deadline.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { call, type Procedure, pause } from '../log/procedure.ts';
-import { pickHome } from './homes.ts';
+import { pickHostThread } from './homes.ts';
 import { buildSequencer } from './sequencer-build.ts';
 import { claimSpares, type Spare, wipeSpare } from './spares.ts';
 
@@ -71,7 +71,7 @@ export function* reconfigure(client: LogAccess, plan: Plan): Procedure<Projectio
       break;
     }
     if (deadline.passed)
-      throw lateError('a reconfiguration', 'other threads kept reconfiguring first');
+      throw timeoutError('a reconfiguration', 'other threads kept reconfiguring first');
     yield* pause(BACK_OFF_MS * client.context.random());
   }
   yield* buildSequencer(client, deadline);
@@ -85,20 +85,20 @@ function* attempt(client: LogAccess, change: Change, deadline: Deadline): Proced
   try {
     // Check BEFORE sealing anything, so that a rejected change leaves the log as it is.
     if (client.map !== map) return false;
-    checkRoom(client, change, spares.length);
+    checkCapacity(client, change, spares.length);
     yield* seal(client, map, change);
-    if (!(yield* drained(client, map, deadline))) return false;
+    if (!(yield* drainFlights(client, map, deadline))) return false;
     // Nothing yields from here to the proposal, so all of it happens in one flight.
-    breakDeadLock(client, change);
+    breakOrphanedLock(client, change);
     const { projection, taken } = nextProjection(client, map, change, spares);
-    const named = withoutTrimmed(client, withSequencerOf(projection, change));
+    const next = withoutTrimmed(client, withSequencerOf(projection, change));
     for (const spare of spares) {
-      if (taken.includes(spare.unit)) wipeSpare(client, spare, named);
+      if (taken.includes(spare.unit)) wipeSpare(client, spare, next);
     }
-    moveHomes(client, named, change, taken);
-    const outcome = propose(client, named, change);
+    assignHostThreads(client, next, change, taken);
+    const outcome = propose(client, next, change);
     if (outcome === 'full') {
-      throw new TangoError('ERR_LOG_FULL', `the layout store is full: epoch=${named.epoch}`);
+      throw new TangoError('ERR_LOG_FULL', `the layout store is full: epoch=${next.epoch}`);
     }
     client.refreshProjection();
     return outcome === 'written';
@@ -124,7 +124,7 @@ function propose({ memory, incarnation }: LogAccess, next: Projection, { sequenc
  * epochs are reserved for repairs: a log that cannot be reconfigured would not survive the exit of a
  * thread.
  */
-function checkRoom({ map, memory }: LogAccess, change: Change, spares: number): void {
+function checkCapacity({ map, memory }: LogAccess, change: Change, spares: number): void {
   if (change.add !== undefined && spares < change.add) {
     const text = `too few spare storage units: add=${change.add}, spare=${spares}; raise spareUnits`;
     throw new TangoError('ERR_LOG_FULL', text);
@@ -174,7 +174,11 @@ function unitsToSeal({ memory }: LogAccess, map: ProjectionMap, change: Change):
 }
 
 /** Waits until every flight in progress has ended. Returns false if another projection is installed. */
-function* drained(client: LogAccess, map: ProjectionMap, deadline: Deadline): Procedure<boolean> {
+function* drainFlights(
+  client: LogAccess,
+  map: ProjectionMap,
+  deadline: Deadline,
+): Procedure<boolean> {
   const quiescence = new Quiescence(client.memory.threads);
   quiescence.begin();
   // This thread is in flight too. The pause ends its flight.
@@ -182,7 +186,7 @@ function* drained(client: LogAccess, map: ProjectionMap, deadline: Deadline): Pr
   // A flight takes microseconds, unless its thread is waiting for a core or has died unnoticed.
   for (let pauseMs = DRAIN_CHECK_MS; !quiescence.passed() && client.isCurrent; ) {
     if (deadline.passed)
-      throw lateError('a reconfiguration', 'a thread has not finished its current step');
+      throw timeoutError('a reconfiguration', 'a thread has not finished its current step');
     yield* pause(pauseMs);
     pauseMs = Math.min(2 * pauseMs, DRAIN_CHECK_MS_MAX);
   }
@@ -193,7 +197,7 @@ function* drained(client: LogAccess, map: ProjectionMap, deadline: Deadline): Pr
  * Breaks the sequencer's lock if its holder has died. This is safe because the log is sealed and drained,
  * and the next sequencer's state is rebuilt from the log.
  */
-function breakDeadLock(client: LogAccess, change: Change): void {
+function breakOrphanedLock(client: LogAccess, change: Change): void {
   const { sequencer } = client.memory;
   const owner = sequencer.lockOwner();
   if (change.sequencer === undefined || owner === 0) return;
@@ -248,7 +252,12 @@ function withoutTrimmed({ memory }: LogAccess, projection: Projection): Projecti
 /**
  * Assigns host threads to new and revived actors. Call it BEFORE installing the projection that uses them.
  */
-function moveHomes(client: LogAccess, next: Projection, change: Change, taken: readonly UnitId[]) {
+function assignHostThreads(
+  client: LogAccess,
+  next: Projection,
+  change: Change,
+  taken: readonly UnitId[],
+) {
   const moving = new Set<UnitId>([...taken, ...(change.revived ?? [])]);
   for (const unit of moving) {
     const peers = next.ranges.flatMap(({ extents }) =>
@@ -260,6 +269,6 @@ function moveHomes(client: LogAccess, next: Projection, change: Change, taken: r
 }
 
 function move(client: LogAccess, actor: ActorId, peers: readonly ActorId[]): void {
-  const home = pickHome(client.memory, client.map, client.suspects, peers);
-  if (home !== undefined) client.memory.homes.move(homeIndexOf(actor), home);
+  const host = pickHostThread(client.memory, client.map, client.suspects, peers);
+  if (host !== undefined) client.memory.hosts.move(hostIndexOf(actor), host);
 }

@@ -1,10 +1,10 @@
 /** Diagnoses and repairs the log. The monitor does so at once, and any other client after `takeoverMs`. */
-import { homeIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
+import { hostIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import type { ActorId } from '../../actors/message.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
-import { hasThreads } from '../log/membership.ts';
+import { hasActorThreads } from '../log/membership.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { type Change, reconfigure } from './reconfigure.ts';
 
@@ -19,8 +19,8 @@ export function* repair(client: LogAccess): Procedure<void> {
 export function diagnose(client: LogAccess): Change | undefined {
   const { memory, suspects } = client;
   const isDead: IsDead = (actor) => {
-    const home = memory.homes.home(homeIndexOf(actor));
-    return home < 0 || memory.threads.state(home) !== ThreadState.ALIVE || suspects.has(home);
+    const host = memory.hosts.hostOf(hostIndexOf(actor));
+    return host < 0 || memory.threads.state(host) !== ThreadState.ALIVE || suspects.has(host);
   };
   const { lost, revived } = lostUnits(client, isDead);
   const replaced = isSequencerLost(client, isDead);
@@ -49,7 +49,7 @@ function lostUnits({ map, memory }: LogAccess, isDead: IsDead) {
   }
   for (const unit of [...dead, ...gone]) if (!revived.has(unit)) lost.add(unit);
   // If no thread can host the revived units, they stay where they are until one has started.
-  return { lost, revived: hasThreads(memory) ? revived : new Set<UnitId>() };
+  return { lost, revived: hasActorThreads(memory) ? revived : new Set<UnitId>() };
 }
 
 function isSequencerLost({ map, memory, membership }: LogAccess, isDead: IsDead): boolean {
@@ -59,7 +59,7 @@ function isSequencerLost({ map, memory, membership }: LogAccess, isDead: IsDead)
   if (owner !== 0 && !membership.lives(owner)) return true;
   // A thread sealed the sequencer to replace it, but never installed the next projection.
   if (sequencer.requiredBuild() > map.projection.sequencerSince) return true;
-  return isDead(map.sequencer) && hasThreads(memory);
+  return isDead(map.sequencer) && hasActorThreads(memory);
 }
 
 /** Returns whether the current epoch is sealed anywhere: a reconfiguration is in progress or abandoned. */

@@ -2,12 +2,12 @@
  * Restores full redundancy after a failure: moves actors to idle threads, adds spares to short chains, and
  * copies the earlier entries to those spares.
  */
-import { homeIndexOf } from '../../actors/actor-ids.ts';
-import { outsideThread } from '../../actors/placement.ts';
+import { hostIndexOf } from '../../actors/actor-ids.ts';
+import { ioThread } from '../../actors/placement.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import type { Procedure } from '../log/procedure.ts';
-import { actorsAt, pickHome } from './homes.ts';
+import { actorsAt, pickHostThread } from './homes.ts';
 import { rebuildOne } from './rebuild.ts';
 import { reconfigure } from './reconfigure.ts';
 import { diagnose } from './repair.ts';
@@ -17,7 +17,7 @@ export function* restore(client: LogAccess): Procedure<void> {
   client.refreshProjection();
   // Repairs come first, and they are the monitor's job.
   if (diagnose(client) !== undefined) return;
-  moveIn(client);
+  relieveHousekeeper(client);
   if (canRefill(client)) {
     yield* reconfigure(client, (one) => (canRefill(one) ? { refill: true } : undefined));
   }
@@ -36,19 +36,19 @@ function canRefill(client: LogAccess): boolean {
  * Moves actors from the housekeeper's thread to idle threads. It is safe to act on stale information,
  * because two threads may host an actor at the same time.
  */
-function moveIn({ memory, map, suspects }: LogAccess): void {
+function relieveHousekeeper({ memory, map, suspects }: LogAccess): void {
   const last = memory.sizes.actorThreads - 1;
   const guests = actorsAt(memory, map, last);
   if (guests.length === 0) return;
   const isIdle = (thread: number): boolean =>
-    thread !== outsideThread(memory.sizes) &&
+    thread !== ioThread(memory.sizes) &&
     memory.threads.state(thread) === ThreadState.ALIVE &&
-    memory.threads.attends(thread) &&
+    memory.threads.isServing(thread) &&
     !suspects.has(thread) &&
     actorsAt(memory, map, thread).length === 0;
   if (![...Array(last).keys()].some(isIdle)) return;
   for (const actor of guests) {
-    const home = pickHome(memory, map, suspects, []);
-    if (home !== undefined && home !== last) memory.homes.move(homeIndexOf(actor), home);
+    const host = pickHostThread(memory, map, suspects, []);
+    if (host !== undefined && host !== last) memory.hosts.move(hostIndexOf(actor), host);
   }
 }

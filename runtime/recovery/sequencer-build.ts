@@ -18,7 +18,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition } from '../log/chain.ts';
-import { type Deadline, lateError } from '../log/deadline.ts';
+import { type Deadline, timeoutError } from '../log/deadline.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import type { Position, StreamId } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
@@ -29,10 +29,11 @@ const LOCKED_PAUSE_MS = 0.05;
 /** Builds the sequencer of the current projection. Returns at once if it is already built. */
 export function* buildSequencer(client: LogAccess, deadline: Deadline): Procedure<void> {
   const { sequencer } = client.memory;
-  while (isOwed(client)) {
+  while (needsBuild(client)) {
     // After a migration the lock is never released. Fail now, and the caller learns that the log is closed.
-    const isInVain = sequencer.isLockedForEver();
-    if (deadline.passed || isInVain) throw lateError('the sequencer', 'its state is not built yet');
+    const hasMigrated = sequencer.isLockedPermanently();
+    if (deadline.passed || hasMigrated)
+      throw timeoutError('the sequencer', 'its state is not built yet');
     const since = client.map.projection.sequencerSince;
     const tail = Math.max(sequencer.tail(), slowTailOf(client.memory, client.map));
     yield* decideBelow(client, tail);
@@ -42,7 +43,7 @@ export function* buildSequencer(client: LogAccess, deadline: Deadline): Procedur
   }
 }
 
-function isOwed({ map, memory }: LogAccess): boolean {
+function needsBuild({ map, memory }: LogAccess): boolean {
   const { sequencer, sequencerSince } = map.projection;
   return sequencer !== NO_SEQUENCER && memory.sequencer.builtEpoch() < sequencerSince;
 }
@@ -90,7 +91,7 @@ function install(client: LogAccess, tail: Position, state: StreamState): boolean
 }
 
 /** The number of positions to scan before yielding to other work. */
-const POSITIONS_PER_TURN = 4096;
+const POSITIONS_PER_SLICE = 4096;
 
 interface StreamState {
   /** The last K positions of each stream, latest first. */
@@ -106,8 +107,8 @@ interface StreamState {
 function* scanStreams(client: LogAccess, tail: Position): Procedure<StreamState> {
   const scan = new Scan(client);
   for (let position = tail - 1; position >= scan.end; position--) {
-    scan.look(position);
-    if ((tail - position) % POSITIONS_PER_TURN === 0) yield* pause(0);
+    scan.visit(position);
+    if ((tail - position) % POSITIONS_PER_SLICE === 0) yield* pause(0);
   }
   return scan.state();
 }
@@ -119,8 +120,8 @@ function* scanStreams(client: LogAccess, tail: Position): Procedure<StreamState>
 export function warmUpScan(client: LogAccess): void {
   const scan = new Scan(client);
   const tail = client.tail();
-  const end = Math.max(scan.end, tail - POSITIONS_PER_TURN);
-  for (let position = tail - 1; position >= end; position--) scan.look(position);
+  const end = Math.max(scan.end, tail - POSITIONS_PER_SLICE);
+  for (let position = tail - 1; position >= end; position--) scan.visit(position);
   scan.state();
 }
 
@@ -143,10 +144,10 @@ class Scan {
     this.end = this.#historyStart;
   }
 
-  look(position: Position): void {
+  visit(position: Position): void {
     for (;;) {
       const { map, memory } = this.#client;
-      if (this.#client.isEvicted(position)) return this.#lookInFile(position);
+      if (this.#client.isEvicted(position)) return this.#visitInFile(position);
       const chain = map.chainOf(position);
       if (chain.length === 0) return;
       const unit = chain[chain.length - 1];
@@ -155,24 +156,24 @@ class Scan {
       const found = memory.locate(unit, address, position) === SlotOutcome.WRITTEN;
       const streams = found ? reader.streams() : [];
       const payload = found && reader.kind === EntryKind.SYSTEM ? reader.copyPayload() : undefined;
-      const whole = found && reader.confirm(address);
+      const isValid = found && reader.confirm(address);
       // Check again AFTER the read, because the position may have been evicted in the meantime.
-      if (!whole && this.#client.isEvicted(position)) continue;
+      if (!isValid && this.#client.isEvicted(position)) continue;
       if (this.#client.isCurrent) {
-        if (whole) this.#take(position, streams, payload);
+        if (isValid) this.#record(position, streams, payload);
         return;
       }
       this.#client.refreshProjection();
     }
   }
 
-  #lookInFile(position: Position): void {
+  #visitInFile(position: Position): void {
     const { file } = this.#client.memory;
     // Backpointers may point to trimmed entries, so there is no need to look up trims.
     if (file?.at(position, true) !== 'entry') return;
     const { reader } = file;
     const payload = reader.kind === EntryKind.SYSTEM ? reader.copyPayload() : undefined;
-    this.#take(position, reader.streams(), payload);
+    this.#record(position, reader.streams(), payload);
   }
 
   state(): StreamState {
@@ -198,7 +199,7 @@ class Scan {
     return { streams: this.#streams, historyStart: this.#historyStart };
   }
 
-  #take(position: Position, streams: readonly StreamId[], payload: Uint8Array | undefined): void {
+  #record(position: Position, streams: readonly StreamId[], payload: Uint8Array | undefined): void {
     for (const stream of streams) {
       const positions = this.#streams.get(stream);
       if (positions === undefined) this.#streams.set(stream, [position]);

@@ -18,14 +18,14 @@ export function claimSpares(client: LogAccess, count: number): Spare[] {
   const { memory, incarnation } = client;
   const spares: Spare[] = [];
   for (let index = 0; index < memory.unitCount && spares.length < count; index++) {
-    if (isNamed(client, index)) continue;
+    if (isInProjection(client, index)) continue;
     const unit = memory.unit(index);
     const claimant = unit.claimant();
     if (claimant !== 0 && client.membership.lives(claimant)) continue;
     if (!unit.claim(claimant, incarnation)) continue;
     // Check again AFTER the claim: the previous claimant may have just added the unit to the projection.
     client.refreshProjection();
-    if (isNamed(client, index)) unit.unclaim(incarnation);
+    if (isInProjection(client, index)) unit.unclaim(incarnation);
     else spares.push({ index, unit: unitId(index, unit.tenancy() + 1) });
   }
   return spares;
@@ -35,11 +35,11 @@ export function hasSpare(client: LogAccess): boolean {
   const { memory, membership } = client;
   return [...Array(memory.unitCount).keys()].some((index) => {
     const claimant = memory.unit(index).claimant();
-    return (claimant === 0 || !membership.lives(claimant)) && !isNamed(client, index);
+    return (claimant === 0 || !membership.lives(claimant)) && !isInProjection(client, index);
   });
 }
 
-function isNamed({ map }: LogAccess, index: number): boolean {
+function isInProjection({ map }: LogAccess, index: number): boolean {
   return map.units().some((unit) => unitIndex(unit) === index);
 }
 

@@ -16,12 +16,15 @@ const [EVERY_BYTES, BYTES_PER_STREAM] = [4 * 2 ** 20, 1024];
 const RECORDS_PER_LOCK = 64;
 const LOCKED_PAUSE_MS = 0.05;
 
-/** Appends a checkpoint if one is due. `least` is the minimum number of positions since the last one. */
-export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): Procedure<void> {
+/** Appends a checkpoint if one is due. `positionsMin` is the minimum number of positions since the last one. */
+export function* checkpointStreams(
+  client: LogAccess,
+  positionsMin = EVERY_POSITIONS,
+): Procedure<void> {
   const { sequencer, capabilities, usage } = client.memory;
   // In a log in etcd, etcd assigns all positions, so a local entry would displace another entry.
   if (!capabilities.appendsLocally) return;
-  const every = Math.max(least, POSITIONS_PER_STREAM * sequencer.streamsKnown);
+  const every = Math.max(positionsMin, POSITIONS_PER_STREAM * sequencer.streamsKnown);
   const base = sequencer.tail();
   const last = sequencer.checkpointPosition();
   const everyBytes = Math.max(EVERY_BYTES, BYTES_PER_STREAM * sequencer.streamsKnown);
@@ -30,7 +33,7 @@ export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): 
     !(capabilities.outlivesProcess && usage.bytesSince(last) >= everyBytes)
   )
     return;
-  const records = yield* takeRecords(client);
+  const records = yield* copyRecords(client);
   if (records === undefined) return;
   sequencer.raiseCheckpointPosition(base);
   const { backpointers, entryBytesMax } = client.memory.sizes;
@@ -45,7 +48,7 @@ export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): 
  * Copies the sequencer's stream records. Returns undefined if its state is not built yet, as while a store
  * is being opened, or if the state was rebuilt during the copy.
  */
-function* takeRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> {
+function* copyRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> {
   const { sequencer } = client.memory;
   const built = sequencer.builtEpoch();
   if (built === 0) return undefined;

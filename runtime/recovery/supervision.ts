@@ -4,18 +4,18 @@
  */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { ProjectionMap } from '../../actors/projection.ts';
-import { CAN_END_THREADS } from '../../common/other-runtimes.ts';
+import { CAN_TERMINATE_THREADS } from '../../common/other-runtimes.ts';
 import {
   clearInterval,
   setInterval,
   type Timer,
-  unheldDelay,
+  unrefDelay,
 } from '../../shared-memory/real-time.ts';
-import { actorStalls } from '../../shared-memory/stalls.ts';
+import { actorStallDetector } from '../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
-import { hasThreads } from '../log/membership.ts';
+import { hasActorThreads } from '../log/membership.ts';
 import { actorsAt } from './homes.ts';
 import { repair } from './repair.ts';
 
@@ -33,7 +33,7 @@ interface ActorThreads {
  * How often the owner checks the monitor's heartbeat. It is long, so that an idle log costs almost nothing.
  */
 const PING_MS = 500;
-const LOOK_MS = 2;
+const POLL_MS = 2;
 /** After this long the owner repairs the log itself, since the thread that died may be the monitor's. */
 const OWN_REPAIR_MS = 20;
 /** The longest wait for a new sequencer to be built, and the time that clients then get to resume. */
@@ -45,7 +45,7 @@ export class Supervision {
   #system: ActorThreads | undefined;
   #link: MailboxLink | undefined;
   readonly #ending = new AbortController();
-  #watching: Timer | undefined;
+  #heartbeatTimer: Timer | undefined;
 
   constructor(memory: LogMemory) {
     this.#memory = memory;
@@ -54,21 +54,21 @@ export class Supervision {
   begin(system: ActorThreads, link: MailboxLink): void {
     this.#link = link;
     // If the runtime cannot terminate threads, a stalled thread is left to resume by itself.
-    if (!CAN_END_THREADS) return;
+    if (!CAN_TERMINATE_THREADS) return;
     this.#system = system;
     const { threads, sizes } = this.#memory;
     const monitor = sizes.actorThreads - 1;
-    const stalls = actorStalls(threads);
-    this.#watching = setInterval(() => {
+    const stalls = actorStallDetector(threads);
+    this.#heartbeatTimer = setInterval(() => {
       if (threads.state(monitor) !== ThreadState.ALIVE) return;
-      if (stalls.look(monitor, threads.incarnation(monitor)) === 'stalled')
+      if (stalls.poll(monitor, threads.incarnation(monitor)) === 'stalled')
         void system.kill(monitor);
     }, PING_MS).unref();
   }
 
   end(): void {
     this.#ending.abort();
-    clearInterval(this.#watching);
+    clearInterval(this.#heartbeatTimer);
   }
 
   /**
@@ -78,18 +78,18 @@ export class Supervision {
    */
   async vacated(thread: ThreadIndex, closing: AbortSignal): Promise<void> {
     const ended = AbortSignal.any([closing, this.#ending.signal]);
-    for (let waitedMs = 0; !ended.aborted && this.#isHome(thread); waitedMs += LOOK_MS) {
-      if (!hasThreads(this.#memory)) return;
+    for (let waitedMs = 0; !ended.aborted && this.#hostsActors(thread); waitedMs += POLL_MS) {
+      if (!hasActorThreads(this.#memory)) return;
       // A repair that fails is retried in the next iteration.
       if (waitedMs >= OWN_REPAIR_MS)
         await this.#link?.run(repair(this.#link.client)).catch(() => {});
-      await unheldDelay(LOOK_MS, ended);
+      await unrefDelay(POLL_MS, ended);
     }
-    if (!hasThreads(this.#memory)) return;
-    for (let waitedMs = 0; waitedMs < BUILD_MS_MAX && this.#isBuilding; waitedMs += LOOK_MS) {
-      await unheldDelay(LOOK_MS, ended);
+    if (!hasActorThreads(this.#memory)) return;
+    for (let waitedMs = 0; waitedMs < BUILD_MS_MAX && this.#isBuilding; waitedMs += POLL_MS) {
+      await unrefDelay(POLL_MS, ended);
     }
-    await unheldDelay(REPAIR_MS, ended);
+    await unrefDelay(REPAIR_MS, ended);
   }
 
   onMessage({ stalled, incarnation }: StalledMessage): void {
@@ -104,7 +104,7 @@ export class Supervision {
     return sequencer.builtEpoch() < sequencer.requiredBuild();
   }
 
-  #isHome(thread: ThreadIndex): boolean {
+  #hostsActors(thread: ThreadIndex): boolean {
     const projection = this.#memory.layoutStore.latest();
     if (projection === undefined) return false;
     return actorsAt(this.#memory, new ProjectionMap(projection), thread).length > 0;

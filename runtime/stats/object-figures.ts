@@ -1,8 +1,8 @@
 /** Reads statistics about objects from the log, without opening them: their sizes and rates of change. */
 import type { Position, StreamId } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
-import { Turns } from '../log/turns.ts';
-import type { PastWorld } from '../objects/history/history.ts';
+import { TimeSlice } from '../log/turns.ts';
+import type { HistoryContext } from '../objects/history/history.ts';
 import {
   newestCheckpoint,
   type Sections,
@@ -14,7 +14,7 @@ import { isRelocation, RecordKind, streamOf } from '../objects/records/record.ts
 const SAMPLES_MAX = 256;
 
 /** Returns the section of each object in the newest checkpoint. */
-export function* lastSections({ client, playback }: PastWorld): Procedure<Sections> {
+export function* lastSections({ client, playback }: HistoryContext): Procedure<Sections> {
   for (let before: Position = -1; ; ) {
     const newest = yield* newestCheckpoint(client, playback.loader);
     if (newest === undefined) return new Map();
@@ -33,21 +33,21 @@ export function* lastSections({ client, playback }: PastWorld): Procedure<Sectio
  * many positions, the counts are estimated from samples.
  */
 export function* countChanges(
-  { client, playback }: PastWorld,
+  { client, playback }: HistoryContext,
   from: Position,
   to: Position,
 ): Procedure<ReadonlyMap<StreamId, number>> {
   const first = Math.max(from, client.memory.sequencer.trimMark());
   const samples = Math.min(SAMPLES_MAX, to - first);
   const counts = new Map<StreamId, number>();
-  const turns = new Turns(client.context);
+  const slice = new TimeSlice(client.context);
   for (let i = 0; i < samples; i++) {
     // Sample at random within each interval: a fixed stride could coincide with a pattern in the workload.
     const position = first + Math.floor(((i + client.context.random()) * (to - first)) / samples);
     for (const stream of changedAt(playback.loader, position)) {
       counts.set(stream, (counts.get(stream) ?? 0) + (to - from) / samples);
     }
-    if (turns.isOver()) yield* turns.next();
+    if (slice.isOver()) yield* slice.next();
   }
   return counts;
 }

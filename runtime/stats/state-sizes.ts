@@ -45,7 +45,7 @@ export class StateSizes {
 
   /** The latest result. Reading it does not start a measurement. */
   get latest(): Sizes {
-    return this.#sizes ?? { used: this.#views.client.memory.views.states(), bytes: new Map() };
+    return this.#sizes ?? { used: this.#views.client.memory.views.stateBytes(), bytes: new Map() };
   }
 
   /** Returns the sizes, and keeps measuring in the background. Only the read that starts this blocks. */

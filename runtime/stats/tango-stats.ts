@@ -3,7 +3,7 @@
 import { inspect } from 'node:util';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { THREAD_COUNTERS, type ThreadCounter } from '../../actors/thread-counters.ts';
-import { Figure } from '../../shared-memory/journal-figures.ts';
+import { JournalStat } from '../../shared-memory/journal-figures.ts';
 import { type ProcessTable, processOf } from '../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
@@ -145,13 +145,13 @@ export function withMemory(
 }
 
 export function diskStats(memory: LogMemory, recovered: Recovered | undefined): DiskStats {
-  const { sequencer, journalFigures } = memory;
+  const { sequencer, journalStats } = memory;
   return {
     behind: Math.max(0, sequencer.tail() - sequencer.durableMark()),
-    syncs: journalFigures[Figure.SYNCS],
-    bytes: journalFigures[Figure.BYTES],
-    slowestSyncMs: journalFigures[Figure.SLOWEST_MS],
-    fileBytes: journalFigures[Figure.FILE_BYTES],
+    syncs: journalStats[JournalStat.SYNCS],
+    bytes: journalStats[JournalStat.BYTES],
+    slowestSyncMs: journalStats[JournalStat.SLOWEST_MS],
+    fileBytes: journalStats[JournalStat.FILE_BYTES],
     recovered,
   };
 }
@@ -169,7 +169,7 @@ export function unitStats(memory: LogMemory, unit: number): UnitStats {
 }
 
 /** Counts the attached threads, including the owner, for which `counts` returns true. */
-export function attachedTo(
+export function countAttached(
   { threads, sizes }: LogMemory,
   counts: (thread: ThreadIndex) => boolean = () => true,
 ): number {
@@ -191,7 +191,7 @@ export function difference(
 
 export function clusterStats({ threads }: LogMemory, processes: ProcessTable): ClusterStats {
   return {
-    process: processOf(threads.numbered()),
+    process: processOf(threads.lastIncarnation()),
     processes: processes.count(),
     isCutOff: processes.isCutOff(),
   };

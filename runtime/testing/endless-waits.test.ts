@@ -12,7 +12,7 @@ const INDEX_URL = new URL(`../../index${extname(import.meta.url)}`, import.meta.
 const QUIET_MS = 7000;
 
 /** Code that runs before the log is loaded and makes the main thread check its waits ten times as often. */
-const OFTEN = `import timers from 'node:timers';
+const FASTER_CHECKS = `import timers from 'node:timers';
 const { setInterval } = timers;
 timers.setInterval = (look, ms) => setInterval(look, ms / 10);`;
 
@@ -65,12 +65,12 @@ waits('are reported with the call site', async () => {
     'a feed':
       'async function forgotten() { for await (const _ of tango.changes()); }\nawait forgotten();',
   };
-  const told = Object.entries(programs).map(async ([name, program]) => {
-    const text = await output(program, 'forgotten (', OFTEN);
+  const checks = Object.entries(programs).map(async ([name, program]) => {
+    const text = await output(program, 'forgotten (', FASTER_CHECKS);
     assert.match(text, /TANGO_ENDLESS_WAIT/, name);
     assert.match(text, /at (async )?forgotten/, name);
   });
-  await Promise.all(told);
+  await Promise.all(checks);
 });
 
 inLongRun(waits)('are reported if only forgotten workers are waiting', async () => {
@@ -100,10 +100,10 @@ inLongRun(waits)('are not reported if something else may end them', async () => 
       await new Promise((resolve) => worker.once('message', resolve));
       worker.unref(); ${end}`,
   };
-  const told = Object.entries(programs).map(async ([name, program]) => {
+  const checks = Object.entries(programs).map(async ([name, program]) => {
     assert.is(await output(program, 'quiet'), 'quiet\n', name);
   });
-  await Promise.all(told);
+  await Promise.all(checks);
 });
 
 waits.run();

@@ -13,15 +13,15 @@ import { adoptedActor } from '../../actors/adoption.ts';
 import { newAddress } from '../../actors/local-socket.ts';
 import { LogMemory } from '../../actors/log-memory.ts';
 import {
-  directoryOf,
+  applyPlacement,
   gatewayThread,
   hostingThreads,
+  hostLookupOf,
   placeActors,
-  settle,
 } from '../../actors/placement.ts';
 import { firstProjection } from '../../actors/projection.ts';
 import { Registrar } from '../../actors/registrar.ts';
-import { monitorPlace, Watched, watchThreads } from '../../actors/watch.ts';
+import { MonitorConnection, monitorLocation, watchThreads } from '../../actors/watch.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 import { firstIncarnation } from '../../shared-memory/process-table.ts';
 import { clearInterval, setInterval } from '../../shared-memory/real-time.ts';
@@ -41,7 +41,7 @@ import { repair } from '../recovery/repair.ts';
 import type { Tango } from '../tango.ts';
 import type { TangoParts } from '../tango-handle.ts';
 
-const TURN_MS = 2;
+const POLL_MS = 2;
 
 /** The link kinds for tests that behave the same on each link. The short run uses only one. */
 export const LINKS: readonly LinkKind[] = someOf(['direct', 'mailbox'], 1);
@@ -76,17 +76,17 @@ export async function openInThread<T extends Tango>(
   const memory = new LogMemory(buffers);
   memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencerActor(0)));
   if (cluster === undefined) memory.sequencer.setBuilt(1);
-  else memory.threads.numberFrom(firstIncarnation(cluster.process));
-  settle(memory.homes, placeActors(hostingThreads(checked), storageUnits));
+  else memory.threads.setLastIncarnation(firstIncarnation(cluster.process));
+  applyPlacement(memory.hosts, placeActors(hostingThreads(checked), storageUnits));
   // An in-memory cluster enforces its own deadline.
   const times = { ...DEFAULT_TIMES, holeFillMs, sessionTimeoutMs, clusterMs: 60_000 };
   const watch = newAddress();
-  const actors = turnActors(memory, times);
+  const actors = startActors(memory, times);
   if (cluster !== undefined) await actors.gateway?.begin(cluster);
   const thread = memory.threads.claim(actorThreads, actorThreads + 1);
   const incarnation = memory.threads.incarnation(thread);
   const flight = new Flight(memory.threads, thread);
-  const monitor = monitorPlace(memory, watch);
+  const monitor = monitorLocation(memory, watch);
   await watchThreads(monitor);
   const registrar = await Registrar.listen(memory, flight, thread + 1);
   const backend = isClustered ? 'etcd' : 'memory';
@@ -114,7 +114,7 @@ export async function openInThread<T extends Tango>(
       repair,
       ...backendClient.linkOptions,
     }),
-    watched: new Watched(monitor, thread, incarnation),
+    watched: new MonitorConnection(monitor, thread, incarnation),
     closeShared: async () => {
       memory.threads.markClosed();
       await registrar.close();
@@ -125,7 +125,7 @@ export async function openInThread<T extends Tango>(
 }
 
 /** Starts the actors that would normally run on actor threads, and a timer that drives them. */
-function turnActors(memory: LogMemory, times: ClientTimes) {
+function startActors(memory: LogMemory, times: ClientTimes) {
   let gateway: Gateway | undefined;
   const hosts = Array.from({ length: memory.sizes.actorThreads }, (_, thread) => {
     memory.threads.claim(thread, thread + 1);
@@ -145,9 +145,9 @@ function turnActors(memory: LogMemory, times: ClientTimes) {
       memory.threads.beat(thread);
       // Run until there is no work left. Several idle rounds are needed, because not every round checks
       // timers.
-      for (let rest = 0; rest < 16; rest++) if (host.turn()) rest = 0;
+      for (let idleRounds = 0; idleRounds < 16; idleRounds++) if (host.poll()) idleRounds = 0;
     }
-  }, TURN_MS).unref();
+  }, POLL_MS).unref();
   return { timer, gateway };
 }
 
@@ -161,7 +161,7 @@ function hostOn(
     thread,
     threads: memory.threads,
     grid: memory.grid(),
-    directory: directoryOf(memory.homes),
+    directory: hostLookupOf(memory.hosts),
     flight,
     adopt: (id) =>
       clientThreadOf(id) === NO_THREAD ? adoptedActor(memory, id, thread) : undefined,

@@ -61,11 +61,11 @@ async function fillUp(log: SharedLog, length: number, most = 100_000): Promise<W
   return written;
 }
 
-async function hasRoom(log: SharedLog, length: number): Promise<boolean> {
+async function canAppend(log: SharedLog, length: number): Promise<boolean> {
   return (await fillUp(log, length, 1)).size === 1;
 }
 
-function hasRoomSync(log: SharedLog, payload: Uint8Array): boolean {
+function canAppendSync(log: SharedLog, payload: Uint8Array): boolean {
   try {
     log.appendSync(payload);
     return true;
@@ -76,10 +76,10 @@ function hasRoomSync(log: SharedLog, payload: Uint8Array): boolean {
 }
 
 /** Trims everything below the tail, and waits until an append of `length` bytes succeeds. */
-async function emptied(tango: Tango, length: number, what: string): Promise<void> {
+async function trimAll(tango: Tango, length: number, what: string): Promise<void> {
   const tail = await tango.log.tail();
   await tango.log.trimPrefix(tail);
-  await until(`${what}: an append after trimPrefix(${tail})`, () => hasRoom(tango.log, length));
+  await until(`${what}: an append after trimPrefix(${tail})`, () => canAppend(tango.log, length));
   assert.ok((await tango.log.tail()) > tail);
 }
 
@@ -138,7 +138,7 @@ for (const { options, lengths } of someOf(SHAPES, 2)) {
         'a part of the limit stays for objects',
       );
       if (length >= 100) assert.ok((written.size + 1) * length > limit / 2, 'the limit is used');
-      await emptied(tango, length, `${length} bytes`);
+      await trimAll(tango, length, `${length} bytes`);
       const again = await fillUp(log, length);
       assert.ok(again.size > 0 || written.size === 1, `${length} bytes fit again`);
       checkReadable(log, again, length);
@@ -155,7 +155,7 @@ for (const { options, lengths } of someOf(SHAPES, 2)) {
       const written = await fillUp(log, length, 256);
       if (lap % 10 === 0) checkReadable(log, written, length);
       appended += written.size;
-      await emptied(tango, entryBytesMax, `lap ${lap}`);
+      await trimAll(tango, entryBytesMax, `lap ${lap}`);
       appended++;
     }
     assert.is(tango.stats().thread.appends, appended);
@@ -171,7 +171,7 @@ logFull('wraps around its slots many times', async () => {
   let laps = 0;
   for (; (await log.tail()) < 120 * CYCLES; laps++) {
     checkReadable(log, await fillUp(log, 40), 40);
-    await emptied(tango, 40, `lap ${laps}`);
+    await trimAll(tango, 40, `lap ${laps}`);
   }
   assert.ok(laps >= CYCLES / 10, `${laps} laps`);
 });
@@ -184,7 +184,7 @@ logFull(`survives ${CYCLES} cycles of filling and trimming`, async () => {
     const highest = Math.max(...written.keys());
     assert.ok(highest > last, `cycle ${cycle}`);
     last = highest;
-    await emptied(tango, 2500, `cycle ${cycle}`);
+    await trimAll(tango, 2500, `cycle ${cycle}`);
   }
 });
 
@@ -197,9 +197,9 @@ logFull('frees the memory of positions trimmed one by one', async () => {
     // Trim backwards, so that only the last trim creates a trimmed prefix.
     for (const position of positions.toReversed()) await log.trim(position);
     for (let at = 0; at < from; at++) assert.is(log.readSync(at).kind, 'trimmed');
-    await until('an append', () => hasRoom(log, 900));
+    await until('an append', () => canAppend(log, 900));
     assert.ok((await fillUp(log, 900)).size >= positions.length / 2);
-    await emptied(tango, 900, `round ${round}`);
+    await trimAll(tango, 900, `round ${round}`);
     await log.trimPrefix(await log.tail());
   }
 });
@@ -213,7 +213,7 @@ logFull('frees nothing while an untrimmed position precedes the trimmed ones', a
   assert.is((await fillUp(log, 900)).size, 0);
   checkReadable(log, new Map([[first, written.get(first) ?? -1]]), 900);
   await log.trim(first);
-  await until('an append', () => hasRoom(log, 900));
+  await until('an append', () => canAppend(log, 900));
 });
 
 inLongRun(logFull)('can be filled repeatedly by two threads at once', async () => {
@@ -230,7 +230,7 @@ inLongRun(logFull)('can be filled repeatedly by two threads at once', async () =
     assert.is(new Set(both).size, both.length);
     assert.ok(both.length > 0, `round ${round}`);
     for (const position of both) assert.is((await log.read(position)).kind, 'data');
-    await emptied(tango, 700, `round ${round}`);
+    await trimAll(tango, 700, `round ${round}`);
   }
 });
 
@@ -241,12 +241,12 @@ logFull('direct: a trim frees memory even if its thread never yields', async () 
   const { log } = tango;
   const fill = (): void => {
     const payload = payloadOf(1, 4 * KIB);
-    while (hasRoomSync(log, payload));
+    while (canAppendSync(log, payload));
   };
   for (let round = 0; round < 3; round++) {
     fill();
     log.trimPrefixSync(log.tailSync());
-    while (!hasRoomSync(log, payloadOf(1, 4 * KIB)));
+    while (!canAppendSync(log, payloadOf(1, 4 * KIB)));
   }
 });
 
@@ -260,7 +260,7 @@ inLongRun(logFull)('can be filled by more threads than it has chunks', async () 
     await fillUp(log, 3000);
     for (const { code } of await Promise.all(loads)) assert.is(code, 'ERR_LOG_FULL');
     // After a trim, any thread can append, regardless of which threads filled the log.
-    await emptied(tango, 3000, `round ${round}`);
+    await trimAll(tango, 3000, `round ${round}`);
   }
 });
 
@@ -274,7 +274,7 @@ inLongRun(logFull)('reclaims all memory held by terminated threads', async () =>
     for (const other of others) await other.call('append', 2, text);
     for (const other of others) await other.terminate();
     await until('their thread indexes are released', () => tango.stats().attached === 1);
-    await emptied(tango, 7000, `round ${round}`);
+    await trimAll(tango, 7000, `round ${round}`);
   }
 });
 

@@ -120,7 +120,7 @@ for (const link of LINKS) {
     await load.end();
     const others = worker.call('loadEnd');
     await worker.terminate();
-    await failedOrNot(others);
+    await settled(others);
     const tail = tango.log.tailSync();
     for (const [position, text] of load.done) assert.is(await textAt(tango, position), text);
     for (let position = 0; position < tail; position++) {
@@ -282,7 +282,7 @@ for (const link of LINKS) {
       }
       assert.is(tango.log.tailSync() > last, true);
       const after = await threadsAfterClose(tango);
-      await failedOrNot(within(DEADLINE_MS, what, begun));
+      await settled(within(DEADLINE_MS, what, begun));
       assert.ok(after <= threads, `threads: ${threads} before, ${after} after`);
     });
   }
@@ -309,7 +309,7 @@ async function appendAll({ log }: Tango, count: number): Promise<Position> {
 }
 
 /** Waits for a promise to settle and ignores the outcome. */
-async function failedOrNot(promise: Promise<unknown>): Promise<void> {
+async function settled(promise: Promise<unknown>): Promise<void> {
   await promise.catch((error: unknown) => error);
 }
 
@@ -320,7 +320,7 @@ async function threadsAfterClose(tango: Tango): Promise<number> {
   return readdirSync('/proc/self/task').length;
 }
 
-const REFUSED: readonly [name: string, change: unknown, text: RegExp][] = [
+const INVALID_CHANGES: readonly [name: string, change: unknown, text: RegExp][] = [
   ['an unknown key', { removed: 1 }, /removed/],
   ['nothing', {}, /one of remove, add, sequencer/],
   ['something that is no object', 7, /./],
@@ -336,7 +336,7 @@ const REFUSED: readonly [name: string, change: unknown, text: RegExp][] = [
 
 reconfiguration('an invalid request is rejected and changes nothing', async () => {
   const tango = await opening({ spareUnits: 2 });
-  for (const [name, change, text] of REFUSED) {
+  for (const [name, change, text] of INVALID_CHANGES) {
     const error = await failed(tango.log.reconfigure(change as ProjectionChange));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT', name);
     assert.match(error.message, text, name);

@@ -13,16 +13,16 @@ const OLD_TOKEN: Mutation = {
   edits: [
     [
       'if (atHead && !uncertain) {',
-      'if (atHead && !uncertain) { yield* newerProjection(client, deadline, epoch); ' +
+      'if (atHead && !uncertain) { yield* waitForNewProjection(client, deadline, epoch); ' +
         'append.header.epoch = client.map.epoch; break; } if (atHead && !uncertain) {',
     ],
   ],
 };
 /** Adds pauses, so that other threads can run between accesses that a reconfiguration makes in one flight. */
-const SEAMS: Mutation = {
+const EXTRA_PAUSES: Mutation = {
   file: 'runtime/recovery/reconfigure',
   edits: [
-    ['breakDeadLock(client, change);', 'yield* pause(0); breakDeadLock(client, change);'],
+    ["breakOrphanedLock(client, change);", "yield* pause(0); breakOrphanedLock(client, change);"],
     ['const outcome = propose(', 'yield* pause(0); const outcome = propose('],
   ],
 };
@@ -31,7 +31,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a spare joins the chain before it has copied the existing entries',
     file: 'runtime/recovery/rebuild',
-    edits: [['if (yield* copyAll(client, owed))', 'if (true)']],
+    edits: [["if (yield* copyAll(client, pending))", 'if (true)']],
     seenBy: seedsFrom(1),
     andBy: explored('1A 1R 1G, rebuild', /and now as unwritten|acknowledged and lost/),
   },
@@ -110,7 +110,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a trim is not sent to the unit that is being rebuilt',
     file: 'runtime/log/chain',
-    edits: [['(yield* forgetInCopies(chain)) && ', '']],
+    edits: [["(yield* trimRebuildTargets(chain)) && ", '']],
     seenBy: ['runtime/testing/papers/reconfiguration-paper', /FAIL.*trimmed during a rebuild/],
   },
   {
@@ -160,7 +160,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'actors are not moved off a dead thread',
     file: 'runtime/recovery/reconfigure',
-    edits: [['moveHomes(client, named, change, taken);', '']],
+    edits: [["assignHostThreads(client, next, change, taken);", '']],
     seenBy: seedsFrom(1),
   },
   {
@@ -195,7 +195,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a gateway treats an entry as written although only a lost head had it',
     file: 'runtime/cluster/entry-placer',
-    edits: [["return new Look(this.#client).at(position) === 'entry';", 'return true;']],
+    edits: [["return new PositionReader(this.#client).at(position) === 'entry';", 'return true;']],
     seenBy: explored('gateway, 1F 1G, 1 kill', /position=0 is unwritten/),
   },
   {
@@ -226,7 +226,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
       ],
     ],
     with: [
-      SEAMS,
+      EXTRA_PAUSES,
       { file: 'runtime/recovery/spares', edits: [['if (claimant !== 0 &&', 'if (false &&']] },
     ],
     seenBy: explored(
@@ -236,7 +236,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'other threads run in the middle of a reconfiguration',
-    ...SEAMS,
+    ...EXTRA_PAUSES,
     seenBy: explored('2G 1A, different units'),
     isHarmless: true,
   },

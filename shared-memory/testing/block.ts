@@ -4,12 +4,12 @@ export function block(ms: number): void {
 }
 
 /** Blocks until another thread calls unblock() with the same buffer. */
-export function blockUntilTold(told: SharedArrayBuffer): void {
-  Atomics.wait(new Int32Array(told), 0, 0);
+export function blockUntilNotified(signal: SharedArrayBuffer): void {
+  Atomics.wait(new Int32Array(signal), 0, 0);
 }
 
-export function unblock(told: SharedArrayBuffer): void {
-  const words = new Int32Array(told);
+export function unblock(signal: SharedArrayBuffer): void {
+  const words = new Int32Array(signal);
   Atomics.store(words, 0, 1);
   Atomics.notify(words, 0);
 }

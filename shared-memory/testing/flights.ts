@@ -6,13 +6,13 @@ import { isOn } from '../thread-table-layout.ts';
 
 const flights = new WeakMap<ThreadTable, Map<ThreadIndex, Flight>>();
 
-export function announce(table: ThreadTable, thread: ThreadIndex): void {
+export function enterFlight(table: ThreadTable, thread: ThreadIndex): void {
   const flight = new Flight(table, thread);
   flights.set(table, (flights.get(table) ?? new Map()).set(thread, flight));
   flight.enter();
 }
 
-export function leave(table: ThreadTable, thread: ThreadIndex): void {
+export function leaveFlight(table: ThreadTable, thread: ThreadIndex): void {
   const flight = flights.get(table)?.get(thread);
   assert(flight !== undefined, 'leave() must follow enter()');
   flight.leave();

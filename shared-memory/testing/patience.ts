@@ -8,20 +8,20 @@ import { availableParallelism, loadavg } from 'node:os';
 import { clearTimeout, performance, setTimeout, type Timer } from '../real-time.ts';
 
 /** The interval at which the load is sampled. */
-const LOOK_MS = 250;
+const SAMPLE_MS = 250;
 /** The slowest rate at which time counts, so that a deadline expires under any load. */
-const SHARE_LEAST = 1 / 20;
+const SHARE_MIN = 1 / 20;
 
-export class Patience {
-  readonly #over: () => void;
+export class LoadAwareDeadline {
+  readonly #onExpired: () => void;
   #leftMs: number;
   #timer: Timer | undefined;
 
-  /** Calls `over` once, after `ms` milliseconds on an idle machine, or later on a busy one. */
-  constructor(ms: number, over: () => void) {
-    this.#over = over;
+  /** Calls `onExpired` once, after `ms` milliseconds on an idle machine, or later on a busy one. */
+  constructor(ms: number, onExpired: () => void) {
+    this.#onExpired = onExpired;
     this.#leftMs = ms;
-    this.#rest();
+    this.#schedule();
   }
 
   /** Restarts the deadline with `ms` milliseconds. */
@@ -34,13 +34,13 @@ export class Patience {
     clearTimeout(this.#timer);
   }
 
-  #rest(): void {
+  #schedule(): void {
     // Count only the timer's nominal duration, however late it fires.
-    const ms = Math.min(LOOK_MS, Math.max(1, this.#leftMs));
+    const ms = Math.min(SAMPLE_MS, Math.max(1, this.#leftMs));
     this.#timer = setTimeout(() => {
       this.#leftMs -= ms * shareOfCores();
-      if (this.#leftMs > 0) this.#rest();
-      else this.#over();
+      if (this.#leftMs > 0) this.#schedule();
+      else this.#onExpired();
     }, ms);
   }
 }
@@ -50,7 +50,7 @@ export class HangWatch {
   readonly #ms: number;
   #what: unknown;
   #forMs = 0;
-  #lookedAtMs = performance.now();
+  #checkedAtMs = performance.now();
 
   constructor(ms: number) {
     this.#ms = ms;
@@ -61,21 +61,21 @@ export class HangWatch {
    */
   hangs(what: unknown): boolean {
     const nowMs = performance.now();
-    const sinceMs = Math.min(LOOK_MS, nowMs - this.#lookedAtMs) * shareOfCores();
+    const sinceMs = Math.min(SAMPLE_MS, nowMs - this.#checkedAtMs) * shareOfCores();
     this.#forMs = what === this.#what ? this.#forMs + sinceMs : 0;
     this.#what = what;
-    this.#lookedAtMs = nowMs;
+    this.#checkedAtMs = nowMs;
     return what !== undefined && this.#forMs > this.#ms;
   }
 }
 
 /** Estimates the fraction of time for which a runnable thread currently gets a core. */
 function shareOfCores(): number {
-  return Math.max(SHARE_LEAST, Math.min(1, availableParallelism() / wantToRun()));
+  return Math.max(SHARE_MIN, Math.min(1, availableParallelism() / runnableThreads()));
 }
 
 /** Returns the number of runnable threads on the machine. */
-function wantToRun(): number {
+function runnableThreads(): number {
   try {
     // Linux reports the current number, here 2: `0.20 0.18 0.12 2/264 11206`.
     return Number(/ (\d+)\//.exec(readFileSync('/proc/loadavg', 'latin1'))?.[1]) || 1;

@@ -6,45 +6,45 @@
  */
 import { inspect } from 'node:util';
 import { setTimeout } from '../real-time.ts';
-import { Patience } from './patience.ts';
+import { LoadAwareDeadline } from './patience.ts';
 
 /** The default timeout. It is longer than any wait of a test on an idle machine. */
-const LATEST_MS = 30_000;
-const LOOK_MS = 1;
+const TIMEOUT_MS = 30_000;
+const POLL_MS = 1;
 
 /**
  * Settles like `promise` if that settles within `ms` milliseconds (longer on a busy machine). Otherwise it
  * rejects with an error that names `what`. The awaited work is not cancelled.
  */
 export async function within<T>(ms: number, what: string, promise: PromiseLike<T>): Promise<T> {
-  let patience: Patience | undefined;
+  let timer: LoadAwareDeadline | undefined;
   // Made before the wait, so that its stack shows the caller.
   const late = new Error(`not within ${ms} ms: ${what}`);
   const deadline = new Promise<never>((_resolve, reject) => {
-    patience = new Patience(ms, () => reject(late));
+    timer = new LoadAwareDeadline(ms, () => reject(late));
   });
   try {
     return await Promise.race([promise, deadline]);
   } finally {
-    patience?.end();
+    timer?.end();
   }
 }
 
 /** Polls `holds()` until it returns true. Rejects on timeout, like within(). */
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
   let isLate = false;
-  const look = async (): Promise<void> => {
-    while (!isLate && !(await holds())) await rest(LOOK_MS);
+  const poll = async (): Promise<void> => {
+    while (!isLate && !(await holds())) await sleep(POLL_MS);
   };
   try {
-    await within(LATEST_MS, what, look());
+    await within(TIMEOUT_MS, what, poll());
   } finally {
     isLate = true;
   }
 }
 
 /** Sleeps, so that other threads and timers can run. A test that needs a result should wait for that. */
-export function rest(ms: number): Promise<void> {
+export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
@@ -60,6 +60,6 @@ export async function forLongEnough<T>(
   for (let time = seconds; ; time *= 2) {
     const result = await run(time);
     if (isEnough(result)) return result;
-    if (time * 1000 >= LATEST_MS) throw new Error(`too little in ${time} s: ${inspect(result)}`);
+    if (time * 1000 >= TIMEOUT_MS) throw new Error(`too little in ${time} s: ${inspect(result)}`);
   }
 }

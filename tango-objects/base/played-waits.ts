@@ -2,13 +2,13 @@
  * Keeps a view playing the log while calls in this thread wait for apply() to wake them. Views normally
  * advance only on reads, and a waiting thread may not be reading.
  */
-import { apart } from '../../shared-memory/real-time.ts';
+import { inRootContext } from '../../shared-memory/real-time.ts';
 
-/** Plays the log, and calls `look` each time the view has caught up. Resolves when `look` returns true. */
-export type PlayUntil = (look: () => true | undefined) => Promise<unknown>;
+/** Plays the log, and calls `check` each time the view has caught up. Resolves when `check` returns true. */
+export type PlayUntil = (check: () => true | undefined) => Promise<unknown>;
 
 /** Base class for a collection of waiting calls. It runs one playback loop while any call waits. */
-export abstract class PlayedWaits {
+export abstract class PlaybackWaiters {
   readonly #playUntil: PlayUntil;
   #isPlaying = false;
 
@@ -16,7 +16,7 @@ export abstract class PlayedWaits {
     this.#playUntil = playUntil;
   }
 
-  protected abstract isWaitedFor(): boolean;
+  protected abstract hasWaiters(): boolean;
 
   /** Rejects all waiting calls, because playback has failed and nothing will wake them. */
   protected abstract fail(error: unknown): void;
@@ -26,7 +26,7 @@ export abstract class PlayedWaits {
     if (this.#isPlaying) return;
     this.#isPlaying = true;
     // Leave the first caller's async context, because the loop also serves later callers.
-    void apart(() => this.#play());
+    void inRootContext(() => this.#play());
   }
 
   async #play(): Promise<void> {
@@ -34,7 +34,7 @@ export abstract class PlayedWaits {
     await null;
     try {
       await this.#playUntil(() => {
-        this.#isPlaying = this.isWaitedFor();
+        this.#isPlaying = this.hasWaiters();
         return this.#isPlaying ? undefined : true;
       });
     } catch (error) {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isSame, throughLog } from './same-value.ts';
+import { isSame, roundTrip } from './same-value.ts';
 
 const same = suite('same-value');
 
@@ -71,7 +71,7 @@ same('agrees with util.isDeepStrictEqual, also for values with shared objects', 
   let equal = 0;
   fc.assert(
     fc.property(value, value, fc.boolean(), (one, other, isCopy) => {
-      const compared = isCopy ? reordered(throughLog(one)) : other;
+      const compared = isCopy ? reordered(roundTrip(one)) : other;
       const expected = deepEqual([one], [compared]);
       fc.pre(expected !== undefined);
       if (expected) equal++;
@@ -95,7 +95,7 @@ const graph: fc.Arbitrary<Node[]> = fc.array(
   { minLength: 4, maxLength: 4 },
 );
 
-function built(nodes: readonly Node[]): object[] {
+function buildGraph(nodes: readonly Node[]): object[] {
   const all = nodes.map(({ isSet, label }) => (isSet ? new Set<unknown>([label]) : { label }));
   for (const [i, one] of all.entries()) {
     const [first, second] = nodes[i].to.map((to) => all[to]);
@@ -106,7 +106,7 @@ function built(nodes: readonly Node[]): object[] {
 }
 
 /** Computes which nodes are equal. Starts with all pairs, and removes differing pairs until none is left. */
-function alike(nodes: readonly Node[]): boolean[][] {
+function equalPairs(nodes: readonly Node[]): boolean[][] {
   let pairs = nodes.map(() => nodes.map(() => true));
   for (;;) {
     const next = pairs.map((row, i) => row.map((_, j) => isAlike(nodes[i], nodes[j], pairs)));
@@ -128,7 +128,7 @@ same('treats cyclic values as equal if their structures are indistinguishable', 
   let equal = 0;
   fc.assert(
     fc.property(graph, (nodes) => {
-      const [expected, objects] = [alike(nodes), built(nodes)];
+      const [expected, objects] = [equalPairs(nodes), buildGraph(nodes)];
       for (const [i, one] of objects.entries()) {
         for (const [j, other] of objects.entries()) {
           if (i !== j && expected[i][j]) equal++;
@@ -142,9 +142,9 @@ same('treats cyclic values as equal if their structures are indistinguishable', 
 });
 
 /**
- * Builds a value in which each level refers to the next one four times. `looks` counts Object.keys() calls.
+ * Builds a value in which each level refers to the next one four times. `visits` counts Object.keys() calls.
  */
-function levels(count: number, innermost: unknown, looks: { count: number }): unknown {
+function nestedSharedValue(count: number, innermost: unknown, visits: { count: number }): unknown {
   let one = innermost;
   for (let i = 0; i < count; i++) {
     one = new Proxy(
@@ -157,7 +157,7 @@ function levels(count: number, innermost: unknown, looks: { count: number }): un
       ],
       {
         ownKeys(target) {
-          if (++looks.count > 10_000) throw new Error('the object is visited too often');
+          if (++visits.count > 10_000) throw new Error('the object is visited too often');
           return Reflect.ownKeys(target);
         },
       },
@@ -167,9 +167,9 @@ function levels(count: number, innermost: unknown, looks: { count: number }): un
 }
 
 same('compares a shared object once, however often it occurs', () => {
-  const looks = { count: 0 };
-  assert.ok(isSame(levels(90, 1, looks), levels(90, 1, looks)));
-  assert.not(isSame(levels(90, [1], looks), levels(90, [2], looks)));
+  const visits = { count: 0 };
+  assert.ok(isSame(nestedSharedValue(90, 1, visits), nestedSharedValue(90, 1, visits)));
+  assert.not(isSame(nestedSharedValue(90, [1], visits), nestedSharedValue(90, [2], visits)));
 });
 
 same.run();

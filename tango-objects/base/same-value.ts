@@ -7,11 +7,11 @@ import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';
 
 /** Compares two values like util.isDeepStrictEqual, except that 0 equals -0 at the top level. */
 export function isSame(one: unknown, other: unknown): boolean {
-  return sameAs(other)(one);
+  return matcherFor(other)(one);
 }
 
 /** Returns a function that compares its argument with `other`. Faster than repeated isSame() calls. */
-export function sameAs(other: unknown): (one: unknown) => boolean {
+export function matcherFor(other: unknown): (one: unknown) => boolean {
   const repeated = repeatedIn(other);
   return (one) => {
     if (one === other) return true;
@@ -26,7 +26,7 @@ export function sameAs(other: unknown): (one: unknown) => boolean {
  * Encodes and decodes a value, which gives a copy in this realm, exactly as the log would return it.
  * Returns undefined if the value cannot be encoded.
  */
-export function throughLog(value: unknown): unknown {
+export function roundTrip(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   try {
     const bytes = encodeValue([value], 'the value', Role.OPERATION, 1);
@@ -50,7 +50,7 @@ interface Pair {
 class Comparison {
   readonly #repeated: ReadonlySet<object>;
   /** The memoized pairs, keyed first by the repeated object in `other` and then by the object in `one`. */
-  readonly #known = new Map<object, Map<object, Pair>>();
+  readonly #memo = new Map<object, Map<object, Pair>>();
   /** The pairs in the order in which their comparisons started. */
   readonly #pairs: Pair[] = [];
 
@@ -61,7 +61,7 @@ class Comparison {
 
   isSame(one: unknown, other: unknown): boolean {
     if (!isObject(one) || !isObject(other)) return Object.is(one, other);
-    if (!this.#repeated.has(other)) return this.#hasSame(one, other);
+    if (!this.#repeated.has(other)) return this.#hasSameContent(one, other);
     const pair = this.#pairOf(one, other);
     if (pair.isSame !== undefined) {
       pair.isAssumed = true;
@@ -72,7 +72,7 @@ class Comparison {
     pair.isSame = true;
     pair.isAssumed = false;
     const next = this.#pairs.push(pair);
-    pair.isSame = this.#hasSame(one, other);
+    pair.isSame = this.#hasSameContent(one, other);
     if (!pair.isSame && pair.isAssumed) {
       for (const later of this.#pairs.splice(next)) later.isSame = undefined;
     }
@@ -80,14 +80,14 @@ class Comparison {
   }
 
   #pairOf(one: object, other: object): Pair {
-    let pairs = this.#known.get(other);
-    if (pairs === undefined) this.#known.set(other, (pairs = new Map()));
+    let pairs = this.#memo.get(other);
+    if (pairs === undefined) this.#memo.set(other, (pairs = new Map()));
     let pair = pairs.get(one);
     if (pair === undefined) pairs.set(one, (pair = { isSame: undefined, isAssumed: false }));
     return pair;
   }
 
-  #hasSame(one: object, other: object): boolean {
+  #hasSameContent(one: object, other: object): boolean {
     const found = classOf(one);
     if (found !== classOf(other)) return false;
     switch (found) {
@@ -117,19 +117,19 @@ class Comparison {
   /** Compares the entries of two maps, ignoring their order. */
   #hasSameEntries(one: Entries, other: Entries): boolean {
     if (one.size !== other.size) return false;
-    const left: (Entry | undefined)[] = [...other].filter(([key]) => isObject(key));
+    const unmatched: (Entry | undefined)[] = [...other].filter(([key]) => isObject(key));
     let next = 0;
     for (const [key, value] of one) {
       if (!isObject(key)) {
         if (other.has(key) && this.isSame(value, other.get(key))) continue;
         return false;
       }
-      const isIt = (entry: Entry | undefined): boolean =>
+      const matches = (entry: Entry | undefined): boolean =>
         entry !== undefined && this.isSame(key, entry[0]) && this.isSame(value, entry[1]);
       // Try the same position first, because the order usually matches.
-      const at = isIt(left[next]) ? next : left.findIndex(isIt);
+      const at = matches(unmatched[next]) ? next : unmatched.findIndex(matches);
       if (at < 0) return false;
-      left[at] = undefined;
+      unmatched[at] = undefined;
       next++;
     }
     return true;

@@ -16,7 +16,7 @@ export function frozenState(heads: readonly unknown[], elements: Iterable<unknow
 }
 
 /** Reads the slices that frozenState() wrote. Calls `take` for each element, then `end` with the heads. */
-export function restoringState<Element, Heads extends unknown[]>(
+export function stateRestorer<Element, Heads extends unknown[]>(
   type: string,
   headCount: Heads['length'],
   take: (element: Element) => void,
@@ -34,6 +34,6 @@ export function restoringState<Element, Heads extends unknown[]>(
 }
 
 /** A lazy Array.prototype.map for iterables. */
-export function* mapped<T, U>(all: Iterable<T>, convert: (one: T) => U): Iterable<U> {
+export function* mapLazily<T, U>(all: Iterable<T>, convert: (one: T) => U): Iterable<U> {
   for (const one of all) yield convert(one);
 }

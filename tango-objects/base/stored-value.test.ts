@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import type { Tango } from '../tango.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
-import { keep, ownCopyOf, shown } from './stored-value.ts';
+import { forReader, mutableCopyOf, toStored } from './stored-value.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
@@ -22,10 +22,10 @@ const week = (): Week => ({ days: [3, 9, 5] });
 
 values('deeply freezes and shares a value that can be frozen', () => {
   const value = { a: [{ b: 1 }], c: null };
-  const kept = keep(value);
-  assert.is(shown(kept), value);
+  const stored = toStored(value);
+  assert.is(forReader(stored), value);
   assert.ok([value, value.a, value.a[0]].every(Object.isFrozen));
-  const own = ownCopyOf(kept);
+  const own = mutableCopyOf(stored);
   own.a[0].b = 2;
   assert.equal([own.a[0].b, value.a[0].b], [2, 1]);
 });
@@ -40,8 +40,8 @@ values('copies a value that cannot be frozen, preserving cycles and shared refer
   };
   value.self = value;
   value.many = Array.from({ length: 50 }, (_, i) => ({ i, value }));
-  const kept = keep(value);
-  const [one, other] = [shown(kept), shown(kept)];
+  const stored = toStored(value);
+  const [one, other] = [forReader(stored), forReader(stored)];
   assert.ok(one !== value && one !== other && one.list !== list);
   assert.is(one.list, one.again);
   assert.ok((one.set as Set<unknown>).has(one.list));
@@ -51,9 +51,9 @@ values('copies a value that cannot be frozen, preserving cycles and shared refer
   assert.equal(other.at, new Date(1));
   const cycle: unknown[] = [];
   cycle.push([cycle]);
-  assert.is.not(shown(keep(cycle)), cycle);
+  assert.is.not(forReader(toStored(cycle)), cycle);
   const buffer = Buffer.from('abc');
-  const copy = shown(keep(buffer));
+  const copy = forReader(toStored(buffer));
   copy[0] = 0;
   assert.ok(Buffer.isBuffer(copy) && buffer[0] === 97);
 });

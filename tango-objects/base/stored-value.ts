@@ -7,9 +7,9 @@ import { types } from 'node:util';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 
 /** A value as a view stores it: deeply frozen, or wrapped in Held if it cannot be frozen. */
-export type Kept<T> = T | Held<T>;
+export type Stored<T> = T | Unfreezable<T>;
 
-class Held<T> {
+class Unfreezable<T> {
   readonly content: T;
 
   constructor(content: T) {
@@ -21,54 +21,54 @@ class Held<T> {
  * Freezes or wraps a value. Call it once, BEFORE the value enters the view. Nothing else may refer to the
  * value, which is true of a freshly decoded value.
  */
-export function keep<T>(value: T): Kept<T> {
+export function toStored<T>(value: T): Stored<T> {
   if (!isObject(value)) return value;
-  return tryFreeze(value, []) ? value : new Held(value);
+  return tryFreeze(value, []) ? value : new Unfreezable(value);
 }
 
 /** Returns what a reader receives: the frozen value itself, or a copy of a wrapped value. */
-export function shown<T>(kept: Kept<T>): T {
-  return kept instanceof Held ? copyOf(kept.content) : kept;
+export function forReader<T>(stored: Stored<T>): T {
+  return stored instanceof Unfreezable ? copyOf(stored.content) : stored;
 }
 
 /** Unwraps a stored value without copying it. For the view's own use, such as comparing and encoding. */
-export function contentOf<T>(kept: Kept<T>): T {
-  return kept instanceof Held ? kept.content : kept;
+export function contentOf<T>(stored: Stored<T>): T {
+  return stored instanceof Unfreezable ? stored.content : stored;
 }
 
 /** Returns a mutable deep copy, for a caller that has removed the value or is about to replace it. */
-export function ownCopyOf<T>(kept: Kept<T>): T {
-  return copyOf(contentOf(kept));
+export function mutableCopyOf<T>(stored: Stored<T>): T {
+  return copyOf(contentOf(stored));
 }
 
 /**
  * Prepares a value for a reader when the view stores it unwrapped, as it does with keys. The value is
  * frozen on its first read, or copied if it cannot be frozen.
  */
-export function guarded<T>(value: T): T {
-  return isObject(value) ? shown(keep(value)) : value;
+export function freezeOrCopy<T>(value: T): T {
+  return isObject(value) ? forReader(toStored(value)) : value;
 }
 
 /**
  * Deeply freezes a value and returns true, or returns false if it has a cycle or a non-plain object.
  * Children are frozen first, so a frozen object contains only frozen objects.
  *
- * @param above The ancestors of `value`, for detecting cycles.
+ * @param ancestors The ancestors of `value`, for detecting cycles.
  */
-function tryFreeze(value: object, above: object[]): boolean {
+function tryFreeze(value: object, ancestors: object[]): boolean {
   if (Object.isFrozen(value)) return true;
-  if (!isPlain(value) || above.includes(value)) return false;
-  above.push(value);
+  if (!isPlain(value) || ancestors.includes(value)) return false;
+  ancestors.push(value);
   for (const one of Object.values(value)) {
-    if (isObject(one) && !tryFreeze(one, above)) return false;
+    if (isObject(one) && !tryFreeze(one, ancestors)) return false;
   }
-  above.pop();
+  ancestors.pop();
   Object.freeze(value);
   return true;
 }
 
 function copyOf<T>(value: T): T {
-  return isObject(value) ? (copied(value, new Copies()) as T) : value;
+  return isObject(value) ? (deepCopy(value, new Copies()) as T) : value;
 }
 
 /** Maps originals to their copies, so that a deep copy preserves shared references and cycles. */
@@ -84,14 +84,14 @@ class Copies {
   }
 
   add(value: object, copy: object): void {
-    if (this.#first.length < FIRST_MAX) this.#first.push(value, copy);
+    if (this.#first.length < LINEAR_SEARCH_MAX) this.#first.push(value, copy);
     else (this.#others ??= new Map()).set(value, copy);
   }
 }
 
-const FIRST_MAX = 2 * 16;
+const LINEAR_SEARCH_MAX = 2 * 16;
 
-function copied(value: object, copies: Copies): object {
+function deepCopy(value: object, copies: Copies): object {
   if (value instanceof Date) return new Date(value.getTime());
   const known = copies.of(value);
   if (known !== undefined) return known;
@@ -100,16 +100,17 @@ function copied(value: object, copies: Copies): object {
     copies.add(value, copy);
     for (const name in copy) {
       const one = copy[name];
-      if (isObject(one)) copy[name] = copied(one, copies);
+      if (isObject(one)) copy[name] = deepCopy(one, copies);
     }
     return copy;
   }
-  const own = (one: unknown): unknown => (isObject(one) ? copied(one, copies) : one);
+  const copyChild = (one: unknown): unknown => (isObject(one) ? deepCopy(one, copies) : one);
   const copy = emptyCopyOf(value);
   copies.add(value, copy);
   if (value instanceof Map)
-    for (const [key, one] of value) (copy as Map<unknown, unknown>).set(own(key), own(one));
-  if (value instanceof Set) for (const one of value) (copy as Set<unknown>).add(own(one));
+    for (const [key, one] of value)
+      (copy as Map<unknown, unknown>).set(copyChild(key), copyChild(one));
+  if (value instanceof Set) for (const one of value) (copy as Set<unknown>).add(copyChild(one));
   return copy;
 }
 

@@ -2,22 +2,22 @@
 
 import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
-import { Line } from '../../runtime/log/queue.ts';
+import { Queue } from '../../runtime/log/queue.ts';
 
 interface Waiter {
-  readonly come: () => void;
-  readonly refuse: (error: unknown) => void;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
 }
 
-/** A counting semaphore. stand() acquires a slot and leave() releases it. */
-export class WaitingLine {
-  readonly #waiting = new Line<Waiter>();
+/** A counting semaphore. acquire() acquires a slot and release() releases it. */
+export class WaitQueue {
+  readonly #waiting = new Queue<Waiter>();
   /** The number of slots in use. */
-  taken = 0;
-  readonly #places: number;
+  slotsInUse = 0;
+  readonly #slots: number;
 
-  constructor(places = 1) {
-    this.#places = places;
+  constructor(slots = 1) {
+    this.#slots = slots;
   }
 
   /** The number of waiting callers. */
@@ -26,37 +26,37 @@ export class WaitingLine {
   }
 
   /**
-   * Resolves when the caller has a slot, which it holds until leave(). If `signal` is aborted, removes the
+   * Resolves when the caller has a slot, which it holds until release(). If `signal` is aborted, removes the
    * caller from the queue and rejects with ERR_ABORTED.
    *
-   * @param isBack True for a caller that is retrying. It goes to the front of the queue.
+   * @param isRetry True for a caller that is retrying. It goes to the front of the queue.
    */
-  stand(signal: AbortSignal | undefined, isBack = false): Promise<void> {
-    if (this.taken < this.#places) {
-      this.taken++;
+  acquire(signal: AbortSignal | undefined, isRetry = false): Promise<void> {
+    if (this.slotsInUse < this.#slots) {
+      this.slotsInUse++;
       return Promise.resolve();
     }
-    let forget = (): void => {};
-    const turn = new Promise<void>((come, refuse) => {
-      const waiter = { come, refuse };
-      const place = isBack ? this.#waiting.addFirst(waiter) : this.#waiting.add(waiter);
-      forget = whenAborted(signal, () => {
+    let unsubscribe = (): void => {};
+    const granted = new Promise<void>((resolve, reject) => {
+      const waiter = { resolve, reject };
+      const node = isRetry ? this.#waiting.addFirst(waiter) : this.#waiting.add(waiter);
+      unsubscribe = whenAborted(signal, () => {
         // If the caller is no longer queued, it has just been given a slot and checks the signal itself.
-        if (this.#waiting.delete(place)) refuse(abortedError(signal as AbortSignal));
+        if (this.#waiting.delete(node)) reject(abortedError(signal as AbortSignal));
       });
     });
-    return turn.finally(forget);
+    return granted.finally(unsubscribe);
   }
 
   /** Releases a slot, and hands it to the first waiting caller. */
-  leave(): void {
+  release(): void {
     const next = this.#waiting.take();
-    if (next === undefined) this.taken--;
-    else next.come();
+    if (next === undefined) this.slotsInUse--;
+    else next.resolve();
   }
 
   /** Rejects all waiting callers with `error`. */
-  refuseAll(error: unknown): void {
-    for (const { refuse } of this.#waiting.takeAll()) refuse(error);
+  rejectAll(error: unknown): void {
+    for (const { reject } of this.#waiting.takeAll()) reject(error);
   }
 }

@@ -18,7 +18,7 @@ const step = fc.tuple(
   fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),
 ) as fc.Arbitrary<Step>;
 
-class Both {
+class TreeAndModel {
   tree: CountedTree<number>;
   plain: number[];
   #next = 1000;
@@ -67,7 +67,7 @@ counted('matches an array under random operations, and a fork does not affect th
   fc.assert(
     fc.property(fc.nat(60), fc.constantFrom(4, 5, 8), fc.array(step), (length, width, steps) => {
       const elements = Array.from({ length }, (_, i) => i);
-      const both = new Both(new CountedTree(elements, width), elements.slice());
+      const both = new TreeAndModel(new CountedTree(elements, width), elements.slice());
       const below: [CountedTree<number>, number[]][] = [];
       for (const one of steps) {
         if (one[0] === 'fork') {
@@ -80,7 +80,7 @@ counted('matches an array under random operations, and a fork does not affect th
         } else both.make(one);
         both.check();
       }
-      for (const [tree, plain] of below) new Both(tree, plain).check();
+      for (const [tree, plain] of below) new TreeAndModel(tree, plain).check();
     }),
     { numRuns: 300 },
   );
@@ -107,8 +107,8 @@ counted('does not retain replaced elements across repeated forks', () => {
     tree = tree.fork();
     for (let i = 0; i < 500; i++) tree.set((i * 7919 + fork * 104_729) % count, { number: -i });
   }
-  const kept = heapBytes() - before;
-  assert.ok(kept < 4 * 1024 * 1024, `${kept} bytes`);
+  const retained = heapBytes() - before;
+  assert.ok(retained < 4 * 1024 * 1024, `${retained} bytes`);
   assert.is(tree.length, count);
 });
 

@@ -74,13 +74,13 @@ export class CountedTree<T> {
   }
 
   set(index: number, element: T): void {
-    let node = this.#own(this.#root);
+    let node = this.#writable(this.#root);
     this.#root = node;
     let rest = index;
     while (node instanceof Branch) {
       let slot = 0;
       while (rest >= node.items[slot].size) rest -= node.items[slot++].size;
-      node = this.#ownItem(node, slot);
+      node = this.#writableChild(node, slot);
     }
     node.items[rest] = element;
   }
@@ -93,14 +93,14 @@ export class CountedTree<T> {
 
   /** Inserts an element. `index` must be in [0, length]. */
   insert(index: number, element: T): void {
-    this.#root = this.#own(this.#root);
+    this.#root = this.#writable(this.#root);
     const right = this.#insert(this.#root, index, element);
     if (right !== undefined) this.#root = new Branch(this.#owner, [this.#root, right]);
   }
 
   /** Removes an element and returns it. */
   delete(index: number): T {
-    this.#root = this.#own(this.#root);
+    this.#root = this.#writable(this.#root);
     const element = this.#delete(this.#root, index);
     while (this.#root instanceof Branch && this.#root.items.length <= 1) {
       this.#root = this.#root.items[0] ?? new Leaf<T>(this.#owner, []);
@@ -137,7 +137,7 @@ export class CountedTree<T> {
     let slot = 0;
     let rest = index;
     while (rest > node.items[slot].size) rest -= node.items[slot++].size;
-    const right = this.#insert(this.#ownItem(node, slot), rest, element);
+    const right = this.#insert(this.#writableChild(node, slot), rest, element);
     node.size++;
     if (right === undefined) return undefined;
     const isLast = slot + 1 === node.items.length;
@@ -160,14 +160,14 @@ export class CountedTree<T> {
     let slot = 0;
     let rest = index;
     while (rest >= node.items[slot].size) rest -= node.items[slot++].size;
-    const element = this.#delete(this.#ownItem(node, slot), rest);
+    const element = this.#delete(this.#writableChild(node, slot), rest);
     node.size--;
-    this.#mend(node, slot);
+    this.#rebalance(node, slot);
     return element;
   }
 
   /** Removes an empty child, or merges a small child with a sibling if both fit in one node. */
-  #mend(branch: Branch<T>, slot: number): void {
+  #rebalance(branch: Branch<T>, slot: number): void {
     const { items } = branch;
     if (items[slot].size === 0) {
       items.splice(slot, 1);
@@ -177,19 +177,19 @@ export class CountedTree<T> {
     const left = slot === 0 ? 0 : slot - 1;
     const right = items[left + 1];
     if (items[left].items.length + right.items.length > this.#width) return;
-    const joined = this.#ownItem(branch, left);
+    const joined = this.#writableChild(branch, left);
     (joined.items as unknown[]).push(...right.items);
     if (joined instanceof Branch) joined.size += right.size;
     items.splice(left + 1, 1);
   }
 
-  #ownItem(branch: Branch<T>, slot: number): Node<T> {
-    const own = this.#own(branch.items[slot]);
+  #writableChild(branch: Branch<T>, slot: number): Node<T> {
+    const own = this.#writable(branch.items[slot]);
     branch.items[slot] = own;
     return own;
   }
 
-  #own(node: Node<T>): Node<T> {
+  #writable(node: Node<T>): Node<T> {
     if (node.owner === this.#owner) return node;
     return node instanceof Leaf
       ? new Leaf(this.#owner, node.items.slice())

@@ -3,13 +3,13 @@
  * the chunks as they were when it was created. Cursors are not tracked and need not be closed: an abandoned
  * cursor only causes one copy of each chunk that is modified later.
  */
-import { type Cursor, dueInRow, NEVER } from '../map/versioned-entries.ts';
+import { type Cursor, countConsecutiveDue, NEVER } from '../map/versioned-entries.ts';
 
 const CHUNK_BITS = 9;
-const CHUNK = 2 ** CHUNK_BITS;
-const IN_CHUNK = CHUNK - 1;
+const CHUNK_SIZE = 2 ** CHUNK_BITS;
+const OFFSET_MASK = CHUNK_SIZE - 1;
 /** The number of array slots per entry in a chunk: key, value and version. */
-const WORDS = 3;
+const SLOTS_PER_ENTRY = 3;
 /** The key that marks a deleted entry. */
 export const HOLE: unknown = Symbol('hole');
 
@@ -36,26 +36,26 @@ export class EntryChunks<K, V> {
   }
 
   key(entry: number): K {
-    return this.#items[entry >> CHUNK_BITS][WORDS * (entry & IN_CHUNK)] as K;
+    return this.#items[entry >> CHUNK_BITS][SLOTS_PER_ENTRY * (entry & OFFSET_MASK)] as K;
   }
 
   value(entry: number): V {
-    return this.#items[entry >> CHUNK_BITS][WORDS * (entry & IN_CHUNK) + 1] as V;
+    return this.#items[entry >> CHUNK_BITS][SLOTS_PER_ENTRY * (entry & OFFSET_MASK) + 1] as V;
   }
 
   version(entry: number): number {
-    return this.#items[entry >> CHUNK_BITS][WORDS * (entry & IN_CHUNK) + 2] as number;
+    return this.#items[entry >> CHUNK_BITS][SLOTS_PER_ENTRY * (entry & OFFSET_MASK) + 2] as number;
   }
 
   deadline(entry: number): number {
     const deadlines = this.#deadlines[entry >> CHUNK_BITS];
-    return deadlines === undefined ? NEVER : deadlines[entry & IN_CHUNK];
+    return deadlines === undefined ? NEVER : deadlines[entry & OFFSET_MASK];
   }
 
   /** Returns the first entry in [from, end) that is not a hole, or `end` if there is none. */
   firstFrom(from: number, end: number): number {
     for (let entry = from; entry < end; entry++) {
-      if (this.#sizes[entry >> CHUNK_BITS] === 0) entry |= IN_CHUNK;
+      if (this.#sizes[entry >> CHUNK_BITS] === 0) entry |= OFFSET_MASK;
       else if (this.key(entry) !== HOLE) return entry;
     }
     return end;
@@ -68,27 +68,29 @@ export class EntryChunks<K, V> {
     const chunk = entry >> CHUNK_BITS;
     if (this.#copied[chunk] !== this.#cursors) this.#copy(chunk);
     const items = this.#items[chunk];
-    const fills = items.length === WORDS * IN_CHUNK && (entry & IN_CHUNK) === IN_CHUNK;
-    const at = WORDS * (entry & IN_CHUNK);
+    const becomesFull =
+      items.length === SLOTS_PER_ENTRY * OFFSET_MASK && (entry & OFFSET_MASK) === OFFSET_MASK;
+    const at = SLOTS_PER_ENTRY * (entry & OFFSET_MASK);
     if (key === HOLE) this.#sizes[chunk]--;
     else if (at === items.length || items[at] === HOLE) this.#sizes[chunk]++;
     items[at] = key;
     this.change(entry, value, version, deadline);
     // Copy a chunk that has just become full, to drop the spare capacity that the array gained as it grew.
-    if (fills) this.#items[chunk] = items.slice();
+    if (becomesFull) this.#items[chunk] = items.slice();
   }
 
   change(entry: number, value: V, version: number, deadline: number): void {
     const chunk = entry >> CHUNK_BITS;
     if (this.#copied[chunk] !== this.#cursors) this.#copy(chunk);
     const items = this.#items[chunk];
-    const at = WORDS * (entry & IN_CHUNK);
+    const at = SLOTS_PER_ENTRY * (entry & OFFSET_MASK);
     items[at + 1] = value;
     items[at + 2] = version;
     if (deadline === NEVER && this.#deadlines[chunk] === undefined) return;
-    if (items.length === WORDS) this.#latest[chunk] = deadline;
+    if (items.length === SLOTS_PER_ENTRY) this.#latest[chunk] = deadline;
     else if (deadline > this.#latest[chunk] && items[at] !== HOLE) this.#latest[chunk] = deadline;
-    (this.#deadlines[chunk] ??= new Array<number>(CHUNK).fill(NEVER))[entry & IN_CHUNK] = deadline;
+    (this.#deadlines[chunk] ??= new Array<number>(CHUNK_SIZE).fill(NEVER))[entry & OFFSET_MASK] =
+      deadline;
     if (deadline < this.#earliest[chunk]) this.#earliest[chunk] = deadline;
   }
 
@@ -100,7 +102,7 @@ export class EntryChunks<K, V> {
   /** Frees the chunks beyond `end`. There must be only holes from `end` on. */
   truncate(end: number): void {
     this.#copyLists();
-    const chunks = (end + IN_CHUNK) >> CHUNK_BITS;
+    const chunks = (end + OFFSET_MASK) >> CHUNK_BITS;
     for (const list of [this.#items, this.#deadlines, this.#earliest, this.#latest, this.#copied]) {
       list.length = chunks;
     }
@@ -114,9 +116,9 @@ export class EntryChunks<K, V> {
       const deadlines = this.#deadlines[chunk];
       if (deadlines === undefined || this.#earliest[chunk] > now) continue;
       let earliest = NEVER;
-      for (let i = 0; i < CHUNK; i++) {
+      for (let i = 0; i < CHUNK_SIZE; i++) {
         if (deadlines[i] < earliest) earliest = deadlines[i];
-        if (deadlines[i] <= now && keys.length < max) keys.push(this.key(chunk * CHUNK + i));
+        if (deadlines[i] <= now && keys.length < max) keys.push(this.key(chunk * CHUNK_SIZE + i));
       }
       this.#earliest[chunk] = earliest;
     }
@@ -207,16 +209,16 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
     const end = this.#end;
     for (let entry = this.#next; entry < end; entry++) {
       const deadlines = this.#deadlines[entry >> CHUNK_BITS];
-      const deadline = deadlines === undefined ? NEVER : deadlines[entry & IN_CHUNK];
+      const deadline = deadlines === undefined ? NEVER : deadlines[entry & OFFSET_MASK];
       if (deadlines !== undefined && deadline <= now) {
-        if (this.#latest[entry >> CHUNK_BITS] <= now) entry |= IN_CHUNK;
-        else entry += dueInRow(deadlines, (entry & IN_CHUNK) + 1, 1, now);
+        if (this.#latest[entry >> CHUNK_BITS] <= now) entry |= OFFSET_MASK;
+        else entry += countConsecutiveDue(deadlines, (entry & OFFSET_MASK) + 1, 1, now);
         continue;
       }
       const chunk = this.#items[entry >> CHUNK_BITS];
-      const at = WORDS * (entry & IN_CHUNK);
+      const at = SLOTS_PER_ENTRY * (entry & OFFSET_MASK);
       if (chunk[at] === HOLE) {
-        if (this.#sizes[entry >> CHUNK_BITS] === 0) entry |= IN_CHUNK;
+        if (this.#sizes[entry >> CHUNK_BITS] === 0) entry |= OFFSET_MASK;
         continue;
       }
       this.#chunk = chunk;

@@ -74,9 +74,9 @@ growing('does not retain deleted entries', () => {
     map.set(`key-${i}`, { number: i });
     if (i >= 100) map.delete(`key-${i - 100}`);
   }
-  const kept = heapBytes() - before;
+  const retained = heapBytes() - before;
   assert.is(map.size, 100);
-  assert.ok(kept < 4 * MIB, `${kept} bytes`);
+  assert.ok(retained < 4 * MIB, `${retained} bytes`);
 });
 
 function isSameInOrder<K, V>(one: Iterable<[K, V]>, other: Iterable<[K, V]>): boolean {

@@ -4,7 +4,7 @@
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
 /** Once the size falls below mapMax divided by this factor, all entries move back into the Map. */
-const SHRUNK = 8;
+const SHRINK_FACTOR = 8;
 
 /**
  * A map that grows without pauses. (A native Map of a million entries takes 80 ms to double.) The first
@@ -43,7 +43,7 @@ export class GrowingMap<K, V> implements Iterable<[K, V]> {
 
   delete(key: K): boolean {
     const isDeleted = this.#map.delete(key) || this.#table?.delete(key) === true;
-    if (this.#table !== undefined && this.size * SHRUNK < this.#mapMax) {
+    if (this.#table !== undefined && this.size * SHRINK_FACTOR < this.#mapMax) {
       for (const [one, value] of this.#table) this.#map.set(one, value);
       this.#table = undefined;
     }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
-import { allOf } from '../map/versioned-entries.ts';
+import { mapCursor } from '../map/versioned-entries.ts';
 import { HashTable, shardOf } from './hash-table.ts';
 
 const tables = suite('hash table');
@@ -109,7 +109,7 @@ tables(
   'skips long runs of holes, but not entries that a cursor sees or a rollback restores',
   () => {
     const table = new HashTable<number, number>();
-    const keys = () => allOf(table.cursor(Number), ({ key }) => key);
+    const keys = () => mapCursor(table.cursor(Number), ({ key }) => key);
     const all = [...Array(3000).keys()];
     for (const key of all) table.set(key, key, 0);
     const before = keys();

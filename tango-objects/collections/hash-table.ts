@@ -16,7 +16,7 @@ const SHARDS = 256;
 /** Compaction does not start until there are more holes than this. */
 const HOLES_MAX = 64;
 /** The number of entries that each insertion or deletion processes while compaction is in progress. */
-const COMPACTED_AT_ONCE = 4;
+const COMPACTION_STEP = 4;
 
 /**
  * Keys are primitives, compared as in a Map, and iterate in insertion order.
@@ -43,9 +43,9 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   /** The number of entries, including holes. */
   #end = 0;
   #size = 0;
-  /** Compaction progress: the entries below #from have moved below #to. Undefined if it is not running. */
-  #from: number | undefined;
-  #to = 0;
+  /** Compaction progress: the entries below #compactFrom have moved below #compactTo. Undefined if it is not running. */
+  #compactFrom: number | undefined;
+  #compactTo = 0;
 
   /** @param firstMax The number of keys to store in a single Map, which is fastest to read. */
   constructor(firstMax = 0) {
@@ -94,7 +94,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     const inShard = this.#shards?.[shardOf(key)].get(key);
     const entry = inShard ?? this.#first.get(key);
     if (entry === undefined) return this.#add(key, value, version, deadline);
-    this.undo?.push(this.#restorer(entry));
+    this.undo?.push(this.#undoStepFor(entry));
     this.#entries.change(entry, value, version, deadline);
     if (inShard === undefined) this.#firstValues.set(key, value);
   }
@@ -102,7 +102,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   delete(key: K): boolean {
     const entry = this.#find(key);
     if (entry === undefined) return false;
-    this.undo?.push(this.#restorer(entry));
+    this.undo?.push(this.#undoStepFor(entry));
     this.#remove(key, entry);
     this.#start = this.#entries.firstFrom(this.#start, this.#end);
     this.#compact();
@@ -132,13 +132,13 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     if (deadline !== NEVER) this.#firstMax = Math.min(this.#firstMax, EXPIRING_MAP_MAX);
     // Normalize -0 to 0, as a Map does.
     this.#entries.put(entry, (key === 0 ? 0 : key) as K, value, version, deadline);
-    this.#file(key, entry, value);
+    this.#register(key, entry, value);
     this.undo?.push(() => this.#remove(key, --this.#end));
     this.#compact();
   }
 
   /** Records the entry number of a key, in the first Map if that has capacity and otherwise in a shard. */
-  #file(key: K, entry: number, value: V): void {
+  #register(key: K, entry: number, value: V): void {
     const map = this.#first.size < this.#firstMax ? this.#first : this.#shardOf(key);
     map.set(key, entry);
     // Do not store undefined, so that a set uses no memory for values.
@@ -162,14 +162,14 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   }
 
   /** Returns an undo step that restores the entry to its current state. */
-  #restorer(entry: number): () => void {
+  #undoStepFor(entry: number): () => void {
     const entries = this.#entries;
     const key = entries.key(entry);
     const value = entries.value(entry);
     const version = entries.version(entry);
     const deadline = entries.deadline(entry);
     return () => {
-      if (entries.key(entry) === HOLE) this.#file(key, entry, value);
+      if (entries.key(entry) === HOLE) this.#register(key, entry, value);
       else if (this.#first.has(key)) this.#firstValues.set(key, value);
       entries.put(entry, key, value, version, deadline);
       this.#start = Math.min(this.#start, entry);
@@ -179,20 +179,20 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   /** Advances compaction by a few entries. A full pass removes all holes that existed when it started. */
   #compact(): void {
     if (this.undo !== undefined) return;
-    if (this.#from === undefined) {
+    if (this.#compactFrom === undefined) {
       if (this.#end - this.#size <= Math.max(HOLES_MAX, this.#size)) return;
-      this.#from = this.#start;
-      this.#to = 0;
+      this.#compactFrom = this.#start;
+      this.#compactTo = 0;
     }
-    for (let i = 0; i < COMPACTED_AT_ONCE; i++) {
-      if (this.#from === this.#end) {
-        this.#from = undefined;
-        this.#end = this.#to;
+    for (let i = 0; i < COMPACTION_STEP; i++) {
+      if (this.#compactFrom === this.#end) {
+        this.#compactFrom = undefined;
+        this.#end = this.#compactTo;
         this.#start = Math.min(this.#start, this.#end);
         return this.#entries.truncate(this.#end);
       }
-      const entry = this.#from++;
-      if (this.#entries.key(entry) !== HOLE) this.#move(entry, this.#to++);
+      const entry = this.#compactFrom++;
+      if (this.#entries.key(entry) !== HOLE) this.#move(entry, this.#compactTo++);
     }
   }
 
@@ -208,21 +208,23 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   }
 }
 
-const PRIME = 0x01000193;
+const FNV_PRIME = 0x01000193;
 const GOLDEN_RATIO = 0.6180339887498949;
 /**
  * Numeric keys are reduced modulo this prime first. Otherwise a large key, such as a time in microseconds,
  * would leave the product with no fractional part.
  */
-const NUMBERS = 1_048_583;
+const NUMBER_MODULUS = 1_048_583;
 
 /** Returns the index of a key's shard. An uneven distribution only makes growth pauses longer. */
 export function shardOf(key: unknown): number {
   // Fibonacci hashing. It gives 0 for -0, NaN and the infinities.
-  if (typeof key === 'number') return (Math.abs(((key % NUMBERS) * GOLDEN_RATIO) % 1) * SHARDS) | 0;
+  if (typeof key === 'number')
+    return (Math.abs(((key % NUMBER_MODULUS) * GOLDEN_RATIO) % 1) * SHARDS) | 0;
   const text = typeof key === 'string' ? key : String(key);
   let hash = text.length;
   // FNV-1a over every second character, starting from the last. Half of the text spreads keys well enough.
-  for (let i = text.length - 1; i >= 0; i -= 2) hash = Math.imul(hash ^ text.charCodeAt(i), PRIME);
+  for (let i = text.length - 1; i >= 0; i -= 2)
+    hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
   return (hash ^ (hash >>> 16)) & (SHARDS - 1);
 }

@@ -20,19 +20,19 @@ const ARRAY = 7;
  * Normalizes a key, so that equal keys have the same form: -0 becomes 0, a Buffer becomes a Uint8Array, and
  * objects are copied. Throws ERR_INVALID_ARGUMENT if the key's type cannot be ordered.
  */
-export function orderedKey<K>(key: K): K {
+export function normalizeKey<K>(key: K): K {
   // Most keys are strings.
-  return typeof key === 'string' ? key : (ordered(key, { depth: 0, elements: 0 }) as K);
+  return typeof key === 'string' ? key : (normalize(key, { depth: 0, elements: 0 }) as K);
 }
 
 /** Tracks the nesting depth and the size while a key is traversed. */
-interface Place {
+interface Traversal {
   depth: number;
   /** The elements of all arrays so far. An array that is repeated or contains itself counts each time. */
   elements: number;
 }
 
-function ordered(key: unknown, place: Place): unknown {
+function normalize(key: unknown, traversal: Traversal): unknown {
   switch (typeof key) {
     case 'number':
       return key === 0 ? 0 : key;
@@ -44,26 +44,26 @@ function ordered(key: unknown, place: Place): unknown {
       if (key === null) return key;
       if (types.isDate(key)) return new Date(key.getTime());
       if (types.isUint8Array(key)) return Uint8Array.from(key);
-      if (Array.isArray(key)) return orderedArray(key, place);
+      if (Array.isArray(key)) return normalizeArray(key, traversal);
   }
   throw invalid('key', key, EXPECTED);
 }
 
-function orderedArray(key: readonly unknown[], place: Place): unknown[] {
-  if (++place.depth > DEPTH_MAX) throw invalid('key', key, `nested at most ${DEPTH_MAX} deep`);
-  place.elements += key.length;
+function normalizeArray(key: readonly unknown[], traversal: Traversal): unknown[] {
+  if (++traversal.depth > DEPTH_MAX) throw invalid('key', key, `nested at most ${DEPTH_MAX} deep`);
+  traversal.elements += key.length;
   // Each element needs at least one byte when it is encoded.
-  if (place.elements > KEY_BYTES_MAX) {
+  if (traversal.elements > KEY_BYTES_MAX) {
     throw invalid('key', key, `of at most ${KEY_BYTES_MAX} bytes`);
   }
-  const all = Array.from(key, (one) => ordered(one, place));
-  place.depth--;
+  const all = Array.from(key, (one) => normalize(one, traversal));
+  traversal.depth--;
   return all;
 }
 
 const EXPECTED = 'null, a boolean, number, bigint, string, Uint8Array, Date or an array of these';
 
-/** Compares two keys that orderedKey() has normalized. Returns a negative number, 0 or a positive number. */
+/** Compares two keys that normalizeKey() has normalized. Returns a negative number, 0 or a positive number. */
 export function compareKeys(one: unknown, other: unknown): number {
   // Most keys are strings. They compare by UTF-16 code unit, as everywhere in JavaScript.
   if (typeof one === 'string' && typeof other === 'string') {

@@ -12,8 +12,8 @@ const ENCODED = '\0';
 
 /** Returns the KeyId of a key. Objects, and strings that start with the prefix, are encoded. */
 export function keyIdOf(key: unknown): KeyId {
-  const isOther = typeof key === 'string' ? key.charCodeAt(0) === 0 : typeof key === 'object';
-  return isOther && key !== null ? ENCODED + encodeKey(key) : key;
+  const needsEncoding = typeof key === 'string' ? key.charCodeAt(0) === 0 : typeof key === 'object';
+  return needsEncoding && key !== null ? ENCODED + encodeKey(key) : key;
 }
 
 function isEncoded(id: KeyId): boolean {
@@ -67,13 +67,13 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
     // Fast path: ordinary strings and numbers are their own IDs.
     const isId = typeof key === 'string' ? key.charCodeAt(0) !== 0 : typeof key === 'number';
     const id = isId ? key : keyIdOf(key);
-    if (id !== key && isEncoded(id)) this.#keepKey(id, key);
+    if (id !== key && isEncoded(id)) this.#rememberKey(id, key);
     this.#entries.set(id, value, version, deadline);
   }
 
   delete(key: K): boolean {
     const id = keyIdOf(key);
-    if (this.#keys !== undefined) this.#dropKey(this.#keys, id);
+    if (this.#keys !== undefined) this.#forgetKey(this.#keys, id);
     return this.#entries.delete(id);
   }
 
@@ -107,23 +107,23 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
     return this.#entries.cursor((id) => this.#keyOf(id));
   }
 
-  fresh(): KeyedMap<K, V> {
+  createEmpty(): KeyedMap<K, V> {
     return new KeyedMap();
   }
 
-  become(other: KeyedMap<K, V>): void {
+  adopt(other: KeyedMap<K, V>): void {
     this.#entries = other.#entries;
     this.#keys = other.#keys;
   }
 
-  #keepKey(id: KeyId, key: K): void {
+  #rememberKey(id: KeyId, key: K): void {
     const keys = (this.#keys ??= new GrowingMap());
     if (keys.has(id)) return;
     keys.set(id, key);
     this.#entries.undo?.push(() => keys.delete(id));
   }
 
-  #dropKey(keys: GrowingMap<KeyId, K>, id: KeyId): void {
+  #forgetKey(keys: GrowingMap<KeyId, K>, id: KeyId): void {
     const key = keys.get(id);
     if (key === undefined) return;
     keys.delete(id);

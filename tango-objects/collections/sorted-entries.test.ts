@@ -3,9 +3,9 @@ import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeKey } from '../../runtime/objects/values/object-key.ts';
-import { allOf } from '../map/versioned-entries.ts';
+import { mapCursor } from '../map/versioned-entries.ts';
 import { codeOf } from '../testing/support/opened-logs.ts';
-import { compareKeys, orderedKey } from './key-order.ts';
+import { compareKeys, normalizeKey } from './key-order.ts';
 import { SortedEntries } from './sorted-entries.ts';
 
 const sorted = suite('sorted entries');
@@ -36,12 +36,12 @@ const { key: keys } = fc.letrec((tie) => ({
 }));
 
 sorted('keys are totally ordered, and are equal exactly if their encodings are equal', () => {
-  const triple = fc.tuple(keys, keys, keys).map((three) => three.map(orderedKey));
+  const triple = fc.tuple(keys, keys, keys).map((three) => three.map(normalizeKey));
   fc.assert(
     fc.property(triple, ([a, b, c]) => {
       const order = Math.sign(compareKeys(a, b));
       assert.is(order + Math.sign(compareKeys(b, a)), 0, 'either way round');
-      assert.is(compareKeys(a, orderedKey(a)), 0);
+      assert.is(compareKeys(a, normalizeKey(a)), 0);
       assert.is(order === 0, encodeKey(a) === encodeKey(b), 'equal, and in conflict');
       if (order <= 0 && compareKeys(b, c) <= 0) assert.ok(compareKeys(a, c) <= 0, 'transitive');
     }),
@@ -84,7 +84,7 @@ sorted('orders keys by type, then by value', () => {
     [1, 'a'],
     ['a'],
     [[]],
-  ].map(orderedKey);
+  ].map(normalizeKey);
   for (let i = 0; i < inOrder.length; i++) {
     for (let j = 0; j < inOrder.length; j++) {
       assert.is(Math.sign(compareKeys(inOrder[i], inOrder[j])), Math.sign(i - j), `${i}, ${j}`);
@@ -108,29 +108,29 @@ sorted('rejects keys that cannot be ordered', async () => {
     [, 1],
     cyclic,
   ]) {
-    assert.is(await codeOf(() => orderedKey(key)), 'ERR_INVALID_ARGUMENT');
+    assert.is(await codeOf(() => normalizeKey(key)), 'ERR_INVALID_ARGUMENT');
   }
 });
 
 sorted('limits a key to 100 levels and 65,536 elements', async () => {
   let key: unknown[] = [];
   for (let i = 1; i < 100; i++) key = [key];
-  assert.equal(orderedKey(key), key);
-  assert.throws(() => orderedKey([key]), /^key must be nested at most 100 deep/);
+  assert.equal(normalizeKey(key), key);
+  assert.throws(() => normalizeKey([key]), /^key must be nested at most 100 deep/);
   let many: unknown[] = [1, 1];
   for (let i = 0; i < 60; i++) many = [many, many];
-  assert.throws(() => orderedKey(many), /^key must be of at most 65536 bytes/);
+  assert.throws(() => normalizeKey(many), /^key must be of at most 65536 bytes/);
 });
 
 sorted('a key shares nothing with the caller', () => {
   const inner = [1];
   const bytes = Buffer.of(1);
-  const key = orderedKey([inner, inner, bytes]);
+  const key = normalizeKey([inner, inner, bytes]);
   inner.push(2);
   bytes[0] = 9;
   assert.equal(key, [[1], [1], Uint8Array.of(1)]);
-  assert.is(encodeKey(key), encodeKey(orderedKey([[1], [1], Uint8Array.of(1)])));
-  assert.ok(Object.is(orderedKey(-0), 0));
+  assert.is(encodeKey(key), encodeKey(normalizeKey([[1], [1], Uint8Array.of(1)])));
+  assert.ok(Object.is(normalizeKey(-0), 0));
 });
 
 sorted('sets, finds and deletes keys of every type', () => {
@@ -138,12 +138,12 @@ sorted('sets, finds and deletes keys of every type', () => {
     fc.property(fc.array(keys, { maxLength: 80 }), (some) => {
       const entries = new SortedEntries<unknown, number>();
       const plain = new Map<string, unknown>();
-      for (const key of some.map(orderedKey)) {
+      for (const key of some.map(normalizeKey)) {
         plain.set(encodeKey(key), key);
         entries.set(key, 1, 1);
       }
       const inOrder = [...plain.values()].sort(compareKeys);
-      assert.equal([...allOf(entries.cursor(), ({ key }) => key)], inOrder);
+      assert.equal([...mapCursor(entries.cursor(), ({ key }) => key)], inOrder);
       for (const key of inOrder) {
         assert.is(entries.rank(key), 0);
         assert.is(entries.delete(key), true);

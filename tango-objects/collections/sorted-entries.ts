@@ -1,6 +1,6 @@
 /** The entries of a sorted map or a sorted index, in a copy-on-write B+ tree with subtree counts. */
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
-import { WHOLE } from '../map/key-range.ts';
+import { FULL_RANGE } from '../map/key-range.ts';
 import { RangeCursor } from '../map/range-cursor.ts';
 import { NEVER, type VersionedEntries } from '../map/versioned-entries.ts';
 import { compareKeys } from './key-order.ts';
@@ -14,13 +14,13 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
   /** Marks the nodes that may be modified in place. Other nodes are shared with a cursor or a rollback. */
   #owner = {};
   #root = new SortedNode<K>(this.#owner, true);
-  /** The number of frozen() calls so far. tryOut() uses it to detect new snapshots. */
-  #freezes = 0;
+  /** The number of snapshot() calls so far. tryOut() uses it to detect new snapshots. */
+  #snapshotCount = 0;
   /** The leaf that the last #find() reached. */
   #leaf = this.#root;
 
   /**
-   * @param compare The order of keys. The default requires keys that orderedKey() has normalized.
+   * @param compare The order of keys. The default requires keys that normalizeKey() has normalized.
    * @param width The maximum number of rows in a node.
    */
   constructor(compare: (one: K, other: K) => number = compareKeys, width = WIDTH) {
@@ -42,14 +42,14 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
   }
 
   /** Returns the root of an immutable snapshot of the tree, in O(1). */
-  frozen(): SortedNode<K> {
+  snapshot(): SortedNode<K> {
     this.#owner = {};
-    this.#freezes++;
+    this.#snapshotCount++;
     return this.#root;
   }
 
   cursor(): RangeCursor<K, V> {
-    return new RangeCursor(this.frozen(), WHOLE);
+    return new RangeCursor(this.snapshot(), FULL_RANGE);
   }
 
   has(key: K): boolean {
@@ -76,7 +76,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     for (let node = this.#root, before = 0; ; ) {
       const row = this.#rowOf(node, key);
       if (node.isLeaf) return row < 0 ? undefined : before + row;
-      before += node.before(row);
+      before += node.countBefore(row);
       node = node.child(row);
     }
   }
@@ -88,7 +88,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
   }
 
   set(key: K, value: V, version: number, deadline = NEVER): void {
-    const root = this.#ownRoot();
+    const root = this.#writableRoot();
     this.#set(root, key, value, version, deadline);
     if (root.keys.length <= this.#width) return;
     this.#root = new SortedNode(this.#owner, false);
@@ -106,7 +106,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
   deleteRanks(from: number, to: number): void {
     if (from >= to) return;
     if (from === 0 && to === this.size) return this.clear();
-    this.#delete(this.#ownRoot(), from, to);
+    this.#delete(this.#writableRoot(), from, to);
     while (!this.#root.isLeaf && this.#root.keys.length === 1) this.#root = this.#root.child(0);
   }
 
@@ -120,21 +120,21 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
   tryOut(): Undo {
     const root = this.#root;
     const owner = this.#owner;
-    const freezes = this.#freezes;
+    const snapshotCount = this.#snapshotCount;
     this.#owner = {};
     return nestable(() => {
       this.#root = root;
       // A cursor created during speculation shares nodes with the old root too, so those must stay
       // immutable.
-      if (this.#freezes === freezes) this.#owner = owner;
+      if (this.#snapshotCount === snapshotCount) this.#owner = owner;
     });
   }
 
-  fresh(): SortedEntries<K, V> {
+  createEmpty(): SortedEntries<K, V> {
     return new SortedEntries(this.#compare, this.#width);
   }
 
-  become(other: SortedEntries<K, V>): void {
+  adopt(other: SortedEntries<K, V>): void {
     this.#root = other.#root;
     this.#leaf = other.#leaf;
     this.#owner = other.#owner;
@@ -164,7 +164,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     return isLeaf ? ~low : low - 1;
   }
 
-  #ownRoot(): SortedNode<K> {
+  #writableRoot(): SortedNode<K> {
     if (this.#root.owner !== this.#owner) this.#root = this.#root.copy(this.#owner);
     return this.#root;
   }
@@ -183,7 +183,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
       node.setDeadline(row, deadline);
       return false;
     }
-    const child = node.ownChild(row);
+    const child = node.writableChild(row);
     if (deadline < node.deadline(row)) node.setDeadline(row, deadline);
     if (!this.#set(child, key, value, version, deadline)) return false;
     node.numbers[row]++;
@@ -207,16 +207,16 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
       const last = Math.min(to, end) - start;
       node.numbers[row] -= last - first;
       if (node.numbers[row] === 0) node.remove(row--, 1);
-      else this.#delete(node.ownChild(row), first, last);
+      else this.#delete(node.writableChild(row), first, last);
     }
-    this.#mend(node, row - 1);
-    this.#mend(node, row - 2);
+    this.#mergeIfSmall(node, row - 1);
+    this.#mergeIfSmall(node, row - 2);
   }
 
   /** Merges a child with its right sibling if the result would be at most three quarters full. */
-  #mend(branch: SortedNode<K>, row: number): void {
+  #mergeIfSmall(branch: SortedNode<K>, row: number): void {
     if (row < 0 || row + 1 >= branch.keys.length) return;
     const rows = branch.child(row).keys.length + branch.child(row + 1).keys.length;
-    if (rows <= 0.75 * this.#width) branch.join(row);
+    if (rows <= 0.75 * this.#width) branch.merge(row);
   }
 }

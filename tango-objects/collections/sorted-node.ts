@@ -7,7 +7,7 @@
  *   branch     separator from the        child    number of entries in    lower bound for the
  *              previous child                     the child's subtree     subtree's deadlines
  */
-import { NEVER, TIMELESS } from '../map/versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES, NEVER } from '../map/versioned-entries.ts';
 
 export class SortedNode<K> {
   /** Identifies the tree that may modify the node in place. */
@@ -19,7 +19,7 @@ export class SortedNode<K> {
   /** Undefined if the deadline of every row is NEVER. */
   deadlines: number[] | undefined;
   /** An upper bound for the deadlines in this subtree. After that time, a cursor skips the whole subtree. */
-  latest = TIMELESS;
+  latest = BEFORE_ALL_DEADLINES;
 
   constructor(owner: object, isLeaf: boolean) {
     this.owner = owner;
@@ -28,7 +28,7 @@ export class SortedNode<K> {
 
   /** The number of entries in this subtree. */
   get size(): number {
-    return this.before(this.keys.length);
+    return this.countBefore(this.keys.length);
   }
 
   get earliest(): number {
@@ -36,7 +36,7 @@ export class SortedNode<K> {
   }
 
   /** Returns the number of entries that the rows before `row` cover. */
-  before(row: number): number {
+  countBefore(row: number): number {
     if (this.isLeaf) return row;
     let sum = 0;
     for (let i = 0; i < row; i++) sum += this.numbers[i];
@@ -48,7 +48,7 @@ export class SortedNode<K> {
   }
 
   /** Returns a child that this node's owner may modify. Copies the child first if it is shared. */
-  ownChild(row: number): SortedNode<K> {
+  writableChild(row: number): SortedNode<K> {
     const child = this.child(row);
     return child.owner === this.owner ? child : (this.values[row] = child.copy(this.owner));
   }
@@ -62,7 +62,7 @@ export class SortedNode<K> {
     (this.deadlines ??= this.keys.map(() => NEVER))[row] = deadline;
   }
 
-  insert(row: number, key: K, value: unknown, number: number, deadline: number): void {
+  insert(row: number, key: K, value: unknown, number, deadline: number): void {
     const { keys, values, numbers, deadlines } = this;
     for (let i = keys.length; i > row; i--) {
       keys[i] = keys[i - 1];
@@ -111,13 +111,13 @@ export class SortedNode<K> {
   split(row: number, at: number): void {
     const child = this.child(row);
     this.values[row] = child.copy(this.owner, 0, at);
-    this.numbers[row] = child.before(at);
+    this.numbers[row] = child.countBefore(at);
     this.insertChild(row + 1, child.copy(this.owner, at));
   }
 
   /** Merges a child with its right sibling. */
-  join(row: number): void {
-    const left = this.ownChild(row);
+  merge(row: number): void {
+    const left = this.writableChild(row);
     const right = this.child(row + 1);
     for (let i = 0; i < right.keys.length; i++) {
       // A branch's first key is not a valid separator, because lower keys may have been inserted since. Use
@@ -139,7 +139,7 @@ export class SortedNode<K> {
       if (test(this.keys[middle])) low = middle + 1;
       else high = middle;
     }
-    return this.isLeaf ? low : this.before(low - 1) + this.child(low - 1).countWhile(test);
+    return this.isLeaf ? low : this.countBefore(low - 1) + this.child(low - 1).countWhile(test);
   }
 
   /**

@@ -9,6 +9,6 @@ export const counterDescriptor = defineType<TangoCounter>({
   lines: {
     timeFields: [],
     lines: (counter) => [{ value: counter.value }],
-    fill: (counter) => importOnce((value) => counter.add(value as number)),
+    createImporter: (counter) => importOnce((value) => counter.add(value as number)),
   },
 });

@@ -17,14 +17,14 @@ export type LineSource = Iterable<Fields> | AsyncIterable<Fields>;
 export const EXPIRED = Symbol('expired');
 
 /** Receives the lines of one object during an import. */
-export interface NewObject {
+export interface ObjectImporter {
   /**
    * Imports one line. The result settles once the change is in the log, or is EXPIRED. Throws or rejects if
    * the line is invalid.
    *
    * @param nowMs The current time in milliseconds since 1970.
    */
-  take(fields: Fields, nowMs: number): unknown;
+  importLine(fields: Fields, nowMs: number): unknown;
   /** Called after the object's last line. */
   end?(): void;
 }
@@ -39,17 +39,20 @@ export interface ClassLines {
   /**
    * Returns the object's element count and its size in a checkpoint. Either is undefined if it is unknown.
    */
-  look(at: Snapshot, object: NamedObject): Promise<Record<'count' | 'bytes', number | undefined>>;
+  inspect(
+    at: Snapshot,
+    object: NamedObject,
+  ): Promise<Record<'count' | 'bytes', number | undefined>>;
   /** Returns the object's lines. An empty object has no lines. */
   read(at: ObjectSource, object: NamedObject): Promise<LineSource>;
   /** Creates an object, and returns the receiver of its lines. */
-  begin(tango: Tango, name: string): Promise<NewObject>;
+  beginImport(tango: Tango, name: string): Promise<ObjectImporter>;
 }
 
 /** Thrown for a line that cannot be imported. The message gives the reason. */
 export class LineError extends Error {}
 
-/** The line format of one built-in type: `lines` exports an object, and `fill` imports it. */
+/** The line format of one built-in type: `lines` exports an object, and `createImporter` imports it. */
 export interface ViewLines<O> {
   /** The options with which an import opens the object. */
   readonly options?: unknown;
@@ -58,42 +61,42 @@ export interface ViewLines<O> {
   /** Counts the exported elements. The default is the count that `tango.objects()` reports. */
   count?(object: O): number;
   lines(object: O): LineSource;
-  fill(object: O, tango: Tango): NewObject;
+  createImporter(object: O, tango: Tango): ObjectImporter;
   /** The class that an import opens, if it differs from the exported class. */
-  readonly filled?: ObjectType<O>;
+  readonly importType?: ObjectType<O>;
 }
 
-/** Throws LineError if a field in `needed` is missing, or if a field is in neither `needed` nor `others`. */
+/** Throws LineError if a field in `required` is missing, or if a field is in neither `required` nor `optional`. */
 export function checkFields(
   fields: Fields,
-  needed: readonly string[],
-  others: readonly string[] = [],
+  required: readonly string[],
+  optional: readonly string[] = [],
 ): void {
-  const known = [...needed, ...others];
-  const stranger = Object.keys(fields).find((name) => !known.includes(name));
-  if (stranger !== undefined) {
-    const near = nearestWord(stranger, known);
+  const known = [...required, ...optional];
+  const unknownField = Object.keys(fields).find((name) => !known.includes(name));
+  if (unknownField !== undefined) {
+    const near = nearestWord(unknownField, known);
     const hint =
       near === undefined ? `: the known fields are ${known.join(', ')}` : `: did you mean ${near}?`;
-    throw new LineError(`unknown field ${JSON.stringify(stranger)}${hint}`);
+    throw new LineError(`unknown field ${JSON.stringify(unknownField)}${hint}`);
   }
-  const missing = needed.find((name) => !Object.hasOwn(fields, name));
+  const missing = required.find((name) => !Object.hasOwn(fields, name));
   if (missing !== undefined) throw new LineError(`${JSON.stringify(missing)} is missing`);
 }
 
-/** Returns a field that must be a non-negative integer, or `otherwise` if it is absent. Throws LineError. */
-export function countOf(fields: Fields, name: string, otherwise?: number): number {
-  const value = fields[name] ?? otherwise;
+/** Returns a field that must be a non-negative integer, or `fallback` if it is absent. Throws LineError. */
+export function countOf(fields: Fields, name: string, fallback?: number): number {
+  const value = fields[name] ?? fallback;
   if (Number.isSafeInteger(value) && Number(value) >= 0) return value as number;
   throw new LineError(`${JSON.stringify(name)} must be a non-negative integer`);
 }
 
 /**
- * Returns a time field, or `otherwise` if it is absent. The time may be fractional, because delays may be.
+ * Returns a time field, or `fallback` if it is absent. The time may be fractional, because delays may be.
  * Throws LineError.
  */
-export function timeOf(fields: Fields, name: string, otherwise?: number): number {
-  const time = fields[name] ?? otherwise;
+export function timeOf(fields: Fields, name: string, fallback?: number): number {
+  const time = fields[name] ?? fallback;
   if (typeof time === 'number' && Number.isFinite(time)) return time;
   throw new LineError(`"${name}" must be a time in milliseconds since 1970`);
 }

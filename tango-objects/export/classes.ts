@@ -46,14 +46,17 @@ function builtInClass<O>(
       if (failure !== undefined) throw failure;
       return format.lines(object);
     },
-    async look(at, { name }) {
+    async inspect(at, { name }) {
       const { object, player } = await at.replayed(type, name);
       let bytes = 0;
       for (const piece of player.freeze().pieces) bytes += piece.length;
       return { count: (format.count ?? countElements)?.(object), bytes };
     },
-    async begin(tango, name) {
-      return format.fill(await tango.object(format.filled ?? type, name, format.options), tango);
+    async beginImport(tango, name) {
+      return format.createImporter(
+        await tango.object(format.importType ?? type, name, format.options),
+        tango,
+      );
     },
   };
 }

@@ -1,6 +1,6 @@
 /** Line formats that several built-in types share. Each line has the form `{ value }`. */
-import { mapped } from '../base/state-slices.ts';
-import { checkFields, LineError, type NewObject, type ViewLines } from './class-lines.ts';
+import { mapLazily } from '../base/state-slices.ts';
+import { checkFields, LineError, type ObjectImporter, type ViewLines } from './class-lines.ts';
 
 /** The format of a collection: one line per value, in iteration order. `add` imports one value. */
 export function valueLines<O extends Iterable<unknown>>(
@@ -8,13 +8,13 @@ export function valueLines<O extends Iterable<unknown>>(
 ): ViewLines<O> {
   return {
     timeFields: [],
-    lines: (object) => mapped(object, (value) => ({ value })),
-    fill: (object) => importEach((value) => add(object, value)),
+    lines: (object) => mapLazily(object, (value) => ({ value })),
+    createImporter: (object) => importEach((value) => add(object, value)),
   };
 }
 
 /** Imports an object that holds a single value. A second line for the object throws LineError. */
-export function importOnce(set: (value: unknown) => Promise<unknown>): NewObject {
+export function importOnce(set: (value: unknown) => Promise<unknown>): ObjectImporter {
   let isSet = false;
   return importEach((value) => {
     if (isSet) throw new LineError('the object already has a value');
@@ -28,9 +28,9 @@ export async function rejectDuplicate(isNew: Promise<boolean>, message: string):
   if (!(await isNew)) throw new LineError(message);
 }
 
-function importEach(add: (value: unknown) => Promise<unknown>): NewObject {
+function importEach(add: (value: unknown) => Promise<unknown>): ObjectImporter {
   return {
-    take(fields) {
+    importLine(fields) {
       checkFields(fields, ['value']);
       return add(fields.value);
     },

@@ -4,7 +4,7 @@ import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { ObjectSource } from './class-lines.ts';
 import { classOfObject } from './classes.ts';
 import { type ExportedSizes, firstLine, lastLine } from './export-marks.ts';
-import { lineOf } from './json-lines.ts';
+import { formatLine } from './json-lines.ts';
 
 export interface ExportPlan {
   readonly source: ObjectSource;
@@ -15,30 +15,30 @@ export interface ExportPlan {
    * Called for each object that cannot be exported and is skipped. If omitted, such an object fails the
    * export.
    */
-  readonly leftOut?: (object: NamedObject, why: TangoError) => void;
+  readonly onSkipped?: (object: NamedObject, why: TangoError) => void;
 }
 
 /** Yields the header, the lines of each object, and the trailer. Each line ends with a line break. */
 export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
-  yield lineOf(firstLine(plan.sizes));
+  yield formatLine(firstLine(plan.sizes));
   let count = 0;
   for (const object of plan.objects) {
     const lines = await classOfObject(object)
       .read(plan.source, object)
       .catch((error: unknown) => {
         const isUnsupported = error instanceof TangoError && error.code === 'ERR_UNSUPPORTED';
-        if (!isUnsupported || plan.leftOut === undefined) throw error;
-        plan.leftOut(object, error);
+        if (!isUnsupported || plan.onSkipped === undefined) throw error;
+        plan.onSkipped(object, error);
       });
     if (lines === undefined) continue;
     const head = { object: object.name, class: object.type };
     let elements = 0;
     for await (const fields of lines) {
       elements++;
-      yield lineOf({ ...head, ...fields });
+      yield formatLine({ ...head, ...fields });
     }
-    if (elements === 0) yield lineOf(head);
+    if (elements === 0) yield formatLine(head);
     count += Math.max(1, elements);
   }
-  yield lineOf(lastLine(count));
+  yield formatLine(lastLine(count));
 }

@@ -2,20 +2,20 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ExportMarks, firstLine, isMark, lastLine } from './export-marks.ts';
-import { fieldsOf, lineOf } from './json-lines.ts';
+import { formatLine, parseLine } from './json-lines.ts';
 
 const marks = suite('export-marks');
 
 const SIZES = { entryBytesMax: 4096, storageUnits: 2, replicas: 2, backpointers: 4 };
-const FIRST = lineOf(firstLine({ ...SIZES, logBytes: 262_144 }));
-const [A, B, C] = ['a', 'b', 'c'].map((value) => lineOf({ object: 'm', class: 'list', value }));
-const LAST = lineOf(lastLine(3));
+const FIRST = formatLine(firstLine({ ...SIZES, logBytes: 262_144 }));
+const [A, B, C] = ['a', 'b', 'c'].map((value) => formatLine({ object: 'm', class: 'list', value }));
+const LAST = formatLine(lastLine(3));
 
 function notesOf(lines: readonly string[], isPartial = false): readonly string[] {
   const found = new ExportMarks();
   let count = 0;
-  for (const fields of lines.map(fieldsOf)) {
-    if (isMark(fields)) found.take(fields);
+  for (const fields of lines.map(parseLine)) {
+    if (isMark(fields)) found.read(fields);
     else count++;
   }
   return found.check(count, isPartial);
@@ -30,7 +30,7 @@ for (const [what, lines, notes] of [
   ['without its first line', [A, B, C, LAST], []],
   ['without a line', [FIRST, A, C, LAST], ["the file has only 2 of the export's 3 lines"]],
   ['with a line after its end', [FIRST, A, B, C, LAST, A], []],
-  ['concatenated', [FIRST, A, B, C, LAST, FIRST, A, lineOf(lastLine(1))], []],
+  ['concatenated', [FIRST, A, B, C, LAST, FIRST, A, formatLine(lastLine(1))], []],
   ['sorted', [FIRST, A, B, C, LAST].sort(), []],
 ] as const) {
   marks(`accepts an export: ${what}`, () => assert.equal(notesOf(lines), notes));

@@ -11,7 +11,7 @@ import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 /** The version of the export format. An import rejects a later version. */
 const FORMAT = 2;
 /** The old format whose exports have no last line. */
-const ENDLESS_FORMAT = 1;
+const FORMAT_WITHOUT_LAST_LINE = 1;
 /** The sizes that every first line written by tangolog has. */
 const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as const;
 
@@ -46,14 +46,14 @@ export function isMark(fields: Fields): boolean {
 export class ExportMarks {
   #begun = 0;
   #ended = 0;
-  #isEndless = false;
+  #hasOldFormat = false;
   /** The number of lines that the last lines declare in total. */
   #lines = 0;
   /** True if tangolog wrote the export, which is assumed if the first line has all the sizes. */
-  isOwn = false;
+  isFromTangolog = false;
 
   /** Reads a mark. Returns the store's sizes as options, if the line has them. Throws LineError. */
-  take({ tangolog: format, ...fields }: Fields): OpenOptions {
+  read({ tangolog: format, ...fields }: Fields): OpenOptions {
     if (!Number.isSafeInteger(format)) throw new LineError('"tangolog" must be a number');
     if (Number(format) > FORMAT) {
       const text = `a later version of tangolog has written these lines: tangolog=${format}`;
@@ -69,10 +69,10 @@ export class ExportMarks {
     checkFields(fields, [], ['logBytes', ...SIZES, 'hasLimit']);
     const { hasLimit, logBytes, ...sizes } = fields;
     if (hasLimit !== undefined && hasLimit !== true) throw new LineError('"hasLimit" must be true');
-    this.isOwn = SIZES.every((name) => name in fields);
-    if (Number(format) <= ENDLESS_FORMAT) this.#isEndless = true;
+    this.isFromTangolog = SIZES.every((name) => name in fields);
+    if (Number(format) <= FORMAT_WITHOUT_LAST_LINE) this.#hasOldFormat = true;
     else this.#begun++;
-    const isOldDefault = this.isOwn && logBytes === NOMINAL_LOG_BYTES && !hasLimit;
+    const isOldDefault = this.isFromTangolog && logBytes === NOMINAL_LOG_BYTES && !hasLimit;
     return (isOldDefault ? sizes : { ...sizes, logBytes }) as OpenOptions;
   }
 
@@ -89,7 +89,7 @@ export class ExportMarks {
       }
       notes.push(text);
     }
-    if (this.#isEndless) {
+    if (this.#hasOldFormat) {
       notes.push('this export is from an earlier version, so a missing end cannot be detected');
     }
     if (lines < this.#lines) {

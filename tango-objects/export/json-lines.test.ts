@@ -3,24 +3,24 @@ import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LineError } from './class-lines.ts';
-import { fieldsOf, lineOf } from './json-lines.ts';
+import { formatLine, parseLine } from './json-lines.ts';
 
 const jsonLines = suite('json-lines');
 
 jsonLines('a line preserves the order of its properties and ends with a line break', () => {
   const fields = { object: 'a "b"', value: [undefined], key: 1n };
-  const text = lineOf(fields);
+  const text = formatLine(fields);
   assert.is(text, '{"object":"a \\"b\\"","value":[{"$undefined":true}],"key":{"$bigint":"1"}}\n');
-  assert.equal(fieldsOf(text), fields);
+  assert.equal(parseLine(text), fields);
 });
 
 jsonLines('accepts large integers that are written with all their digits', () => {
   // The first two are the same double, as JavaScript prints it and as other languages print it.
   for (const digits of ['11438005034136277000', '11438005034136276992', '-9007199254740992']) {
-    assert.equal(fieldsOf(`{"n":${digits}}`), { n: Number(digits) });
+    assert.equal(parseLine(`{"n":${digits}}`), { n: Number(digits) });
   }
   const others = '{"a":"12345678901234567891","12345678901234567891":1}';
-  assert.is(fieldsOf(others).a, '12345678901234567891');
+  assert.is(parseLine(others).a, '12345678901234567891');
 });
 
 jsonLines('accepts decimals whose digits match a double', () => {
@@ -32,27 +32,27 @@ jsonLines('accepts decimals whose digits match a double', () => {
     '5e-324',
     '0e400',
   ]) {
-    assert.equal(fieldsOf(`{"n":${digits}}`), { n: Number(digits) });
+    assert.equal(parseLine(`{"n":${digits}}`), { n: Number(digits) });
   }
 });
 
 jsonLines('every double survives a round trip', () => {
-  const isSame = (n: number): boolean => Object.is(fieldsOf(lineOf({ n })).n, n);
+  const isSame = (n: number): boolean => Object.is(parseLine(formatLine({ n })).n, n);
   fc.assert(fc.property(fc.double(), isSame), { seed: 1, numRuns: 2000 });
 });
 
 jsonLines('accepts long strings, and strings that look like JSON', () => {
   const texts = ['x'.repeat(10_000_000), '"\\'.repeat(2_000_000), '\\', '{"a":1,"a":1e400}'];
   const fields = { ratio: 4 / 3, texts, same: [{ a: { a: 1 } }, { b: { a: 1 }, a: 2 }] };
-  assert.equal(fieldsOf(lineOf(fields)), fields);
+  assert.equal(parseLine(formatLine(fields)), fields);
 });
 
 jsonLines('accepts the deepest allowed value, and rejects deeper JSON', () => {
   let value = new Map<unknown, unknown>();
   for (let depth = 1; depth < 100; depth++) value = new Map([[value, value]]);
-  const text = lineOf({ value, again: value });
-  assert.is(lineOf(fieldsOf(text)), text);
-  assert.throws(() => fieldsOf(`{"a":${'['.repeat(5000)}${']'.repeat(5000)}}`), /deeper than 100/);
+  const text = formatLine({ value, again: value });
+  assert.is(formatLine(parseLine(text)), text);
+  assert.throws(() => parseLine(`{"a":${'['.repeat(5000)}${']'.repeat(5000)}}`), /deeper than 100/);
 });
 
 for (const [text, message] of [
@@ -78,7 +78,7 @@ for (const [text, message] of [
 ] as const) {
   jsonLines(`rejects ${text}`, () => {
     try {
-      fieldsOf(text);
+      parseLine(text);
     } catch (error) {
       assert.instance(error, LineError);
       return assert.ok((error as Error).message.startsWith(message), (error as Error).message);

@@ -8,9 +8,9 @@ import { checkLossless } from './json-losses.ts';
 import { fromJson, type Json, NotationError, toJson } from './json-notation.ts';
 
 /** Thrown for a line that is not valid JSON, which is typical of a truncated file. */
-export class NoJson extends LineError {}
+export class InvalidJsonError extends LineError {}
 
-export function lineOf(fields: Fields): string {
+export function formatLine(fields: Fields): string {
   const texts = Object.entries(fields).map(([name, value]) => {
     return `${JSON.stringify(name)}:${JSON.stringify(toJson(value))}`;
   });
@@ -18,22 +18,24 @@ export function lineOf(fields: Fields): string {
 }
 
 /** Parses a line. Throws LineError. */
-export function fieldsOf(text: string): Fields {
+export function parseLine(text: string): Fields {
   // A line that does not start with a brace, such as a bracket or a comment, gets the clearer error below.
   let json: Json | undefined;
   try {
     json = text.startsWith('{') ? JSON.parse(text) : undefined;
   } catch (error) {
-    throw new NoJson(`this is not JSON: ${(error as Error).message}`);
+    throw new InvalidJsonError(`this is not JSON: ${(error as Error).message}`);
   }
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
     throw new LineError(`a line must be an object, such as {"object":…}: ${show(text)}`);
   }
   checkLossless(text);
-  return Object.fromEntries(Object.entries(json).map(([name, one]) => [name, valueIn(name, one)]));
+  return Object.fromEntries(
+    Object.entries(json).map(([name, one]) => [name, decodeField(name, one)]),
+  );
 }
 
-function valueIn(name: string, json: Json): unknown {
+function decodeField(name: string, json: Json): unknown {
   try {
     return fromJson(json);
   } catch (error) {

@@ -14,7 +14,7 @@ export type Json = string | number | boolean | null | Json[] | { [name: string]:
 /** Thrown for invalid notation. The caller prefixes the message with the location. */
 export class NotationError extends Error {}
 
-const SIGN = '$';
+const TAG_PREFIX = '$';
 const HOLE = '$hole';
 const SHARED = '$shared';
 const SAME = '$same';
@@ -30,42 +30,43 @@ export function fromJson(json: Json): unknown {
 }
 
 /** Called with each new object before its contents are read, so that cyclic references can be resolved. */
-type Begun = <T extends object>(object: T) => T;
+type OnCreated = <T extends object>(object: T) => T;
 
 /** Writes and reads the payload of one `$` tag. */
 interface Notation {
   write(value: never, writer: Writer): Json;
-  read(json: Json, reader: Reader, begun: Begun): unknown;
+  read(json: Json, reader: Reader, onCreated: OnCreated): unknown;
 }
 
 const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
   undefined: {
     write: () => true,
     read(json) {
-      if (json !== true) throw wrong('undefined', 'true');
+      if (json !== true) throw invalidPayload('undefined', 'true');
     },
   },
   number: {
     write: (value: number) => (Object.is(value, -0) ? '-0' : String(value)),
     read(json) {
       if (['NaN', 'Infinity', '-Infinity', '-0'].includes(json as string)) return Number(json);
-      throw wrong('number', 'NaN, Infinity, -Infinity or -0, as a string');
+      throw invalidPayload('number', 'NaN, Infinity, -Infinity or -0, as a string');
     },
   },
   bigint: {
     write: (value: bigint) => String(value),
     read(json) {
       if (typeof json === 'string' && /^-?\d+$/.test(json)) return BigInt(json);
-      throw wrong('bigint', 'a string of digits');
+      throw invalidPayload('bigint', 'a string of digits');
     },
   },
   Map: {
     write: (value: Map<unknown, unknown>, writer) =>
       Array.from(value, ([key, one]) => [writer.write(key), writer.write(one)]),
-    read(json, reader, begun) {
-      const map = begun(new Map<unknown, unknown>());
+    read(json, reader, onCreated) {
+      const map = onCreated(new Map<unknown, unknown>());
       for (const pair of arrayOf(json, 'Map')) {
-        if (!Array.isArray(pair) || pair.length !== 2) throw wrong('Map', 'pairs of key and value');
+        if (!Array.isArray(pair) || pair.length !== 2)
+          throw invalidPayload('Map', 'pairs of key and value');
         const key = reader.read(pair[0]);
         if (map.has(key)) throw new NotationError(`$Map has the key ${show(key)} twice`);
         map.set(key, reader.read(pair[1]));
@@ -75,8 +76,8 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
   },
   Set: {
     write: (value: Set<unknown>, writer) => Array.from(value, (one) => writer.write(one)),
-    read(json, reader, begun) {
-      const set = begun(new Set());
+    read(json, reader, onCreated) {
+      const set = onCreated(new Set());
       for (const one of arrayOf(json, 'Set')) {
         const value = reader.read(one);
         if (set.has(value)) throw new NotationError(`$Set has the value ${show(value)} twice`);
@@ -87,19 +88,19 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
   },
   Date: {
     write: (value: Date) => (Number.isNaN(value.getTime()) ? null : value.toISOString()),
-    read: (json, _reader, begun) => begun(dateOf(json)),
+    read: (json, _reader, onCreated) => onCreated(dateOf(json)),
   },
   RegExp: {
     write: ({ source, flags }: RegExp) => [source, flags],
-    read(json, _reader, begun) {
+    read(json, _reader, onCreated) {
       const [source, flags = '', ...more] = arrayOf(json, 'RegExp');
       if (typeof source !== 'string' || typeof flags !== 'string' || more.length > 0) {
-        throw wrong('RegExp', 'two strings, the source and the flags');
+        throw invalidPayload('RegExp', 'two strings, the source and the flags');
       }
       try {
-        return begun(new RegExp(source, flags));
+        return onCreated(new RegExp(source, flags));
       } catch (error) {
-        throw wrong('RegExp', `a valid source and flags: ${(error as Error).message}`);
+        throw invalidPayload('RegExp', `a valid source and flags: ${(error as Error).message}`);
       }
     },
   },
@@ -124,7 +125,7 @@ class Writer {
   #special(name: string, value: unknown): Json {
     const notation = NOTATIONS[name];
     if (notation === undefined) return value as Json;
-    return { [SIGN + name]: notation.write(value as never, this) };
+    return { [TAG_PREFIX + name]: notation.write(value as never, this) };
   }
 
   #object(value: object): Json {
@@ -145,14 +146,14 @@ class Writer {
     const bytes = ArrayBuffer.isView(value)
       ? Buffer.from(value.buffer, value.byteOffset, value.byteLength)
       : Buffer.from(value as ArrayBuffer);
-    return { [SIGN + found]: bytes.toString('base64') };
+    return { [TAG_PREFIX + found]: bytes.toString('base64') };
   }
 
   #plain(value: object): Json {
     // Without a prototype, `__proto__` is an ordinary property name.
     const json: { [name: string]: Json } = Object.create(null);
     for (const [name, one] of Object.entries(value)) {
-      json[name.startsWith(SIGN) ? SIGN + name : name] = this.write(one);
+      json[name.startsWith(TAG_PREFIX) ? TAG_PREFIX + name : name] = this.write(one);
     }
     return json;
   }
@@ -172,30 +173,32 @@ class Writer {
 class Reader {
   readonly #shared = new Map<number, object>();
 
-  read(json: Json, begun: Begun = (object) => object): unknown {
+  read(json: Json, onCreated: OnCreated = (object) => object): unknown {
     if (typeof json !== 'object' || json === null) return json;
-    if (Array.isArray(json)) return this.#array(json, begun);
+    if (Array.isArray(json)) return this.#array(json, onCreated);
     const names = Object.keys(json);
-    const sign = names.find((name) => name.startsWith(SIGN) && !name.startsWith(SIGN + SIGN));
-    if (sign === undefined) return this.#plain(json, names, begun);
-    if (names.length === 1) return this.#special(sign, json[sign], begun);
+    const sign = names.find(
+      (name) => name.startsWith(TAG_PREFIX) && !name.startsWith(TAG_PREFIX + TAG_PREFIX),
+    );
+    if (sign === undefined) return this.#plain(json, names, onCreated);
+    if (names.length === 1) return this.#special(sign, json[sign], onCreated);
     const text = `a property that begins with $ is written with $$: ${JSON.stringify(sign)}`;
     throw new NotationError(text);
   }
 
-  #plain(json: { [name: string]: Json }, names: readonly string[], begun: Begun): object {
-    const object = begun({});
-    const how = { writable: true, enumerable: true, configurable: true };
+  #plain(json: { [name: string]: Json }, names: readonly string[], onCreated: OnCreated): object {
+    const object = onCreated({});
+    const attributes = { writable: true, enumerable: true, configurable: true };
     for (const name of names) {
-      const own = name.startsWith(SIGN) ? name.slice(1) : name;
+      const own = name.startsWith(TAG_PREFIX) ? name.slice(1) : name;
       // Assigning to `__proto__` would change the object's prototype.
-      Object.defineProperty(object, own, { ...how, value: this.read(json[name]) });
+      Object.defineProperty(object, own, { ...attributes, value: this.read(json[name]) });
     }
     return object;
   }
 
-  #array(json: readonly Json[], begun: Begun): unknown[] {
-    const array = begun<unknown[]>([]);
+  #array(json: readonly Json[], onCreated: OnCreated): unknown[] {
+    const array = onCreated<unknown[]>([]);
     for (const one of json) {
       const holes = holesOf(one);
       if (holes > 0) array.length += holes;
@@ -204,23 +207,25 @@ class Reader {
     return array;
   }
 
-  #special(sign: string, json: Json, begun: Begun): unknown {
+  #special(sign: string, json: Json, onCreated: OnCreated): unknown {
     const name = sign.slice(1);
     if (sign === SHARED) return this.#sharedOf(json);
     if (sign === SAME) {
       const known = this.#shared.get(json as number);
-      if (known === undefined) throw wrong(name, 'the number of a $shared before it');
+      if (known === undefined) throw invalidPayload(name, 'the number of a $shared before it');
       return known;
     }
     const notation = Object.hasOwn(NOTATIONS, name) ? NOTATIONS[name] : undefined;
-    return notation === undefined ? begun(binaryOf(name, json)) : notation.read(json, this, begun);
+    return notation === undefined
+      ? onCreated(binaryOf(name, json))
+      : notation.read(json, this, onCreated);
   }
 
   #sharedOf(json: Json): unknown {
     const [number, content, ...more] = arrayOf(json, 'shared');
     const isNew = typeof number === 'number' && !this.#shared.has(number);
     if (!isNew || content === undefined || more.length > 0) {
-      throw wrong('shared', 'a new number, and an object');
+      throw invalidPayload('shared', 'a new number, and an object');
     }
     return this.read(content, (object) => {
       this.#shared.set(number, object);
@@ -229,13 +234,13 @@ class Reader {
   }
 }
 
-function wrong(word: string, expected: string): NotationError {
-  return new NotationError(`$${word} must be ${expected}`);
+function invalidPayload(tag: string, expected: string): NotationError {
+  return new NotationError(`$${tag} must be ${expected}`);
 }
 
-function arrayOf(json: Json, word: string): readonly Json[] {
+function arrayOf(json: Json, tag: string): readonly Json[] {
   if (Array.isArray(json)) return json;
-  throw wrong(word, 'an array');
+  throw invalidPayload(tag, 'an array');
 }
 
 /** The longest run of array holes. The log would reject a longer run anyway, but only after allocating it. */
@@ -244,38 +249,39 @@ const HOLES_MAX = 1 << 20;
 /** Returns the number of array holes that `json` denotes, or 0 if it is an ordinary element. */
 function holesOf(json: Json): number {
   if (typeof json !== 'object' || json === null || !Object.hasOwn(json, HOLE)) return 0;
-  if (Object.keys(json).length > 1) throw wrong('hole', 'the only property of its object');
+  if (Object.keys(json).length > 1) throw invalidPayload('hole', 'the only property of its object');
   const holes = (json as { [HOLE]: Json })[HOLE];
   if (Number.isSafeInteger(holes) && Number(holes) > 0 && Number(holes) <= HOLES_MAX) {
     return holes as number;
   }
-  throw wrong('hole', `a number from 1 to ${HOLES_MAX}`);
+  throw invalidPayload('hole', `a number from 1 to ${HOLES_MAX}`);
 }
 
 function dateOf(json: Json): Date {
   if (json === null) return new Date(Number.NaN);
   const date = parseIsoTime(typeof json === 'string' ? json : '');
-  if (typeof date === 'string') throw wrong('Date', `${date}: ${show(json)}`);
+  if (typeof date === 'string') throw invalidPayload('Date', `${date}: ${show(json)}`);
   return date;
 }
 
-function binaryOf(word: string, json: Json): object {
-  if (!BYTES.has(word)) {
+function binaryOf(tag: string, json: Json): object {
+  if (!BYTES.has(tag)) {
     const text = `has no meaning: a property that begins with $ is written with $$`;
-    throw new NotationError(`$${word} ${text}`);
+    throw new NotationError(`$${tag} ${text}`);
   }
   const bytes = Buffer.from(String(json), 'base64');
-  if (typeof json !== 'string' || bytes.toString('base64') !== json) throw wrong(word, 'base64');
-  if (word === 'Buffer') return Buffer.from(bytes);
+  if (typeof json !== 'string' || bytes.toString('base64') !== json)
+    throw invalidPayload(tag, 'base64');
+  if (tag === 'Buffer') return Buffer.from(bytes);
   // Copy the bytes, because a Buffer may share its ArrayBuffer with other Buffers.
   const buffer = new Uint8Array(bytes).buffer;
-  if (word === 'ArrayBuffer') return buffer;
-  const Class = (globalThis as Record<string, unknown>)[word as ValueClass];
+  if (tag === 'ArrayBuffer') return buffer;
+  const Class = (globalThis as Record<string, unknown>)[tag as ValueClass];
   if (typeof Class !== 'function')
-    throw new NotationError(`$${word} requires a newer version of Node`);
+    throw new NotationError(`$${tag} requires a newer version of Node`);
   try {
     return Reflect.construct(Class, [buffer]);
   } catch {
-    throw wrong(word, `whole elements: bytes=${bytes.length}`);
+    throw invalidPayload(tag, `whole elements: bytes=${bytes.length}`);
   }
 }

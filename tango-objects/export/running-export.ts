@@ -3,43 +3,46 @@
  * export no longer needs the log, so a slow or abandoned reader cannot block writers.
  */
 import { invalid } from '../../common/arguments.ts';
-import { nextTurn } from '../../runtime/log/abort.ts';
+import { yieldToEventLoop } from '../../runtime/log/abort.ts';
 import { untilDurableOrRefused } from '../../runtime/log/durable-results.ts';
-import { isTurnOver } from '../../runtime/log/turns.ts';
+import { isSliceOver } from '../../runtime/log/turns.ts';
 import type { NewObject, ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
-import type { PastWorld } from '../../runtime/objects/history/history.ts';
-import { isLocks } from '../monitoring/object-info.ts';
+import type { HistoryContext } from '../../runtime/objects/history/history.ts';
+import { isLockTable } from '../monitoring/object-info.ts';
 import type { ObjectSource } from './class-lines.ts';
 import { classOfObject, isKnownClass } from './classes.ts';
 import { exportLines } from './export-lines.ts';
-import { checkPlaces } from './unknown-class.ts';
+import { checkExportable } from './unknown-class.ts';
 
 /** Yields the lines of the named objects, or of all objects if `names` is undefined. */
-export async function* runningExport(
-  world: PastWorld,
+export async function* exportOpenLog(
+  context: HistoryContext,
   names: ReadonlySet<string> | undefined,
 ): AsyncGenerator<string> {
-  await world.sync();
-  const copies = new Copies(world, { typeOf: (one) => classOfObject(one).type, hasValues: true });
-  const objects = await copies.follow((all) => chosen(all, names));
+  await context.sync();
+  const copies = new Copies(context, { typeOf: (one) => classOfObject(one).type, hasValues: true });
+  const objects = await copies.follow((all) => selectObjects(all, names));
   // Only a full or failed disk lets the export contain changes that are not durable.
-  await world.run(untilDurableOrRefused(world.client, world.playback.position));
-  const { memory } = world.client;
+  await context.run(untilDurableOrRefused(context.client, context.playback.position));
+  const { memory } = context.client;
   const sizes = { ...memory.sizes, logBytes: memory.usage.limit() };
   for await (const line of exportLines({ source: sourceOf(copies, objects), objects, sizes })) {
     yield line;
-    if (isTurnOver()) await nextTurn();
+    if (isSliceOver()) await yieldToEventLoop();
   }
 }
 
-function chosen(all: ListedObject[], names: ReadonlySet<string> | undefined): ListedObject[] {
-  const objects = all.filter((one) => !isLocks(one) && (names?.has(one.name) ?? true));
+function selectObjects(
+  all: ListedObject[],
+  names: ReadonlySet<string> | undefined,
+): ListedObject[] {
+  const objects = all.filter((one) => !isLockTable(one) && (names?.has(one.name) ?? true));
   const found = new Set(objects.map(({ name }) => name));
   for (const name of names ?? []) {
     if (!found.has(name)) throw invalid('objects', name, 'names of objects that exist');
   }
-  for (const object of objects) if (!isKnownClass(object.type)) checkPlaces(object);
+  for (const object of objects) if (!isKnownClass(object.type)) checkExportable(object);
   return objects;
 }
 

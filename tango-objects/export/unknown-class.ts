@@ -16,7 +16,7 @@ import {
   checkFields,
   type Fields,
   LineError,
-  type NewObject,
+  type ObjectImporter,
 } from './class-lines.ts';
 
 /** A multiple of 3, so that the concatenated base64 pieces are also the base64 of the whole state. */
@@ -36,7 +36,7 @@ abstract class OpaqueObject extends ReplicatedObject {
   }
 
   /** Replaces the state without a log entry, so only the next checkpoint stores it. */
-  become(state: Uint8Array): void {
+  replaceState(state: Uint8Array): void {
     this.#state = state;
   }
 
@@ -50,14 +50,14 @@ abstract class OpaqueObject extends ReplicatedObject {
 /** Returns the line format for objects of a class that only the application knows. */
 export function unknownClass(typeName: string): ClassLines {
   return {
-    async look(at, { name }) {
+    async inspect(at, { name }) {
       return { count: undefined, bytes: (await at.recorded(name)).length };
     },
     async read(at, object) {
-      checkPlaces(object);
+      checkExportable(object);
       return piecesOf(await at.recorded(object.name));
     },
-    begin: (tango, name) => begin(tango, typeName, name),
+    beginImport: (tango, name) => begin(tango, typeName, name),
   };
 }
 
@@ -65,7 +65,7 @@ export function unknownClass(typeName: string): ClassLines {
  * Throws ERR_UNSUPPORTED if the object's state refers to log positions, which are meaningless in another
  * log.
  */
-export function checkPlaces({ name, refers }: NamedObject): void {
+export function checkExportable({ name, refers }: NamedObject): void {
   if (!refers) return;
   const text = 'the object refers to log positions, so it cannot be exported to another log';
   throw new TangoError('ERR_UNSUPPORTED', `${text}: object=${show(name)}`, { object: name });
@@ -78,14 +78,14 @@ function* piecesOf(state: Uint8Array): Iterable<Fields> {
   }
 }
 
-async function begin(tango: Tango, typeName: string, name: string): Promise<NewObject> {
+async function begin(tango: Tango, typeName: string, name: string): Promise<ObjectImporter> {
   const Type = class extends OpaqueObject {
     static readonly typeName = typeName;
   } as ObjectType<OpaqueObject>;
   const object = await tango.object(Type, name);
   const pieces: Buffer[] = [];
   return {
-    take(fields) {
+    importLine(fields) {
       checkFields(fields, ['state']);
       const piece = Buffer.from(String(fields.state), 'base64');
       if (piece.toString('base64') !== fields.state) throw new LineError('"state" must be base64');
@@ -99,7 +99,7 @@ async function begin(tango: Tango, typeName: string, name: string): Promise<NewO
         restoring: () => ({ take: () => {}, end: () => {} }),
         apply: () => {},
       });
-      object.become(state);
+      object.replaceState(state);
     },
   };
 }

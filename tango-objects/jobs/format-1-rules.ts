@@ -3,8 +3,8 @@
  * faults that the operations of format 2 correct. This file shares no rule with job-rules.ts, and must not
  * change its behaviour.
  */
-import { keep } from '../base/stored-value.ts';
-import type { JobEntry, Next } from './job-entry.ts';
+import { toStored } from '../base/stored-value.ts';
+import type { JobEntry, JobSpec } from './job-entry.ts';
 import { ADD, END_WORKER, type FAIL, FINISH, GIVE_BACK, type Operation } from './job-operation.ts';
 import type { JobTable } from './job-table.ts';
 
@@ -21,7 +21,7 @@ export function applyFormat1<T>(
   if (operation[0] === ADD) {
     const [, key, data, dueAt, priority, retries, backoffMs, everyMs] = operation;
     const terms = { priority, retries, backoffMs, everyMs, delayMs: undefined, isImmediate: false };
-    return add(table, key, { data: keep(data), terms, dueAt });
+    return add(table, key, { data: toStored(data), terms, dueAt });
   }
   if (operation[0] === END_WORKER) {
     const [, worker, now, keys] = operation;
@@ -32,16 +32,17 @@ export function applyFormat1<T>(
   const [, key, number, attempt] = operation;
   const job = table.get(key);
   if (job?.worker === undefined || job.number !== number || job.attempt !== attempt) return;
-  if (operation[0] === GIVE_BACK) wait(table, { ...job, attempt: attempt - 1 });
+  if (operation[0] === GIVE_BACK) requeue(table, { ...job, attempt: attempt - 1 });
   else if (operation[0] === FINISH) end(table, job, operation[4]);
   else retry(table, job, operation[4], operation[5]);
 }
 
-function add<T>(table: JobTable<T>, key: string, next: Next<T>): void {
+function add<T>(table: JobTable<T>, key: string, next: JobSpec<T>): void {
   const job = table.get(key);
-  if (job?.worker !== undefined) table.set({ ...job, next: merged(job.next, next) });
+  if (job?.worker !== undefined) table.set({ ...job, next: mergeJobs(job.next, next) });
   else if (job === undefined || job.failure !== undefined) table.set(table.create(key, next));
-  else table.set({ ...job, ...merged(job, next), plannedAt: Math.min(job.plannedAt, next.dueAt) });
+  else
+    table.set({ ...job, ...mergeJobs(job, next), plannedAt: Math.min(job.plannedAt, next.dueAt) });
 }
 
 function end<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
@@ -51,7 +52,7 @@ function end<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
   if (everyMs !== undefined) {
     const missed = Math.floor(Math.max(0, now - plannedAt) / everyMs);
     const again = { data, terms, dueAt: plannedAt + (missed + 1) * everyMs };
-    table.set(table.create(key, next === undefined ? again : merged(again, next)));
+    table.set(table.create(key, next === undefined ? again : mergeJobs(again, next)));
   } else if (next !== undefined) table.set(table.create(key, next));
 }
 
@@ -59,18 +60,21 @@ function retry<T>(table: JobTable<T>, job: JobEntry<T>, now: number, error: stri
   const { retries, backoffMs, everyMs } = job.terms;
   if (job.attempt <= retries) {
     const doubled = backoffMs * 2 ** Math.min(job.attempt - 1, DOUBLINGS_MAX);
-    return wait(table, { ...job, error, dueAt: now + Math.min(doubled, BACKOFF_MS_MAX) });
+    return requeue(table, { ...job, error, dueAt: now + Math.min(doubled, BACKOFF_MS_MAX) });
   }
   if (job.next !== undefined || everyMs !== undefined) return end(table, job, now);
   table.setFailed({ ...job, error });
   table.limitFailed();
 }
 
-function wait<T>(table: JobTable<T>, job: JobEntry<T>): void {
-  const added = job.next && merged(job, job.next);
+function requeue<T>(table: JobTable<T>, job: JobEntry<T>): void {
+  const added = job.next && mergeJobs(job, job.next);
   table.set({ ...job, ...added, worker: undefined, next: undefined });
 }
 
-function merged<T>(before: Next<T> | undefined, { data, terms, dueAt }: Next<T>): Next<T> {
+function mergeJobs<T>(
+  before: JobSpec<T> | undefined,
+  { data, terms, dueAt }: JobSpec<T>,
+): JobSpec<T> {
   return { data, terms, dueAt: Math.min(before?.dueAt ?? dueAt, dueAt) };
 }

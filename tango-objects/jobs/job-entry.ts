@@ -3,18 +3,18 @@
  * progress share it.
  */
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
-import type { Kept } from '../base/stored-value.ts';
+import type { Stored } from '../base/stored-value.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
-import { allOf } from '../map/versioned-entries.ts';
+import { mapCursor } from '../map/versioned-entries.ts';
 import { isSameTerms, type JobTerms, termsKey } from './job-terms.ts';
 
 /**
  * The part of a job that `add` provides. As `JobEntry.next` it is a successor: a job that was added while a
  * job with the same key was running, and that waits for that job to end.
  */
-export interface Next<T> {
-  readonly data: Kept<T>;
+export interface JobSpec<T> {
+  readonly data: Stored<T>;
   readonly terms: JobTerms;
   readonly dueAt: number;
 }
@@ -29,7 +29,7 @@ export interface Isolation {
 
 export const NEW_ISOLATION: Isolation = { sharedCrashes: 0, hasJoined: false };
 
-export interface JobEntry<T> extends Next<T> {
+export interface JobEntry<T> extends JobSpec<T> {
   readonly key: string;
   /** A sequence number. The jobs of an object are numbered in the order in which they are added. */
   readonly number: number;
@@ -39,7 +39,7 @@ export interface JobEntry<T> extends Next<T> {
   readonly attempt: number;
   /** The session of the thread that is running the job, or undefined if the job is not running. */
   readonly worker: SessionId | undefined;
-  readonly next: Next<T> | undefined;
+  readonly next: JobSpec<T> | undefined;
   /** Why the last attempt failed. */
   readonly error: string | undefined;
   /** The job's sequence number among the failed jobs, or undefined if it has not failed permanently. */
@@ -50,11 +50,7 @@ export interface JobEntry<T> extends Next<T> {
 }
 
 /** Returns the entry of a job that has never been taken. */
-export function newJob<T>(
-  key: string,
-  number: number,
-  { data, terms, dueAt }: Next<T>,
-): JobEntry<T> {
+export function newJob<T>(key: string, number, { data, terms, dueAt }: JobSpec<T>): JobEntry<T> {
   return {
     key,
     number,
@@ -72,11 +68,11 @@ export function newJob<T>(
   };
 }
 
-const WIDTH = 64;
+const TREE_WIDTH = 64;
 /** The maximum number of distinct terms that get an index. Jobs with other terms are stored as objects. */
 const TERMS_MAX = 4096;
 const NUMBER_MAX = 2 ** 53 / TERMS_MAX;
-const WHOLE = -1;
+const UNPACKED = -1;
 
 /**
  * Jobs by key. There may be millions of jobs that have never been taken, so each of them is packed into the
@@ -87,7 +83,7 @@ const WHOLE = -1;
  *    any other     the entry   WHOLE
  */
 export class JobEntries<T> {
-  readonly #rows = new SortedEntries<string, unknown>(compareKeys, WIDTH);
+  readonly #rows = new SortedEntries<string, unknown>(compareKeys, TREE_WIDTH);
   /** The terms by index. Append-only, since a checkpoint may still read older rows. Not replicated state. */
   readonly #terms: JobTerms[] = [];
   readonly #indexes = new Map<string, number>();
@@ -104,7 +100,7 @@ export class JobEntries<T> {
     const rows = this.#rows;
     const version = rows.version(key);
     if (version === undefined) return undefined;
-    const dueAt = version === WHOLE ? 0 : rows.deadline(key);
+    const dueAt = version === UNPACKED ? 0 : rows.deadline(key);
     this.#recent = this.#entryOf(key, rows.get(key), version, dueAt);
     return this.#recent;
   }
@@ -112,7 +108,7 @@ export class JobEntries<T> {
   /** Returns the sequence number of a job. The key must have a job. */
   numberOf(key: string): number {
     const version = this.#rows.version(key)!;
-    return version === WHOLE ? this.get(key)!.number : Math.floor(version / TERMS_MAX);
+    return version === UNPACKED ? this.get(key)!.number : Math.floor(version / TERMS_MAX);
   }
 
   set(job: JobEntry<T>): void {
@@ -123,7 +119,7 @@ export class JobEntries<T> {
       Object.is(job.plannedAt, job.dueAt) &&
       (job.worker ?? job.next ?? job.error ?? job.failure ?? job.isolation) === undefined;
     const index = isNew && job.number < NUMBER_MAX ? this.#indexOf(job.terms) : undefined;
-    if (index === undefined) this.#rows.set(job.key, job, WHOLE);
+    if (index === undefined) this.#rows.set(job.key, job, UNPACKED);
     else this.#rows.set(job.key, job.data, job.number * TERMS_MAX + index, job.dueAt);
   }
 
@@ -134,15 +130,15 @@ export class JobEntries<T> {
 
   /** Returns a snapshot of the jobs in key order, in O(1). Later changes do not affect it. */
   frozen(): Iterable<JobEntry<T>> {
-    return allOf(this.#rows.cursor(), (row) =>
+    return mapCursor(this.#rows.cursor(), (row) =>
       this.#entryOf(row.key, row.value, row.version, row.deadline),
     );
   }
 
   #entryOf(key: string, value: unknown, version: number, dueAt: number): JobEntry<T> {
-    if (version === WHOLE) return value as JobEntry<T>;
+    if (version === UNPACKED) return value as JobEntry<T>;
     const terms = this.#terms[version % TERMS_MAX];
-    return newJob(key, Math.floor(version / TERMS_MAX), { data: value as Kept<T>, terms, dueAt });
+    return newJob(key, Math.floor(version / TERMS_MAX), { data: value as Stored<T>, terms, dueAt });
   }
 
   #indexOf(terms: JobTerms): number | undefined {

@@ -15,8 +15,8 @@ import {
   SUBMIT,
   type Submit,
 } from './job-operation.ts';
-import { runIn } from './job-rules.ts';
-import { following, submitted, withSuccessor } from './job-schedule.ts';
+import { runOfOperation } from './job-rules.ts';
+import { followingJob, submittedJob, withSuccessor } from './job-schedule.ts';
 import { encodeJob } from './job-state.ts';
 import type { JobTable } from './job-table.ts';
 
@@ -34,10 +34,10 @@ export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): numb
       return job === undefined ? ALWAYS_ALLOWED : -jobSize(job);
     }
     case COMPLETE: {
-      const job = table.runningJob(runIn(operation));
+      const job = table.runningJob(runOfOperation(operation));
       if (job === undefined) return ALWAYS_ALLOWED;
       // A successor or the next repetition takes the job's place.
-      const next = following(job, operation[5]);
+      const next = followingJob(job, operation[5]);
       const remaining = next === undefined ? 0 : jobSize(newJob(job.key, job.number, next));
       return Math.min(remaining - jobSize(job), ALWAYS_ALLOWED);
     }
@@ -49,9 +49,10 @@ export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): numb
 function submitGrowth<T>(table: JobTable<T>, operation: Submit<T>): number {
   const [, key, data] = operation;
   const job = table.get(key);
-  if (job === undefined) return jobSize(newJob(key, table.size, submitted(operation, undefined)));
+  if (job === undefined)
+    return jobSize(newJob(key, table.size, submittedJob(operation, undefined)));
   if (job.worker !== undefined && job.next === undefined) {
-    return jobSize(withSuccessor(job, submitted(operation, job))) - jobSize(job);
+    return jobSize(withSuccessor(job, submittedJob(operation, job))) - jobSize(job);
   }
   return overwriteGrowth(contentOf((job.next ?? job).data), data);
 }

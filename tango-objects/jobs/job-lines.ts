@@ -20,15 +20,23 @@ import { blankTerms } from './job-terms.ts';
 import type { SavedJob, SavedSuccessor } from './saved-jobs.ts';
 import type { TangoJobs } from './tango-jobs.ts';
 
-const PROGRESS = ['plannedAt', 'attempt', 'error', 'interrupted', 'failed', 'isolated', 'next'];
+const PROGRESS_FIELDS = [
+  'plannedAt',
+  'attempt',
+  'error',
+  'interrupted',
+  'failed',
+  'isolated',
+  'next',
+];
 
 export const jobLines: ViewLines<TangoJobs> = {
   timeFields: ['dueAt', 'plannedAt'],
   *lines(jobs) {
     for (const job of jobs.saved()) yield fieldsOf(job);
   },
-  fill: (jobs) => ({
-    take(fields) {
+  createImporter: (jobs) => ({
+    importLine(fields) {
       if (!jobs.put(jobOf(fields))) throw new LineError('a job with this key already exists');
     },
   }),
@@ -62,7 +70,7 @@ function withoutDefaults(fields: Fields, defaults: Fields): Fields {
 }
 
 function jobOf(fields: Fields): SavedJob<unknown> {
-  checkFields(fields, ['key', 'data', 'dueAt'], [...FIELD_NAMES, ...PROGRESS]);
+  checkFields(fields, ['key', 'data', 'dueAt'], [...FIELD_NAMES, ...PROGRESS_FIELDS]);
   const { key, error } = fields;
   checkKey(key);
   const own = successorOf(key, fields);

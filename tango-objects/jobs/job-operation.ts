@@ -34,7 +34,7 @@ export const RECOVER = 17;
 export const UNFLAG_THREADS = 18;
 
 /** How many jobs of a dead thread are recovered in one change. */
-export const RECOVERED_AT_ONCE = 256;
+export const RECOVER_BATCH_SIZE = 256;
 
 /** The index of the first job field in a SUBMIT operation. */
 export const SUBMIT_FIELDS_START = 4;
@@ -81,10 +81,10 @@ export type ThreadFlag = (typeof ThreadFlag)[keyof typeof ThreadFlag];
 const ALL_FLAGS = 31;
 
 /** Identifies one attempt. A released attempt keeps its number, so the worker is part of the identity. */
-export type Run = readonly [key: string, number: number, attempt: number, worker: SessionId];
+export type Run = readonly [key: string, number, attempt: number, worker: SessionId];
 
 /** Format 1 identifies an attempt without its worker. */
-export type Format1Run = readonly [key: string, number: number, attempt: number];
+export type Format1Run = readonly [key: string, number, attempt: number];
 
 type Format1Options = readonly [
   priority: number,

@@ -126,7 +126,7 @@ export function checkKey(key: unknown): asserts key is string {
 }
 
 /** Throws ERR_INVALID_ARGUMENT. */
-export function checkMs(name: string, ms: unknown, least = 0): void {
-  if (typeof ms === 'number' && ms >= least && ms <= Number.MAX_SAFE_INTEGER) return;
-  throw invalid(name, ms, `milliseconds, from ${least} on`);
+export function checkMs(name: string, ms: unknown, minimum = 0): void {
+  if (typeof ms === 'number' && ms >= minimum && ms <= Number.MAX_SAFE_INTEGER) return;
+  throw invalid(name, ms, `milliseconds, from ${minimum} on`);
 }

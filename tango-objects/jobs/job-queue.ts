@@ -60,11 +60,11 @@ export class JobQueue {
       pages.splice(at, 0, { priority, keys: [job.key], times: [job.dueAt] });
       return;
     }
-    const row = countWhile(page.keys.length, (i) => this.#isUpTo(page, i, job));
+    const row = countWhile(page.keys.length, (i) => this.#isAtOrBefore(page, i, job));
     page.keys.splice(row, 0, job.key);
     page.times.splice(row, 0, job.dueAt);
     if (page.keys.length <= PAGE_JOBS_MAX) return;
-    pages.splice(at, 1, partOf(page, 0, PAGE_JOBS_MAX / 2), partOf(page, PAGE_JOBS_MAX / 2));
+    pages.splice(at, 1, slicePage(page, 0, PAGE_JOBS_MAX / 2), slicePage(page, PAGE_JOBS_MAX / 2));
   }
 
   /** Removes a job, which must be in the queue. Merges its page into the previous page if both are small. */
@@ -86,11 +86,11 @@ export class JobQueue {
 
   /** Returns the index of the last page that starts at or before the job, or -1 if there is no such page. */
   #pageOf(job: JobEntry<unknown>): number {
-    return countWhile(this.#pages.length, (i) => this.#isUpTo(this.#pages[i], 0, job)) - 1;
+    return countWhile(this.#pages.length, (i) => this.#isAtOrBefore(this.#pages[i], 0, job)) - 1;
   }
 
   /** Returns true if the row sorts before the job or is the job's own row. */
-  #isUpTo({ priority, keys, times }: Page, row: number, job: JobEntry<unknown>): boolean {
+  #isAtOrBefore({ priority, keys, times }: Page, row: number, job: JobEntry<unknown>): boolean {
     const order = job.terms.priority - priority || times[row] - job.dueAt;
     return (order || this.#numberOf(keys[row]) - job.number) <= 0;
   }
@@ -103,7 +103,7 @@ export class JobQueue {
 }
 
 /** Copies a range of a page. The new arrays have no spare capacity, which saves memory. */
-function partOf({ priority, keys, times }: Page, from: number, to?: number): Page {
+function slicePage({ priority, keys, times }: Page, from: number, to?: number): Page {
   return { priority, keys: keys.slice(from, to), times: times.slice(from, to) };
 }
 

@@ -39,12 +39,12 @@ export async function untilRecorded<R>(change: () => Promise<R>): Promise<R> {
 /** Resolves early if the signal is aborted. Keeps the thread alive. */
 export function pauseBeforeRetry(signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    const forget = whenAborted(signal, () => {
+    const unsubscribe = whenAborted(signal, () => {
       clearTimeout(timer);
       resolve();
     });
     const timer = setTimeout(() => {
-      forget();
+      unsubscribe();
       resolve();
     }, RETRY_MS);
   });

@@ -29,7 +29,7 @@ import { JobTable } from './job-table.ts';
 const table = suite('job rules');
 
 /** Two threads of one process, and a thread of another process. */
-const [ANNE, BERT, REMOTE] = [1, 2, 2 ** 16 + 1];
+const [THREAD_A, THREAD_B, REMOTE] = [1, 2, 2 ** 16 + 1];
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
 
@@ -73,7 +73,7 @@ class Jobs<T> extends JobTable<T> {
     return this.apply([REJECT, ...run, now, error]);
   }
 
-  giveBack(run: Run, now = 0): unknown {
+  release(run: Run, now = 0): unknown {
     return this.apply([RELEASE, ...run, now]);
   }
 
@@ -82,7 +82,7 @@ class Jobs<T> extends JobTable<T> {
   }
 }
 
-function taken<T>(jobs: Jobs<T>, now: number, thread = ANNE): JobEntry<T> {
+function taken<T>(jobs: Jobs<T>, now: number, thread = THREAD_A): JobEntry<T> {
   const job = jobs.take(thread, now, TAKE_ISOLATED) ?? jobs.take(thread, now);
   assert.ok(job, `a job is due at ${now}`);
   return job;
@@ -101,7 +101,7 @@ table('jobs are taken by highest priority, then by earliest due time', () => {
   assert.is(jobs.firstDue(), 0);
   const order = [40, 40, 60, 60].map((now) => taken(jobs, now).key);
   assert.equal(order, ['early', 'late', 'soon', 'low']);
-  assert.is(jobs.take(ANNE, HOUR), undefined);
+  assert.is(jobs.take(THREAD_A, HOUR), undefined);
   assert.is(jobs.firstDue(), Number.POSITIVE_INFINITY);
 });
 
@@ -111,7 +111,7 @@ table('a failing job is retried with a doubling backoff, then marked as failed',
   const pauses = [100, 200].map((pause) => {
     const now = jobs.firstDue();
     assert.ok(jobs.fail(runOf(taken(jobs, now)), now, 'no'));
-    assert.is(jobs.take(ANNE, now + pause - 1), undefined);
+    assert.is(jobs.take(THREAD_A, now + pause - 1), undefined);
     return jobs.firstDue() - now;
   });
   assert.equal(pauses, [100, 200]);
@@ -136,16 +136,16 @@ table("a thread's crash costs its jobs an attempt, and other threads can take th
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf({ retries: 1 }), 0);
   jobs.add('b', 2, termsOf(), 0);
-  const [a, b] = [taken(jobs, 0), taken(jobs, 0, BERT)];
-  assert.equal(jobs.workers(), [ANNE, BERT].map(firstSessionOf));
-  assert.equal(jobs.keysOf(ANNE), ['a']);
-  jobs.end(ANNE, 50, ['a', 'b']);
+  const [a, b] = [taken(jobs, 0), taken(jobs, 0, THREAD_B)];
+  assert.equal(jobs.workers(), [THREAD_A, THREAD_B].map(firstSessionOf));
+  assert.equal(jobs.keysOf(THREAD_A), ['a']);
+  jobs.end(THREAD_A, 50, ['a', 'b']);
   assert.ok(jobs.runningJob(runOf(b)), 'another thread retains its job');
   assert.not(jobs.finish(runOf(a), 60), 'the thread has lost it');
   jobs.finish(runOf(b), 60);
-  const again = taken(jobs, 150, BERT);
+  const again = taken(jobs, 150, THREAD_B);
   assert.equal([again.key, again.attempt, again.error], ['a', 2, THREAD_ENDED]);
-  jobs.end(BERT, 200, ['a']);
+  jobs.end(THREAD_B, 200, ['a']);
   assert.equal(keysOf(jobs, 'failed'), ['a'], 'the job may have caused the crashes');
 });
 
@@ -153,18 +153,18 @@ table('a thread that has lost a job cannot finish, fail or release the next atte
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf({ backoffMs: 1 }), 0);
   const lost = runOf(taken(jobs, 0));
-  jobs.end(ANNE, 0, ['a']);
+  jobs.end(THREAD_A, 0, ['a']);
   const again = runOf(taken(jobs, 1));
   assert.not(jobs.finish(lost, 2));
   assert.not(jobs.fail(lost, 2, 'no'));
-  assert.not(jobs.giveBack(lost));
+  assert.not(jobs.release(lost));
   assert.ok(jobs.finish(again, 2));
 });
 
 table('a released job loses no attempt', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf(), 5);
-  assert.ok(jobs.giveBack(runOf(taken(jobs, 9))));
+  assert.ok(jobs.release(runOf(taken(jobs, 9))));
   const again = taken(jobs, 5);
   assert.equal([again.attempt, again.dueAt], [1, 5]);
 });
@@ -232,8 +232,8 @@ table('paused threads take no jobs, but other threads do', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf(), 0);
   jobs.pause(0, 1);
-  assert.is(jobs.take(ANNE, 0), undefined);
-  assert.is(taken(jobs, 0, BERT).key, 'a');
+  assert.is(jobs.take(THREAD_A, 0), undefined);
+  assert.is(taken(jobs, 0, THREAD_B).key, 'a');
   assert.equal([jobs.hasWorkers(0, 1), jobs.hasWorkers(2, 2)], [false, true]);
 });
 
@@ -242,14 +242,14 @@ table('a checkpoint contains the whole state, and later changes do not affect it
   jobs.add('failed', { n: 1 }, termsOf({ retries: 0 }), 0);
   jobs.fail(runOf(taken(jobs, 0)), 0, 'no');
   jobs.add('runs', undefined, termsOf({ everyMs: 7 }), 0);
-  const run = runOf(taken(jobs, 0, BERT));
+  const run = runOf(taken(jobs, 0, THREAD_B));
   jobs.add('runs', 2, termsOf(), 3);
   jobs.add('waits', 'w', termsOf({ priority: 5 }), 9);
   jobs.pause(4, 6);
   jobs.add('crashes', 'c', termsOf({ retries: 0 }), 0);
-  jobs.apply([FLAG_THREADS, [ANNE, BERT], ThreadFlag.CONCURRENT]);
+  jobs.apply([FLAG_THREADS, [THREAD_A, THREAD_B], ThreadFlag.CONCURRENT]);
   taken(jobs, 0);
-  jobs.end(ANNE, 0);
+  jobs.end(THREAD_A, 0);
   const states = [...jobs.states()];
   const frozen = jobs.states();
   const back = new Jobs<unknown>();
@@ -258,9 +258,9 @@ table('a checkpoint contains the whole state, and later changes do not affect it
     assert.equal([...one.states()], states);
     assert.ok(one.finish(run, 1));
     one.delete('failed');
-    assert.is(one.take(ANNE, 9)?.key, 'waits');
-    assert.is(one.take(ANNE, 9, TAKE_ISOLATED)?.key, 'crashes');
-    assert.ok(one.hasFlag(BERT, ThreadFlag.CONCURRENT));
+    assert.is(one.take(THREAD_A, 9)?.key, 'waits');
+    assert.is(one.take(THREAD_A, 9, TAKE_ISOLATED)?.key, 'crashes');
+    assert.ok(one.hasFlag(THREAD_B, ThreadFlag.CONCURRENT));
   }
   assert.equal([...frozen], states);
 });
@@ -279,13 +279,13 @@ table(
         const terms = termsOf({ priority: random.below(3), retries: i % 2, backoffMs: 3 });
         if (random.chance(addChance)) jobs.add(key, i, terms, now);
         else if (random.chance(0.9)) jobs.delete(key);
-        else if (random.chance(0.8)) jobs.take(i % 2 === 0 ? ANNE : BERT, now);
-        else if (random.chance(0.5)) jobs.take(ANNE, now, TAKE_ISOLATED);
-        else jobs.end(ANNE, now);
+        else if (random.chance(0.8)) jobs.take(i % 2 === 0 ? THREAD_A : THREAD_B, now);
+        else if (random.chance(0.5)) jobs.take(THREAD_A, now, TAKE_ISOLATED);
+        else jobs.end(THREAD_A, now);
       }
     };
     const lists = () => (['waiting', 'running', 'failed'] as const).map((one) => keysOf(jobs, one));
-    const onTrial = (work: () => void): void => {
+    const speculate = (work: () => void): void => {
       const before = JSON.stringify([...jobs.states(), lists()]);
       const undo = jobs.tryOut();
       change(200, 0.5);
@@ -295,8 +295,8 @@ table(
     };
     for (const addChance of [0.9, 0.1, 0]) {
       change(4000, addChance);
-      onTrial(() => onTrial(() => jobs.pause(0, 9)));
-      onTrial(() => jobs.apply([STOP_THREADS, [ANNE, BERT], 0]));
+      speculate(() => speculate(() => jobs.pause(0, 9)));
+      speculate(() => jobs.apply([STOP_THREADS, [THREAD_A, THREAD_B], 0]));
       const waiting = keys
         .flatMap((key) => jobs.get(key) ?? [])
         .filter(({ worker, failure }) => (worker ?? failure) === undefined)
@@ -311,7 +311,7 @@ table(
       assert.is(jobs.waiting, waiting.length);
       assert.is(jobs.firstDue(), Math.min(...waiting.map(({ dueAt }) => dueAt)));
       const next = waiting.find(({ dueAt, isolation }) => dueAt <= 5 && !isolation);
-      assert.is(jobs.next(firstSessionOf(ANNE), 5, false), next?.key);
+      assert.is(jobs.next(firstSessionOf(THREAD_A), 5, false), next?.key);
     }
   },
 );
@@ -327,21 +327,21 @@ table('a released attempt cannot end the next attempt, which has the same number
   const jobs = new Jobs<number>();
   jobs.submit('a', 1, 0);
   const released = runOf(taken(jobs, 0));
-  jobs.apply([STOP_THREADS, [ANNE], 0]);
-  assert.is(taken(jobs, 0, BERT).attempt, 1);
+  jobs.apply([STOP_THREADS, [THREAD_A], 0]);
+  assert.is(taken(jobs, 0, THREAD_B).attempt, 1);
   assert.equal([jobs.finish(released, 1), jobs.fail(released, 1, 'no')], [false, false]);
 });
 
 table('a stop refunds every attempt, and rejects a take that was in flight', () => {
   const jobs = new Jobs<number>();
   for (const key of ['a', 'b', 'c']) jobs.submit(key, 1, 0, { retries: 0 });
-  for (const thread of [ANNE, BERT, REMOTE]) taken(jobs, 0, thread);
-  jobs.apply([FLAG_THREADS, [BERT], ThreadFlag.CRASHED]);
-  jobs.apply([STOP_THREADS, [ANNE, BERT], 0]);
+  for (const thread of [THREAD_A, THREAD_B, REMOTE]) taken(jobs, 0, thread);
+  jobs.apply([FLAG_THREADS, [THREAD_B], ThreadFlag.CRASHED]);
+  jobs.apply([STOP_THREADS, [THREAD_A, THREAD_B], 0]);
   assert.equal([jobs.get('a')?.attempt, keysOf(jobs, 'running')], [0, ['b', 'c']]);
-  assert.is(jobs.take(ANNE, 0), undefined);
+  assert.is(jobs.take(THREAD_A, 0), undefined);
   jobs.apply([FLAG_THREADS, [REMOTE], ThreadFlag.ENDING]);
-  for (const thread of [ANNE, BERT, REMOTE]) jobs.end(thread, 0);
+  for (const thread of [THREAD_A, THREAD_B, REMOTE]) jobs.end(thread, 0);
   assert.equal([keysOf(jobs, 'waiting'), keysOf(jobs, 'failed')], [['a', 'c'], ['b']]);
   assert.equal([jobs.get('c')?.attempt, [...jobs.flaggedThreads()]], [0, []]);
 });
@@ -350,10 +350,10 @@ table('a thread that leaves releases its jobs under all its sessions, and leaves
   const jobs = new Jobs<number>();
   for (const session of [0, 1]) {
     jobs.submit(`${session}`, 1, 0);
-    jobs.apply([TAKE, firstSessionOf(ANNE) + session, 0]);
+    jobs.apply([TAKE, firstSessionOf(THREAD_A) + session, 0]);
   }
-  jobs.apply([FLAG_THREADS, [ANNE], ThreadFlag.CONCURRENT]);
-  jobs.apply([LEAVE, ANNE, 0]);
+  jobs.apply([FLAG_THREADS, [THREAD_A], ThreadFlag.CONCURRENT]);
+  jobs.apply([LEAVE, THREAD_A, 0]);
   assert.equal([jobs.waiting, [...jobs.flaggedThreads()]], [2, []]);
 });
 
@@ -391,8 +391,8 @@ table('one crash does not isolate jobs that have retries left', () => {
   const jobs = new Jobs<number>();
   for (const key of ['a', 'b']) jobs.submit(key, 1, 0);
   for (const _ of ['a', 'b']) taken(jobs, 0);
-  jobs.end(ANNE, 0);
-  assert.equal([jobs.take(BERT, HOUR)?.attempt, jobs.take(BERT, HOUR)?.attempt], [2, 2]);
+  jobs.end(THREAD_A, 0);
+  assert.equal([jobs.take(THREAD_B, HOUR)?.attempt, jobs.take(THREAD_B, HOUR)?.attempt], [2, 2]);
 });
 
 table(
@@ -401,11 +401,11 @@ table(
     const jobs = new Jobs<number>();
     for (const key of ['a', 'b']) jobs.submit(key, 1, 0, { retries: 0 });
     for (const _ of ['a', 'b']) taken(jobs, 0);
-    for (const key of ['a', 'b']) jobs.end(ANNE, 0, [key]);
+    for (const key of ['a', 'b']) jobs.end(THREAD_A, 0, [key]);
     assert.equal([jobs.waiting, jobs.failed], [2, 0]);
 
-    const first = runOf(taken(jobs, 0, BERT));
-    assert.is(jobs.take(ANNE, 0, TAKE_ISOLATED), undefined, 'one isolated job per process');
+    const first = runOf(taken(jobs, 0, THREAD_B));
+    assert.is(jobs.take(THREAD_A, 0, TAKE_ISOLATED), undefined, 'one isolated job per process');
     assert.is(jobs.take(REMOTE, 0, TAKE_ISOLATED)?.key, 'b');
     assert.ok(jobs.finish(first, 0));
   },
@@ -416,7 +416,7 @@ function isolatedJobs(...keys: string[]): Jobs<number> {
   const jobs = new Jobs<number>();
   for (const key of keys) jobs.submit(key, 1, 0, { retries: 0 });
   for (const _ of keys) taken(jobs, 0);
-  jobs.end(ANNE, 0);
+  jobs.end(THREAD_A, 0);
   return jobs;
 }
 
@@ -432,9 +432,9 @@ table(
     let jobs = isolatedJobs('long', 'poison');
     let crashes = 0;
     for (; jobs.failed === 0 && crashes < 20; crashes++) {
-      for (const hasJoined of [false, true]) jobs.take(ANNE, 0, TAKE_ISOLATED, hasJoined);
+      for (const hasJoined of [false, true]) jobs.take(THREAD_A, 0, TAKE_ISOLATED, hasJoined);
       jobs = restored(jobs);
-      jobs.end(ANNE, 0);
+      jobs.end(THREAD_A, 0);
     }
     assert.equal([crashes, keysOf(jobs, 'failed'), jobs.get('long')?.attempt], [5, ['poison'], 0]);
   },
@@ -442,28 +442,31 @@ table(
 
 table('a crash counts against an isolated job only if it has been alone since its take', () => {
   const jobs = isolatedJobs('a', 'b');
-  const flag = (): unknown => jobs.apply([FLAG_THREADS, [ANNE], ThreadFlag.CONCURRENT]);
+  const flag = (): unknown => jobs.apply([FLAG_THREADS, [THREAD_A], ThreadFlag.CONCURRENT]);
   for (const hasJoined of [true, false]) {
     // The job of another object started before this job, or after it.
     if (hasJoined) flag();
-    jobs.take(ANNE, 0, TAKE_ISOLATED, hasJoined);
+    jobs.take(THREAD_A, 0, TAKE_ISOLATED, hasJoined);
     if (!hasJoined) flag();
-    jobs.end(ANNE, 0);
+    jobs.end(THREAD_A, 0);
     assert.is(jobs.failed, 0);
   }
   flag();
-  jobs.take(ANNE, 0, TAKE_ISOLATED);
-  jobs.end(ANNE, 0);
+  jobs.take(THREAD_A, 0, TAKE_ISOLATED);
+  jobs.end(THREAD_A, 0);
   assert.equal(keysOf(jobs, 'failed'), ['a']);
 });
 
 table('a failed migration does not clear the flag set by drain()', () => {
   const jobs = new Jobs<number>();
-  jobs.apply([FLAG_THREADS, [ANNE], ThreadFlag.ENDING]);
+  jobs.apply([FLAG_THREADS, [THREAD_A], ThreadFlag.ENDING]);
   for (const code of [FLAG_THREADS, UNFLAG_THREADS] as const) {
-    jobs.apply([code, [ANNE, BERT], ThreadFlag.MIGRATING]);
+    jobs.apply([code, [THREAD_A, THREAD_B], ThreadFlag.MIGRATING]);
   }
-  assert.equal([[...jobs.flaggedThreads()], jobs.hasFlag(ANNE, ThreadFlag.ENDING)], [[ANNE], true]);
+  assert.equal(
+    [[...jobs.flaggedThreads()], jobs.hasFlag(THREAD_A, ThreadFlag.ENDING)],
+    [[THREAD_A], true],
+  );
 });
 
 table('a job that throws is no longer isolated', () => {
@@ -471,18 +474,18 @@ table('a job that throws is no longer isolated', () => {
   jobs.submit('a', 1, 0, { retries: 5 });
   for (const now of [0, HOUR]) {
     taken(jobs, now);
-    jobs.end(ANNE, now);
+    jobs.end(THREAD_A, now);
   }
   assert.ok(jobs.get('a')?.isolation);
   jobs.fail(runOf(taken(jobs, DAY)), DAY, 'no');
-  assert.is(jobs.take(ANNE, 2 * DAY)?.attempt, 4);
+  assert.is(jobs.take(THREAD_A, 2 * DAY)?.attempt, 4);
 });
 
 const INTERRUPTIONS: Record<string, (jobs: Jobs<string>, run: Run) => unknown> = {
   'an error': (jobs, run) => jobs.fail(run, 10, 'no'),
-  'a release': (jobs, run) => jobs.giveBack(run, 10),
-  'a stop': (jobs) => jobs.apply([STOP_THREADS, [ANNE], 10]),
-  'a crash': (jobs) => jobs.end(ANNE, 10),
+  'a release': (jobs, run) => jobs.release(run, 10),
+  'a stop': (jobs) => jobs.apply([STOP_THREADS, [THREAD_A], 10]),
+  'a crash': (jobs) => jobs.end(THREAD_A, 10),
 };
 
 for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
@@ -493,7 +496,7 @@ for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
     jobs.submit('a', 'tomorrow', 0, { delayMs: DAY });
     interrupt(jobs, run);
     jobs.submit('a', 'tomorrow again', 20, { delayMs: DAY });
-    const retry = taken(jobs, HOUR, BERT);
+    const retry = taken(jobs, HOUR, THREAD_B);
     assert.is(retry.data, 'today');
     jobs.finish(runOf(retry), HOUR);
     assert.equal([jobs.get('a')?.data, jobs.firstDue()], ['tomorrow again', DAY]);
@@ -505,7 +508,7 @@ for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
     interrupt(before, runOf(taken(before, 0)));
     const jobs = restored(before);
     jobs.submit('a', 'new', 20, { everyMs: DAY });
-    jobs.finish(runOf(taken(jobs, HOUR, BERT)), HOUR);
+    jobs.finish(runOf(taken(jobs, HOUR, THREAD_B)), HOUR);
     assert.is(jobs.firstDue(), DAY + 20);
   });
 
@@ -515,7 +518,7 @@ for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
     const run = runOf(taken(jobs, 0));
     jobs.submit('a', 'new', 5, { everyMs: DAY, delayMs: 0 });
     interrupt(jobs, run);
-    const retry = taken(jobs, HOUR, BERT);
+    const retry = taken(jobs, HOUR, THREAD_B);
     jobs.finish(runOf(retry), HOUR);
     assert.equal([retry.data, jobs.firstDue()], ['new', DAY]);
   });
@@ -598,7 +601,7 @@ table('a clock that is set back stalls no job without a delay, and starts no job
   jobs.submit('at once', 1, 10 * DAY);
   jobs.submit('delayed', 1, 10 * DAY, { delayMs: 1 });
   jobs.submit('hourly', 1, 10 * DAY, { everyMs: HOUR });
-  assert.equal([jobs.take(ANNE, 0)?.key, jobs.take(ANNE, 0)], ['at once', undefined]);
+  assert.equal([jobs.take(THREAD_A, 0)?.key, jobs.take(THREAD_A, 0)], ['at once', undefined]);
   jobs.submit('hourly', 1, 0, { everyMs: HOUR });
   assert.is(jobs.firstDue(), HOUR);
 });

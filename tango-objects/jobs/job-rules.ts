@@ -7,7 +7,7 @@
  *               └───── backoff ───────┴──▶ failed, once its retries are used up
  */
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
-import { keep } from '../base/stored-value.ts';
+import { toStored } from '../base/stored-value.ts';
 import { applyFormat1 } from './format-1-rules.ts';
 import { type JobEntry, NEW_ISOLATION } from './job-entry.ts';
 import { retriesLeftOf } from './job-failure.ts';
@@ -35,10 +35,10 @@ import {
 } from './job-operation.ts';
 import {
   backoffOf,
-  following,
+  followingJob,
   mergeSuccessor,
-  replaced,
-  submitted,
+  replaceWaitingJob,
+  submittedJob,
   withSuccessor,
 } from './job-schedule.ts';
 import type { JobTable } from './job-table.ts';
@@ -73,7 +73,7 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
     case COMPLETE:
     case REJECT:
     case RELEASE: {
-      const job = table.runningJob(runIn(operation));
+      const job = table.runningJob(runOfOperation(operation));
       if (job === undefined) return false;
       if (operation[0] === REJECT) {
         fail(table, { ...job, error: operation[6], isolation: undefined }, operation[5]);
@@ -115,7 +115,7 @@ export function hasEffect<T>(table: JobTable<T>, operation: Operation<T>): boole
     case COMPLETE:
     case REJECT:
     case RELEASE:
-      return table.runningJob(runIn(operation)) !== undefined;
+      return table.runningJob(runOfOperation(operation)) !== undefined;
     case DELETE:
       return table.has(operation[1]);
     default:
@@ -129,7 +129,7 @@ export function runOf({ key, number, attempt, worker }: JobEntry<unknown>): Run 
 }
 
 /** Returns the attempt that an operation refers to. */
-export function runIn(operation: readonly [number, ...Run, ...unknown[]]): Run {
+export function runOfOperation(operation: readonly [number, ...Run, ...unknown[]]): Run {
   return [operation[1], operation[2], operation[3], operation[4]];
 }
 
@@ -137,11 +137,11 @@ function submit<T>(table: JobTable<T>, operation: Submit<T>): void {
   const [, key, , now] = operation;
   const found = table.get(key);
   const job = found?.failure === undefined ? found : undefined;
-  const added = submitted(operation, job);
+  const added = submittedJob(operation, job);
   if (job === undefined) table.set(table.create(key, added));
   else if (job.worker !== undefined) table.set(withSuccessor(job, added));
   else if (job.next !== undefined) table.set(mergeSuccessor(withSuccessor(job, added), now));
-  else table.set(replaced(job, added, now, job.attempt > 0 || job.wasReleased));
+  else table.set(replaceWaitingJob(job, added, now, job.attempt > 0 || job.wasReleased));
 }
 
 function take<T>(
@@ -165,14 +165,14 @@ function take<T>(
 }
 
 function complete<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
-  const next = following(job, now);
+  const next = followingJob(job, now);
   if (next === undefined) table.delete(job.key);
   else table.set(table.create(job.key, next));
 }
 
 /** Schedules a retry, or fails the job permanently. `job` already contains the attempt's error. */
 function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
-  if (job.attempt > job.terms.retries) failForGood(table, job, now);
+  if (job.attempt > job.terms.retries) failPermanently(table, job, now);
   else requeue(table, { ...job, dueAt: now + backoffOf(job) }, now);
 }
 
@@ -180,8 +180,8 @@ function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
  * Marks a job as failed. A key has only one job, so if a successor or repetition follows, that job takes
  * the key and inherits the error.
  */
-function failForGood<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
-  const next = following(job, now);
+function failPermanently<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
+  const next = followingJob(job, now);
   if (next === undefined) {
     table.setFailed({ ...job, isolation: undefined });
     return table.limitFailed();
@@ -253,7 +253,7 @@ function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: b
   }
   const sharedCrashes = job.isolation === undefined ? 0 : job.isolation.sharedCrashes + 1;
   if (job.isolation?.hasJoined && sharedCrashes >= SHARED_CRASHES_MAX) {
-    failForGood(table, crashed, now);
+    failPermanently(table, crashed, now);
     return 0;
   }
   release(table, { ...crashed, isolation: { sharedCrashes, hasJoined: false } }, now);
@@ -269,6 +269,6 @@ function recordLateError<T>(table: JobTable<T>, operation: LateError<T>): void {
   const current = table.get(key);
   if (current !== undefined) return table.set({ ...current, error });
   const terms = blankTerms();
-  table.setFailed({ ...table.create(key, { data: keep(data), terms, dueAt }), attempt, error });
+  table.setFailed({ ...table.create(key, { data: toStored(data), terms, dueAt }), attempt, error });
   table.limitFailed();
 }

@@ -1,6 +1,6 @@
 /** Pure functions that compute when a job is due: after `add`, a failed attempt, or a repeating job's run. */
-import { keep } from '../base/stored-value.ts';
-import type { JobEntry, Next } from './job-entry.ts';
+import { toStored } from '../base/stored-value.ts';
+import type { JobEntry, JobSpec } from './job-entry.ts';
 import { SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
 import { SUBMIT_FIELDS } from './job-options.ts';
 import { blankTerms, type JobTerms, readFields } from './job-terms.ts';
@@ -11,7 +11,10 @@ const BACKOFF_MS_MAX = 3_600_000;
 const DOUBLINGS_MAX = 40;
 
 /** Returns the job that the operation adds. `current` is the waiting or running job with the same key. */
-export function submitted<T>(operation: Submit<T>, current: JobEntry<T> | undefined): Next<T> {
+export function submittedJob<T>(
+  operation: Submit<T>,
+  current: JobEntry<T> | undefined,
+): JobSpec<T> {
   const [, , data, now] = operation;
   const terms = blankTerms();
   readFields(terms, SUBMIT_FIELDS, operation, SUBMIT_FIELDS_START);
@@ -25,11 +28,11 @@ export function submitted<T>(operation: Submit<T>, current: JobEntry<T> | undefi
   }
   terms.delayMs = delayMs;
   terms.isImmediate = everyMs === undefined && !given;
-  return { data: keep(data), dueAt, terms };
+  return { data: toStored(data), dueAt, terms };
 }
 
 /** Returns the job with `added` as its successor, which replaces any earlier successor. */
-export function withSuccessor<T>(job: JobEntry<T>, added: Next<T>): JobEntry<T> {
+export function withSuccessor<T>(job: JobEntry<T>, added: JobSpec<T>): JobEntry<T> {
   const before = job.next;
   let { dueAt } = added;
   if (before !== undefined) {
@@ -49,7 +52,7 @@ export function mergeSuccessor<T>(job: JobEntry<T>, now: number): JobEntry<T> {
   if (next === undefined) return job;
   const bothRepeat = job.terms.everyMs !== undefined && next.terms.everyMs !== undefined;
   if (!bothRepeat && next.dueAt > now) return job;
-  return replaced({ ...job, next: undefined }, next, now, true);
+  return replaceWaitingJob({ ...job, next: undefined }, next, now, true);
 }
 
 /**
@@ -57,9 +60,9 @@ export function mergeSuccessor<T>(job: JobEntry<T>, now: number): JobEntry<T> {
  *
  * @param hasBegun True if the job's current run has started and is unfinished.
  */
-export function replaced<T>(
+export function replaceWaitingJob<T>(
   job: JobEntry<T>,
-  added: Next<T>,
+  added: JobSpec<T>,
   now: number,
   hasBegun: boolean,
 ): JobEntry<T> {
@@ -85,7 +88,7 @@ export function replaced<T>(
  * Returns what follows a finished or permanently failed job: its successor, its next repetition, or
  * undefined.
  */
-export function following<T>(job: JobEntry<T>, now: number): Next<T> | undefined {
+export function followingJob<T>(job: JobEntry<T>, now: number): JobSpec<T> | undefined {
   const { next, plannedAt } = job;
   const { everyMs } = job.terms;
   if (everyMs === undefined) return next;

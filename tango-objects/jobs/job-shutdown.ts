@@ -6,7 +6,7 @@
 import { updateOf } from '../../runtime/objects/records/record-writer.ts';
 import { ANY_TERM } from '../../runtime/objects/sessions/own-session.ts';
 import type { Views } from '../../runtime/objects/views.ts';
-import { hasBeaten } from '../../shared-memory/view-table.ts';
+import { hasHeartbeat } from '../../shared-memory/view-table.ts';
 import {
   FLAG_THREADS,
   type Operation,
@@ -55,10 +55,10 @@ export function prepareMigration(views: Views): () => void {
 export async function stopPool(views: Views, members: readonly number[]): Promise<boolean> {
   if (jobsObjects(views).length === 0) return false;
   const { threads: threadTable, views: viewTable } = views.client.memory;
-  const threads = members.filter((thread) => threadTable.lives(thread));
+  const threads = members.filter((thread) => threadTable.isAlive(thread));
   await stopThreads(views, threads);
   for (let index = 0; index < threadTable.count; index++) {
-    if (threads.includes(threadTable.tenant(index)) && hasBeaten(viewTable.beats(index)))
+    if (threads.includes(threadTable.tenant(index)) && hasHeartbeat(viewTable.beats(index)))
       return true;
   }
   return false;
@@ -73,8 +73,8 @@ export async function stopThreads(views: Views, threads: readonly number[]): Pro
 function ownedThreads({ client, link }: Views): number[] {
   const { threads, sizes } = client.memory;
   if (link.thread !== sizes.actorThreads) return [];
-  const tenants = Array.from({ length: threads.count }, (_, index) => threads.tenant(index));
-  return tenants.slice(sizes.actorThreads).filter((thread) => thread > 0);
+  const incarnations = Array.from({ length: threads.count }, (_, index) => threads.tenant(index));
+  return incarnations.slice(sizes.actorThreads).filter((thread) => thread > 0);
 }
 
 function writeToAll(views: Views, operation: Operation<unknown>): Promise<unknown> {
@@ -90,7 +90,7 @@ function writeToAll(views: Views, operation: Operation<unknown>): Promise<unknow
 
 /** Returns the ids of all jobs objects, or an empty list if this thread cannot write now. */
 function jobsObjects(views: Views): number[] {
-  if (!views.gate.isOpen || views.client.isMoving) return [];
+  if (!views.gate.isOpen || views.client.isMigrating) return [];
   try {
     if (views.transactions.isInBody || views.playback.isApplying) return [];
     views.play();

@@ -12,8 +12,8 @@
  * Only an isolated job has `sharedCrashes` and `hasJoined`. `isImmediate` is stored as a `delayMs` of 0.
  * Any further field of the table in job-options.ts follows `delayMs`, and is optional in the same way.
  */
-import { contentOf, keep } from '../base/stored-value.ts';
-import { type JobEntry, type Next, newJob } from './job-entry.ts';
+import { contentOf, toStored } from '../base/stored-value.ts';
+import { type JobEntry, type JobSpec, newJob } from './job-entry.ts';
 import { checkFlags, unknownData } from './job-operation.ts';
 import { FIELD_NAMES } from './job-options.ts';
 import { appendFields, blankTerms, readFields } from './job-terms.ts';
@@ -66,7 +66,7 @@ export function decodeState<T>(state: unknown): DecodedState<T> {
   return { added, failures, paused: decodePairs(paused) };
 }
 
-function encodeNext<T>({ data, terms, dueAt }: Next<T>, plannedAt?: number): unknown[] {
+function encodeNext<T>({ data, terms, dueAt }: JobSpec<T>, plannedAt?: number): unknown[] {
   const list: unknown[] = [contentOf(data), dueAt];
   for (const name of COMMON_FIELDS) list.push(terms[name]);
   if (plannedAt !== undefined) list.push(plannedAt);
@@ -98,7 +98,7 @@ function decodeJob<T>(state: readonly unknown[]): JobEntry<T> {
 }
 
 /** @param delayIndex The index of `delayMs`, which is the first optional field. */
-function decodeNext<T>(list: readonly unknown[], delayIndex: number): Next<T> {
+function decodeNext<T>(list: readonly unknown[], delayIndex: number): JobSpec<T> {
   checkList('options', list, delayIndex + OPTIONAL_FIELDS.length);
   const [data, dueAt] = list as [T, number];
   const terms = blankTerms();
@@ -106,7 +106,7 @@ function decodeNext<T>(list: readonly unknown[], delayIndex: number): Next<T> {
   readFields(terms, OPTIONAL_FIELDS, list, delayIndex);
   terms.isImmediate = terms.everyMs === undefined && terms.delayMs === 0;
   if (terms.isImmediate) terms.delayMs = undefined;
-  return { data: keep(data), dueAt, terms };
+  return { data: toStored(data), dueAt, terms };
 }
 
 function decodeFlags(state: unknown): Map<number, number> {

@@ -6,8 +6,8 @@ import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
-import { allOf } from '../map/versioned-entries.ts';
-import { JobEntries, type JobEntry, type Next, newJob } from './job-entry.ts';
+import { mapCursor } from '../map/versioned-entries.ts';
+import { JobEntries, type JobEntry, type JobSpec, newJob } from './job-entry.ts';
 import { type Run, ThreadFlag } from './job-operation.ts';
 import { JobQueue } from './job-queue.ts';
 import { decodeState, encodeStates } from './job-state.ts';
@@ -41,7 +41,7 @@ export class JobTable<T> {
   #paused: ReadonlyMap<number, number> = new Map();
   #flags: ReadonlyMap<number, number> = new Map();
   /** The undo log: the entry that each speculative change has replaced. Undefined outside tryOut(). */
-  #replaced: { readonly key: string; readonly before: JobEntry<T> | undefined }[] | undefined;
+  #undoLog: { readonly key: string; readonly before: JobEntry<T> | undefined }[] | undefined;
 
   get size(): number {
     return this.#jobs.size;
@@ -76,7 +76,7 @@ export class JobTable<T> {
       for (const worker of this.workers()) {
         yield* this.#entries([...this.#running.get(worker)!].sort());
       }
-    } else yield* this.#entries(allOf(this.#failed.cursor(), ({ value }) => value));
+    } else yield* this.#entries(mapCursor(this.#failed.cursor(), ({ value }) => value));
   }
 
   /** Returns the earliest `dueAt` of a waiting job, or Infinity if no job is waiting. */
@@ -161,7 +161,7 @@ export class JobTable<T> {
   }
 
   /** Returns a job with the next sequence number. The job is not in the table until set() is called. */
-  create(key: string, next: Next<T>): JobEntry<T> {
+  create(key: string, next: JobSpec<T>): JobEntry<T> {
     return newJob(key, ++this.#added, next);
   }
 
@@ -191,20 +191,20 @@ export class JobTable<T> {
 
   /** Makes the following changes speculative. The returned function undoes them. */
   tryOut(): Undo {
-    const below = this.#replaced;
-    const replaced = (this.#replaced ??= []);
+    const outerUndoLog = this.#undoLog;
+    const replaced = (this.#undoLog ??= []);
     const { length } = replaced;
     const added = this.#added;
     const failures = this.#failures;
     const paused = this.#paused;
     const flags = this.#flags;
     return nestable(() => {
-      this.#replaced = undefined;
+      this.#undoLog = undefined;
       while (replaced.length > length) {
         const { key, before } = replaced.pop()!;
         this.#replace(key, this.#jobs.get(key), before);
       }
-      this.#replaced = below;
+      this.#undoLog = outerUndoLog;
       this.#added = added;
       this.#failures = failures;
       this.#paused = paused;
@@ -268,7 +268,7 @@ export class JobTable<T> {
    */
   #replace(key: string, before: JobEntry<T> | undefined, job: JobEntry<T> | undefined): void {
     const running = this.#running;
-    this.#replaced?.push({ key, before });
+    this.#undoLog?.push({ key, before });
     if (before?.worker !== undefined) {
       const keys = running.get(before.worker)!;
       keys.delete(key);

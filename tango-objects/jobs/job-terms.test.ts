@@ -57,9 +57,9 @@ for (const name of FIELD_NAMES) {
 
   terms(`${name} survives an import and an export`, async () => {
     const tango = await logs.open();
-    const target = await classOfLine('jobs', {}).begin(tango, 'jobs');
+    const target = await classOfLine('jobs', {}).beginImport(tango, 'jobs');
     const line = { key: 'a', data: 0, dueAt: NOW, ...samples[0] };
-    target.take(line, NOW);
+    target.importLine(line, NOW);
     await tango.checkpoint();
     const exported: unknown[] = [];
     for await (const text of tango.export()) exported.push(JSON.parse(text));

@@ -6,7 +6,7 @@
 import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
-import { WaitingLine } from '../base/wait-queue.ts';
+import { WaitQueue } from '../base/wait-queue.ts';
 import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
 import type { Attempt, RunJob, RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
@@ -29,7 +29,7 @@ export interface JobSource {
 export class JobWorkers<T> {
   readonly #source: JobSource;
   readonly #jobs: RunningJobs<T>;
-  readonly #line = new WaitingLine();
+  readonly #idleLoops = new WaitQueue();
 
   constructor(source: JobSource, jobs: RunningJobs<T>) {
     this.#source = source;
@@ -53,8 +53,8 @@ export class JobWorkers<T> {
 
   /** Waits for this loop to reach the head of the queue and for a job to be due, then takes the job. */
   async #next(signal: AbortSignal): Promise<Attempt<T>> {
-    for (let isBack = false; ; isBack = true) {
-      await this.#line.stand(signal, isBack);
+    for (let isRetry = false; ; isRetry = true) {
+      await this.#idleLoops.acquire(signal, isRetry);
       let taking: Promise<Attempt<T> | undefined> | undefined;
       try {
         while (taking === undefined) {
@@ -65,7 +65,7 @@ export class JobWorkers<T> {
         }
       } finally {
         stopChoosing(this);
-        this.#line.leave();
+        this.#idleLoops.release();
       }
       const attempt = await taking;
       if (attempt !== undefined) return attempt;
@@ -92,7 +92,7 @@ export class JobWorkers<T> {
       return void (await this.#source.until(isDone, signal));
     const wait = new AbortController();
     const stop = (): void => wait.abort();
-    const forget = whenAborted(signal, stop);
+    const unsubscribe = whenAborted(signal, stop);
     const timer = setTimeout(stop, waitMs);
     try {
       await this.#source.until(isDone, wait.signal);
@@ -100,7 +100,7 @@ export class JobWorkers<T> {
       if (signal.aborted || !wait.signal.aborted) throw error;
     } finally {
       clearTimeout(timer);
-      forget();
+      unsubscribe();
     }
   }
 }

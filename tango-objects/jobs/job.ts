@@ -1,6 +1,6 @@
 /** The job object that `work` passes to its function. */
 import { TangoError } from '../../common/tango-error.ts';
-import { ownCopyOf } from '../base/stored-value.ts';
+import { mutableCopyOf } from '../base/stored-value.ts';
 import type { JobEntry } from './job-entry.ts';
 
 /** Connects a Job to its attempt. The finish calls return false if the thread no longer owns the job. */
@@ -24,7 +24,7 @@ export class Job<T = unknown> {
   /** @internal */
   constructor({ key, attempt, data }: JobEntry<T>, control: JobControl) {
     this.key = key;
-    this.data = ownCopyOf(data);
+    this.data = mutableCopyOf(data);
     this.attempt = attempt;
     this.#control = control;
   }

@@ -1,5 +1,5 @@
 /** Jobs as they are exported and imported: independent of the threads and job numbers of one log. */
-import { keep, shown } from '../base/stored-value.ts';
+import { forReader, toStored } from '../base/stored-value.ts';
 import { NEW_ISOLATION } from './job-entry.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobTerms } from './job-terms.ts';
@@ -26,8 +26,8 @@ export function* savedJobs<T>(table: JobTable<T>): Iterable<SavedJob<T>> {
   for (const state of ['waiting', 'running', 'failed'] as const) {
     for (const job of table.list(state)) {
       const { key, terms, dueAt, plannedAt, attempt, error, wasReleased } = job;
-      const data = shown(job.data);
-      const next = job.next && { ...job.next, data: shown(job.next.data) };
+      const data = forReader(job.data);
+      const next = job.next && { ...job.next, data: forReader(job.next.data) };
       const isFailed = state === 'failed';
       const progress = { plannedAt, attempt, error, wasReleased };
       const isIsolated = job.isolation !== undefined;
@@ -40,8 +40,8 @@ export function* savedJobs<T>(table: JobTable<T>): Iterable<SavedJob<T>> {
 export function putJob<T>(table: JobTable<T>, saved: SavedJob<T>): boolean {
   const { key, data, terms, dueAt, plannedAt, attempt, error, wasReleased } = saved;
   if (table.has(key)) return false;
-  const next = saved.next && { ...saved.next, data: keep(saved.next.data) };
-  const created = table.create(key, { data: keep(data), terms, dueAt });
+  const next = saved.next && { ...saved.next, data: toStored(saved.next.data) };
+  const created = table.create(key, { data: toStored(data), terms, dueAt });
   const isolation = saved.isIsolated ? NEW_ISOLATION : undefined;
   const job = { ...created, plannedAt, attempt, error, wasReleased, isolation, next };
   if (saved.isFailed) table.setFailed(job);

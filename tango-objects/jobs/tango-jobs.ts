@@ -9,14 +9,14 @@ import {
 } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
-import { inTurns } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
 import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/trials.ts';
-import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
+import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import {
   ANY_TERM,
   firstSessionOf,
@@ -25,7 +25,7 @@ import {
 } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
-import { shown } from '../base/stored-value.ts';
+import { forReader } from '../base/stored-value.ts';
 import type { Job } from './job.ts';
 import { publishFailure } from './job-failure.ts';
 import { jobsGrowth } from './job-growth.ts';
@@ -38,7 +38,7 @@ import {
   type Operation,
   PAUSE,
   RECOVER,
-  RECOVERED_AT_ONCE,
+  RECOVER_BATCH_SIZE,
   STOP_THREADS,
   type Submit,
   submitOperation,
@@ -52,7 +52,7 @@ import {
   type CrashedAttempt,
   hasEffect,
   type JobResult,
-  runIn,
+  runOfOperation,
   THREAD_ENDED,
 } from './job-rules.ts';
 import { JobTable } from './job-table.ts';
@@ -61,7 +61,7 @@ import { RunningJobs } from './running-jobs.ts';
 import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 
 /** The conflict key of operations that name no job. */
-const TAKING = 'taking';
+const TAKE_CONFLICT_KEY = 'taking';
 /** The conflict key of a job, which never equals TAKING. */
 const keyOf = (key: string): string => `job ${key}`;
 const WORKERS_MAX = 10_000;
@@ -147,11 +147,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   readonly #workers: JobWorkers<T>;
   #table = new JobTable<T>();
   /**
-   * A generated key is `#keyStart` plus the counter `#keys`. The prefix contains the time and the thread,
+   * A generated key is `#keyPrefix` plus the counter `#generatedKeys`. The prefix contains the time and the thread,
    * so keys stay unique even in a copy of the store.
    */
-  #keys = 0;
-  #keyStart = '';
+  #generatedKeys = 0;
+  #keyPrefix = '';
 
   /** @internal Use `tango.jobs`. */
   constructor(binding: ObjectBinding) {
@@ -204,7 +204,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    */
   add(data: T, options: JobOptions = {}): Promise<string> {
     if (this.#binding.isInBody()) return Promise.resolve(this.addSync(data, options));
-    return inTurns(this.#add(data, options));
+    return timeSliced(this.#add(data, options));
   }
 
   /**
@@ -245,7 +245,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     if (!STATES.includes(state)) throw invalid('state', state, STATES.join(' or '));
     this.ready();
     return Array.from(this.#table.list(state), ({ key, data, attempt, dueAt, error }) => {
-      return { key, data: shown(data), attempt, dueAt, error };
+      return { key, data: forReader(data), attempt, dueAt, error };
     });
   }
 
@@ -280,7 +280,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    */
   work(run: (job: Job<T>) => unknown, options: WorkOptions = {}): Promise<void> {
     this.outsideBody('jobs are waited for');
-    return inTurns(this.#work(run, options));
+    return timeSliced(this.#work(run, options));
   }
 
   /**
@@ -303,7 +303,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    */
   drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     this.outsideBody('jobs are waited for');
-    return inTurns(this.#drain(options));
+    return timeSliced(this.#drain(options));
   }
 
   /** @internal Returns all jobs for an export. */
@@ -344,7 +344,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       await this.#change([FLAG_THREADS, excused, ThreadFlag.CONCURRENT]);
     }
     while ([...this.endedSessions()].includes(session)) {
-      const keys = this.#table.keysOf(thread).slice(0, RECOVERED_AT_ONCE);
+      const keys = this.#table.keysOf(thread).slice(0, RECOVER_BATCH_SIZE);
       const crashed = await this.#change<CrashedAttempt<T>[]>([RECOVER, thread, Date.now(), keys]);
       for (const { job, retriesLeft } of crashed) {
         publishFailure(this.name, job, retriesLeft, new Error(THREAD_ENDED));
@@ -373,10 +373,10 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   protected apply(operation: Operation<T>, { position }: ApplyContext): JobResult<T> {
     const result = applyOperation(this.#table, operation);
-    if (position === ON_TRIAL) return result;
+    if (position === SPECULATIVE_POSITION) return result;
     switch (operation[0]) {
       case COMPLETE:
-        if (result) this.#running.finished(runIn(operation));
+        if (result) this.#running.finished(runOfOperation(operation));
         break;
       case DELETE:
         this.#running.checkSoon([operation[1]]);
@@ -434,8 +434,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   #newKey(): string {
-    this.#keyStart ||= `${Date.now().toString(36)}.${this.writer}`;
-    return `${this.#keyStart}.${++this.#keys}`;
+    this.#keyPrefix ||= `${Date.now().toString(36)}.${this.writer}`;
+    return `${this.#keyPrefix}.${++this.#generatedKeys}`;
   }
 
   async #add(data: T, options: JobOptions): Promise<string> {
@@ -455,9 +455,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     if (recovery !== undefined) await recovery;
     const stop = new AbortController();
     if (signal?.aborted) stop.abort(signal.reason);
-    const forget = whenAborted(signal, () => stop.abort(signal?.reason));
+    const unsubscribe = whenAborted(signal, () => stop.abort(signal?.reason));
     // With this permanent listener, each wait for a job need not add and remove a listener on the signal.
-    whenAborted(stop.signal, forget);
+    whenAborted(stop.signal, unsubscribe);
     const work = async (): Promise<void> => {
       try {
         await this.#workers.work(run, stop.signal);
@@ -468,7 +468,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     };
     const all = Array.from({ length: concurrency }, work);
     await Promise.allSettled(all);
-    forget();
+    unsubscribe();
     await Promise.all(all);
   }
 
@@ -478,27 +478,27 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     if (timeoutMs !== undefined) checkMs('timeoutMs', timeoutMs);
     const [first, last] = this.#sessions?.ofProcess() ?? [0, 0];
     await this.#change([PAUSE, first, last]);
-    const late = new AbortController();
-    const stay =
+    const timeout = new AbortController();
+    const cancelTimeout =
       timeoutMs === undefined
         ? () => {}
-        : wakeAfter(Math.min(timeoutMs, TIMER_MS_MAX), () => late.abort());
+        : wakeAfter(Math.min(timeoutMs, TIMER_MS_MAX), () => timeout.abort());
     try {
       const isDrained = (): true | undefined => {
         this.ready();
         return !this.#table.hasWorkers(first, last) || undefined;
       };
-      await this.#durably(() => this.until(isDrained, late.signal));
+      await this.#durably(() => this.until(isDrained, timeout.signal));
     } catch (error) {
-      if (!late.signal.aborted) throw error;
-      await this.#expectEnd(first, last);
+      if (!timeout.signal.aborted) throw error;
+      await this.#flagEndingThreads(first, last);
     } finally {
-      stay();
+      cancelTimeout();
     }
   }
 
   /** Flags the live threads in the range that still run jobs, so that their exit costs no attempt. */
-  async #expectEnd(first: number, last: number): Promise<void> {
+  async #flagEndingThreads(first: number, last: number): Promise<void> {
     const threads = this.#workingThreads(false)
       .filter((thread) => thread >= first && thread <= last)
       .filter((thread) => !this.#table.hasFlag(thread, ThreadFlag.CRASHED));
@@ -528,8 +528,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 /** Returns the conflict keys of an operation. An empty list conflicts with the whole object. */
 function conflictKeysOf(operation: Operation<unknown>): string[] {
   if (operation[0] === LEAVE) return [];
-  if (operation[0] === RECOVER) return [TAKING, ...operation[3].map(keyOf)];
-  return [typeof operation[1] === 'string' ? keyOf(operation[1]) : TAKING];
+  if (operation[0] === RECOVER) return [TAKE_CONFLICT_KEY, ...operation[3].map(keyOf)];
+  return [typeof operation[1] === 'string' ? keyOf(operation[1]) : TAKE_CONFLICT_KEY];
 }
 
 function readOnlyError(object: string): TangoError {

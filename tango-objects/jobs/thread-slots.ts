@@ -15,7 +15,7 @@ const WAIT_MS = 1000;
  * The minimum length of the ordinary phase, so that waiting callers notice it. Otherwise the phase lasts as
  * long as the batch before it.
  */
-const TURN_MS_MIN = 100;
+const ORDINARY_PHASE_MS_MIN = 100;
 
 /** A jobs object that runs jobs in this thread. */
 export interface SlotOwner {
@@ -37,7 +37,7 @@ const slots = new Set<Slot>();
 const reserved = new Map<SlotOwner, number>();
 const started = new Map<SlotOwner, number>();
 /** The slots of isolated jobs, including joining jobs. */
-const suspects = new Set<Slot>();
+const isolatedSlots = new Set<Slot>();
 /** The callers that have a due isolated or ordinary job but may not take it yet. */
 const waitingIsolated = new Set<object>();
 const waitingOrdinary = new Set<object>();
@@ -48,7 +48,7 @@ const waitingOrdinary = new Set<object>();
  */
 const batch = { caller: undefined as object | undefined, remaining: 0 };
 let survived = 0;
-let turnEndsMs = 0;
+let ordinaryPhaseEndsMs = 0;
 let watchesExit = false;
 
 /** A reservation for one job in this thread, from the request to take it until its function has ended. */
@@ -67,7 +67,7 @@ export class Slot {
     if (kind !== 'isolated') batch.remaining = 0;
     else batch.remaining = slots.size === 0 ? survived : batch.remaining - 1;
     slots.add(this);
-    if (kind !== 'ordinary') suspects.add(this);
+    if (kind !== 'ordinary') isolatedSlots.add(this);
     count(reserved, owner, 1);
     // Flag BEFORE the take: after a crash, one jobs object cannot see that another object had a job here.
     if (reserved.size > 1) for (const one of reserved.keys()) void one.flagConcurrent();
@@ -101,12 +101,13 @@ export class Slot {
     count(reserved, this.#owner, -1);
     if (this.#isStarted) count(started, this.#owner, -1);
     if (this.kind === 'ordinary') return;
-    suspects.delete(this);
+    isolatedSlots.delete(this);
     batch.remaining = 0;
     if (!this.#isStarted) return;
     survived++;
     const now = performance.now();
-    turnEndsMs = now + Math.max(TURN_MS_MIN, Math.min(now - this.#reservedMs, HOLD_MS));
+    ordinaryPhaseEndsMs =
+      now + Math.max(ORDINARY_PHASE_MS_MIN, Math.min(now - this.#reservedMs, HOLD_MS));
   }
 }
 
@@ -136,25 +137,25 @@ export function stopChoosing(caller: object): void {
 
 function chooseIsolated(caller: object, isOrdinaryDue: boolean): TakeKind | undefined {
   if (batch.caller === caller && batch.remaining > 0) return 'isolated';
-  if (isOrdinaryTurn() && (isOrdinaryDue || waitingOrdinary.size > 0)) return undefined;
+  if (isOrdinaryPhase() && (isOrdinaryDue || waitingOrdinary.size > 0)) return undefined;
   const [oldest] = slots;
   if (oldest !== undefined) {
-    return [oldest, ...suspects].some((slot) => slot.isHolding) ? undefined : 'joining';
+    return [oldest, ...isolatedSlots].some((slot) => slot.isHolding) ? undefined : 'joining';
   }
   batch.caller = caller;
   return 'isolated';
 }
 
 function mayTakeOrdinary(): boolean {
-  for (const slot of suspects) if (slot.kind === 'isolated' && slot.isHolding) return false;
-  if (waitingIsolated.size === 0 || isOrdinaryTurn()) return true;
+  for (const slot of isolatedSlots) if (slot.kind === 'isolated' && slot.isHolding) return false;
+  if (waitingIsolated.size === 0 || isOrdinaryPhase()) return true;
   // An isolated job is waiting, so let the thread become idle, unless it is running a long job anyway.
   const [oldest] = slots;
   return oldest !== undefined && (oldest.kind === 'joining' || !oldest.isHolding);
 }
 
-function isOrdinaryTurn(): boolean {
-  return performance.now() < turnEndsMs;
+function isOrdinaryPhase(): boolean {
+  return performance.now() < ordinaryPhaseEndsMs;
 }
 
 function count(counts: Map<SlotOwner, number>, owner: SlotOwner, change: 1 | -1): void {

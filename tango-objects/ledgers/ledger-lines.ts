@@ -9,7 +9,7 @@ import {
   countOf,
   type Fields,
   LineError,
-  type NewObject,
+  type ObjectImporter,
   type ViewLines,
 } from '../export/class-lines.ts';
 import { TangoLedgers } from './tango-ledgers.ts';
@@ -17,7 +17,7 @@ import { TangoLedgers } from './tango-ledgers.ts';
 /**
  * The target of an import. It preserves ledger numbers, so the number of a deleted ledger is never reused.
  */
-class NewLedgers extends TangoLedgers {
+class ImportedLedgers extends TangoLedgers {
   /** Creates empty ledgers with this thread as writer. Only the next checkpoint records them, not the log. */
   begin(created: number, ledgers: readonly number[]): void {
     this.restore([created, ledgers.map((ledger) => [ledger, this.writer])]);
@@ -26,9 +26,9 @@ class NewLedgers extends TangoLedgers {
 
 export const ledgerLines: ViewLines<TangoLedgers> = {
   timeFields: [],
-  filled: NewLedgers,
+  importType: ImportedLedgers,
   lines,
-  fill: (ledgers) => filling(ledgers as NewLedgers),
+  createImporter: (ledgers) => importerOf(ledgers as ImportedLedgers),
 };
 
 async function* lines(all: TangoLedgers): AsyncGenerator<Fields> {
@@ -40,10 +40,10 @@ async function* lines(all: TangoLedgers): AsyncGenerator<Fields> {
   }
 }
 
-function filling(all: NewLedgers): NewObject {
+function importerOf(all: ImportedLedgers): ObjectImporter {
   let isBegun = false;
   return {
-    take(fields) {
+    importLine(fields) {
       if ('created' in fields) {
         if (isBegun) throw new LineError('the line with "created" comes once, and first');
         isBegun = true;
@@ -62,7 +62,7 @@ function filling(all: NewLedgers): NewObject {
   };
 }
 
-function begin(all: NewLedgers, fields: Fields): void {
+function begin(all: ImportedLedgers, fields: Fields): void {
   checkFields(fields, ['created', 'ledgers']);
   const created = countOf(fields, 'created');
   const ledgers = fields.ledgers as readonly number[];

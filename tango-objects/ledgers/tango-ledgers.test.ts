@@ -74,28 +74,29 @@ cases('one of two writers is fenced, and no entry is lost or duplicated', async 
   const { own, others } = await two();
   const ledger = await own.create();
   const acknowledged: string[] = [];
-  let refused = 0;
-  const tell = (text: string) => (entry: number) => {
+  let rejected = 0;
+  const acknowledge = (text: string) => (entry: number) => {
     assert.is(entry, acknowledged.length);
     acknowledged.push(text);
   };
   const appends: Promise<void>[] = [];
-  for (let i = 0; i < 50; i++) appends.push(own.append(ledger, bytes(`${i}`)).then(tell(`${i}`)));
+  for (let i = 0; i < 50; i++)
+    appends.push(own.append(ledger, bytes(`${i}`)).then(acknowledge(`${i}`)));
   await Promise.all(appends.splice(0));
   // These appends are in flight while the other client seals the ledger.
   for (let i = 50; i < 60; i++) {
     const text = `${i}`;
     appends.push(
-      own.append(ledger, bytes(text)).then(tell(text), async (error) => {
+      own.append(ledger, bytes(text)).then(acknowledge(text), async (error) => {
         assert.is(await codeOf(() => Promise.reject(error)), 'ERR_SEALED');
-        refused++;
+        rejected++;
       }),
     );
   }
   const last = others.sealSync(ledger);
   await Promise.all(appends);
-  assert.is(acknowledged.length + refused, 60);
-  assert.ok(refused > 0, 'the seal came first');
+  assert.is(acknowledged.length + rejected, 60);
+  assert.ok(rejected > 0, 'the seal came first');
   assert.is(last, acknowledged.length - 1);
   assert.equal(texts(others.read(ledger)), acknowledged);
   assert.is(await codeOf(() => own.append(ledger, bytes('late'))), 'ERR_SEALED');
@@ -238,13 +239,13 @@ inLongRun(cases)(
     );
     for (let round = 0; round < (IS_LONG ? 3 : 2); round++) {
       const worker = new Worker(file, { workerData: tango.handle });
-      const told: number[] = [];
+      const reported: number[] = [];
       let ledger = -1;
       const enough = new Promise<void>((resolve) => {
         worker.on('message', (message: { ledger: number; entry: number }) => {
           ledger = message.ledger;
-          told.push(message.entry);
-          if (told.length === 200 * (round + 1)) resolve();
+          reported.push(message.entry);
+          if (reported.length === 200 * (round + 1)) resolve();
         });
       });
       await within(20_000, 'entries of a worker', enough);
@@ -263,8 +264,8 @@ inLongRun(cases)(
         entries,
         Array.from(entries, (_, i) => `${i}`),
       );
-      assert.ok(told.every((entry, i) => entry === i));
-      assert.ok(last >= told[told.length - 1]);
+      assert.ok(reported.every((entry, i) => entry === i));
+      assert.ok(last >= reported[reported.length - 1]);
       assert.is(await own.delete(ledger), true);
     }
   },

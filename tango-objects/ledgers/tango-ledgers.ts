@@ -10,8 +10,8 @@ import {
 } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredNumber, unknownFormat } from '../../common/unknown-format.ts';
-import { nextTurn } from '../../runtime/log/abort.ts';
-import { isTurnOver } from '../../runtime/log/turns.ts';
+import { yieldToEventLoop } from '../../runtime/log/abort.ts';
+import { isSliceOver } from '../../runtime/log/turns.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
@@ -26,11 +26,11 @@ import {
   TYPICAL_POSITION,
 } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
-import { isSamePlace } from '../../runtime/objects/records/log-reference.ts';
-import { frozenState, restoringState } from '../base/state-slices.ts';
+import { isSameLocation } from '../../runtime/objects/records/log-reference.ts';
+import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
-import { allOf } from '../map/versioned-entries.ts';
+import { mapCursor } from '../map/versioned-entries.ts';
 
 /** Operation codes, as stored in the log. */
 const CREATE = 0;
@@ -85,7 +85,7 @@ interface Ledger {
 const EMPTY = { entries: new CountedTree<ApplyContext>(), epoch: -1 };
 
 /** A checkpoint element: a ledger, or the location of one of its entries. The entries follow their ledger. */
-type Saved =
+type SavedElement =
   | readonly [ledger: number, writer: number | undefined]
   | readonly [ledger: number, position: number, index: number, update: number, from: number];
 
@@ -93,7 +93,7 @@ type Saved =
 type EntryNumber = number | undefined;
 
 /** An entry's location in the log, with the ledger and entry numbers that relocation() needs. */
-interface PlacedEntry extends ApplyContext {
+interface EntryLocation extends ApplyContext {
   readonly ledger: number;
   readonly entry: number;
 }
@@ -166,12 +166,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Returns the number of the ledger's last entry, or -1 if the ledger is empty. */
   last(ledger: number): number {
-    return this.#known(ledger).entries.length - 1;
+    return this.#getLedger(ledger).entries.length - 1;
   }
 
   /** Returns true if the ledger is sealed. */
   isSealed(ledger: number): boolean {
-    return this.#known(ledger).writer === undefined;
+    return this.#getLedger(ledger).writer === undefined;
   }
 
   /**
@@ -184,9 +184,9 @@ export class TangoLedgers extends SlicedObject<Operation> {
     checkInteger('from', from, 0, ENTRIES_MAX);
     checkInteger('to', to, from, ENTRIES_MAX);
     // Validate the ledger even if the range is empty.
-    this.#known(ledger);
+    this.#getLedger(ledger);
     const found: Uint8Array[] = [];
-    for (let entry = from; entry < to; entry++) found.push(this.#bytes(ledger, entry));
+    for (let entry = from; entry < to; entry++) found.push(this.#readEntry(ledger, entry));
     return found;
   }
 
@@ -198,17 +198,17 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * @throws `ERR_ABORTED` if `signal` is aborted.
    */
   async *entries(ledger: number, options: LedgerEntriesOptions = {}): AsyncGenerator<Uint8Array> {
-    if (isTurnOver()) await nextTurn();
+    if (isSliceOver()) await yieldToEventLoop();
     checkKeys('entries', options, ['from', 'to', 'signal']);
     const { from = 0, to = this.last(ledger) + 1 } = options;
     checkInteger('from', from, 0, ENTRIES_MAX);
     checkInteger('to', to, from, ENTRIES_MAX);
     const signal = checkSignal(options.signal);
-    this.#known(ledger);
+    this.#getLedger(ledger);
     for (let entry = from; entry < to; entry++) {
       if (signal?.aborted) throw abortedError(signal);
-      yield this.#bytes(ledger, entry);
-      if (isTurnOver()) await nextTurn();
+      yield this.#readEntry(ledger, entry);
+      if (isSliceOver()) await yieldToEventLoop();
     }
   }
 
@@ -269,7 +269,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   protected override check(operation: Operation): void {
     if (operation[0] === CREATE || operation[0] === RELOCATE) return;
-    const { writer } = this.#known(operation[1]);
+    const { writer } = this.#getLedger(operation[1]);
     if (operation[0] !== APPEND) return;
     // A read-only view has no writer. It rejects the change later, with ERR_UNSUPPORTED.
     if (this.writer !== NO_WRITER && writer !== this.writer)
@@ -296,7 +296,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
       case APPEND:
         if (operation[2] !== ledger.writer) return undefined;
         this.#entryCount++;
-        return this.#own(number, ledger).entries.push(at) - 1;
+        return this.#writable(number, ledger).entries.push(at) - 1;
       case SEAL:
         this.#ledgers.set(number, { ...ledger, writer: undefined });
         return ledger.entries.length - 1;
@@ -305,7 +305,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
         return this.#ledgers.delete(number);
       case RELOCATE:
         // Entries are immutable, so any copy in the log is valid.
-        this.#own(number, ledger).entries.set(operation[2], at);
+        this.#writable(number, ledger).entries.set(operation[2], at);
         return undefined;
     }
   }
@@ -318,7 +318,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
         return elementSize([this.#created, operation[1]]);
       case APPEND: {
         if (!this.hasEffect(operation)) return 0;
-        const saved: Saved = [operation[1], TYPICAL_POSITION, 0, 0, TYPICAL_POSITION];
+        const saved: SavedElement = [operation[1], TYPICAL_POSITION, 0, 0, TYPICAL_POSITION];
         return elementSize(saved) + logValueSize(operation[1], operation);
       }
       case SEAL:
@@ -337,23 +337,23 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   protected freeze(): FrozenState {
     this.#epoch++;
-    const { slices } = frozenState([this.#created], savedOf(this.#all()));
-    return { slices, references: placesOf(this.#all()) };
+    const { slices } = frozenState([this.#created], savedElementsOf(this.#all()));
+    return { slices, references: locationsOf(this.#all()) };
   }
 
   protected restoring(): Restoring {
     const ledgers = new KeyedMap<number, Ledger>();
     let entryCount = 0;
-    const take = (saved: Saved): void => {
+    const take = (saved: SavedElement): void => {
       checkStoredArray('state', 'ledgers', saved, SAVED_LEDGER_LENGTH);
       if (saved.length === 2) return ledgers.set(saved[0], { writer: saved[1], ...EMPTY });
       if (saved.length !== SAVED_LEDGER_LENGTH) throw unknownFormat('state', 'type=ledgers');
       const [number, position, index, update, from] = saved;
-      const { entries } = this.#own(number, ledgers.get(number) as Ledger, ledgers);
+      const { entries } = this.#writable(number, ledgers.get(number) as Ledger, ledgers);
       entries.push({ position, index, update, from });
       entryCount++;
     };
-    return restoringState('ledgers', 1, take, (created: number) => {
+    return stateRestorer('ledgers', 1, take, (created: number) => {
       checkStoredNumber('state', 'ledgers', created);
       this.#created = created;
       this.#ledgers = ledgers;
@@ -361,14 +361,14 @@ export class TangoLedgers extends SlicedObject<Operation> {
     });
   }
 
-  protected override *references(): Iterable<PlacedEntry> {
-    for (const place of placesOf(this.#all())) if (place !== undefined) yield place;
+  protected override *references(): Iterable<EntryLocation> {
+    for (const location of locationsOf(this.#all())) if (location !== undefined) yield location;
   }
 
   protected override relocation(operation: Operation, at: ApplyContext): Operation | undefined {
-    const { ledger, entry } = at as PlacedEntry;
-    const now = this.#ledgers.get(ledger)?.entries.at(entry);
-    if (now === undefined || !isSamePlace(now, at)) return undefined;
+    const { ledger, entry } = at as EntryLocation;
+    const current = this.#ledgers.get(ledger)?.entries.at(entry);
+    if (current === undefined || !isSameLocation(current, at)) return undefined;
     return [RELOCATE, ledger, entry, bytesOf(operation)];
   }
 
@@ -388,7 +388,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Iterates over a snapshot of the ledgers. */
   #all(): Iterable<[number, Ledger]> {
-    return allOf(this.#ledgers.cursor(), ({ key, value }) => [key, value]);
+    return mapCursor(this.#ledgers.cursor(), ({ key, value }) => [key, value]);
   }
 
   #create(writer: number): number {
@@ -398,21 +398,21 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   /** Returns a version of the ledger that may be modified in place. Forks its tree if that is shared. */
-  #own(number: number, ledger: Ledger, ledgers = this.#ledgers): Ledger {
+  #writable(number: number, ledger: Ledger, ledgers = this.#ledgers): Ledger {
     if (ledger.epoch === this.#epoch) return ledger;
-    const own = { ...ledger, entries: ledger.entries.fork(), epoch: this.#epoch };
-    ledgers.set(number, own);
-    return own;
+    const copy = { ...ledger, entries: ledger.entries.fork(), epoch: this.#epoch };
+    ledgers.set(number, copy);
+    return copy;
   }
 
   #numberOf(ledger: number, entry: EntryNumber): number {
     if (entry !== undefined) return entry;
-    this.#known(ledger);
+    this.#getLedger(ledger);
     throw sealedError(this.name, ledger);
   }
 
   /** Brings the view up to date and returns the ledger. Throws if it is deleted or never existed. */
-  #known(ledger: number): Ledger {
+  #getLedger(ledger: number): Ledger {
     checkInteger('ledger', ledger, 0, Number.MAX_SAFE_INTEGER);
     this.ready(ledger);
     const known = this.#ledgers.get(ledger);
@@ -424,9 +424,9 @@ export class TangoLedgers extends SlicedObject<Operation> {
     throw new TangoError('ERR_TRIMMED', text, { object: this.name, key: ledger });
   }
 
-  #bytes(ledger: number, entry: number): Uint8Array {
+  #readEntry(ledger: number, entry: number): Uint8Array {
     const find = (): ApplyContext | undefined => {
-      const { entries } = this.#known(ledger);
+      const { entries } = this.#getLedger(ledger);
       return entry < entries.length ? entries.at(entry) : undefined;
     };
     const operation = this.operationAt(find, ledger);
@@ -436,7 +436,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 }
 
-function* savedOf(ledgers: Iterable<[number, Ledger]>): Iterable<Saved> {
+function* savedElementsOf(ledgers: Iterable<[number, Ledger]>): Iterable<SavedElement> {
   for (const [ledger, { writer, entries }] of ledgers) {
     yield [ledger, writer];
     for (const at of entries.values()) yield [ledger, at.position, at.index, at.update, at.from];
@@ -444,7 +444,7 @@ function* savedOf(ledgers: Iterable<[number, Ledger]>): Iterable<Saved> {
 }
 
 /** Yields the location of every entry, and undefined after each ledger. */
-function* placesOf(ledgers: Iterable<[number, Ledger]>): Iterable<PlacedEntry | undefined> {
+function* locationsOf(ledgers: Iterable<[number, Ledger]>): Iterable<EntryLocation | undefined> {
   for (const [ledger, { entries }] of ledgers) {
     let entry = 0;
     for (const { position, index, update, from } of entries.values()) {

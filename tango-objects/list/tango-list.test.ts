@@ -223,12 +223,12 @@ lists('reports each change in a feed', async () => {
   await list.insert(1, 'x');
   await list.delete(2);
   await list.clear();
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   const range = { from, to: tango.log.tailSync(), objects: [list.name] };
   for await (const { updates } of tango.changes(range)) {
-    told.push(...updates.map(({ operation, keys }) => [operation, ...keys]));
+    reported.push(...updates.map(({ operation, keys }) => [operation, ...keys]));
   }
-  assert.equal(told, [
+  assert.equal(reported, [
     [{ append: ['a', 'b'] }, 'end'],
     [{ append: ['c'] }, 'end'],
     [{ set: 0, value: 'A' }, 0],

@@ -17,9 +17,15 @@ import {
 } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import type { ListChange } from '../base/change-types.ts';
-import { sameAs, throughLog } from '../base/same-value.ts';
-import { frozenState, mapped, restoringState } from '../base/state-slices.ts';
-import { contentOf, type Kept, keep, ownCopyOf, shown } from '../base/stored-value.ts';
+import { matcherFor, roundTrip } from '../base/same-value.ts';
+import { frozenState, mapLazily, stateRestorer } from '../base/state-slices.ts';
+import {
+  contentOf,
+  forReader,
+  mutableCopyOf,
+  type Stored,
+  toStored,
+} from '../base/stored-value.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { LazyIterator, END as NO_MORE } from '../collections/lazy-iterator.ts';
 
@@ -53,13 +59,13 @@ const END = 'end';
 const SLICE_KEYS_MAX = 64;
 
 /** The number of elements that a search or an iterator fetches from the tree at a time. */
-const READ_AT_ONCE = 128;
+const READ_BATCH_SIZE = 128;
 
 /**
  * What apply() returns for an index that is out of bounds. The error is created later, so that its stack
  * trace includes the caller.
  */
-class Outside {
+class OutOfBounds {
   readonly length: number;
 
   constructor(length: number) {
@@ -91,9 +97,9 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   readonly #binding: ObjectBinding;
-  #elements = new CountedTree<Kept<T>>();
+  #elements = new CountedTree<Stored<T>>();
   /** The index of the first speculatively appended element, or Infinity outside speculation. */
-  #trialEnd = Number.POSITIVE_INFINITY;
+  #speculativeFrom = Number.POSITIVE_INFINITY;
   /** The number of iterators created so far. tryOut() uses it to detect new iterators. */
   #iterators = 0;
 
@@ -114,7 +120,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     this.#readElement(index);
     const from = index < 0 ? this.#elements.length + index : index;
     if (from < 0 || from >= this.#elements.length) return undefined;
-    return shown(this.#elements.at(from));
+    return forReader(this.#elements.at(from));
   }
 
   /** The number of elements in the list. */
@@ -134,7 +140,9 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     if (end !== undefined) checkAnyInteger('end', end);
     this.#readSlice(start, end);
     const { length } = this.#elements;
-    return this.#elements.slice(within(start, length), within(end ?? length, length)).map(shown);
+    return this.#elements
+      .slice(clampIndex(start, length), clampIndex(end ?? length, length))
+      .map(forReader);
   }
 
   /**
@@ -142,12 +150,14 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * by content, as by `util.isDeepStrictEqual`. O(n).
    */
   indexOf(value: T): number {
-    const own = throughLog(value);
+    const normalized = roundTrip(value);
     this.ready();
-    if (own === undefined && value !== undefined) return -1;
-    const isOwn = sameAs(own);
-    for (let from = 0; from < this.#elements.length; from += READ_AT_ONCE) {
-      const found = pieceOf(this.#elements, from).findIndex((element) => isOwn(contentOf(element)));
+    if (normalized === undefined && value !== undefined) return -1;
+    const matches = matcherFor(normalized);
+    for (let from = 0; from < this.#elements.length; from += READ_BATCH_SIZE) {
+      const found = batchAt(this.#elements, from).findIndex((element) =>
+        matches(contentOf(element)),
+      );
       if (found >= 0) return from + found;
     }
     return -1;
@@ -161,7 +171,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   /** Returns all elements in a new array. It blocks the thread for O(n). */
   toArray(): T[] {
     this.ready();
-    return this.#elements.slice().map(shown);
+    return this.#elements.slice().map(forReader);
   }
 
   /** Iterates over the elements as they are at this call. Later changes do not affect the iterator. */
@@ -223,12 +233,12 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    *   the change is applied. The list is then unchanged.
    */
   insert(index: number, value: T): Promise<void> {
-    return this.#changedAt<void>([INSERT, index, value], []);
+    return this.#changeAtAsync<void>([INSERT, index, value], []);
   }
 
   /** Inserts a value and blocks until the change is in the log. See {@link insert}. */
   insertSync(index: number, value: T): void {
-    this.#changeAt<void>([INSERT, index, value], []);
+    this.#changeAtSync<void>([INSERT, index, value], []);
   }
 
   /**
@@ -237,12 +247,12 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
    */
   set(index: number, value: T): Promise<void> {
-    return this.#changedAt<void>([SET, index, value], [index]);
+    return this.#changeAtAsync<void>([SET, index, value], [index]);
   }
 
   /** Replaces an element and blocks until the change is in the log. See {@link set}. */
   setSync(index: number, value: T): void {
-    this.#changeAt<void>([SET, index, value], [index]);
+    this.#changeAtSync<void>([SET, index, value], [index]);
   }
 
   /**
@@ -251,12 +261,12 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
    */
   delete(index: number): Promise<T> {
-    return this.#changedAt<T>([DELETE, index], []);
+    return this.#changeAtAsync<T>([DELETE, index], []);
   }
 
   /** Removes an element, blocks until the change is in the log, and returns it. See {@link delete}. */
   deleteSync(index: number): T {
-    return this.#changeAt<T>([DELETE, index], []);
+    return this.#changeAtSync<T>([DELETE, index], []);
   }
 
   /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
@@ -276,20 +286,20 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   protected override hasEffect(operation: Operation<T>): boolean {
     if (operation[0] === APPEND) return operation.length > 1;
-    return operation[0] === CLEAR ? this.#elements.length > 0 : this.#isWithin(operation);
+    return operation[0] === CLEAR ? this.#elements.length > 0 : this.#isInBounds(operation);
   }
 
   protected apply(operation: Operation<T>): unknown {
     OPERATIONS.check(operation);
     switch (operation[0]) {
       case APPEND:
-        for (let i = 1; i < operation.length; i++) this.#elements.push(keep(operation[i] as T));
+        for (let i = 1; i < operation.length; i++) this.#elements.push(toStored(operation[i] as T));
         return this.#elements.length;
       case CLEAR:
         this.#elements = new CountedTree();
         return undefined;
       default:
-        return this.#makeAt(operation);
+        return this.#applyAt(operation);
     }
   }
 
@@ -299,7 +309,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     if (operation[0] === APPEND) return elementsSize(operation.slice(1));
     if (operation[0] === CLEAR) return FREES_UNKNOWN;
     const [kind, index, value] = operation;
-    if (!this.#isWithin(operation)) return kind === DELETE ? ALWAYS_ALLOWED : 0;
+    if (!this.#isInBounds(operation)) return kind === DELETE ? ALWAYS_ALLOWED : 0;
     if (kind === INSERT) return elementSize(value);
     const before = contentOf(this.#elements.at(index));
     return kind === SET ? overwriteGrowth(before, value) : -elementSize(before);
@@ -313,27 +323,27 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   protected freeze(): FrozenState {
     const elements = this.#elements;
     this.#elements = elements.fork();
-    return frozenState([], mapped(elements.values(), contentOf));
+    return frozenState([], mapLazily(elements.values(), contentOf));
   }
 
   protected restoring(): Restoring {
-    const elements = new CountedTree<Kept<T>>();
-    const take = (element: T) => elements.push(keep(element));
-    return restoringState('list', 0, take, () => {
+    const elements = new CountedTree<Stored<T>>();
+    const take = (element: T) => elements.push(toStored(element));
+    return stateRestorer('list', 0, take, () => {
       this.#elements = elements;
     });
   }
 
   protected override tryOut(): Undo {
     const elements = this.#elements;
-    const end = this.#trialEnd;
+    const end = this.#speculativeFrom;
     const iterators = this.#iterators;
     this.#elements = elements.fork();
-    if (end === Number.POSITIVE_INFINITY) this.#trialEnd = elements.length;
+    if (end === Number.POSITIVE_INFINITY) this.#speculativeFrom = elements.length;
     return nestable(() => {
       // An iterator created during speculation shares nodes with the old tree too, so fork that tree.
       this.#elements = this.#iterators === iterators ? elements : elements.fork();
-      this.#trialEnd = end;
+      this.#speculativeFrom = end;
     });
   }
 
@@ -342,51 +352,54 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     const elements = this.#elements;
     this.#elements = elements.fork();
     this.#iterators++;
-    let piece: Kept<T>[] = [];
+    let batch: Stored<T>[] = [];
     let index = 0;
     return new LazyIterator<E>(() => {
       if (index === elements.length) return NO_MORE;
-      if (index % READ_AT_ONCE === 0) piece = pieceOf(elements, index);
-      return pick(shown(piece[index % READ_AT_ONCE]), index++);
+      if (index % READ_BATCH_SIZE === 0) batch = batchAt(elements, index);
+      return pick(forReader(batch[index % READ_BATCH_SIZE]), index++);
     });
   }
 
-  #makeAt(operation: AtIndex<T>): Kept<T> | Outside | undefined {
-    if (!this.#isWithin(operation)) return new Outside(this.#elements.length);
+  #applyAt(operation: AtIndex<T>): Stored<T> | OutOfBounds | undefined {
+    if (!this.#isInBounds(operation)) return new OutOfBounds(this.#elements.length);
     const [kind, index, value] = operation;
     if (kind === DELETE) return this.#elements.delete(index);
-    if (kind === SET) this.#elements.set(index, keep(value as T));
-    else this.#elements.insert(index, keep(value as T));
+    if (kind === SET) this.#elements.set(index, toStored(value as T));
+    else this.#elements.insert(index, toStored(value as T));
     return undefined;
   }
 
-  #isWithin([kind, index]: AtIndex<T>): boolean {
+  #isInBounds([kind, index]: AtIndex<T>): boolean {
     const { length } = this.#elements;
     return index < length || (kind === INSERT && index === length);
   }
 
-  #changedAt<R>(operation: AtIndex<T>, keys: readonly unknown[]): Promise<R> {
-    if (this.#binding.isInBody()) return Promise.resolve(this.#changeAt<R>(operation, keys));
-    return this.change(operation, keys).then((result) => this.#within<R>(operation[1], result));
+  #changeAtAsync<R>(operation: AtIndex<T>, keys: readonly unknown[]): Promise<R> {
+    if (this.#binding.isInBody()) return Promise.resolve(this.#changeAtSync<R>(operation, keys));
+    return this.change(operation, keys).then((result) =>
+      this.#unwrapResult<R>(operation[1], result),
+    );
   }
 
   /** Makes a blocking change. In a transaction, a bad index is rejected BEFORE the change is buffered. */
-  #changeAt<R>(operation: AtIndex<T>, keys: readonly unknown[]): R {
+  #changeAtSync<R>(operation: AtIndex<T>, keys: readonly unknown[]): R {
     if (this.#binding.isInBody()) {
       this.check(operation);
       if (operation[0] === SET) this.#readElement(operation[1]);
       else this.ready();
-      if (!this.#isWithin(operation)) throw this.#outside(operation[1], this.#elements.length);
+      if (!this.#isInBounds(operation))
+        throw this.#outOfBoundsError(operation[1], this.#elements.length);
     }
-    return this.#within<R>(operation[1], this.changeSync(operation, keys));
+    return this.#unwrapResult<R>(operation[1], this.changeSync(operation, keys));
   }
 
-  #within<R>(index: number, result: unknown): R {
-    if (result instanceof Outside) throw this.#outside(index, result.length);
-    return ownCopyOf(result as Kept<R>);
+  #unwrapResult<R>(index: number, result: unknown): R {
+    if (result instanceof OutOfBounds) throw this.#outOfBoundsError(index, result.length);
+    return mutableCopyOf(result as Stored<R>);
   }
 
-  #outside(index: number, length: number): TangoError {
+  #outOfBoundsError(index: number, length: number): TangoError {
     const text = `index must be within the list: index=${index}, length=${length}`;
     return new TangoError('ERR_INVALID_ARGUMENT', text, { object: this.name });
   }
@@ -400,7 +413,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     // Outside a transaction no keys are recorded, so one call of ready() is enough.
     if (!this.#binding.isInBody()) return;
     const { length } = this.#elements;
-    if (index >= Math.min(length, this.#trialEnd)) this.ready(END);
+    if (index >= Math.min(length, this.#speculativeFrom)) this.ready(END);
     else if (index < 0 && length + index >= 0) this.ready(length + index);
   }
 
@@ -408,20 +421,20 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     if (!this.#binding.isInBody()) return this.ready();
     this.ready(start < 0 || end === undefined || end < 0 ? END : start);
     const { length } = this.#elements;
-    const from = within(start, length);
-    const to = within(end ?? length, length);
+    const from = clampIndex(start, length);
+    const to = clampIndex(end ?? length, length);
     if (to - from > SLICE_KEYS_MAX) return this.ready();
     for (let index = from; index < to; index++) this.ready(index);
-    if ((end ?? length) > Math.min(length, this.#trialEnd)) this.ready(END);
+    if ((end ?? length) > Math.min(length, this.#speculativeFrom)) this.ready(END);
   }
 }
 
-function pieceOf<T>(elements: CountedTree<T>, from: number): T[] {
-  return elements.slice(from, Math.min(from + READ_AT_ONCE, elements.length));
+function batchAt<T>(elements: CountedTree<T>, from: number): T[] {
+  return elements.slice(from, Math.min(from + READ_BATCH_SIZE, elements.length));
 }
 
 /** Resolves a negative index and clamps it to the list, as Array.prototype.slice does. */
-function within(index: number, length: number): number {
+function clampIndex(index: number, length: number): number {
   return index < 0 ? Math.max(0, length + index) : Math.min(index, length);
 }
 

@@ -1,6 +1,6 @@
 /** An acquired lock: LockHold is the holder's handle, and LockHolder describes the holder to others. */
 import { TangoError } from '../../common/tango-error.ts';
-import { inTurns } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/turns.ts';
 import type { SessionHold } from '../../runtime/objects/sessions/own-session.ts';
 
 /** Describes a thread that holds a lock. See {@link TangoLock.holder}. */
@@ -66,11 +66,11 @@ export class LockHold implements AsyncDisposable {
    */
   release(): Promise<boolean> {
     // In a transaction, release synchronously, so that an error fails the transaction function.
-    if (this.#lock.isInBody()) return inTurns(Promise.resolve(this.#lock.releaseSync()));
+    if (this.#lock.isInBody()) return timeSliced(Promise.resolve(this.#lock.releaseSync()));
     const released = this.#lock.release().then((wasHeld) => wasHeld && this.#session.isLive);
     // Give up the session hold only AFTER the release is in the log: earlier changes that are still pending
     // rely on the lock.
-    return inTurns(released.finally(() => this.#session.giveBack()));
+    return timeSliced(released.finally(() => this.#session.giveBack()));
   }
 
   /** Releases the lock and blocks until that is in the log. Returns true if it was still held. */

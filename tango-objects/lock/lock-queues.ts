@@ -13,10 +13,10 @@ import { checkStoredArray, checkStoredFields } from '../../common/unknown-format
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
-import { frozenState, restoringState } from '../base/state-slices.ts';
+import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
-import { allOf, type Cursor, TIMELESS } from '../map/versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES, type Cursor, mapCursor } from '../map/versioned-entries.ts';
 
 /** A request for a lock. */
 export interface Request {
@@ -34,7 +34,7 @@ export type Holder = Request & { readonly token: number };
 const IDLE_MAX = 100;
 
 /** A node in a lock's doubly linked queue. `before` and `next` are the keys of the adjacent requests. */
-interface Place {
+interface QueueNode {
   readonly request: Request;
   readonly before: string | undefined;
   readonly next: string | undefined;
@@ -43,7 +43,7 @@ interface Place {
 }
 
 /** The queue of one lock. `first`, `last` and `newest` are request keys. */
-interface Line {
+interface LockQueue {
   readonly permits: number;
   /** The last token issued. It belongs to `newest`, the request that most recently became a holder. */
   readonly token: number;
@@ -76,9 +76,9 @@ type SavedRequest = readonly [
 export const SAVED_REQUEST_LENGTH = 6;
 export const RELEASED_FIELDS = ['floor', 'idle'];
 
-export class LockLines {
-  readonly #places = new KeyedMap<string, Place>();
-  readonly #lines = new KeyedMap<string, Line>();
+export class LockQueues {
+  readonly #nodes = new KeyedMap<string, QueueNode>();
+  readonly #queues = new KeyedMap<string, LockQueue>();
   /** The number of requests per session. There are few sessions, so tryOut() simply copies this map. */
   #sessions = new Map<SessionId, number>();
   /** The last tokens of released locks, in order of release. */
@@ -87,13 +87,13 @@ export class LockLines {
 
   /** Returns the names of the locks that are held. */
   held(): Iterable<string> {
-    return allOf(this.#lines.cursor(), ({ key }) => key);
+    return mapCursor(this.#queues.cursor(), ({ key }) => key);
   }
 
   /** Yields the holders of a lock whose tokens are greater than `above`, newest first. */
   *holders(lock: string, above = 0): Iterable<Holder> {
-    for (let key = this.#lines.get(lock)?.newest; key !== undefined; ) {
-      const { request, token, before } = this.#places.get(key) as Place;
+    for (let key = this.#queues.get(lock)?.newest; key !== undefined; ) {
+      const { request, token, before } = this.#nodes.get(key) as QueueNode;
       if (token === undefined || token <= above) return;
       yield { ...request, token };
       key = before;
@@ -102,40 +102,40 @@ export class LockLines {
 
   /** Returns the holder that has held the lock longest. */
   holder(lock: string): Holder | undefined {
-    const line = this.#lines.get(lock);
-    if (line === undefined) return undefined;
-    const { request, token } = this.#places.get(line.first) as Place;
+    const queue = this.#queues.get(lock);
+    if (queue === undefined) return undefined;
+    const { request, token } = this.#nodes.get(queue.first) as QueueNode;
     return { ...request, token: token as number };
   }
 
   /** Returns the last token issued for a held lock, or 0 if the lock is not held. */
   lastToken(lock: string): number {
-    return this.#lines.get(lock)?.token ?? 0;
+    return this.#queues.get(lock)?.token ?? 0;
   }
 
   /** Returns the number of requests that wait for the lock. */
   waiting(lock: string): number {
-    const line = this.#lines.get(lock);
-    return line === undefined ? 0 : Math.max(0, line.length - line.permits);
+    const queue = this.#queues.get(lock);
+    return queue === undefined ? 0 : Math.max(0, queue.length - queue.permits);
   }
 
   isFree(lock: string): boolean {
-    const line = this.#lines.get(lock);
-    return line === undefined || line.length < line.permits;
+    const queue = this.#queues.get(lock);
+    return queue === undefined || queue.length < queue.permits;
   }
 
   /** Returns false if the lock is in use with a different number of permits. */
-  mayHave(lock: string, permits: number): boolean {
-    return (this.#lines.get(lock)?.permits ?? permits) === permits;
+  allowsPermits(lock: string, permits: number): boolean {
+    return (this.#queues.get(lock)?.permits ?? permits) === permits;
   }
 
   has(request: Request): boolean {
-    return this.#places.has(keyOf(request));
+    return this.#nodes.has(keyOf(request));
   }
 
   /** Returns the request's token, or undefined if the request does not hold its lock. */
   tokenOf(request: Request): number | undefined {
-    return this.#places.get(keyOf(request))?.token;
+    return this.#nodes.get(keyOf(request))?.token;
   }
 
   sessions(): Iterable<SessionId> {
@@ -146,12 +146,12 @@ export class LockLines {
     return this.#sessions.has(session);
   }
 
-  /** Returns up to `most` locks that the session holds or waits for. O(n) in the requests for all locks. */
-  locksOf(session: SessionId, most: number): string[] {
+  /** Returns up to `limit` locks that the session holds or waits for. O(n) in the requests for all locks. */
+  locksOf(session: SessionId, limit: number): string[] {
     const locks = new Set<string>();
-    for (const request of allOf(this.#places.cursor(), ({ value }) => value.request)) {
+    for (const request of mapCursor(this.#nodes.cursor(), ({ value }) => value.request)) {
       if (request.session === session) locks.add(request.lock);
-      if (locks.size === most) break;
+      if (locks.size === limit) break;
     }
     return [...locks];
   }
@@ -159,23 +159,23 @@ export class LockLines {
   /** Appends a request to its lock's queue, unless it is already queued. */
   add(request: Request): void {
     const key = keyOf(request);
-    if (this.#places.has(key)) return;
+    if (this.#nodes.has(key)) return;
     const { lock, session, permits } = request;
-    const line = this.#lines.get(lock);
-    this.#count(session, 1);
-    if (line === undefined) {
+    const queue = this.#queues.get(lock);
+    this.#adjustSessionCount(session, 1);
+    if (queue === undefined) {
       const token = (this.#idle.get(lock) ?? this.#floor) + 1;
       this.#idle.delete(lock);
-      this.#places.set(key, { request, before: undefined, next: undefined, token });
-      this.#lines.set(lock, { permits, token, newest: key, first: key, last: key, length: 1 });
+      this.#nodes.set(key, { request, before: undefined, next: undefined, token });
+      this.#queues.set(lock, { permits, token, newest: key, first: key, last: key, length: 1 });
       return;
     }
-    const holds = line.length < line.permits;
-    const token = holds ? line.token + 1 : undefined;
-    this.#places.set(key, { request, before: line.last, next: undefined, token });
-    this.#link(line.last, { next: key });
-    const given = token === undefined ? {} : { token, newest: key };
-    this.#lines.set(lock, { ...line, ...given, last: key, length: line.length + 1 });
+    const holds = queue.length < queue.permits;
+    const token = holds ? queue.token + 1 : undefined;
+    this.#nodes.set(key, { request, before: queue.last, next: undefined, token });
+    this.#updateNode(queue.last, { next: key });
+    const granted = token === undefined ? {} : { token, newest: key };
+    this.#queues.set(lock, { ...queue, ...granted, last: key, length: queue.length + 1 });
   }
 
   /**
@@ -184,43 +184,44 @@ export class LockLines {
    */
   remove(request: Request): boolean {
     const key = keyOf(request);
-    const place = this.#places.get(key);
-    if (place === undefined) return false;
-    const { before, next } = place;
+    const node = this.#nodes.get(key);
+    if (node === undefined) return false;
+    const { before, next } = node;
     const { lock, session } = request;
-    const line = this.#lines.get(lock) as Line;
-    this.#places.delete(key);
-    this.#count(session, -1);
-    this.#link(before, { next });
-    this.#link(next, { before });
-    if (line.length === 1) {
-      this.#lines.delete(lock);
-      this.#release(lock, line.token);
+    const queue = this.#queues.get(lock) as LockQueue;
+    this.#nodes.delete(key);
+    this.#adjustSessionCount(session, -1);
+    this.#updateNode(before, { next });
+    this.#updateNode(next, { before });
+    if (queue.length === 1) {
+      this.#queues.delete(lock);
+      this.#release(lock, queue.token);
       return true;
     }
-    const first = (before === undefined ? next : line.first) as string;
-    const last = next === undefined ? (before as string) : line.last;
-    const shorter = { ...line, first, last, length: line.length - 1 };
-    this.#lines.set(lock, place.token === undefined ? shorter : this.#passOn(shorter, place));
+    const first = (before === undefined ? next : queue.first) as string;
+    const last = next === undefined ? (before as string) : queue.last;
+    const shorter = { ...queue, first, last, length: queue.length - 1 };
+    this.#queues.set(lock, node.token === undefined ? shorter : this.#grantNext(shorter, node));
     return true;
   }
 
-  /** Grants the permit of `left`, a holder that was just removed, to the first waiting request, if any. */
-  #passOn(line: Line, left: Place): Line {
-    const isNewest = keyOf(left.request) === line.newest;
-    const next = isNewest ? left.next : this.#places.get(line.newest)?.next;
-    if (next === undefined) return isNewest ? { ...line, newest: left.before as string } : line;
-    const token = line.token + 1;
-    this.#link(next, { token });
-    return { ...line, token, newest: next };
+  /** Grants the permit of `removed`, a holder that was just removed, to the first waiting request, if any. */
+  #grantNext(queue: LockQueue, removed: QueueNode): LockQueue {
+    const isNewest = keyOf(removed.request) === queue.newest;
+    const next = isNewest ? removed.next : this.#nodes.get(queue.newest)?.next;
+    if (next === undefined)
+      return isNewest ? { ...queue, newest: removed.before as string } : queue;
+    const token = queue.token + 1;
+    this.#updateNode(next, { token });
+    return { ...queue, token, newest: next };
   }
 
   /** Removes all of a session's requests for these locks. O(n) in the lengths of their queues. */
   end(session: SessionId, locks: readonly string[]): void {
     for (const lock of locks) {
       const own: Request[] = [];
-      for (let key = this.#lines.get(lock)?.first; key !== undefined; ) {
-        const { request, next } = this.#places.get(key) as Place;
+      for (let key = this.#queues.get(lock)?.first; key !== undefined; ) {
+        const { request, next } = this.#nodes.get(key) as QueueNode;
         if (request.session === session) own.push(request);
         key = next;
       }
@@ -230,17 +231,17 @@ export class LockLines {
   }
 
   tryOut(): Undo {
-    const trials = [this.#places.tryOut(), this.#lines.tryOut()];
+    const undos = [this.#nodes.tryOut(), this.#queues.tryOut()];
     const [sessions, idle, floor] = [new Map(this.#sessions), new Map(this.#idle), this.#floor];
     return nestable(
       () => {
-        for (const undo of trials) undo();
+        for (const undo of undos) undo();
         this.#sessions = sessions;
         this.#idle = idle;
         this.#floor = floor;
       },
       () => {
-        for (const trial of trials) trial.keep?.();
+        for (const undo of undos) undo.keep?.();
       },
     );
   }
@@ -250,7 +251,7 @@ export class LockLines {
     const released: Released = { floor: this.#floor, idle: [...this.#idle] };
     return frozenState(
       [ended, released],
-      savedRequests(this.#places.cursor(), this.#lines.cursor()),
+      savedRequests(this.#nodes.cursor(), this.#queues.cursor()),
     );
   }
 
@@ -261,10 +262,10 @@ export class LockLines {
       const [lock, token, session, number, permits = 1, own = token] = saved;
       const request = { session, number, lock, permits };
       this.add(request);
-      if (this.tokenOf(request) !== undefined) this.#link(keyOf(request), { token: own });
-      this.#lines.set(lock, { ...(this.#lines.get(lock) as Line), token });
+      if (this.tokenOf(request) !== undefined) this.#updateNode(keyOf(request), { token: own });
+      this.#queues.set(lock, { ...(this.#queues.get(lock) as LockQueue), token });
     };
-    return restoringState('locks', 2, take, (ended: SessionId[], released: Released) => {
+    return stateRestorer('locks', 2, take, (ended: SessionId[], released: Released) => {
       checkStoredArray('state', 'locks', ended);
       checkStoredFields('state', 'locks', released, RELEASED_FIELDS);
       const { floor, idle } = released;
@@ -277,43 +278,44 @@ export class LockLines {
   #release(lock: string, token: number): void {
     this.#idle.set(lock, token);
     if (this.#idle.size <= IDLE_MAX) return;
-    const [[longest, last]] = this.#idle;
-    this.#idle.delete(longest);
+    const [[oldest, last]] = this.#idle;
+    this.#idle.delete(oldest);
     this.#floor = Math.max(this.#floor, last);
   }
 
-  #link(key: string | undefined, to: Partial<Place>): void {
+  #updateNode(key: string | undefined, to: Partial<QueueNode>): void {
     if (key === undefined) return;
-    this.#places.set(key, { ...(this.#places.get(key) as Place), ...to });
+    this.#nodes.set(key, { ...(this.#nodes.get(key) as QueueNode), ...to });
   }
 
-  #count(session: SessionId, more: number): void {
-    const count = (this.#sessions.get(session) ?? 0) + more;
+  #adjustSessionCount(session: SessionId, delta: number): void {
+    const count = (this.#sessions.get(session) ?? 0) + delta;
     if (count === 0) this.#sessions.delete(session);
     else this.#sessions.set(session, count);
   }
 }
 
 /** Caches the last key. A request is looked up several times in a row, and V8 would hash each new string. */
-let latest = { session: 0, number: 0, key: '0 0' };
+let lastKey = { session: 0, number: 0, key: '0 0' };
 
 /** Returns a key that identifies a request across all threads. */
 function keyOf({ session, number }: Request): string {
-  if (session !== latest.session || number !== latest.number) {
-    latest = { session, number, key: `${session} ${number}` };
+  if (session !== lastKey.session || number !== lastKey.number) {
+    lastKey = { session, number, key: `${session} ${number}` };
   }
-  return latest.key;
+  return lastKey.key;
 }
 
 function* savedRequests(
-  places: Cursor<string, Place>,
-  lines: Cursor<string, Line>,
+  nodes: Cursor<string, QueueNode>,
+  queues: Cursor<string, LockQueue>,
 ): Iterable<SavedRequest> {
   const tokens = new GrowingMap<string, number>();
-  for (const { request, token: own = 0 } of allOf(places, ({ value }) => value)) {
+  for (const { request, token: own = 0 } of mapCursor(nodes, ({ value }) => value)) {
     const { lock, session, number, permits } = request;
     // Queues are roughly in the order of their requests, so this usually advances by at most one step.
-    while (!tokens.has(lock) && lines.advance(TIMELESS)) tokens.set(lines.key, lines.value.token);
+    while (!tokens.has(lock) && queues.advance(BEFORE_ALL_DEADLINES))
+      tokens.set(queues.key, queues.value.token);
     const saved = [lock, tokens.get(lock) as number, session, number] as const;
     yield permits === 1 ? saved : [...saved, permits, own];
   }

@@ -10,7 +10,7 @@
 import { abortedError, invalid } from '../../common/arguments.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { Durability } from '../../runtime/log/durability.ts';
-import { inTurns } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
@@ -27,8 +27,8 @@ import {
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { EndedSessions } from '../base/ended-sessions.ts';
 import { LockHold, type LockHolder } from './lock-hold.ts';
-import { type Holder, LockLines, type Request } from './lock-queues.ts';
-import { LockWaits } from './lock-waits.ts';
+import { type Holder, LockQueues, type Request } from './lock-queues.ts';
+import { LockWaiters } from './lock-waits.ts';
 
 /** Operation codes, as stored in the log. GIVE_UP releases a lock or withdraws a waiting request. */
 export const REQUEST = 0;
@@ -42,23 +42,29 @@ const OPERATIONS = new OperationTable('locks', {
   [END_SESSION]: 4,
 });
 
-type AskKind = typeof REQUEST | typeof TRY | typeof GIVE_UP;
+type RequestKind = typeof REQUEST | typeof TRY | typeof GIVE_UP;
 
 type Operation =
   /** `permits` is omitted if it is 1. */
-  | readonly [kind: AskKind, session: SessionId, request: number, lock: string, permits?: number]
+  | readonly [
+      kind: RequestKind,
+      session: SessionId,
+      request: number,
+      lock: string,
+      permits?: number,
+    ]
   /** The session has ended, so its requests for these locks are removed. */
   | readonly [typeof END_SESSION, session: SessionId, isDead: boolean, locks: readonly string[]];
 
 /** The options with which a thread has opened a lock. */
-export interface LockUse {
+export interface LockSettings {
   readonly permits: number;
   readonly durability: Durability | undefined;
 }
 
-type OwnRequest = Request & LockUse;
+type OwnRequest = Request & LockSettings;
 
-function operationOf(kind: AskKind, { session, number, lock, permits }: Request): Operation {
+function operationOf(kind: RequestKind, { session, number, lock, permits }: Request): Operation {
   return permits === 1 ? [kind, session, number, lock] : [kind, session, number, lock, permits];
 }
 
@@ -71,18 +77,18 @@ export function describeOperation(operation: unknown): unknown {
 }
 
 /** The results of a request that gets no token. Tokens are positive. */
-const WAITS = 0;
+const NOT_GRANTED = 0;
 const EXPIRED = -1;
-const OTHER_PERMITS = -2;
+const PERMITS_MISMATCH = -2;
 
 /** The maximum number of locks in one END_SESSION operation. */
-const LOST_AT_ONCE = 256;
+const END_SESSION_LOCKS_MAX = 256;
 
 /**
  * A signal that is never aborted. Passing it keeps the playback loop from being reported as an endless
- * wait, since LockWaits already reports the callers' waits.
+ * wait, since LockWaiters already reports the callers' waits.
  */
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 
 export class LockTable extends SlicedObject<Operation> implements SessionHolder {
   static readonly typeName: string = 'locks';
@@ -97,16 +103,16 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   readonly #binding: ObjectBinding;
   readonly #sessions: Sessions | undefined;
   readonly #ended: EndedSessions;
-  readonly #waits: LockWaits;
-  #lines = new LockLines();
+  readonly #waits: LockWaiters;
+  #queues = new LockQueues();
   /** The number of requests that this thread has made. */
   #requests = 0;
   /** Requests that no caller wants any more, by number. They may be queued, or may still reach the log. */
   readonly #abandoned = new Map<number, OwnRequest>();
   /** This thread's open TangoLock objects, by name. */
-  readonly #parts = new Map<string, WeakRef<object>>();
-  readonly #forgotten = new FinalizationRegistry((name: string) => {
-    if (this.#parts.get(name)?.deref() === undefined) this.#parts.delete(name);
+  readonly #openLocks = new Map<string, WeakRef<object>>();
+  readonly #finalizer = new FinalizationRegistry((name: string) => {
+    if (this.#openLocks.get(name)?.deref() === undefined) this.#openLocks.delete(name);
   });
 
   constructor(binding: ObjectBinding) {
@@ -114,51 +120,55 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     this.#binding = binding;
     this.#sessions = binding.sessions;
     this.#ended = new EndedSessions(binding.sessions?.own);
-    this.#waits = new LockWaits((look) => this.until(() => this.query(look), NEVER));
+    this.#waits = new LockWaiters((check) => this.until(() => this.query(check), NEVER_ABORTED));
   }
 
-  /** Returns the TangoLock with this name, and creates it if necessary. See ObjectKeeper. */
+  /** Returns the TangoLock with this name, and creates it if necessary. See ObjectContainer. */
   part<O extends object>(type: ObjectType<O>, name: string): O {
-    const known = this.#parts.get(name)?.deref();
+    const known = this.#openLocks.get(name)?.deref();
     if (known !== undefined) return known as O;
     const part = new type({ ...this.#binding, name, keeper: this });
-    this.#parts.set(name, new WeakRef(part));
-    this.#forgotten.register(part, name);
+    this.#openLocks.set(name, new WeakRef(part));
+    this.#finalizer.register(part, name);
     return part;
   }
 
   /** Returns the names of the locks that are held. */
   held(): Iterable<string> {
     this.ready();
-    return this.#lines.held();
+    return this.#queues.held();
   }
 
   holder(lock: string): LockHolder | undefined {
     this.ready(lock);
-    const holder = this.#lines.holder(lock);
-    return holder && shown(holder);
+    const holder = this.#queues.holder(lock);
+    return holder && toLockHolder(holder);
   }
 
   holders(lock: string): LockHolder[] {
     this.ready(lock);
-    return Array.from(this.#lines.holders(lock), shown).reverse();
+    return Array.from(this.#queues.holders(lock), toLockHolder).reverse();
   }
 
   waiting(lock: string): number {
     this.ready(lock);
-    return this.#lines.waiting(lock);
+    return this.#queues.waiting(lock);
   }
 
-  async acquire(lock: string, use: LockUse, signal: AbortSignal | undefined): Promise<LockHold> {
+  async acquire(
+    lock: string,
+    use: LockSettings,
+    signal: AbortSignal | undefined,
+  ): Promise<LockHold> {
     for (;;) {
       if (signal?.aborted) throw abortedError(signal);
       const request = this.#newRequest(lock, use);
       try {
-        let token = await this.#ask<number>(REQUEST, request);
-        if (token === WAITS) {
-          const granted = this.#granted(request, signal);
-          const told = () => this.#binding.told?.(granted) ?? granted;
-          token = await this.#binding.withDurability(use.durability, told);
+        let token = await this.#send<number>(REQUEST, request);
+        if (token === NOT_GRANTED) {
+          const granted = this.#waitForGrant(request, signal);
+          const whenDurable = () => this.#binding.told?.(granted) ?? granted;
+          token = await this.#binding.withDurability(use.durability, whenDurable);
         }
         const hold = this.#holdOf(request, token);
         if (hold !== undefined) return hold;
@@ -169,18 +179,18 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
   }
 
-  tryAcquire(lock: string, use: LockUse): Promise<LockHold | undefined> {
+  tryAcquire(lock: string, use: LockSettings): Promise<LockHold | undefined> {
     if (this.#binding.isInBody()) return Promise.resolve(this.tryAcquireSync(lock, use));
-    return inTurns(this.#tryAcquire(lock, use));
+    return timeSliced(this.#tryAcquire(lock, use));
   }
 
-  tryAcquireSync(lock: string, use: LockUse): LockHold | undefined {
-    const dead = this.#endOfDeadHolder(lock);
+  tryAcquireSync(lock: string, use: LockSettings): LockHold | undefined {
+    const dead = this.#endDeadHolderOperation(lock);
     if (dead !== undefined) this.changeSync(dead, [lock], ANY_TERM);
     const request = this.#newRequest(lock, use);
     try {
-      const token = this.#askSync<number>(TRY, request);
-      if (token === WAITS) return undefined;
+      const token = this.#sendSync<number>(TRY, request);
+      if (token === NOT_GRANTED) return undefined;
       return this.#holdOf(request, token) ?? this.tryAcquireSync(lock, use);
     } catch (error) {
       if (!this.#binding.isInBody()) void this.#abandon(request, error);
@@ -189,7 +199,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   sessions(): Iterable<SessionId> {
-    return this.#lines.sessions();
+    return this.#queues.sessions();
   }
 
   endedSessions(): Iterable<SessionId> {
@@ -197,8 +207,8 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   async endSession(session: SessionId, isDead: boolean): Promise<void> {
-    while (this.#lines.hasSession(session) || (isDead && this.#ended.has(session))) {
-      const locks = this.#lines.locksOf(session, LOST_AT_ONCE);
+    while (this.#queues.hasSession(session) || (isDead && this.#ended.has(session))) {
+      const locks = this.#queues.locksOf(session, END_SESSION_LOCKS_MAX);
       await this.change([END_SESSION, session, isDead, locks], locks, ANY_TERM);
     }
   }
@@ -206,7 +216,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   /** Retries the withdrawal of abandoned requests that are still queued. */
   giveBack(): void {
     for (const request of this.#abandoned.values()) {
-      if (this.#lines.has(request)) void this.#giveUp(request).catch(() => {});
+      if (this.#queues.has(request)) void this.#giveUp(request).catch(() => {});
     }
   }
 
@@ -218,12 +228,14 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   protected override hasEffect(operation: Operation): boolean {
     if (operation[0] === END_SESSION) return true;
     const [kind, session, number, lock, permits = 1] = operation;
-    const lines = this.#lines;
+    const queues = this.#queues;
     if (kind === TRY) {
-      return lines.isFree(lock) || !lines.mayHave(lock, permits) || this.#ended.has(session);
+      return (
+        queues.isFree(lock) || !queues.allowsPermits(lock, permits) || this.#ended.has(session)
+      );
     }
     const isOpen = kind === REQUEST || this.#abandoned.has(number);
-    return isOpen || lines.has({ session, number, lock, permits });
+    return isOpen || queues.has({ session, number, lock, permits });
   }
 
   protected apply(operation: Operation): number | boolean {
@@ -231,25 +243,25 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     if (operation[0] === END_SESSION) {
       const [, session, isDead, locks] = operation;
       this.#ended.end(session, isDead);
-      this.#lines.end(session, locks);
-      if (this.#sessions?.own.isOwn(session)) this.#waits.tellAll();
-      else for (const lock of locks) this.#tellHolders(lock);
+      this.#queues.end(session, locks);
+      if (this.#sessions?.own.isOwn(session)) this.#waits.wakeAll();
+      else for (const lock of locks) this.#wakeHolders(lock);
       return true;
     }
     const [kind, session, number, lock, permits = 1] = operation;
     const request = { session, number, lock, permits };
     if (kind === GIVE_UP) {
-      const before = this.#lines.lastToken(lock);
-      const wasThere = this.#lines.remove(request);
-      this.#tellHolders(lock, before);
-      return wasThere;
+      const before = this.#queues.lastToken(lock);
+      const wasQueued = this.#queues.remove(request);
+      this.#wakeHolders(lock, before);
+      return wasQueued;
     }
     if (this.#ended.has(session)) return EXPIRED;
-    if (!this.#lines.mayHave(lock, permits)) return OTHER_PERMITS;
-    if (kind === TRY && !this.#lines.isFree(lock)) return WAITS;
-    this.#lines.add(request);
+    if (!this.#queues.allowsPermits(lock, permits)) return PERMITS_MISMATCH;
+    if (kind === TRY && !this.#queues.isFree(lock)) return NOT_GRANTED;
+    this.#queues.add(request);
     this.#sessions?.watch(this);
-    return this.#lines.tokenOf(request) ?? WAITS;
+    return this.#queues.tokenOf(request) ?? NOT_GRANTED;
   }
 
   /** @internal Requests are small and end with their sessions, so they do not count as growth. */
@@ -259,40 +271,40 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   protected freeze(): FrozenState {
-    return this.#lines.freeze([...this.#ended.values()]);
+    return this.#queues.freeze([...this.#ended.values()]);
   }
 
   protected restoring(): Restoring {
-    const lines = new LockLines();
-    return lines.restoring((ended) => {
-      this.#lines = lines;
+    const queues = new LockQueues();
+    return queues.restoring((ended) => {
+      this.#queues = queues;
       this.#ended.restore(ended);
       this.#sessions?.watch(this);
-      this.#waits.tellAll();
+      this.#waits.wakeAll();
     });
   }
 
   protected override tryOut(): Undo {
-    return this.#lines.tryOut();
+    return this.#queues.tryOut();
   }
 
-  #ask<R>(kind: AskKind, request: OwnRequest, term?: number): Promise<R> {
+  #send<R>(kind: RequestKind, request: OwnRequest, term?: number): Promise<R> {
     const change = () => this.change<R>(operationOf(kind, request), [request.lock], term);
     return this.#binding.withDurability(request.durability, change);
   }
 
-  #askSync<R>(kind: AskKind, request: OwnRequest, term?: number): R {
+  #sendSync<R>(kind: RequestKind, request: OwnRequest, term?: number): R {
     const change = () => this.changeSync<R>(operationOf(kind, request), [request.lock], term);
     return this.#binding.withDurability(request.durability, change);
   }
 
-  async #tryAcquire(lock: string, use: LockUse): Promise<LockHold | undefined> {
-    const dead = this.#endOfDeadHolder(lock);
+  async #tryAcquire(lock: string, use: LockSettings): Promise<LockHold | undefined> {
+    const dead = this.#endDeadHolderOperation(lock);
     if (dead !== undefined) await this.change(dead, [lock], ANY_TERM);
     const request = this.#newRequest(lock, use);
     try {
-      const token = await this.#ask<number>(TRY, request);
-      if (token === WAITS) return undefined;
+      const token = await this.#send<number>(TRY, request);
+      if (token === NOT_GRANTED) return undefined;
       return this.#holdOf(request, token) ?? (await this.#tryAcquire(lock, use));
     } catch (error) {
       await this.#abandon(request, error);
@@ -301,20 +313,20 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   /** Waits until a queued request holds the lock. Resolves to its token, or to EXPIRED if it was removed. */
-  async #granted(request: OwnRequest, signal: AbortSignal | undefined): Promise<number> {
+  async #waitForGrant(request: OwnRequest, signal: AbortSignal | undefined): Promise<number> {
     for (;;) {
       if (signal?.aborted) throw abortedError(signal);
       this.ready(request.lock);
-      const token = this.#lines.has(request) ? this.#lines.tokenOf(request) : EXPIRED;
+      const token = this.#queues.has(request) ? this.#queues.tokenOf(request) : EXPIRED;
       if (token !== undefined) return token;
       await this.#waits.next(request.number, signal);
     }
   }
 
   /** Wakes this thread's requests that now hold the lock. `above` is the last token before the change. */
-  #tellHolders(lock: string, above?: number): void {
-    for (const { session, number } of this.#lines.holders(lock, above)) {
-      if (this.#sessions?.own.isOwn(session)) this.#waits.tell(number);
+  #wakeHolders(lock: string, above?: number): void {
+    for (const { session, number } of this.#queues.holders(lock, above)) {
+      if (this.#sessions?.own.isOwn(session)) this.#waits.wake(number);
     }
   }
 
@@ -330,9 +342,9 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   async #giveUp(request: OwnRequest): Promise<boolean> {
     try {
-      const wasThere = await this.#ask<boolean>(GIVE_UP, request, ANY_TERM);
+      const wasQueued = await this.#send<boolean>(GIVE_UP, request, ANY_TERM);
       this.#abandoned.delete(request.number);
-      return wasThere;
+      return wasQueued;
     } catch (error) {
       this.#giveUpLater(request, error);
       throw error;
@@ -341,7 +353,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   #giveUpSync(request: OwnRequest): boolean {
     try {
-      return this.#askSync<boolean>(GIVE_UP, request, ANY_TERM);
+      return this.#sendSync<boolean>(GIVE_UP, request, ANY_TERM);
     } catch (error) {
       if (!this.#binding.isInBody()) this.#giveUpLater(request, error);
       throw error;
@@ -359,7 +371,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
    * the log does not show that yet.
    */
   #holdOf(request: OwnRequest, token: number): LockHold | undefined {
-    if (token === OTHER_PERMITS) {
+    if (token === PERMITS_MISMATCH) {
       throw invalid(
         'permits',
         request.permits,
@@ -370,9 +382,9 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     if (token === EXPIRED || own?.isLive(request.session) !== true) return undefined;
     const isHeld = (): boolean => {
       this.ready(request.lock);
-      return own.isLive(request.session) && this.#lines.tokenOf(request) === token;
+      return own.isLive(request.session) && this.#queues.tokenOf(request) === token;
     };
-    const session = own.hold(request.session, () => !this.#lines.has(request));
+    const session = own.hold(request.session, () => !this.#queues.has(request));
     return new LockHold(token, session, {
       isHeld,
       isInBody: () => this.#binding.isInBody(),
@@ -381,7 +393,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     });
   }
 
-  #newRequest(lock: string, use: LockUse): OwnRequest {
+  #newRequest(lock: string, use: LockSettings): OwnRequest {
     // A read-only view has no sessions. It rejects the change later.
     return { session: this.#sessions?.take() ?? 0, number: ++this.#requests, lock, ...use };
   }
@@ -390,16 +402,16 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
    * Returns the operation that ends a dead holder's session, if the lock is taken and has such a holder.
    * This saves tryAcquire() from failing until another thread notices the death.
    */
-  #endOfDeadHolder(lock: string): Operation | undefined {
+  #endDeadHolderOperation(lock: string): Operation | undefined {
     this.ready(lock);
-    if (this.#lines.isFree(lock)) return undefined;
-    for (const { session } of this.#lines.holders(lock)) {
+    if (this.#queues.isFree(lock)) return undefined;
+    for (const { session } of this.#queues.holders(lock)) {
       if (this.#sessions?.isDead(session)) return [END_SESSION, session, true, [lock]];
     }
     return undefined;
   }
 }
 
-function shown({ token, session }: Holder): LockHolder {
+function toLockHolder({ token, session }: Holder): LockHolder {
   return { token, writer: incarnationOf(session) };
 }

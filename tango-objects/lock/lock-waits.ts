@@ -4,14 +4,14 @@
  */
 import { unlessAborted } from '../../runtime/log/abort.ts';
 import { beginWait } from '../../runtime/log/endless-waits.ts';
-import { PlayedWaits } from '../base/played-waits.ts';
+import { PlaybackWaiters } from '../base/played-waits.ts';
 
 interface Waiter {
   readonly wake: () => void;
   readonly fail: (error: unknown) => void;
 }
 
-export class LockWaits extends PlayedWaits {
+export class LockWaiters extends PlaybackWaiters {
   /** The waiters, by request number. */
   readonly #waiting = new Map<number, Waiter>();
   /**
@@ -20,27 +20,27 @@ export class LockWaits extends PlayedWaits {
    */
   async next(request: number, signal: AbortSignal | undefined): Promise<void> {
     const endWait = beginWait(signal);
-    const told = new Promise<void>((wake, fail) => {
+    const woken = new Promise<void>((wake, fail) => {
       this.#waiting.set(request, { wake, fail });
     });
     this.play();
     try {
-      await unlessAborted(told, signal);
+      await unlessAborted(woken, signal);
     } finally {
       this.#waiting.delete(request);
       endWait();
     }
   }
 
-  tell(request: number): void {
+  wake(request: number): void {
     this.#waiting.get(request)?.wake();
   }
 
-  tellAll(): void {
+  wakeAll(): void {
     for (const { wake } of this.#waiting.values()) wake();
   }
 
-  protected isWaitedFor(): boolean {
+  protected hasWaiters(): boolean {
     return this.#waiting.size > 0;
   }
 

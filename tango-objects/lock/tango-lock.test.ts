@@ -5,16 +5,16 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
 import { FIRST_OBJECT_ID } from '../../runtime/objects/base/checkpoint-index.ts';
-import { keeperName } from '../../runtime/objects/base/object-type.ts';
+import { containerName } from '../../runtime/objects/base/object-type.ts';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
 import { unblock } from '../../shared-memory/testing/block.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
-import type { LockOrder } from '../testing/sessions/lock-worker.ts';
-import { chosen } from '../testing/support/chosen-cases.ts';
+import type { LockWorkerConfig } from '../testing/sessions/lock-worker.ts';
+import { withCaseFilter } from '../testing/support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
 import { attachScripted, updateOf } from '../testing/support/scripted-tango.ts';
-import { LockLines } from './lock-queues.ts';
+import { LockQueues } from './lock-queues.ts';
 import { END_SESSION, LockTable, REQUEST } from './lock-table.ts';
 import type { TangoLock } from './tango-lock.ts';
 
@@ -22,9 +22,9 @@ const LOCK_WORKER = new URL(
   `../testing/sessions/lock-worker${extname(import.meta.url)}`,
   import.meta.url,
 );
-const LATEST_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 
-const locks = chosen(suite('lock'));
+const locks = withCaseFilter(suite('lock'));
 const logs = new OpenedLogs({ logBytes: 1 << 20 });
 const workers: Worker[] = [];
 
@@ -36,22 +36,22 @@ locks.after.each(async () => {
 /** Starts a worker that performs `what` on the lock, and resolves with its first message. */
 async function start(
   tango: Tango,
-  what: LockOrder['what'],
+  what: LockWorkerConfig['what'],
   shared = new SharedArrayBuffer(4),
   permits = 1,
 ): Promise<{ worker: Worker; first: unknown }> {
-  const order: LockOrder = { handle: tango.handle, lock: 'l', what, shared, permits };
+  const order: LockWorkerConfig = { handle: tango.handle, lock: 'l', what, shared, permits };
   const worker = new Worker(LOCK_WORKER, { workerData: order });
   workers.push(worker);
   return { worker, first: await messageOf(worker) };
 }
 
 async function messageOf(worker: Worker): Promise<unknown> {
-  const [message] = await within(LATEST_MS, 'a message', once(worker, 'message'));
+  const [message] = await within(TIMEOUT_MS, 'a message', once(worker, 'message'));
   return message;
 }
 
-async function inLine(lock: TangoLock, count: number): Promise<void> {
+async function untilWaiting(lock: TangoLock, count: number): Promise<void> {
   while (lock.waiting < count) await new Promise((resolve) => setTimeout(resolve, 1));
 }
 
@@ -89,10 +89,10 @@ locks('is granted in the order of the requests', async () => {
       return hold.release();
     });
     asked.push(acquired);
-    await inLine(clients[0], i + 1);
+    await untilWaiting(clients[0], i + 1);
   }
   await first.release();
-  await within(LATEST_MS, 'all of them', Promise.all(asked));
+  await within(TIMEOUT_MS, 'all of them', Promise.all(asked));
   assert.equal(order, [0, 1, 2, 3, 4, 5]);
   assert.is(clients[1].holder, undefined);
 });
@@ -100,28 +100,28 @@ locks('is granted in the order of the requests', async () => {
 locks('has as many holders as permits, each with a token of its own', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
-  const [lock, its] = [
+  const [lock, otherLock] = [
     await tango.lock('l', { permits: 2 }),
     await other.lock('l', { permits: 2 }),
   ];
-  const [first, second] = [await lock.acquire(), await its.acquire()];
+  const [first, second] = [await lock.acquire(), await otherLock.acquire()];
   assert.equal([first.token, second.token, lock.waiting], [1, 2, 0]);
   assert.is(await lock.tryAcquire(), undefined);
-  const asked = its.acquire();
-  await inLine(lock, 1);
+  const asked = otherLock.acquire();
+  await untilWaiting(lock, 1);
   await Promise.race([asked, tango.sync()]);
   assert.is(lock.holders.length, 2);
   const waits = [asked, lock.acquire()];
-  await inLine(lock, 2);
+  await untilWaiting(lock, 2);
   assert.ok(await second.release());
-  const third = await within(LATEST_MS, 'the place of the second', waits[0]);
+  const third = await within(TIMEOUT_MS, 'the place of the second', waits[0]);
   const tokens = [first, third].map(({ token }) => token);
   assert.equal([lock.holders.map(({ token }) => token), tokens], [[1, 3], tokens]);
   await tango.checkpoint();
   const late = await (await logs.attach(tango)).lock('l', { permits: 2 });
   assert.equal([late.holders, late.waiting], [lock.holders, 1]);
   await other.close();
-  const fourth = await within(LATEST_MS, 'the place of a thread that has left', waits[1]);
+  const fourth = await within(TIMEOUT_MS, 'the place of a thread that has left', waits[1]);
   assert.equal([fourth.token, first.isHeld, late.holder?.token], [4, true, 1]);
   await first.release();
   assert.equal((await late.tryAcquire())?.token, 5);
@@ -133,9 +133,9 @@ locks('frees only the permit of a killed thread', async () => {
   const own = await lock.acquire();
   const { worker } = await start(tango, 'hold', undefined, 2);
   const [next, last] = [lock.acquire(), lock.acquire()];
-  await inLine(lock, 2);
+  await untilWaiting(lock, 2);
   await worker.terminate();
-  assert.is((await within(LATEST_MS, 'the permit of the dead thread', next)).token, 3);
+  assert.is((await within(TIMEOUT_MS, 'the permit of the dead thread', next)).token, 3);
   assert.equal([lock.holders.map(({ token }) => token), lock.waiting], [[1, 3], 1]);
   await own.release();
   assert.is((await last).token, 4);
@@ -172,7 +172,7 @@ locks('withdraws a waiting request when its signal is aborted', async () => {
   const first = await lock.acquire();
   const stop = new AbortController();
   const asked = codeOf(() => lock.acquire({ signal: stop.signal }));
-  await inLine(lock, 1);
+  await untilWaiting(lock, 1);
   stop.abort();
   assert.is(await asked, 'ERR_ABORTED');
   assert.is(lock.waiting, 0);
@@ -211,7 +211,7 @@ locks('provides mutual exclusion between threads', async () => {
   const shared = new SharedArrayBuffer(4);
   const rounds = 30;
   const ended = [1, 2, 3].map(() => start(tango, rounds, shared));
-  await within(LATEST_MS, 'all of them', Promise.all(ended));
+  await within(TIMEOUT_MS, 'all of them', Promise.all(ended));
   assert.is(new Int32Array(shared)[0], 3 * rounds);
 });
 
@@ -224,7 +224,7 @@ for (const how of ['killed', 'closed'] as const) {
     if (how === 'killed') assert.is(await lock.tryAcquire(), undefined);
     const waited = lock.acquire();
     if (how === 'killed') await worker.terminate();
-    const hold = await within(LATEST_MS, 'the lock', waited);
+    const hold = await within(TIMEOUT_MS, 'the lock', waited);
     assert.is(hold.token, 2);
     await hold.release();
   });
@@ -234,7 +234,7 @@ locks('skips a waiting request whose thread has died', async () => {
   const tango = await logs.open();
   const lock = await tango.lock('l');
   const first = await lock.acquire();
-  const order: LockOrder = {
+  const order: LockWorkerConfig = {
     handle: tango.handle,
     lock: 'l',
     what: 'hold',
@@ -242,11 +242,11 @@ locks('skips a waiting request whose thread has died', async () => {
   };
   const worker = new Worker(LOCK_WORKER, { workerData: order });
   workers.push(worker);
-  await inLine(lock, 1);
+  await untilWaiting(lock, 1);
   await worker.terminate();
   const asked = lock.acquire();
   await first.release();
-  const hold = await within(LATEST_MS, 'the lock', asked);
+  const hold = await within(TIMEOUT_MS, 'the lock', asked);
   assert.ok(hold.isHeld);
 });
 
@@ -256,7 +256,7 @@ locks('is lost by a stalled thread, which learns of it and can acquire it again'
   const shared = new SharedArrayBuffer(4);
   const { worker, first } = await start(tango, 'stall', shared);
   assert.is(first, 1);
-  const hold = await within(LATEST_MS, 'the lock', lock.acquire());
+  const hold = await within(TIMEOUT_MS, 'the lock', lock.acquire());
   assert.is(hold.token, 2);
   unblock(shared);
   assert.equal(await messageOf(worker), { isHeld: false, wasHeld: false });
@@ -278,7 +278,7 @@ locks('has the right holder in a snapshot and after a restore from a checkpoint'
   const hold = await lock.acquire();
   const held = await tango.sync();
   const waits = lock.acquire();
-  await inLine(lock, 1);
+  await untilWaiting(lock, 1);
   await tango.checkpoint();
   await hold.release();
   await waits;
@@ -322,12 +322,12 @@ locks('has its own feed, and can share its name with another object', async () =
   const holds = [await lock.acquire(), await other.acquire()];
   await holds[0].release();
   const to = await tango.sync();
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   for await (const { updates } of tango.changes({ from: 0, to, objects: ['l'] })) {
-    told.push(...updates.map(({ object, operation }) => [object, operation]));
+    reported.push(...updates.map(({ object, operation }) => [object, operation]));
   }
   const writer = other.holder?.writer;
-  assert.equal(told, [
+  assert.equal(reported, [
     ['l', { request: writer }],
     ['l', { giveUp: writer }],
   ]);
@@ -345,17 +345,17 @@ async function scripted() {
   return { tango, lock, client, same: await client.lock('l') };
 }
 
-async function freed(lock: TangoLock): Promise<void> {
+async function untilFree(lock: TangoLock): Promise<void> {
   while (lock.holder !== undefined) await new Promise((resolve) => setTimeout(resolve, 1));
 }
 
 locks('is not held by a request whose outcome is unknown', async () => {
   const { lock, client, same } = await scripted();
-  const ways = [() => same.tryAcquire(), () => same.tryAcquireSync(), () => same.acquire()];
-  for (const [i, way] of ways.entries()) {
-    client.loseAppend(L, () => UNKNOWN);
-    assert.is(await codeOf(way), 'ERR_TIMEOUT', String(way));
-    await within(LATEST_MS, 'it is free', freed(lock));
+  const calls = [() => same.tryAcquire(), () => same.tryAcquireSync(), () => same.acquire()];
+  for (const [i, call] of calls.entries()) {
+    client.loseAppendReply(L, () => UNKNOWN);
+    assert.is(await codeOf(call), 'ERR_TIMEOUT', String(call));
+    await within(TIMEOUT_MS, 'it is free', untilFree(lock));
     const hold = await lock.acquire();
     assert.is(hold.token, 2 * i + 2, 'it was held');
     await hold.release();
@@ -364,7 +364,7 @@ locks('is not held by a request whose outcome is unknown', async () => {
 
 /** Returns the object that stores all locks of a client. */
 function tableOf(tango: Tango): Promise<LockTable> {
-  return tango.object(LockTable, keeperName(LockTable));
+  return tango.object(LockTable, containerName(LockTable));
 }
 
 async function sessionOf(tango: Tango, lock: TangoLock): Promise<number> {
@@ -377,19 +377,19 @@ locks('retries a failed withdrawal or release in the background', async () => {
   const hold = await lock.acquire();
   const stop = new AbortController();
   const asked = codeOf(() => same.acquire({ signal: stop.signal }));
-  await inLine(lock, 1);
-  client.refuseAppend(L, UNKNOWN);
+  await untilWaiting(lock, 1);
+  client.failAppend(L, UNKNOWN);
   stop.abort();
   assert.is(await asked, 'ERR_ABORTED');
   assert.is(lock.waiting, 1, 'the withdrawal has failed');
   await hold.release();
-  await within(LATEST_MS, 'it is free', freed(lock));
+  await within(TIMEOUT_MS, 'it is free', untilFree(lock));
   for (const how of ['release', 'releaseSync'] as const) {
     const own = await same.acquire();
-    client.refuseAppend(L, UNKNOWN);
+    client.failAppend(L, UNKNOWN);
     assert.is(await codeOf(() => own[how]()), 'ERR_TIMEOUT');
     assert.ok(own.isHeld);
-    await within(LATEST_MS, 'it is free', freed(lock));
+    await within(TIMEOUT_MS, 'it is free', untilFree(lock));
   }
 });
 
@@ -402,7 +402,7 @@ locks('loses all locks of a session in one change', async () => {
   const from = tango.log.tailSync();
   await (await tableOf(tango)).endSession(await sessionOf(tango, one), false);
   assert.is(holds[0].isHeld, false);
-  await within(LATEST_MS, 'the others are free', Promise.all(others.map(freed)));
+  await within(TIMEOUT_MS, 'the others are free', Promise.all(others.map(untilFree)));
   assert.equal(
     holds.map((hold) => hold.isHeld),
     [false, false, false],
@@ -417,14 +417,14 @@ locks('loses all locks of a session in one change', async () => {
 locks('repeats a request whose session ended while it was in flight', async () => {
   const { tango, client, same } = await scripted();
   const script = logs.add(await attachScripted(tango.handle));
-  for (const way of [() => same.tryAcquire(), () => same.tryAcquireSync(), () => same.acquire()]) {
+  for (const call of [() => same.tryAcquire(), () => same.tryAcquireSync(), () => same.acquire()]) {
     const held = await same.acquire();
     const session = await sessionOf(client, same);
     await held.release();
     const before = (): void => void script.write(updateOf(L, [END_SESSION, session, false, ['l']]));
     client.aroundAppend(L, { before });
-    const hold = await way();
-    assert.ok(hold?.isHeld, String(way));
+    const hold = await call();
+    assert.ok(hold?.isHeld, String(call));
     await hold?.release();
   }
 });
@@ -449,9 +449,9 @@ locks('rejects waiting requests when the view fails', async () => {
   const { lock, client, same } = await scripted();
   await same.acquire();
   const asked = codeOf(() => lock.acquire());
-  await inLine(same, 1);
+  await untilWaiting(same, 1);
   client.write(updateOf(L, null));
-  assert.is(await within(LATEST_MS, 'the end', asked), 'ERR_UNSUPPORTED');
+  assert.is(await within(TIMEOUT_MS, 'the end', asked), 'ERR_UNSUPPORTED');
 });
 
 locks(
@@ -475,10 +475,10 @@ locks('wakes one waiter per release, and none for other changes', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   const lock = await tango.lock('l');
-  const { tokenOf } = LockLines.prototype;
-  let looks = 0;
-  LockLines.prototype.tokenOf = function (request) {
-    looks++;
+  const { tokenOf } = LockQueues.prototype;
+  let checks = 0;
+  LockQueues.prototype.tokenOf = function (request) {
+    checks++;
     return tokenOf.call(this, request);
   };
   try {
@@ -487,11 +487,11 @@ locks('wakes one waiter per release, and none for other changes', async () => {
     while (lock.waiting < WAITING) await tango.sync();
     for (let i = 0; i < 20; i++) await map.set('other', i);
     await hold.release();
-    await within(LATEST_MS, 'all had it', Promise.all(all));
+    await within(TIMEOUT_MS, 'all had it', Promise.all(all));
   } finally {
-    LockLines.prototype.tokenOf = tokenOf;
+    LockQueues.prototype.tokenOf = tokenOf;
   }
-  assert.ok(looks < 10 * WAITING, `looks=${looks}`);
+  assert.ok(checks < 10 * WAITING, `looks=${checks}`);
 });
 
 locks.run();

@@ -1,10 +1,13 @@
 /** The public API of a lock (Tango, section 3). The state of all locks is in LockTable. */
 import { asSignal, checkInteger, checkKeys } from '../../common/arguments.ts';
 import { checkDurability, type ObjectOptions } from '../../runtime/log/durability.ts';
-import { inTurns } from '../../runtime/log/turns.ts';
-import { inBody, type ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
+import { timeSliced } from '../../runtime/log/turns.ts';
+import {
+  inTransactionError,
+  type ObjectBinding,
+} from '../../runtime/objects/base/object-binding.ts';
 import type { LockHold, LockHolder } from './lock-hold.ts';
-import { describeOperation, LockTable, type LockUse } from './lock-table.ts';
+import { describeOperation, type LockSettings, LockTable } from './lock-table.ts';
 
 /** Options for {@link TangoLock.acquire}. */
 export interface AcquireOptions {
@@ -49,18 +52,18 @@ export class TangoLock {
   readonly name: string;
   readonly #locks: LockTable;
   readonly #binding: ObjectBinding;
-  readonly #use: LockUse;
+  readonly #settings: LockSettings;
 
   /** @internal Use `tango.lock`. */
-  constructor(binding: ObjectBinding, use: LockUse = { permits: 1, durability: undefined }) {
+  constructor(binding: ObjectBinding, use: LockSettings = { permits: 1, durability: undefined }) {
     this.name = binding.name;
-    this.#use = use;
+    this.#settings = use;
     this.#binding = binding;
     this.#locks = binding.keeper as LockTable;
   }
 
   /** @internal Returns another handle on the same lock, with other options. */
-  usedAs(use: LockUse): TangoLock {
+  usedAs(use: LockSettings): TangoLock {
     // Use this.constructor: if the class referred to itself by name, a bundler would rename it.
     return new (this.constructor as typeof TangoLock)(this.#binding, use);
   }
@@ -105,8 +108,8 @@ export class TangoLock {
     checkKeys('acquire', options, ['signal']);
     const signal = asSignal(options.signal);
     // Throw synchronously, so that the error fails the transaction function.
-    if (this.#binding.isInBody()) throw inBody('a lock is acquired');
-    return inTurns(this.#locks.acquire(this.name, this.#use, signal));
+    if (this.#binding.isInBody()) throw inTransactionError('a lock is acquired');
+    return timeSliced(this.#locks.acquire(this.name, this.#settings, signal));
   }
 
   /**
@@ -116,7 +119,7 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquire(): Promise<LockHold | undefined> {
-    return this.#locks.tryAcquire(this.name, this.#use);
+    return this.#locks.tryAcquire(this.name, this.#settings);
   }
 
   /**
@@ -130,12 +133,12 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquireSync(): LockHold | undefined {
-    return this.#locks.tryAcquireSync(this.name, this.#use);
+    return this.#locks.tryAcquireSync(this.name, this.#settings);
   }
 }
 
 /** Validates the options, then calls `open` and returns a handle on the lock that uses the options. */
-export async function lockWith(
+export async function openLockWithOptions(
   options: LockOptions,
   open: () => Promise<TangoLock>,
 ): Promise<TangoLock> {

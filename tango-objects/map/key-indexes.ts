@@ -7,7 +7,7 @@ import { invalid } from '../../common/arguments.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import { type KeyId, keyIdOf } from '../collections/keyed-map.ts';
-import { type Filed, type KeyOrder, MapIndex, placesOf } from './map-index.ts';
+import { type IndexedKey, indexValuesOf, type KeyOrder, MapIndex } from './map-index.ts';
 import type { IndexDefinition } from './map-options.ts';
 import type { VersionedEntries } from './versioned-entries.ts';
 
@@ -18,7 +18,7 @@ export class KeyIndexes<K, V> {
   readonly #entries: VersionedEntries<K, unknown>;
   readonly #order: KeyOrder<K>;
   #indexes: readonly MapIndex<K>[] = [];
-  #filed = new GrowingMap<KeyId, Filed<K>>();
+  #records = new GrowingMap<KeyId, IndexedKey<K>>();
   #nextOrder = 0;
   /** The undo steps for speculative changes, to be run in reverse. Undefined outside speculation. */
   #undo: (() => void)[] | undefined;
@@ -42,15 +42,19 @@ export class KeyIndexes<K, V> {
   /** Indexes a new or changed entry. `value` returns the entry's value, and may throw. */
   set(key: K, value: () => V): void {
     const id = keyIdOf(key);
-    const known = this.#filed.get(id);
-    const places = this.#definitions.map((one) => placesOf(one, key, value));
-    this.#put(id, { key: known?.key ?? key, order: known?.order ?? this.#nextOrder++, places });
+    const existing = this.#records.get(id);
+    const indexValues = this.#definitions.map((one) => indexValuesOf(one, key, value));
+    this.#put(id, {
+      key: existing?.key ?? key,
+      order: existing?.order ?? this.#nextOrder++,
+      indexValues,
+    });
   }
 
   /** Updates the indexes after the key's deadline has changed. */
   touch(key: K): void {
     const id = keyIdOf(key);
-    this.#put(id, this.#filed.get(id));
+    this.#put(id, this.#records.get(id));
   }
 
   delete(key: K): void {
@@ -59,21 +63,22 @@ export class KeyIndexes<K, V> {
 
   clear(): void {
     const before = this.#indexes;
-    const filed = this.#filed;
+    const record = this.#records;
     this.#indexes = this.#names.map((name, i) => new MapIndex(name, i, this.#order, this.#entries));
-    this.#filed = new GrowingMap();
+    this.#records = new GrowingMap();
     this.#undo?.push(() => {
       this.#indexes = before;
-      this.#filed = filed;
+      this.#records = record;
     });
   }
 
   /** Returns the index with this name. Throws ERR_INVALID_ARGUMENT if there is no such index. */
-  named(name: string): MapIndex<K> {
+  byName(name: string): MapIndex<K> {
     const i = this.#names.indexOf(name);
     if (i < 0) {
-      const known = this.#names.length === 0 ? ' (there are none)' : `: ${this.#names.join(', ')}`;
-      throw invalid('index', name, `an index that the map was opened with${known}`);
+      const existing =
+        this.#names.length === 0 ? ' (there are none)' : `: ${this.#names.join(', ')}`;
+      throw invalid('index', name, `an index that the map was opened with${existing}`);
     }
     return this.#indexes[i];
   }
@@ -98,12 +103,12 @@ export class KeyIndexes<K, V> {
     );
   }
 
-  /** Replaces a key's record in all indexes, or removes the key if `filed` is undefined. */
-  #put(id: KeyId, filed: Filed<K> | undefined): void {
-    const before = this.#filed.get(id);
-    for (let i = 0; i < this.#indexes.length; i++) this.#indexes[i].replace(id, before, filed);
-    if (filed === undefined) this.#filed.delete(id);
-    else this.#filed.set(id, filed);
+  /** Replaces a key's record in all indexes, or removes the key if `record` is undefined. */
+  #put(id: KeyId, record: IndexedKey<K> | undefined): void {
+    const before = this.#records.get(id);
+    for (let i = 0; i < this.#indexes.length; i++) this.#indexes[i].replace(id, before, record);
+    if (record === undefined) this.#records.delete(id);
+    else this.#records.set(id, record);
     this.#undo?.push(() => this.#put(id, before));
   }
 }

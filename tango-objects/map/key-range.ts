@@ -1,7 +1,7 @@
 /** The options that select a range of keys or of index values, with their validation and bounds checks. */
 import { types } from 'node:util';
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
-import { compareKeys, orderedKey } from '../collections/key-order.ts';
+import { compareKeys, normalizeKey } from '../collections/key-order.ts';
 
 /**
  * Selects a range of a sorted map's keys for `range`, `count` and `clear`. A bound need not exist as a key.
@@ -88,16 +88,16 @@ export interface RangeIterator<K, V> extends IterableIterator<[K, V]> {
   seek(key: unknown): void;
 }
 
-/** Validated range options, whose bounds have been normalized by orderedKey(). */
+/** Validated range options, whose bounds have been normalized by normalizeKey(). */
 export type KeyRange = RangeOptions<unknown>;
 
-export const WHOLE: KeyRange = {};
+export const FULL_RANGE: KeyRange = {};
 
 const BOUNDS = ['gte', 'gt', 'lte', 'lt'] as const;
 const RANGE_OPTIONS = [...BOUNDS, 'prefix', 'reverse', 'offset', 'limit', 'index'];
 
 /** Validates range options and returns a copy without undefined properties. Throws ERR_INVALID_ARGUMENT. */
-export function checkRange(what: string, options: KeyRange = WHOLE): KeyRange {
+export function checkRange(what: string, options: KeyRange = FULL_RANGE): KeyRange {
   checkKeys(what, options, RANGE_OPTIONS);
   const range: { -readonly [Name in keyof KeyRange]: KeyRange[Name] } = {};
   const { gte, gt, lte, lt, prefix, reverse, offset, limit, index } = options;
@@ -107,9 +107,9 @@ export function checkRange(what: string, options: KeyRange = WHOLE): KeyRange {
   if (prefix !== undefined && !isPrefix && !types.isUint8Array(prefix)) {
     throw invalid('prefix', prefix, 'a string, a Uint8Array or an array');
   }
-  if (prefix !== undefined) range.prefix = orderedKey(prefix);
+  if (prefix !== undefined) range.prefix = normalizeKey(prefix);
   for (const name of BOUNDS)
-    if (options[name] !== undefined) range[name] = orderedKey(options[name]);
+    if (options[name] !== undefined) range[name] = normalizeKey(options[name]);
   if (reverse !== undefined) {
     if (typeof reverse !== 'boolean') throw invalid('reverse', reverse, 'true or false');
     range.reverse = reverse;
@@ -132,11 +132,11 @@ export function isBelow(key: unknown, { gte, gt, prefix }: KeyRange): boolean {
 export function isAbove(key: unknown, { lte, lt, prefix }: KeyRange): boolean {
   if (lte !== undefined && compareKeys(key, lte) > 0) return true;
   if (lt !== undefined && compareKeys(key, lt) >= 0) return true;
-  return prefix !== undefined && compareKeys(startOf(key, prefix), prefix) > 0;
+  return prefix !== undefined && compareKeys(truncateTo(key, prefix), prefix) > 0;
 }
 
 /** Truncates a key to the length of a prefix. */
-function startOf(key: unknown, { length }: ArrayLike<unknown>): unknown {
+function truncateTo(key: unknown, { length }: ArrayLike<unknown>): unknown {
   if (typeof key === 'string' || Array.isArray(key)) return key.slice(0, length);
   return types.isUint8Array(key) ? key.subarray(0, length) : key;
 }

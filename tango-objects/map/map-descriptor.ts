@@ -17,8 +17,8 @@ const mapLines: ViewLines<AnyMap> = {
       yield expiresAt === undefined ? { key, value } : { key, value, expiresAt };
     }
   },
-  fill: (map) => ({
-    take(fields, nowMs) {
+  createImporter: (map) => ({
+    importLine(fields, nowMs) {
       checkFields(fields, ['key', 'value'], ['expiresAt']);
       const { key, value } = fields;
       const expiresAt = fields.expiresAt === undefined ? undefined : timeOf(fields, 'expiresAt');

@@ -7,8 +7,8 @@
  */
 import { TangoError } from '../../common/tango-error.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
-import type { ObjectTime, Swept } from '../../runtime/objects/base/object-time.ts';
-import { throughLog } from '../base/same-value.ts';
+import type { ObjectTime, Sweepable } from '../../runtime/objects/base/object-time.ts';
+import { roundTrip } from '../base/same-value.ts';
 import { type KeyId, keyIdOf } from '../collections/keyed-map.ts';
 import { EXPIRE, type Operation } from './map-operation.ts';
 import { NEVER, type VersionedEntries } from './versioned-entries.ts';
@@ -29,8 +29,8 @@ export interface ExpiringMap<K> {
 }
 
 /** Expires the entries of one map, both when a read finds them due and in the background sweep. */
-export class MapExpiry<K> implements Swept {
-  readonly id: Swept['id'];
+export class MapExpiry<K> implements Sweepable {
+  readonly id: Sweepable['id'];
   readonly object: unknown;
   readonly time: ObjectTime;
   /**
@@ -40,7 +40,7 @@ export class MapExpiry<K> implements Swept {
   sweeper: number | undefined;
   readonly #map: ExpiringMap<K>;
   /** The entries that reads have found due, and whose EXPIRE is not in the log yet. */
-  readonly #found = new Map<KeyId, DueEntry<K>>();
+  readonly #pendingExpiries = new Map<KeyId, DueEntry<K>>();
   /** Halved whenever a slice is too large for a transaction, which happens if log entries are small. */
   #sliceKeysMax = SLICE_KEYS_MAX;
   #isSending = false;
@@ -72,14 +72,16 @@ export class MapExpiry<K> implements Swept {
     const deadline = this.#map.entries.deadline(key);
     if (deadline === NEVER) return false;
     if (deadline <= this.time.now()) return true;
-    return this.#found.size > 0 && this.#found.get(keyIdOf(key))?.[1] === deadline;
+    return (
+      this.#pendingExpiries.size > 0 && this.#pendingExpiries.get(keyIdOf(key))?.[1] === deadline
+    );
   }
 
   /**
    * Returns true if the key is due and must be treated as absent, and starts expiring it. Call it AFTER
    * ready(key) and BEFORE reading the entry.
    */
-  hides(key: K): boolean {
+  expireIfDue(key: K): boolean {
     if (!this.isDue(key)) return false;
     this.expire([[key, this.#map.entries.deadline(key)]]);
     if (this.time.body !== undefined) return true;
@@ -92,30 +94,30 @@ export class MapExpiry<K> implements Swept {
    * Expires the entries that a read has skipped: within the current transaction if there is one, and
    * otherwise in the background.
    *
-   * @param areMore True if the read skipped more entries than `due` lists. The transaction then counts as a
+   * @param hasMore True if the read skipped more entries than `due` lists. The transaction then counts as a
    *   change of every key, so that no transaction that saw one of those entries can commit after it.
    */
-  expire(due: readonly DueEntry<K>[], areMore = false): void {
+  expire(due: readonly DueEntry<K>[], hasMore = false): void {
     const { body } = this.time;
-    if (body !== undefined && !body.isInPart) return this.#delete(due, areMore);
+    if (body !== undefined && !body.isInPart) return this.#delete(due, hasMore);
     // Copy the keys, because the caller may modify them later.
-    const own = due.map(([key, deadline]): DueEntry<K> => [throughLog(key) as K, deadline]);
+    const copies = due.map(([key, deadline]): DueEntry<K> => [roundTrip(key) as K, deadline]);
     if (body === undefined) {
-      for (const one of own) this.#found.set(keyIdOf(one[0]), one);
+      for (const one of copies) this.#pendingExpiries.set(keyIdOf(one[0]), one);
       return this.#send();
     }
     // This is a nested transaction, which may be read-only or be rolled back. The outer transaction has
     // seen the entries as absent either way, so repeat the deletion at its end.
-    body.atEnd(() => this.#delete(own, areMore));
-    this.#delete(own, areMore);
+    body.atEnd(() => this.#delete(copies, hasMore));
+    this.#delete(copies, hasMore);
   }
 
   async sweep(): Promise<boolean> {
     const { entries, binding } = this.#map;
-    if (this.#givesWay() || entries.due(this.time.now(), 1).length === 0) return false;
+    if (this.#isOtherThreadSweeping() || entries.due(this.time.now(), 1).length === 0) return false;
     let keys: K[] = [];
     const slice = (): void => {
-      keys = this.#givesWay() ? [] : entries.due(this.time.now(), SLICE_KEYS_MAX);
+      keys = this.#isOtherThreadSweeping() ? [] : entries.due(this.time.now(), SLICE_KEYS_MAX);
       this.#deleteSlice(
         keys.map((key) => [key, entries.deadline(key)]),
         binding.writer,
@@ -132,40 +134,40 @@ export class MapExpiry<K> implements Swept {
    * Returns true if another thread is sweeping. The thread that swept last continues; another thread takes
    * over only after a check that finds no sweep since the previous check.
    */
-  #givesWay(): boolean {
+  #isOtherThreadSweeping(): boolean {
     const { sweeper } = this;
     this.sweeper = undefined;
     return sweeper !== undefined && sweeper !== this.#map.binding.writer;
   }
 
-  /** Sends the entries in #found, one transaction at a time. Entries found meanwhile go in the next one. */
+  /** Sends the entries in #pendingExpiries, one transaction at a time. Entries found meanwhile go in the next one. */
   #send(): void {
-    if (this.#isSending || this.#found.size === 0) return;
+    if (this.#isSending || this.#pendingExpiries.size === 0) return;
     this.#isSending = true;
     let sent: DueEntry<K>[] = [];
     const slice = (): void => {
-      sent = this.#deleteSlice(this.#found.values());
+      sent = this.#deleteSlice(this.#pendingExpiries.values());
     };
     this.time.inBackground(slice, (error) => {
       this.#isSending = false;
       // Ignore the error: a read must not fail because the log rejects changes. The sweep will retry.
-      if (error !== undefined) this.#found.clear();
-      for (const [key] of sent) this.#found.delete(keyIdOf(key));
+      if (error !== undefined) this.#pendingExpiries.clear();
+      for (const [key] of sent) this.#pendingExpiries.delete(keyIdOf(key));
       this.#send();
     });
   }
 
   /**
-   * Expires entries as part of the application's transaction. With `isWhole`, the last operation is
+   * Expires entries as part of the application's transaction. With `changesWholeMap`, the last operation is
    * recorded as a change of the whole map.
    */
-  #delete(due: readonly DueEntry<K>[], isWhole: boolean): void {
+  #delete(due: readonly DueEntry<K>[], changesWholeMap: boolean): void {
     if (this.time.isReadOnly) return;
     const { entries, ready, writeSync } = this.#map;
     for (const [i, [key, deadline]] of due.entries()) {
       ready(key);
       if (entries.deadline(key) !== deadline) continue;
-      const keys = isWhole && i === due.length - 1 ? [] : [key];
+      const keys = changesWholeMap && i === due.length - 1 ? [] : [key];
       this.time.body?.unasked(() => writeSync([EXPIRE, key, deadline], keys));
     }
   }

@@ -13,7 +13,6 @@ import {
   CLEAR_RANGE,
   DELETE,
   EXPIRE,
-  type Kept,
   MAP_OPERATIONS,
   type Operation,
   RELOCATE,
@@ -21,23 +20,24 @@ import {
   SET_IF_ABSENT_UNTIL,
   SET_IF_VERSION_UNTIL,
   SET_UNTIL,
+  type StoredValue,
   TOUCH,
 } from './map-operation.ts';
 import { NEVER, type VersionedEntries } from './versioned-entries.ts';
 
 /**
- * Size estimates that depend on where a map stores its values. `kept` is what the view stores for the key.
+ * Size estimates that depend on where a map stores its values. `stored` is what the view stores for the key.
  */
 export interface EntrySizes {
   added(key: unknown, value: unknown, deadline: number): number;
-  removed(key: unknown, kept: Kept, deadline: number): number;
-  overwritten(key: unknown, kept: Kept, value: unknown): number;
+  removed(key: unknown, stored: StoredValue, deadline: number): number;
+  overwritten(key: unknown, stored: StoredValue, value: unknown): number;
 }
 
 export const IN_MEMORY_SIZES: EntrySizes = {
   added: (key, value, deadline) => entrySize([key, value, TYPICAL_POSITION], deadline),
-  removed: (key, kept, deadline) => IN_MEMORY_SIZES.added(key, contentOf(kept), deadline),
-  overwritten: (_key, kept, value) => overwriteGrowth(contentOf(kept), value),
+  removed: (key, stored, deadline) => IN_MEMORY_SIZES.added(key, contentOf(stored), deadline),
+  overwritten: (_key, stored, value) => overwriteGrowth(contentOf(stored), value),
 };
 
 /**
@@ -46,7 +46,9 @@ export const IN_MEMORY_SIZES: EntrySizes = {
  * @param read Returns the operation that stored a value, or undefined if it was trimmed. In that case a
  *   removal counts only the entry, and an overwrite is assumed to leave the size unchanged.
  */
-export function inLogSizes(read: (kept: Kept) => Operation<unknown> | undefined): EntrySizes {
+export function inLogSizes(
+  read: (stored: StoredValue) => Operation<unknown> | undefined,
+): EntrySizes {
   const valueSize = (key: unknown, value: unknown) => logValueSize(key, [SET, key, value]);
   const added = (key: unknown, value: unknown, deadline: number) => {
     const entry = [key, TYPICAL_POSITION, TYPICAL_POSITION, 0, 0, TYPICAL_POSITION];
@@ -54,9 +56,9 @@ export function inLogSizes(read: (kept: Kept) => Operation<unknown> | undefined)
   };
   return {
     added,
-    removed: (key, kept, deadline) => added(key, read(kept)?.[2], deadline),
-    overwritten: (key, kept, value) => {
-      const before = read(kept);
+    removed: (key, stored, deadline) => added(key, read(stored)?.[2], deadline),
+    overwritten: (key, stored, value) => {
+      const before = read(stored);
       return before === undefined ? 0 : valueSize(key, value) - valueSize(key, before[2]);
     },
   };
@@ -68,7 +70,7 @@ export function inLogSizes(read: (kept: Kept) => Operation<unknown> | undefined)
  */
 export function mapGrowth<K>(
   operation: Operation<K>,
-  entries: VersionedEntries<K, Kept>,
+  entries: VersionedEntries<K, StoredValue>,
   hasEffect: () => boolean,
   sizes: EntrySizes,
 ): number {
@@ -99,7 +101,7 @@ export function mapGrowth<K>(
  * Returns the earliest deadline in the map. `entries.earliest` may belong to a removed entry, and due()
  * corrects it when it finds nothing, so this loops until the value is exact.
  */
-export function nextDeadline<K>(entries: VersionedEntries<K, Kept>): number {
+export function nextDeadline<K>(entries: VersionedEntries<K, StoredValue>): number {
   for (let deadline = entries.earliest; ; ) {
     if (deadline === NEVER || entries.due(deadline, 1).length > 0) return deadline;
     const corrected = entries.earliest;
@@ -110,7 +112,7 @@ export function nextDeadline<K>(entries: VersionedEntries<K, Kept>): number {
 
 /** Returns up to `count` keys that are due at `now`, each with the operation that expires it. */
 export function dueOperations<K>(
-  entries: VersionedEntries<K, Kept>,
+  entries: VersionedEntries<K, StoredValue>,
   now: number,
   count: number,
 ): [key: K, operation: Operation<K>][] {

@@ -7,7 +7,7 @@ import { invalid, show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { decodeKey, encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
-import { compareKeys, orderedKey } from '../collections/key-order.ts';
+import { compareKeys, normalizeKey } from '../collections/key-order.ts';
 import type { KeyId } from '../collections/keyed-map.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { IndexDefinition } from './map-options.ts';
@@ -15,25 +15,25 @@ import type { RowShape } from './range-cursor.ts';
 import type { VersionedEntries } from './versioned-entries.ts';
 
 /** An entry's encoded values in one index, or the error that the index function threw. */
-export type Places = ObjectKey | ObjectKey[] | { readonly cause: unknown } | undefined;
+export type IndexValues = ObjectKey | ObjectKey[] | { readonly cause: unknown } | undefined;
 
 /** What the indexes store about one key of the map. */
-export interface Filed<K> {
+export interface IndexedKey<K> {
   readonly key: K;
   /** The key's position in insertion order. */
   readonly order: number;
   /** The entry's index values, with one element per index of the map. */
-  readonly places: readonly Places[];
+  readonly indexValues: readonly IndexValues[];
 }
 
 /** A key of the sorted tree. There is one row for each index value of each entry. */
-interface Row<K> extends Omit<Filed<K>, 'places'> {
+interface Row<K> extends Omit<IndexedKey<K>, 'indexValues'> {
   readonly value: unknown;
 }
 
 export type KeyOrder<K> = (
-  one: Omit<Filed<K>, 'places'>,
-  other: Omit<Filed<K>, 'places'>,
+  one: Omit<IndexedKey<K>, 'indexValues'>,
+  other: Omit<IndexedKey<K>, 'indexValues'>,
 ) => number;
 
 export const INDEX_ROWS: RowShape = {
@@ -45,7 +45,11 @@ export const INDEX_ROWS: RowShape = {
 const FAILED = '';
 
 /** Runs an index function and encodes its results. `value` returns the entry's value, and may throw. */
-export function placesOf<K, V>(index: IndexDefinition<K, V>, key: K, value: () => V): Places {
+export function indexValuesOf<K, V>(
+  index: IndexDefinition<K, V>,
+  key: K,
+  value: () => V,
+): IndexValues {
   try {
     if (typeof index === 'function') {
       const found = index(value(), key);
@@ -62,23 +66,18 @@ export function placesOf<K, V>(index: IndexDefinition<K, V>, key: K, value: () =
 
 export class MapIndex<K> {
   readonly #name: string;
-  /** This index's position among the map's indexes, and so in Filed.places. */
+  /** This index's position among the map's indexes, and so in IndexedKey.indexValues. */
   readonly #number: number;
   readonly #order: KeyOrder<K>;
   readonly #entries: VersionedEntries<K, unknown>;
-  readonly #byPlace = new GrowingMap<ObjectKey, GrowingMap<KeyId, Filed<K>>>();
+  readonly #keysByValue = new GrowingMap<ObjectKey, GrowingMap<KeyId, IndexedKey<K>>>();
   /**
    * The sorted tree, or undefined until a range needs it. It also holds the entries' values and deadlines,
    * so that a range reads nothing else.
    */
   #ordered: SortedEntries<Row<K>, unknown> | undefined;
 
-  constructor(
-    name: string,
-    number: number,
-    order: KeyOrder<K>,
-    entries: VersionedEntries<K, unknown>,
-  ) {
+  constructor(name: string, number, order: KeyOrder<K>, entries: VersionedEntries<K, unknown>) {
     this.#name = name;
     this.#number = number;
     this.#order = order;
@@ -87,33 +86,33 @@ export class MapIndex<K> {
 
   /**
    * Updates the index AFTER an entry has changed in the map. `before` is undefined for a new key, and
-   * `filed` is undefined for a deleted key.
+   * `record` is undefined for a deleted key.
    */
-  replace(id: KeyId, before: Filed<K> | undefined, filed: Filed<K> | undefined): void {
-    const old = this.#placesOf(before);
-    const places = this.#placesOf(filed);
+  replace(id: KeyId, before: IndexedKey<K> | undefined, record: IndexedKey<K> | undefined): void {
+    const old = this.#indexValuesOf(before);
+    const indexValues = this.#indexValuesOf(record);
     // Remove only the index values that changed. Most changes leave most of them alone.
     for (let i = 0; i < old.length; i++)
-      if (old[i] !== places[i]) this.#remove(id, before!, old[i]);
-    for (let i = 0; i < places.length; i++) this.#add(id, filed!, places[i]);
+      if (old[i] !== indexValues[i]) this.#remove(id, before!, old[i]);
+    for (let i = 0; i < indexValues.length; i++) this.#add(id, record!, indexValues[i]);
   }
 
-  #add(id: KeyId, filed: Filed<K>, place: ObjectKey): void {
-    const others = this.#byPlace.get(place) ?? new GrowingMap();
-    if (others.size === 0) this.#byPlace.set(place, others);
-    others.set(id, filed);
+  #add(id: KeyId, record: IndexedKey<K>, indexValue: ObjectKey): void {
+    const bucket = this.#keysByValue.get(indexValue) ?? new GrowingMap();
+    if (bucket.size === 0) this.#keysByValue.set(indexValue, bucket);
+    bucket.set(id, record);
     if (this.#ordered === undefined) return;
-    const value = orderedValue(place);
+    const value = orderedValue(indexValue);
     // If the value cannot be ordered, drop the tree. The next range rebuilds it and reports the error.
     if (value === undefined) this.#ordered = undefined;
-    else this.#setRow(this.#ordered, rowOf(value, filed));
+    else this.#setRow(this.#ordered, rowOf(value, record));
   }
 
-  #remove(id: KeyId, filed: Filed<K>, place: ObjectKey): void {
-    const there = this.#byPlace.get(place);
-    there?.delete(id);
-    if (there?.size === 0) this.#byPlace.delete(place);
-    this.#ordered?.delete(rowOf(orderedValue(place), filed));
+  #remove(id: KeyId, record: IndexedKey<K>, indexValue: ObjectKey): void {
+    const bucket = this.#keysByValue.get(indexValue);
+    bucket?.delete(id);
+    if (bucket?.size === 0) this.#keysByValue.delete(indexValue);
+    this.#ordered?.delete(rowOf(orderedValue(indexValue), record));
   }
 
   /**
@@ -123,7 +122,7 @@ export class MapIndex<K> {
   find(value: unknown): K[] {
     this.#checkFailures();
     if (value === undefined) return [];
-    const found = Array.from(this.#byPlace.get(encodeKey(value)) ?? [], ([, filed]) => filed);
+    const found = Array.from(this.#keysByValue.get(encodeKey(value)) ?? [], ([, record]) => record);
     return found.sort(this.#order).map(({ key }) => key);
   }
 
@@ -135,11 +134,11 @@ export class MapIndex<K> {
     if (this.#ordered !== undefined) return this.#ordered;
     this.#checkFailures();
     const rows: Row<K>[] = [];
-    for (const [place, there] of this.#byPlace) {
-      const value = orderedValue(place);
-      for (const [, filed] of there) {
-        if (value === undefined) throw this.#error('an index value cannot be sorted', filed);
-        rows.push(rowOf(value, filed));
+    for (const [indexValue, bucket] of this.#keysByValue) {
+      const value = orderedValue(indexValue);
+      for (const [, record] of bucket) {
+        if (value === undefined) throw this.#error('an index value cannot be sorted', record);
+        rows.push(rowOf(value, record));
       }
     }
     const compare = (one: Row<K>, other: Row<K>): number =>
@@ -153,33 +152,33 @@ export class MapIndex<K> {
     ordered.set(row, this.#entries.get(row.key), 0, this.#entries.deadline(row.key));
   }
 
-  #placesOf(filed: Filed<K> | undefined): readonly ObjectKey[] {
-    const places = filed?.places[this.#number] ?? [];
-    if (Array.isArray(places)) return places;
-    return [typeof places === 'string' ? places : FAILED];
+  #indexValuesOf(record: IndexedKey<K> | undefined): readonly ObjectKey[] {
+    const indexValues = record?.indexValues[this.#number] ?? [];
+    if (Array.isArray(indexValues)) return indexValues;
+    return [typeof indexValues === 'string' ? indexValues : FAILED];
   }
 
   #checkFailures(): void {
-    for (const [, filed] of this.#byPlace.get(FAILED) ?? []) {
-      const failure = filed.places[this.#number] as { cause: unknown };
-      throw this.#error('an index function threw an error', filed, failure);
+    for (const [, record] of this.#keysByValue.get(FAILED) ?? []) {
+      const failure = record.indexValues[this.#number] as { cause: unknown };
+      throw this.#error('an index function threw an error', record, failure);
     }
   }
 
-  #error(what: string, { key }: Filed<K>, details?: { cause: unknown }): TangoError {
+  #error(what: string, { key }: IndexedKey<K>, details?: { cause: unknown }): TangoError {
     const text = `${what}: index=${this.#name}, key=${show(key)}`;
     return new TangoError('ERR_INVALID_ARGUMENT', text, details);
   }
 }
 
-function rowOf<K>(value: unknown, { key, order }: Filed<K>): Row<K> {
+function rowOf<K>(value: unknown, { key, order }: IndexedKey<K>): Row<K> {
   return { value, key, order };
 }
 
 /** Decodes an index value for the sorted tree. Returns undefined if it is not a valid sorted-map key. */
-function orderedValue(place: ObjectKey): unknown {
+function orderedValue(indexValue: ObjectKey): unknown {
   try {
-    return place === FAILED ? undefined : orderedKey(decodeKey(place));
+    return indexValue === FAILED ? undefined : normalizeKey(decodeKey(indexValue));
   } catch {
     return undefined;
   }

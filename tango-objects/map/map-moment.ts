@@ -4,31 +4,32 @@
  */
 import type { DueEntry, MapExpiry } from './map-expiry.ts';
 import type { RangeCursor } from './range-cursor.ts';
-import { type Cursor, TIMELESS } from './versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES, type Cursor } from './versioned-entries.ts';
 
 /** The most due entries that one read deletes, outside and inside a transaction. The sweep does the rest. */
-const FOUND_MAX = 128;
-const FOUND_IN_BODY_MAX = 1024;
+const EXPIRED_PER_READ_MAX = 128;
+const EXPIRED_PER_TRANSACTION_READ_MAX = 1024;
 
-export class MapMoment<K> {
+export class ExpiryScan<K> {
   readonly #expiry: MapExpiry<K> | undefined;
   readonly #now: number;
-  /** The entries found due since the last report(). */
+  /** The entries found due since the last expireSkipped(). */
   #due: DueEntry<K>[] = [];
-  #room: number;
+  #remaining: number;
 
   /** If `expiry` is undefined, no entry is due. */
   constructor(expiry: MapExpiry<K> | undefined) {
     this.#expiry = expiry;
-    this.#now = expiry === undefined ? TIMELESS : expiry.time.now();
-    this.#room = expiry?.time.body === undefined ? FOUND_MAX : FOUND_IN_BODY_MAX;
+    this.#now = expiry === undefined ? BEFORE_ALL_DEADLINES : expiry.time.now();
+    this.#remaining =
+      expiry?.time.body === undefined ? EXPIRED_PER_READ_MAX : EXPIRED_PER_TRANSACTION_READ_MAX;
   }
 
-  /** Returns true if the entry is due and must be skipped, and records it for report(). */
-  hides(key: K, deadline: number): boolean {
+  /** Returns true if the entry is due and must be skipped, and records it for expireSkipped(). */
+  skipIfDue(key: K, deadline: number): boolean {
     if (deadline > this.#now) return false;
-    if (this.#room > 0) {
-      this.#room--;
+    if (this.#remaining > 0) {
+      this.#remaining--;
       this.#due.push([key, deadline]);
     }
     return true;
@@ -36,17 +37,17 @@ export class MapMoment<K> {
 
   /** Moves the cursor to the next entry that is not due. Returns false if there is no such entry. */
   advance(cursor: Cursor<K, unknown>): boolean {
-    while (cursor.advance(this.#room > 0 ? TIMELESS : this.#now)) {
+    while (cursor.advance(this.#remaining > 0 ? BEFORE_ALL_DEADLINES : this.#now)) {
       if (cursor.deadline > this.#now) return true;
-      this.hides(cursor.key, cursor.deadline);
+      this.skipIfDue(cursor.key, cursor.deadline);
     }
     return false;
   }
 
   /** Skips `count` entries, not counting the entries that are due. */
-  passLive(cursor: RangeCursor<K, unknown>, count: number): void {
+  skipLive(cursor: RangeCursor<K, unknown>, count: number): void {
     for (let rest = count; rest > 0 && this.advance(cursor); ) {
-      rest = cursor.pass(rest - 1, this.#now, (key, deadline) => this.hides(key, deadline));
+      rest = cursor.skip(rest - 1, this.#now, (key, deadline) => this.skipIfDue(key, deadline));
     }
   }
 
@@ -54,10 +55,10 @@ export class MapMoment<K> {
    * Expires the recorded entries. Call it AFTER reading the view, because it may change the view, and
    * BEFORE returning the result to the caller.
    */
-  report(): void {
+  expireSkipped(): void {
     if (this.#due.length === 0) return;
     const due = this.#due;
     this.#due = [];
-    this.#expiry?.expire(due, this.#room === 0);
+    this.#expiry?.expire(due, this.#remaining === 0);
   }
 }

@@ -2,10 +2,10 @@
 
 import { invalid } from '../../common/arguments.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
-import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
+import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import type { MapChange } from '../base/change-types.ts';
 import type { KeyRange } from './key-range.ts';
-import { NEVER, TIMELESS } from './versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES, NEVER } from './versioned-entries.ts';
 
 /** Operation codes, as stored in the log. The `_UNTIL` variants carry a deadline. */
 export const SET = 0;
@@ -41,16 +41,21 @@ export const RANGE_FIELDS = ['gte', 'gt', 'lte', 'lt', 'prefix', 'reverse', 'off
 
 /** Operations are arrays rather than objects, because arrays encode and decode several times faster. */
 export type Operation<K> =
-  | readonly [typeof SET | typeof SET_IF_ABSENT, key: K, value: Kept]
-  | readonly [typeof SET_IF_VERSION, key: K, value: Kept, version: number | undefined]
+  | readonly [typeof SET | typeof SET_IF_ABSENT, key: K, value: StoredValue]
+  | readonly [typeof SET_IF_VERSION, key: K, value: StoredValue, version: number | undefined]
   | readonly [typeof DELETE, key: K]
   | readonly [typeof CLEAR]
   | Relocate<K>
-  | readonly [typeof SET_UNTIL | typeof SET_IF_ABSENT_UNTIL, key: K, value: Kept, deadline: number]
+  | readonly [
+      typeof SET_UNTIL | typeof SET_IF_ABSENT_UNTIL,
+      key: K,
+      value: StoredValue,
+      deadline: number,
+    ]
   | readonly [
       typeof SET_IF_VERSION_UNTIL,
       key: K,
-      value: Kept,
+      value: StoredValue,
       version: number | undefined,
       deadline: number,
     ]
@@ -76,7 +81,7 @@ export type ClearRange = readonly [typeof CLEAR_RANGE, range: KeyRange, now: num
 export type Relocate<K> = readonly [
   typeof RELOCATE,
   key: K,
-  value: Kept,
+  value: StoredValue,
   position: number,
   index: number,
   update: number,
@@ -86,7 +91,7 @@ export type Relocate<K> = readonly [
  * A value as the view stores it. With a codec it is the encoded bytes, so that all views are identical
  * whether or not they have the codec. In a TangoLogMap it is the value's location in the log.
  */
-export type Kept = unknown;
+export type StoredValue = unknown;
 
 /** Converts a stored operation into the form that change feeds report. */
 export function describeOperation(operation: Operation<unknown>): MapChange {
@@ -96,7 +101,7 @@ export function describeOperation(operation: Operation<unknown>): MapChange {
     case CLEAR:
       return { clear: true };
     case CLEAR_RANGE:
-      if (operation[2] === TIMELESS) return { clearRange: operation[1] };
+      if (operation[2] === BEFORE_ALL_DEADLINES) return { clearRange: operation[1] };
       return { clearRange: operation[1], now: operation[2] };
     case DELETE:
       return { delete: key };
@@ -123,18 +128,19 @@ export function describeOperation(operation: Operation<unknown>): MapChange {
 /** Throws ERR_INVALID_ARGUMENT unless versionOf() could have returned `version` for a committed key. */
 export function checkVersion(version: unknown): void {
   if (version === undefined) return;
-  // ON_TRIAL is the version of a key that the current transaction has set.
-  if (Number.isSafeInteger(version) && Number(version) >= 0 && version !== ON_TRIAL) return;
+  // SPECULATIVE_POSITION is the version of a key that the current transaction has set.
+  if (Number.isSafeInteger(version) && Number(version) >= 0 && version !== SPECULATIVE_POSITION)
+    return;
   throw invalid('version', version, 'a result of versionOf() for a committed key');
 }
 
 /** Builds the operation that sets a key. `deadline` is NEVER for an entry that does not expire. */
-export function setOperation<K>(key: K, value: Kept, deadline: number): Operation<K> {
+export function setOperation<K>(key: K, value: StoredValue, deadline: number): Operation<K> {
   return deadline === NEVER ? [SET, key, value] : [SET_UNTIL, key, value, deadline];
 }
 
 /** Builds the operation that sets a key only if the key is absent. */
-export function ifAbsentOperation<K>(key: K, value: Kept, deadline: number): Operation<K> {
+export function ifAbsentOperation<K>(key: K, value: StoredValue, deadline: number): Operation<K> {
   if (deadline === NEVER) return [SET_IF_ABSENT, key, value];
   return [SET_IF_ABSENT_UNTIL, key, value, deadline];
 }
@@ -142,7 +148,7 @@ export function ifAbsentOperation<K>(key: K, value: Kept, deadline: number): Ope
 /** Builds the operation that sets a key only if the key still has `version`. */
 export function ifVersionOperation<K>(
   key: K,
-  value: Kept,
+  value: StoredValue,
   version: number | undefined,
   deadline: number,
 ): Operation<K> {

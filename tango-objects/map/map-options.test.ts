@@ -212,14 +212,14 @@ options('returns the matches of a sorted map in key order', async () => {
 });
 
 /** A codec that stores a number in two bytes. */
-const HALVES = {
+const TWO_BYTE_CODEC = {
   encode: (value: number) => Buffer.of(value >> 8, value & 255),
   decode: (bytes: Uint8Array) => bytes[0] * 256 + bytes[1],
 };
 
 options('stores values as bytes in the log and in checkpoints if there is a codec', async () => {
   const tango = await logs.open();
-  const codec = { codec: HALVES, indexes: { byHalf: (value: number) => value >> 8 } };
+  const codec = { codec: TWO_BYTE_CODEC, indexes: { byHalf: (value: number) => value >> 8 } };
   const map = await tango.map<string, number>('map', codec);
   const plain = await (await logs.attach(tango)).map<string, Uint8Array>('map');
   map.setSync('a', 515);
@@ -238,7 +238,7 @@ options('stores values as bytes in the log and in checkpoints if there is a code
   await tango.checkpoint();
   const late = await (await logs.attach(tango)).map<string, number>('map', codec);
   assert.equal([[...late], late.find('byHalf', 0)], [[...map], [['b', 8]]]);
-  const sorted = await tango.sortedMap<string, number>('sorted', { codec: HALVES });
+  const sorted = await tango.sortedMap<string, number>('sorted', { codec: TWO_BYTE_CODEC });
   sorted.setSync('z', 258);
   assert.equal([sorted.first(), sorted.get('z')], [['z', 258], 258]);
 });
@@ -285,7 +285,7 @@ options('an index agrees with a full scan, during and after speculation', () => 
     fc.property(steps, (done) => {
       const indexes = new KeyIndexes<{ key: number }, number>({ of }, new KeyedMap());
       let plain = new Map<number, number>();
-      let kept = plain;
+      let saved = plain;
       let undo: (() => void) | undefined;
       for (const [what, key, value] of done) {
         if (what === 'set') {
@@ -299,16 +299,16 @@ options('an index agrees with a full scan, during and after speculation', () => 
           plain.clear();
         } else if (what === 'try' && undo === undefined) {
           undo = indexes.tryOut();
-          kept = new Map(plain);
+          saved = new Map(plain);
         } else if (what === 'undo' && undo !== undefined) {
           undo();
           undo = undefined;
-          plain = kept;
+          plain = saved;
         }
         const entries = [...plain];
         for (const one of [0, 1, 2]) {
           const expected = one === 0 ? [] : entries.filter(([, value]) => value === one);
-          const find = (): unknown => indexes.named('of').find(one === 0 ? undefined : one);
+          const find = (): unknown => indexes.byName('of').find(one === 0 ? undefined : one);
           if (entries.some(([, value]) => value === 3)) assert.throws(find, /index=of/);
           else
             assert.equal(

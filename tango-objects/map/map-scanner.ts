@@ -1,29 +1,29 @@
 /**
  * The reads of a map that visit many entries: iteration, ranges, index lookups and getMany(). Each read sees
- * the entries at a single moment (MapMoment), so no entry expires in the middle of a read.
+ * the entries at a single moment (ExpiryScan), so no entry expires in the middle of a read.
  */
 import { invalid } from '../../common/arguments.ts';
-import { guarded } from '../base/stored-value.ts';
-import { orderedKey } from '../collections/key-order.ts';
+import { freezeOrCopy } from '../base/stored-value.ts';
+import { normalizeKey } from '../collections/key-order.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import type { KeyRange, RangeIterator } from './key-range.ts';
 import type { MapExpiry } from './map-expiry.ts';
 import { INDEX_ROWS } from './map-index.ts';
-import { MapMoment } from './map-moment.ts';
-import type { Kept } from './map-operation.ts';
+import { ExpiryScan } from './map-moment.ts';
+import type { StoredValue } from './map-operation.ts';
 import { RangeCursor } from './range-cursor.ts';
 import type { Cursor, VersionedEntries } from './versioned-entries.ts';
 
 /** The parts of a map's view that a MapScanner reads. */
 export interface ScannedMap<K, V> {
-  readonly entries: VersionedEntries<K, Kept>;
+  readonly entries: VersionedEntries<K, StoredValue>;
   /** Returns undefined if no entry can expire in this view. */
   expiry(): MapExpiry<K> | undefined;
   indexes(): KeyIndexes<K, V>;
   /** Converts a stored value into the value that the application receives. */
-  read(stored: Kept): V;
+  read(stored: StoredValue): V;
 }
 
 /** The caller brings the view up to date, with ready(), BEFORE it calls any of these methods. */
@@ -37,39 +37,39 @@ export class MapScanner<K, V> {
   /** Returns the value of each key, or undefined for a key that is absent or has expired. */
   getMany(keys: readonly K[]): (V | undefined)[] {
     const map = this.#map;
-    const moment = this.#now();
+    const scan = this.#startScan();
     const found = keys.map((key) =>
-      this.#hasExpired(key, moment) ? undefined : map.entries.get(key),
+      this.#hasExpired(key, scan) ? undefined : map.entries.get(key),
     );
-    moment.report();
+    scan.expireSkipped();
     return found.map((stored) => (stored === undefined ? undefined : map.read(stored)));
   }
 
   /** Returns the entries that have `value` in the named index. */
   find(index: string, value: unknown): [K, V][] {
     const map = this.#map;
-    const keys = map.indexes().named(index).find(value);
-    const moment = this.#now();
+    const keys = map.indexes().byName(index).find(value);
+    const scan = this.#startScan();
     const live =
-      map.expiry() === undefined ? keys : keys.filter((key) => !this.#hasExpired(key, moment));
-    const found = live.map((key): [K, Kept] => [key, map.entries.get(key)]);
-    moment.report();
-    return found.map(([key, stored]) => [guarded(key), map.read(stored)]);
+      map.expiry() === undefined ? keys : keys.filter((key) => !this.#hasExpired(key, scan));
+    const found = live.map((key): [K, StoredValue] => [key, map.entries.get(key)]);
+    scan.expireSkipped();
+    return found.map(([key, stored]) => [freezeOrCopy(key), map.read(stored)]);
   }
 
   /** Iterates over the entries within `range`. Later changes of the map do not affect the iterator. */
   range(range: KeyRange): RangeIterator<K, V> {
     const cursor = this.#rangeCursor(range, true);
-    const moment = this.#now();
-    moment.passLive(cursor, range.offset ?? 0);
-    const entries = this.#iterate((entry) => this.#pairOf(entry), cursor, moment, range.limit);
-    return Object.assign(entries, { seek: (key: unknown) => cursor.seek(orderedKey(key)) });
+    const scan = this.#startScan();
+    scan.skipLive(cursor, range.offset ?? 0);
+    const entries = this.#iterate((entry) => this.#pairOf(entry), cursor, scan, range.limit);
+    return Object.assign(entries, { seek: (key: unknown) => cursor.seek(normalizeKey(key)) });
   }
 
   /** Counts the entries within `range`, including expired entries that have not been deleted yet. */
   count(range: KeyRange): number {
-    const { left } = this.#rangeCursor(range, false);
-    return Math.min(Math.max(0, left - (range.offset ?? 0)), range.limit ?? left);
+    const { remaining } = this.#rangeCursor(range, false);
+    return Math.min(Math.max(0, remaining - (range.offset ?? 0)), range.limit ?? remaining);
   }
 
   entries(): IterableIterator<[K, V]> {
@@ -77,20 +77,20 @@ export class MapScanner<K, V> {
   }
 
   keys(): IterableIterator<K> {
-    return this.#iterate(({ key }) => guarded(key));
+    return this.#iterate(({ key }) => freezeOrCopy(key));
   }
 
   values(): IterableIterator<V> {
     return this.#iterate(({ value }) => this.#map.read(value));
   }
 
-  #now(): MapMoment<K> {
-    return new MapMoment(this.#map.expiry());
+  #startScan(): ExpiryScan<K> {
+    return new ExpiryScan(this.#map.expiry());
   }
 
-  #hasExpired(key: K, moment: MapMoment<K>): boolean {
+  #hasExpired(key: K, scan: ExpiryScan<K>): boolean {
     const map = this.#map;
-    return map.expiry() !== undefined && moment.hides(key, map.entries.deadline(key));
+    return map.expiry() !== undefined && scan.skipIfDue(key, map.entries.deadline(key));
   }
 
   /**
@@ -99,35 +99,35 @@ export class MapScanner<K, V> {
    * @param outlivesChanges Whether the cursor may be used after the map has changed. If so, it reads a
    * copy-on-write snapshot of the tree.
    */
-  #rangeCursor(range: KeyRange, outlivesChanges: boolean): RangeCursor<K, Kept> {
+  #rangeCursor(range: KeyRange, outlivesChanges: boolean): RangeCursor<K, StoredValue> {
     const { index } = range;
     const tree =
-      index === undefined ? this.#map.entries : this.#map.indexes().named(index).ordered();
+      index === undefined ? this.#map.entries : this.#map.indexes().byName(index).ordered();
     if (!(tree instanceof SortedEntries)) {
       throw invalid('index', index, 'the name of an index: only a sorted map has ranges of keys');
     }
     const shape = index === undefined ? undefined : INDEX_ROWS;
-    return new RangeCursor(outlivesChanges ? tree.frozen() : tree.root, range, shape);
+    return new RangeCursor(outlivesChanges ? tree.snapshot() : tree.root, range, shape);
   }
 
-  /** Lazily yields `pick(entry)` for up to `limit` entries, and skips entries that expired by `moment`. */
+  /** Lazily yields `pick(entry)` for up to `limit` entries, and skips entries that expired by `scan`. */
   #iterate<T>(
-    pick: (entry: Cursor<K, Kept>) => T,
+    pick: (entry: Cursor<K, StoredValue>) => T,
     cursor = this.#map.entries.cursor(),
-    moment = this.#now(),
+    scan = this.#startScan(),
     limit = Number.POSITIVE_INFINITY,
   ): IterableIterator<T> {
     let delivered = 0;
     return new LazyIterator<T>(() => {
-      const hasEntry = delivered < limit && moment.advance(cursor);
-      moment.report();
+      const hasEntry = delivered < limit && scan.advance(cursor);
+      scan.expireSkipped();
       if (!hasEntry) return END;
       delivered++;
       return pick(cursor);
     });
   }
 
-  #pairOf({ key, value }: Cursor<K, Kept>): [K, V] {
-    return [guarded(key), this.#map.read(value)];
+  #pairOf({ key, value }: Cursor<K, StoredValue>): [K, V] {
+    return [freezeOrCopy(key), this.#map.read(value)];
   }
 }

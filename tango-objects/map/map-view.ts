@@ -16,7 +16,7 @@ import {
 } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import type { MapChange } from '../base/change-types.ts';
-import { contentOf, keep, shown } from '../base/stored-value.ts';
+import { contentOf, forReader, toStored } from '../base/stored-value.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
 import { dueOperations, IN_MEMORY_SIZES, mapGrowth, nextDeadline } from './map-growth.ts';
@@ -26,7 +26,6 @@ import {
   DELETE,
   describeOperation,
   EXPIRE,
-  type Kept,
   MAP_OPERATIONS,
   type Operation,
   SET,
@@ -35,14 +34,15 @@ import {
   SET_IF_VERSION,
   SET_IF_VERSION_UNTIL,
   SET_UNTIL,
+  type StoredValue,
   TOUCH,
 } from './map-operation.ts';
 import { checkMapOptions, type MapOptions, type ValueCodec } from './map-options.ts';
-import { allOf, NEVER, type VersionedEntries } from './versioned-entries.ts';
+import { mapCursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
 
 export type StoredEntry<K> = readonly [
   key: K,
-  kept: Kept,
+  kept: StoredValue,
   version: number,
   deadline: number | undefined,
 ];
@@ -60,7 +60,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   readonly #binding: ObjectBinding;
   /** Whether the view stores the values, as opposed to their locations in the log. */
   readonly #hasValues: boolean;
-  protected readonly stored: VersionedEntries<K, Kept>;
+  protected readonly stored: VersionedEntries<K, StoredValue>;
   protected readonly valueCodec: ValueCodec<V> | undefined;
   /** True if keys and values need no conversion: the map is unsorted, in memory, and has no codec. */
   protected readonly isPlain: boolean;
@@ -73,7 +73,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   /** @internal `compare` is the order of the keys. The default is insertion order. */
   constructor(
     binding: ObjectBinding,
-    entries: VersionedEntries<K, Kept>,
+    entries: VersionedEntries<K, StoredValue>,
     compare?: (one: K, other: K) => number,
     where: MapOptions['values'] = 'memory',
   ) {
@@ -93,8 +93,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** Converts a stored value for a reader. Throws ERR_TYPE_MISMATCH if it was set without the codec. */
-  protected decoded(kept: Kept): V {
-    const value = shown(kept);
+  protected decoded(kept: StoredValue): V {
+    const value = forReader(kept);
     if (this.valueCodec === undefined) return value as V;
     if (value instanceof Uint8Array) return this.valueCodec.decode(value);
     const text = `a value was set without the codec: object=${this.name}`;
@@ -102,12 +102,12 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** Returns what the view stores for a value that is set at log location `at`. */
-  protected kept(value: Kept, _at: ApplyContext): Kept {
-    return keep(value);
+  protected kept(value: StoredValue, _at: ApplyContext): StoredValue {
+    return toStored(value);
   }
 
   /** The inverse of kept(): returns the value for what the view stores. */
-  protected read(kept: Kept): V {
+  protected read(kept: StoredValue): V {
     return this.decoded(kept);
   }
 
@@ -198,7 +198,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     const value = operation[2];
     const isPlain = this.isPlain && typeof value !== 'object';
     this.stored.set(key, isPlain ? value : this.kept(value, at), at.position, deadline);
-    this.indexes?.set(key, () => this.decoded(keep(value)));
+    this.indexes?.set(key, () => this.decoded(toStored(value)));
     return true;
   }
 
@@ -223,7 +223,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** Serializes an entry for a checkpoint. freeze() appends the deadline, if there is one. */
-  protected stateOf(key: K, kept: Kept, version: number): unknown[] {
+  protected stateOf(key: K, kept: StoredValue, version: number): unknown[] {
     return [key, contentOf(kept), version];
   }
 
@@ -231,11 +231,11 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   protected entryOf(state: unknown): StoredEntry<K> {
     checkStoredArray('state', 'map', state, MAP_ENTRY_LENGTH);
     const [key, value, version, deadline] = state as unknown as StoredEntry<K>;
-    return [key, keep(value), version, deadline];
+    return [key, toStored(value), version, deadline];
   }
 
   protected freeze(): FrozenState {
-    const states = allOf(this.stored.cursor(), ({ key, value, version, deadline }) => {
+    const states = mapCursor(this.stored.cursor(), ({ key, value, version, deadline }) => {
       const state = this.stateOf(key, value, version);
       if (deadline !== NEVER) state.push(deadline);
       return state;
@@ -244,7 +244,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   protected restoring(): Restoring {
-    const entries = this.stored.fresh();
+    const entries = this.stored.createEmpty();
     // A TangoLogMap has no values here, so it builds its indexes on first use.
     const indexes = this.#hasValues ? this.newIndexes() : undefined;
     return {
@@ -257,7 +257,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
         }
       },
       end: () => {
-        this.stored.become(entries);
+        this.stored.adopt(entries);
         this.indexes = indexes;
         if (entries.earliest !== NEVER) this.watchDeadlines();
       },

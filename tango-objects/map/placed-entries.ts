@@ -1,10 +1,13 @@
 /** The entries of a TangoLogMap, which stores the log location of each value instead of the value. */
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
-import { isSamePlace, ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
+import {
+  isSameLocation,
+  SPECULATIVE_POSITION,
+} from '../../runtime/objects/records/log-reference.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 
 /** A key, its version and its value's location. All are in one object to save memory per key. */
-export class KeptPlace<K> implements ApplyContext {
+export class ValueLocation<K> implements ApplyContext {
   readonly key: K;
   /** The position of the log entry that set the key. */
   readonly version: number;
@@ -12,42 +15,42 @@ export class KeptPlace<K> implements ApplyContext {
   readonly index: number;
   readonly update: number;
   readonly from: number;
-  readonly #onTrial: ApplyContext | undefined;
+  readonly #speculativeAt: ApplyContext | undefined;
 
   constructor(key: K, version: number, at: ApplyContext) {
     // A speculative change has no location yet. Store 0, because V8 stores small integers inline.
-    const isOnTrial = at.position === ON_TRIAL;
+    const isSpeculative = at.position === SPECULATIVE_POSITION;
     this.key = key;
     this.version = version;
-    this.position = isOnTrial ? 0 : at.position;
+    this.position = isSpeculative ? 0 : at.position;
     this.index = at.index;
     this.update = at.update;
-    this.from = isOnTrial ? 0 : at.from;
-    this.#onTrial = isOnTrial ? at : undefined;
+    this.from = isSpeculative ? 0 : at.from;
+    this.#speculativeAt = isSpeculative ? at : undefined;
   }
 
   /** The value's location: in the log entry that set the key, or in a later entry that relocated it. */
   get at(): ApplyContext {
-    return this.#onTrial ?? this;
+    return this.#speculativeAt ?? this;
   }
 }
 
 /** Maps each key to the location of its value in the log. */
-export class PlacedEntries<K> extends KeyedMap<K, KeptPlace<K>> {
-  /** Sets a key's location. When only the deadline changes, `at` is the KeptPlace that get() returned. */
+export class LocationEntries<K> extends KeyedMap<K, ValueLocation<K>> {
+  /** Sets a key's location. When only the deadline changes, `at` is the ValueLocation that get() returned. */
   override set(key: K, at: ApplyContext, version: number, deadline?: number): void {
-    const kept = at instanceof KeptPlace ? at : new KeptPlace(key, version, at);
-    super.set(key, kept, version, deadline);
+    const location = at instanceof ValueLocation ? at : new ValueLocation(key, version, at);
+    super.set(key, location, version, deadline);
   }
 
   /** Records that a value was copied from `from` to `to`. Does nothing if the key has since been changed. */
   move(key: K, from: ApplyContext, to: ApplyContext): void {
-    const kept = this.get(key);
-    if (kept === undefined || !isSamePlace(kept.at, from)) return;
-    this.set(kept.key, to, kept.version, this.deadline(key));
+    const location = this.get(key);
+    if (location === undefined || !isSameLocation(location.at, from)) return;
+    this.set(location.key, to, location.version, this.deadline(key));
   }
 
-  override fresh(): PlacedEntries<K> {
-    return new PlacedEntries();
+  override createEmpty(): LocationEntries<K> {
+    return new LocationEntries();
   }
 }

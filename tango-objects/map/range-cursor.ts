@@ -4,7 +4,7 @@
 import { compareKeys } from '../collections/key-order.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
 import { isAbove, isBelow, type KeyRange } from './key-range.ts';
-import { type Cursor, dueInRow } from './versioned-entries.ts';
+import { type Cursor, countConsecutiveDue } from './versioned-entries.ts';
 
 /** Interprets the keys of a tree, which are either map keys or the rows of an index. */
 export interface RowShape {
@@ -25,7 +25,7 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
   readonly #from: number;
   readonly #to: number;
   /** The cursor lies between two entries. This is the number of entries below it. */
-  place: number;
+  boundary: number;
   /** The leaf of the current entry, the ranks that the leaf covers, and the entry's row in the leaf. */
   #leaf: SortedNode<unknown>;
   #leafFrom = 0;
@@ -42,7 +42,7 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
     this.#from = hasLow ? root.countWhile((row) => isBelow(shape.bound(row), range)) : 0;
     const to = hasHigh ? root.countWhile((row) => !isAbove(shape.bound(row), range)) : root.size;
     this.#to = Math.max(this.#from, to);
-    this.place = this.#isReverse ? this.#to : this.#from;
+    this.boundary = this.#isReverse ? this.#to : this.#from;
   }
 
   get key(): K {
@@ -62,34 +62,36 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
   }
 
   /** The number of remaining entries, including the entries that are due. */
-  get left(): number {
-    return this.#isReverse ? this.place - this.#from : this.#to - this.place;
+  get remaining(): number {
+    return this.#isReverse ? this.boundary - this.#from : this.#to - this.boundary;
   }
 
   advance(now: number): boolean {
     const step = this.#isReverse ? -1 : 1;
-    while (this.left > 0) {
-      const rank = this.#isReverse ? --this.place : this.place++;
+    while (this.remaining > 0) {
+      const rank = this.#isReverse ? --this.boundary : this.boundary++;
       if ((rank < this.#leafFrom || rank >= this.#leafTo) && !this.#descend(rank, now)) continue;
       this.#row = rank - this.#leafFrom;
       const { deadlines } = this.#leaf;
       if (deadlines === undefined || deadlines[this.#row] > now) return true;
-      this.place += step * Math.min(this.left, dueInRow(deadlines, this.#row + step, step, now));
+      this.boundary +=
+        step *
+        Math.min(this.remaining, countConsecutiveDue(deadlines, this.#row + step, step, now));
     }
     return false;
   }
 
   /**
-   * Skips `count` entries, or all remaining entries. Calls `found` for each skipped entry that is due, and
+   * Skips `count` entries, or all remaining entries. Calls `onDue` for each skipped entry that is due, and
    * returns the number of such entries.
    */
-  pass(count: number, now: number, found?: (key: K, deadline: number) => void): number {
-    const passed = Math.min(count, this.left);
-    const from = this.#isReverse ? this.place - passed : this.place;
-    this.place += this.#isReverse ? -passed : passed;
+  skip(count: number, now: number, onDue?: (key: K, deadline: number) => void): number {
+    const skipped = Math.min(count, this.remaining);
+    const from = this.#isReverse ? this.boundary - skipped : this.boundary;
+    this.boundary += this.#isReverse ? -skipped : skipped;
     let due = 0;
-    this.#root.visitDue(now, from, from + passed, (row, deadline) => {
-      found?.(this.#shape.key(row) as K, deadline);
+    this.#root.visitDue(now, from, from + skipped, (row, deadline) => {
+      onDue?.(this.#shape.key(row) as K, deadline);
       due++;
       return true;
     });
@@ -97,17 +99,17 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
   }
 
   /** Skips `count` entries, not counting the entries that are due. Stops at the end of the range. */
-  passLive(count: number, now: number): void {
-    for (let rest = count; rest > 0 && this.advance(now); ) rest = this.pass(rest - 1, now);
+  skipLive(count: number, now: number): void {
+    for (let rest = count; rest > 0 && this.advance(now); ) rest = this.skip(rest - 1, now);
   }
 
-  /** Implements RangeIterator.seek(). `bound` must have been normalized by orderedKey(). */
+  /** Implements RangeIterator.seek(). `bound` must have been normalized by normalizeKey(). */
   seek(bound: unknown): void {
-    const place = this.#root.countWhile((row) => {
+    const boundary = this.#root.countWhile((row) => {
       const order = compareKeys(this.#shape.bound(row), bound);
       return order < 0 || (order === 0 && this.#isReverse);
     });
-    this.place = Math.min(Math.max(place, this.#from), this.#to);
+    this.boundary = Math.min(Math.max(boundary, this.#from), this.#to);
   }
 
   /**
@@ -123,7 +125,7 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
       const to = from + node.numbers[row];
       node = node.child(row);
       if (node.latest > now) continue;
-      this.place = this.#isReverse ? Math.max(from, this.#from) : Math.min(to, this.#to);
+      this.boundary = this.#isReverse ? Math.max(from, this.#from) : Math.min(to, this.#to);
       return false;
     }
     this.#leaf = node;

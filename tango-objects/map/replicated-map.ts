@@ -4,11 +4,11 @@
  */
 import { types } from 'node:util';
 import { checkFunction, invalid } from '../../common/arguments.ts';
-import { inTurns } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import { ownCopyOf, shown } from '../base/stored-value.ts';
+import { forReader, mutableCopyOf } from '../base/stored-value.ts';
 import { closable } from '../collections/lazy-iterator.ts';
 import { type AdapterLog, createAdapterLog } from './adapter-log.ts';
 import { checkRange, type IndexRangeOptions, type RangeIterator } from './key-range.ts';
@@ -17,9 +17,9 @@ import {
   DELETE,
   ifAbsentOperation,
   ifVersionOperation,
-  type Kept,
   type Operation,
   SET,
+  type StoredValue,
   setOperation,
   TOUCH,
 } from './map-operation.ts';
@@ -63,14 +63,14 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     // Fast path for the most frequent call. It makes few calls, so that V8 inlines them.
     if (this.isPlain) {
       this.ready(key);
-      if (this.expiry?.hides(key)) return undefined;
-      return shown(this.stored.get(key)) as V | undefined;
+      if (this.expiry?.expireIfDue(key)) return undefined;
+      return forReader(this.stored.get(key)) as V | undefined;
     }
-    const own = this.keyOf(key);
-    this.ready(own);
-    if (this.expiry?.hides(own)) return undefined;
-    const kept = this.stored.get(own);
-    return kept === undefined ? undefined : this.read(kept);
+    const normalized = this.keyOf(key);
+    this.ready(normalized);
+    if (this.expiry?.expireIfDue(normalized)) return undefined;
+    const stored = this.stored.get(normalized);
+    return stored === undefined ? undefined : this.read(stored);
   }
 
   /**
@@ -87,9 +87,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Returns true if the key exists, even if its value is `undefined`. */
   has(key: K): boolean {
-    const own = this.keyOf(key);
-    this.ready(own);
-    return !this.expiry?.hides(own) && this.stored.has(own);
+    const normalized = this.keyOf(key);
+    this.ready(normalized);
+    return !this.expiry?.expireIfDue(normalized) && this.stored.has(normalized);
   }
 
   /**
@@ -98,9 +98,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * `Number.MAX_SAFE_INTEGER`, which `setIfVersion` rejects.
    */
   versionOf(key: K): number | undefined {
-    const own = this.keyOf(key);
-    this.ready(own);
-    return this.expiry?.hides(own) ? undefined : this.stored.version(own);
+    const normalized = this.keyOf(key);
+    this.ready(normalized);
+    return this.expiry?.expireIfDue(normalized) ? undefined : this.stored.version(normalized);
   }
 
   /**
@@ -108,9 +108,11 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * key is absent or has no deadline.
    */
   expiresAt(key: K): number | undefined {
-    const own = this.keyOf(key);
-    this.ready(own);
-    const deadline = this.expiry?.hides(own) ? NEVER : this.stored.deadline(own);
+    const normalized = this.keyOf(key);
+    this.ready(normalized);
+    const deadline = this.expiry?.expireIfDue(normalized)
+      ? NEVER
+      : this.stored.deadline(normalized);
     return deadline === NEVER ? undefined : deadline;
   }
 
@@ -230,22 +232,23 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    */
   set(key: K, value: V, options?: ExpiryOptions): Promise<void> {
     if (this.isPlain && options === undefined) return this.write([SET, key, value], [key]);
-    return this.#set(this.keyOf(key), this.#encoded(value), options);
+    return this.#set(this.keyOf(key), this.#encode(value), options);
   }
 
   /** Sets the value of a key and blocks until the change is in the log. See {@link set}. */
   setSync(key: K, value: V, options?: ExpiryOptions): void {
     if (this.isPlain && options === undefined) return this.writeSync([SET, key, value], [key]);
-    const own = this.keyOf(key);
-    this.writeSync(setOperation(own, this.#encoded(value), this.#deadlineOf('set', options)), [
-      own,
-    ]);
+    const normalized = this.keyOf(key);
+    this.writeSync(
+      setOperation(normalized, this.#encode(value), this.#deadlineOf('set', options)),
+      [normalized],
+    );
   }
 
   /** Deletes a key. Resolves to true if the key existed. */
   delete(key: K): Promise<boolean> {
-    const own = this.keyOf(key);
-    return this.promised(() => this.#changeIf([DELETE, own]));
+    const normalized = this.keyOf(key);
+    return this.promised(() => this.#changeIf([DELETE, normalized]));
   }
 
   /** Deletes a key and blocks until the change is in the log. Returns true if the key existed. */
@@ -271,17 +274,19 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @throws `ERR_INVALID_ARGUMENT` if the key or value cannot be encoded, or `ttlMs` is invalid.
    */
   setIfAbsent(key: K, value: V, options?: ExpiryOptions): Promise<boolean> {
-    const own = this.keyOf(key);
-    const kept = this.#encoded(value);
+    const normalized = this.keyOf(key);
+    const stored = this.#encode(value);
     return this.promised(() =>
-      this.#changeIf(ifAbsentOperation(own, kept, this.#deadlineOf('setIfAbsent', options))),
+      this.#changeIf(
+        ifAbsentOperation(normalized, stored, this.#deadlineOf('setIfAbsent', options)),
+      ),
     );
   }
 
   /** Sets a key if it is absent, and blocks for the result. See {@link setIfAbsent}. */
   setIfAbsentSync(key: K, value: V, options?: ExpiryOptions): boolean {
     const deadline = this.#deadlineOf('setIfAbsent', options);
-    return this.#changeIfSync(ifAbsentOperation(this.keyOf(key), this.#encoded(value), deadline));
+    return this.#changeIfSync(ifAbsentOperation(this.keyOf(key), this.#encode(value), deadline));
   }
 
   /**
@@ -306,11 +311,11 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     version: number | undefined,
     options?: ExpiryOptions,
   ): Promise<boolean> {
-    const own = this.keyOf(key);
-    const kept = this.#encoded(value);
+    const normalized = this.keyOf(key);
+    const stored = this.#encode(value);
     return this.promised(() =>
       this.#changeIf(
-        ifVersionOperation(own, kept, version, this.#deadlineOf('setIfVersion', options)),
+        ifVersionOperation(normalized, stored, version, this.#deadlineOf('setIfVersion', options)),
       ),
     );
   }
@@ -324,7 +329,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   ): boolean {
     const deadline = this.#deadlineOf('setIfVersion', options);
     return this.#changeIfSync(
-      ifVersionOperation(this.keyOf(key), this.#encoded(value), version, deadline),
+      ifVersionOperation(this.keyOf(key), this.#encode(value), version, deadline),
     );
   }
 
@@ -335,8 +340,10 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @throws `ERR_INVALID_ARGUMENT` unless `ttlMs` is a finite number above 0.
    */
   touch(key: K, ttlMs: number): Promise<boolean> {
-    const own = this.keyOf(key);
-    return this.promised(() => this.#changeIf([TOUCH, own, this.#deadlineIn(checkTtl(ttlMs))]));
+    const normalized = this.keyOf(key);
+    return this.promised(() =>
+      this.#changeIf([TOUCH, normalized, this.#deadlineIn(checkTtl(ttlMs))]),
+    );
   }
 
   /** Gives an entry a new deadline, and blocks for the result. See {@link touch}. */
@@ -359,20 +366,20 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * ```
    */
   update(key: K, fn: (value: V | undefined) => V, options?: ExpiryOptions): Promise<V> {
-    return this.transact(() => this.#updated(key, fn, options));
+    return this.transact(() => this.#runUpdate(key, fn, options));
   }
 
   /** Replaces a value with the result of `fn`, and blocks until that is committed. See {@link update}. */
   updateSync(key: K, fn: (value: V | undefined) => V, options?: ExpiryOptions): V {
-    return this.transactSync(() => this.#updated(key, fn, options));
+    return this.transactSync(() => this.#runUpdate(key, fn, options));
   }
 
   /** @internal Like setSync(), but takes an absolute deadline. */
   setUntilSync(key: K, value: V, deadline: number): void {
     if (Number.isNaN(deadline)) throw invalid('ttlMs', deadline, 'a number');
-    const own = this.keyOf(key);
+    const normalized = this.keyOf(key);
     this.watchDeadlines();
-    this.writeSync(setOperation(own, this.#encoded(value), deadline), [own]);
+    this.writeSync(setOperation(normalized, this.#encode(value), deadline), [normalized]);
   }
 
   /**
@@ -380,10 +387,15 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    *   is a separate change, because the value alone may have the maximum size of a change.
    */
   async importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
-    const own = this.keyOf(key);
-    const added = this.change<boolean>(ifAbsentOperation(own, this.#encoded(value), NEVER), [own]);
+    const normalized = this.keyOf(key);
+    const added = this.change<boolean>(ifAbsentOperation(normalized, this.#encode(value), NEVER), [
+      normalized,
+    ]);
     if (deadline === NEVER) return added;
-    const [isNew] = await Promise.all([added, this.change([TOUCH, own, deadline], [own])]);
+    const [isNew] = await Promise.all([
+      added,
+      this.change([TOUCH, normalized, deadline], [normalized]),
+    ]);
     return isNew;
   }
 
@@ -409,13 +421,13 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
       return call();
     } catch (error) {
       if (this.#binding.isInBody()) throw error;
-      return inTurns(Promise.reject(error));
+      return timeSliced(Promise.reject(error));
     }
   }
 
-  #set(key: K, kept: Kept, options: ExpiryOptions | undefined): Promise<void> {
+  #set(key: K, stored: StoredValue, options: ExpiryOptions | undefined): Promise<void> {
     return this.promised(() =>
-      this.write(setOperation(key, kept, this.#deadlineOf('set', options)), [key]),
+      this.write(setOperation(key, stored, this.#deadlineOf('set', options)), [key]),
     );
   }
 
@@ -439,7 +451,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     const { expiry } = this;
     if (expiry?.time.body !== undefined) {
       this.ready(key);
-      expiry.hides(key);
+      expiry.expireIfDue(key);
     } else if (expiry?.isDue(key)) return this.transactSync(() => this.#changeIfSync(operation));
     return this.changeSync(operation, [key]);
   }
@@ -455,21 +467,21 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return (this.#binding.time?.now() ?? 0) + Math.ceil(ttlMs);
   }
 
-  #encoded(value: V): Kept {
+  #encode(value: V): StoredValue {
     if (this.valueCodec === undefined) return value;
     const bytes: unknown = this.valueCodec.encode(value);
     if (!types.isUint8Array(bytes)) throw invalid('codec.encode()', bytes, 'a Uint8Array');
     return bytes;
   }
 
-  #updated(key: K, fn: (value: V | undefined) => V, options: ExpiryOptions | undefined): V {
+  #runUpdate(key: K, fn: (value: V | undefined) => V, options: ExpiryOptions | undefined): V {
     if (typeof fn !== 'function') throw invalid('fn', fn, 'a function of the value');
     let deadline = options === undefined ? NEVER : this.#deadlineOf('update', options);
     const before = this.get(key);
     if (this.expiry !== undefined && (before !== undefined || this.has(key))) {
       deadline = this.stored.deadline(this.keyOf(key));
     }
-    const value = fn(this.valueCodec === undefined ? ownCopyOf(before) : before);
+    const value = fn(this.valueCodec === undefined ? mutableCopyOf(before) : before);
     if (deadline === NEVER) this.setSync(key, value);
     else this.setUntilSync(key, value, deadline);
     return value;

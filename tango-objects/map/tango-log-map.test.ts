@@ -12,15 +12,15 @@ import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
-import { chosen } from '../testing/support/chosen-cases.ts';
+import { withCaseFilter } from '../testing/support/chosen-cases.ts';
 import { heapBytes } from '../testing/support/heap-bytes.ts';
 import { codeOf, LINKS, OpenedLogs } from '../testing/support/opened-logs.ts';
-import { checkWorn, type WornMap, wear } from '../testing/support/worn-values.ts';
+import { type ChurnMap, checkChurnValue, churn } from '../testing/support/worn-values.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const logs = new OpenedLogs();
-const cases = chosen(suite('log maps'));
+const cases = withCaseFilter(suite('log maps'));
 
 cases.after.each(() => logs.close());
 
@@ -89,9 +89,9 @@ inLongRun(cases)('uses heap for the keys but not for the values', async () => {
   const map = await tango.map<number, string>('m', { values: 'log' });
   const before = heapBytes();
   for (let key = 0; key < KEYS; ) {
-    const turn: Promise<void>[] = [];
-    for (const end = key + 1000; key < end; key++) turn.push(map.set(key, VALUE + key));
-    await Promise.all(turn);
+    const batch: Promise<void>[] = [];
+    for (const end = key + 1000; key < end; key++) batch.push(map.set(key, VALUE + key));
+    await Promise.all(batch);
   }
   assert.is(map.size, KEYS);
   const taken = heapBytes() - before;
@@ -105,28 +105,28 @@ inLongRun(cases)('uses heap for the keys but not for the values', async () => {
 
 for (const link of LINKS) {
   inLongRun(cases)(`overwrites values endlessly in a bounded log, ${link}`, async () => {
-    const wearing = { keys: 120, valueBytes: 4 * KIB, turns: 250 };
+    const workload = { keys: 120, valueBytes: 4 * KIB, rounds: 250 };
     const tango = await logs.openWithThreads({ logBytes: 2 * MIB, link });
-    const map: WornMap = await tango.map('m', { values: 'log' });
-    const worker = start(tango, link, { ...wearing, writer: 1 });
+    const map: ChurnMap = await tango.map('m', { values: 'log' });
+    const worker = start(tango, link, { ...workload, writer: 1 });
     const exited = once(worker, 'exit');
-    await within(60_000, 'the changes', wear(map, { ...wearing, writer: 2 }));
+    await within(60_000, 'the changes', churn(map, { ...workload, writer: 2 }));
     assert.is((await within(60_000, 'the other thread', exited))[0], 0);
     // Four times the capacity of the log was appended.
     assert.ok(tango.stats().all.checkpoints > 3);
-    await agree(tango, map, wearing);
+    await assertConsistent(tango, map, workload);
   });
 }
 
 inLongRun(cases)(
   'stays consistent when a thread is killed while it writes and compacts',
   async () => {
-    const wearing = { keys: 100, valueBytes: 4 * KIB, turns: 1e9 };
+    const workload = { keys: 100, valueBytes: 4 * KIB, rounds: 1e9 };
     const tango = await logs.openWithThreads({ logBytes: 2 * MIB });
-    const map: WornMap = await tango.map('m', { values: 'log' });
+    const map: ChurnMap = await tango.map('m', { values: 'log' });
     for (let round = 0; round < (IS_LONG ? 3 : 1); round++) {
       const worker = start(tango, round % 2 === 0 ? 'direct' : 'mailbox', {
-        ...wearing,
+        ...workload,
         writer: round,
       });
       const before = tango.stats().log.tail;
@@ -138,37 +138,37 @@ inLongRun(cases)(
       });
       await within(30_000, 'changes of the thread', enough);
       await worker.terminate();
-      await wear(map, { ...wearing, turns: 50, writer: 10 + round });
+      await churn(map, { ...workload, rounds: 50, writer: 10 + round });
     }
     assert.ok(tango.stats().all.checkpoints > (IS_LONG ? 2 : 0));
-    await agree(tango, map, wearing);
+    await assertConsistent(tango, map, workload);
   },
 );
 
 cases('relocates values that span several log entries', async () => {
-  const wearing = { keys: 4, valueBytes: 100 * KIB, turns: 40 };
+  const workload = { keys: 4, valueBytes: 100 * KIB, rounds: 40 };
   const tango = await logs.open({ logBytes: 4 * MIB, entryBytesMax: 32 * KIB, link: 'direct' });
-  const map: WornMap = await tango.map('m', { values: 'log' });
-  await within(60_000, 'the changes', wear(map, { ...wearing, writer: 1 }));
-  await agree(tango, map, wearing);
+  const map: ChurnMap = await tango.map('m', { values: 'log' });
+  await within(60_000, 'the changes', churn(map, { ...workload, writer: 1 }));
+  await assertConsistent(tango, map, workload);
 });
 
-function start(tango: Tango, link: 'mailbox' | 'direct', wearing: Parameters<typeof wear>[1]) {
+function start(tango: Tango, link: 'mailbox' | 'direct', workload: Parameters<typeof churn>[1]) {
   const path = `../testing/objects/log-map-worker${extname(import.meta.url)}`;
   const file = fileURLToPath(new URL(path, import.meta.url));
-  return new Worker(file, { workerData: { handle: tango.handle, link, wear: wearing } });
+  return new Worker(file, { workerData: { handle: tango.handle, link, wear: workload } });
 }
 
 /** Checks that every value is intact, and that a newly opened view has the same contents. */
-async function agree(
+async function assertConsistent(
   tango: Tango,
-  map: WornMap,
+  map: ChurnMap,
   { keys, valueBytes }: { keys: number; valueBytes: number },
 ): Promise<void> {
-  const late: WornMap = await (await logs.attach(tango)).map('m', { values: 'log' });
+  const late: ChurnMap = await (await logs.attach(tango)).map('m', { values: 'log' });
   assert.ok(map.size <= keys);
   for (let key = 0; key < keys; key++) {
-    checkWorn(key, map.get(key), valueBytes);
+    checkChurnValue(key, map.get(key), valueBytes);
     assert.equal(late.get(key), map.get(key));
     assert.is(late.versionOf(key), map.versionOf(key));
   }

@@ -7,16 +7,16 @@ import type { FrozenState } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
-import { isSamePlace } from '../../runtime/objects/records/log-reference.ts';
+import { isSameLocation } from '../../runtime/objects/records/log-reference.ts';
 import { closable } from '../collections/lazy-iterator.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import { inLogSizes, mapGrowth } from './map-growth.ts';
 import { MAP_OPERATIONS, type Operation, RELOCATE, type Relocate } from './map-operation.ts';
 import type { IndexName } from './map-options.ts';
 import type { StoredEntry } from './map-view.ts';
-import { type KeptPlace, PlacedEntries } from './placed-entries.ts';
+import { LocationEntries, type ValueLocation } from './placed-entries.ts';
 import { ReplicatedMap } from './replicated-map.ts';
-import { allOf } from './versioned-entries.ts';
+import { mapCursor } from './versioned-entries.ts';
 
 /** The maximum length of the array that represents one entry in a checkpoint. */
 export const LOG_MAP_ENTRY_LENGTH = 7;
@@ -40,13 +40,13 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   I
 > {
   static readonly typeName: string = 'log-map';
-  readonly #places: PlacedEntries<K>;
+  readonly #locations: LocationEntries<K>;
 
   /** @internal Use `tango.map` with `values: 'log'`. */
   constructor(binding: ObjectBinding) {
-    const places = new PlacedEntries<K>();
-    super(binding, places, undefined, 'log');
-    this.#places = places;
+    const locations = new LocationEntries<K>();
+    super(binding, locations, undefined, 'log');
+    this.#locations = locations;
   }
 
   /**
@@ -54,9 +54,10 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    * while it reads the value from the log, and the caller gets its own copy.
    */
   override get(key: K): V | undefined {
-    const own = this.keyOf(key);
-    const place = () => (this.expiry?.hides(own) ? undefined : this.#places.get(own)?.at);
-    return this.#valueOf(this.operationAt(place, own));
+    const normalized = this.keyOf(key);
+    const place = () =>
+      this.expiry?.expireIfDue(normalized) ? undefined : this.#locations.get(normalized)?.at;
+    return this.#valueOf(this.operationAt(place, normalized));
   }
 
   /**
@@ -66,7 +67,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    * @throws `ERR_INVALID_ARGUMENT` if there is no such index, or the index function failed for an entry.
    */
   override find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
-    return atOneMoment(() => super.find(index, value));
+    return retryIfTrimmed(() => super.find(index, value));
   }
 
   /**
@@ -80,20 +81,20 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   }
 
   protected override valuesOf(keys: readonly K[]): (V | undefined)[] {
-    return atOneMoment(() => super.valuesOf(keys));
+    return retryIfTrimmed(() => super.valuesOf(keys));
   }
 
   protected override apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
     if (operation?.[0] !== RELOCATE) return super.apply(operation, at);
     MAP_OPERATIONS.check(operation);
     const [, key, , position, index, update] = operation;
-    this.#places.move(key, { position, index, update, from: position }, at);
+    this.#locations.move(key, { position, index, update, from: position }, at);
     return undefined;
   }
 
   /** @internal Reads the old value from the log. */
   protected override [GROWTH_OF](operation: Operation<K>): number {
-    const sizes = inLogSizes((kept) => this.tryOperationAt((kept as KeptPlace<K>).at));
+    const sizes = inLogSizes((kept) => this.tryOperationAt((kept as ValueLocation<K>).at));
     return mapGrowth(operation, this.stored, () => this.hasEffect(operation), sizes);
   }
 
@@ -102,13 +103,13 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   }
 
   /** Reads the value that `kept` refers to, even if the key has been set again since. */
-  protected override read(kept: KeptPlace<K>): V {
+  protected override read(kept: ValueLocation<K>): V {
     const found = this.tryOperationAt(kept.at);
     if (found !== undefined) return this.#valueOf(found) as V;
     const operation = this.operationAt(() => {
-      const now = this.#places.get(kept.key);
-      if (now?.version === kept.version) return now.at;
-      throw new PassedError(this.name, kept.at.from);
+      const current = this.#locations.get(kept.key);
+      if (current?.version === kept.version) return current.at;
+      throw new ValueTrimmedError(this.name, kept.at.from);
     });
     return this.#valueOf(operation) as V;
   }
@@ -123,7 +124,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return this.indexes;
   }
 
-  protected override stateOf(key: K, kept: KeptPlace<K>, version: number): unknown[] {
+  protected override stateOf(key: K, kept: ValueLocation<K>, version: number): unknown[] {
     const { position, index, update, from } = kept.at;
     return [key, version, position, index, update, from];
   }
@@ -148,16 +149,16 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   }
 
   protected override references(): Iterable<ApplyContext> {
-    return allOf(this.#places.cursor(), ({ value }) => value.at);
+    return mapCursor(this.#locations.cursor(), ({ value }) => value.at);
   }
 
   protected override relocation(
     operation: Operation<K>,
     at: ApplyContext,
   ): Relocate<K> | undefined {
-    const [key, value] = settingOf(operation);
-    const now = this.#places.get(key);
-    if (now === undefined || !isSamePlace(now.at, at)) return undefined;
+    const [key, value] = keyAndValueOf(operation);
+    const current = this.#locations.get(key);
+    if (current === undefined || !isSameLocation(current.at, at)) return undefined;
     return [RELOCATE, key, value, at.position, at.index, at.update];
   }
 
@@ -166,14 +167,14 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    * the caller must start over.
    */
   #tryFill(indexes: KeyIndexes<K, V>): boolean {
-    for (const kept of allOf(this.#places.cursor(), ({ value }) => value)) {
+    for (const kept of mapCursor(this.#locations.cursor(), ({ value }) => value)) {
       const operation = this.tryOperationAt(kept.at);
       if (operation === undefined) {
         // Throws if the view cannot catch up.
-        this.operationAt(() => this.#places.get(kept.key)?.at);
+        this.operationAt(() => this.#locations.get(kept.key)?.at);
         return false;
       }
-      const [, value] = settingOf(operation);
+      const [, value] = keyAndValueOf(operation);
       indexes.set(kept.key, () => this.decoded(value));
     }
     return true;
@@ -181,24 +182,24 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
 
   #valueOf(operation: Operation<K> | undefined): V | undefined {
     if (operation === undefined) return undefined;
-    const [, value] = settingOf(operation);
+    const [, value] = keyAndValueOf(operation);
     return value === undefined ? undefined : this.decoded(value);
   }
 }
 
 /** Runs a read that needs one consistent snapshot. Retries if a value of that snapshot has been trimmed. */
-function atOneMoment<T>(read: () => T): T {
+function retryIfTrimmed<T>(read: () => T): T {
   for (;;) {
     try {
       return read();
     } catch (error) {
-      if (!(error instanceof PassedError)) throw error;
+      if (!(error instanceof ValueTrimmedError)) throw error;
     }
   }
 }
 
 /** Returns the key and the value of an operation that sets a key. */
-function settingOf<K>(operation: Operation<K>): readonly [key: K, value: unknown] {
+function keyAndValueOf<K>(operation: Operation<K>): readonly [key: K, value: unknown] {
   const [, key, value] = operation;
   if (operation.length < 3)
     throw new TangoError(
@@ -209,7 +210,7 @@ function settingOf<K>(operation: Operation<K>): readonly [key: K, value: unknown
 }
 
 /** Thrown when the value to be read has been overwritten and then trimmed. */
-class PassedError extends TangoError {
+class ValueTrimmedError extends TangoError {
   constructor(object: string, position: number) {
     const text = `a value was changed and trimmed before it was read: object=${object}`;
     super('ERR_TRIMMED', text, { object, position });

@@ -5,18 +5,18 @@ import { checkStoredFields } from '../../common/unknown-format.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
-import { guarded } from '../base/stored-value.ts';
-import { compareKeys, orderedKey } from '../collections/key-order.ts';
+import { freezeOrCopy } from '../base/stored-value.ts';
+import { compareKeys, normalizeKey } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import {
   checkRange,
+  FULL_RANGE,
   type IndexRangeOptions,
   type KeyRange,
   type RangeIterator,
   type RangeOptions,
-  WHOLE,
 } from './key-range.ts';
-import { MapMoment } from './map-moment.ts';
+import { ExpiryScan } from './map-moment.ts';
 import {
   CLEAR,
   CLEAR_RANGE,
@@ -28,7 +28,7 @@ import {
 import type { IndexName } from './map-options.ts';
 import { RangeCursor } from './range-cursor.ts';
 import { ReplicatedMap } from './replicated-map.ts';
-import { TIMELESS } from './versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
 
 /**
  * A map that is sorted by key, with ranges and ranks. Open it with {@link Tango.sortedMap}. It also has all
@@ -104,10 +104,10 @@ export class TangoSortedMap<
    * deadline count until they are deleted.
    */
   rank(key: K): number | undefined {
-    const own = orderedKey(key);
+    const normalized = normalizeKey(key);
     // Depend on the whole map: a change does not record whether its key is new, or where it sorts.
     this.ready();
-    return this.#sorted.rank(own);
+    return this.#sorted.rank(normalized);
   }
 
   /**
@@ -136,7 +136,7 @@ export class TangoSortedMap<
   /** Returns the entry with the lowest key, or `undefined` if the map is empty. */
   first(): [K, V] | undefined {
     this.ready();
-    return this.#firstOf(WHOLE);
+    return this.#firstOf(FULL_RANGE);
   }
 
   /** Returns the entry with the highest key, or `undefined` if the map is empty. */
@@ -147,16 +147,16 @@ export class TangoSortedMap<
 
   /** Returns the entry with the highest key that is at most `key`, or `undefined` if there is none. */
   floor(key: K): [K, V] | undefined {
-    return this.#nearest(orderedKey(key), true);
+    return this.#nearest(normalizeKey(key), true);
   }
 
   /** Returns the entry with the lowest key that is at least `key`, or `undefined` if there is none. */
   ceiling(key: K): [K, V] | undefined {
-    return this.#nearest(orderedKey(key), false);
+    return this.#nearest(normalizeKey(key), false);
   }
 
   protected override keyOf(key: K): K {
-    return orderedKey(key);
+    return normalizeKey(key);
   }
 
   protected override clearing(options: KeyRange | undefined): Operation<K> {
@@ -165,8 +165,12 @@ export class TangoSortedMap<
       throw invalid('index', range.index, 'undefined for clear: other threads may lack the index');
     }
     if (Object.keys(range).length === 0) return [CLEAR];
-    const counts = range.offset !== undefined || range.limit !== undefined;
-    return [CLEAR_RANGE, range, counts && this.#time ? this.#time.now() : TIMELESS];
+    const countsEntries = range.offset !== undefined || range.limit !== undefined;
+    return [
+      CLEAR_RANGE,
+      range,
+      countsEntries && this.#time ? this.#time.now() : BEFORE_ALL_DEADLINES,
+    ];
   }
 
   protected override hasEffect(operation: Operation<K>): boolean {
@@ -183,8 +187,9 @@ export class TangoSortedMap<
     const before = this.indexes && this.#sorted.cursor();
     this.#sorted.deleteRanks(from, to);
     if (before === undefined) return undefined;
-    before.place = from;
-    while (before.place < to && before.advance(TIMELESS)) this.indexes?.delete(before.key);
+    before.boundary = from;
+    while (before.boundary < to && before.advance(BEFORE_ALL_DEADLINES))
+      this.indexes?.delete(before.key);
     return undefined;
   }
 
@@ -196,10 +201,10 @@ export class TangoSortedMap<
   /** Returns the ranks `[from, to)` of the entries that a CLEAR_RANGE operation deletes. */
   #ranksOf([, range, now]: ClearRange): [from: number, to: number] {
     const cursor = new RangeCursor(this.#sorted.root, range);
-    cursor.passLive(range.offset ?? 0, now);
-    const first = cursor.place;
-    cursor.passLive(range.limit ?? cursor.left, now);
-    return range.reverse ? [cursor.place, first] : [first, cursor.place];
+    cursor.skipLive(range.offset ?? 0, now);
+    const first = cursor.boundary;
+    cursor.skipLive(range.limit ?? cursor.remaining, now);
+    return range.reverse ? [cursor.boundary, first] : [first, cursor.boundary];
   }
 
   /** Implements floor() and ceiling(). If the exact key exists, the read depends only on that key. */
@@ -210,10 +215,10 @@ export class TangoSortedMap<
 
   #firstOf(range: KeyRange): [K, V] | undefined {
     const cursor = new RangeCursor<K, unknown>(this.#sorted.root, range);
-    const moment = new MapMoment(this.expiry);
+    const scan = new ExpiryScan(this.expiry);
     let entry: [K, V] | undefined;
-    if (moment.advance(cursor)) entry = [guarded(cursor.key), this.decoded(cursor.value)];
-    moment.report();
+    if (scan.advance(cursor)) entry = [freezeOrCopy(cursor.key), this.decoded(cursor.value)];
+    scan.expireSkipped();
     return entry;
   }
 }

@@ -38,7 +38,7 @@ function run(entries: Entries, random: Random, keys: number): void {
     if (step < STEPS / 2) return Math.floor((step * TIMES) / STEPS);
     return random.chance(0.5) ? random.below(TIMES) : NEVER;
   };
-  const trials: [Undo, typeof model][] = [];
+  const speculations: [Undo, typeof model][] = [];
   const cursors: [Cursor<number, number>, Row[]][] = [];
   for (let step = 0; step < STEPS; step++) {
     const key = random.below(keys);
@@ -49,14 +49,14 @@ function run(entries: Entries, random: Random, keys: number): void {
       entries.set(...row);
       model.set(key, row);
     } else if (what < 950) assert.is(entries.delete(key), model.delete(key));
-    else if (what < 958) trials.push([entries.tryOut(), new Map(model)]);
-    else if (what < 965 && trials.length > 1) trials.pop()?.[0].keep?.();
+    else if (what < 958) speculations.push([entries.tryOut(), new Map(model)]);
+    else if (what < 965 && speculations.length > 1) speculations.pop()?.[0].keep?.();
     else if (what < 980) {
-      trials.at(-1)?.[0]();
-      model = trials.pop()?.[1] ?? model;
+      speculations.at(-1)?.[0]();
+      model = speculations.pop()?.[1] ?? model;
     } else if (what < 987) cursors.push([entries.cursor(), rows()]);
     else if (what < 995) checkDue(entries, rows(), random.below(TIMES));
-    else if (what === 995 && trials.length > 0) {
+    else if (what === 995 && speculations.length > 0) {
       entries.clear();
       model.clear();
     } else if (entries instanceof SortedEntries) {
@@ -103,9 +103,9 @@ function checkRange(
     const some = rows.filter(([key]) => key > gt && key <= lte);
     if (reverse) some.reverse();
     const cursor = new RangeCursor<number, number>(entries.root, { gt, lte, reverse });
-    assert.is(cursor.left, some.length);
+    assert.is(cursor.remaining, some.length);
     const [now, offset] = [random.below(TIMES), random.below(some.length + 1)];
-    cursor.passLive(offset, now);
+    cursor.skipLive(offset, now);
     assert.is(
       cursor.advance(now) ? cursor.key : undefined,
       some.filter((row) => row[3] > now)[offset]?.[0],
@@ -137,16 +137,16 @@ for (const [kind, make] of Object.entries(KINDS)) {
 
 versioned('a rollback drops the speculative key objects and restores the original ones', () => {
   const entries = new KeyedMap<number[], number>();
-  const takenBack = (change: () => void): void => {
+  const rollBack = (change: () => void): void => {
     const undo = entries.tryOut();
     change();
     undo();
   };
   const key = [1];
-  takenBack(() => entries.set([1], 1));
+  rollBack(() => entries.set([1], 1));
   entries.set(key, 1, 0, 0);
   for (const change of [() => {}, () => entries.delete([1]), () => entries.clear()]) {
-    takenBack(change);
+    rollBack(change);
     assert.is(entries.due(0, 1)[0], key);
   }
 });

@@ -7,7 +7,7 @@ import type { Undo } from '../../runtime/objects/base/trials.ts';
 /** The deadline of an entry that does not expire. An entry is "due" once its deadline has been reached. */
 export const NEVER = Number.POSITIVE_INFINITY;
 /** A time before all deadlines, at which no entry is due. */
-export const TIMELESS = Number.NEGATIVE_INFINITY;
+export const BEFORE_ALL_DEADLINES = Number.NEGATIVE_INFINITY;
 
 /** Iterates over entries without allocating. After advance() returns true, its fields describe one entry. */
 export interface Cursor<K, V> {
@@ -41,24 +41,24 @@ export interface VersionedEntries<K, V> {
   /** Returns a cursor over a snapshot of the entries, in O(1). The cursor need not be closed. */
   cursor(): Cursor<K, V>;
   /** Returns a new, empty collection of the same kind. */
-  fresh(): VersionedEntries<K, V>;
-  /** Takes over the contents of `other`, which must come from fresh() and must not be used afterwards. */
-  become(other: VersionedEntries<K, V>): void;
+  createEmpty(): VersionedEntries<K, V>;
+  /** Takes over the contents of `other`, which must come from createEmpty() and must not be used afterwards. */
+  adopt(other: VersionedEntries<K, V>): void;
 }
 
 /** Yields `pick(entry)` for every entry, including the entries that are due. */
-export function* allOf<K, V, T>(
+export function* mapCursor<K, V, T>(
   cursor: Cursor<K, V>,
   pick: (entry: Cursor<K, V>) => T,
 ): IterableIterator<T> {
-  while (cursor.advance(TIMELESS)) yield pick(cursor);
+  while (cursor.advance(BEFORE_ALL_DEADLINES)) yield pick(cursor);
 }
 
 /**
  * Counts the consecutive due deadlines from index `from`, in steps of 1 or -1. It is a separate small
  * function so that V8 optimizes it early: one read may have to skip a million entries.
  */
-export function dueInRow(
+export function countConsecutiveDue(
   deadlines: readonly number[],
   from: number,
   step: number,

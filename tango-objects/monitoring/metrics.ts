@@ -1,11 +1,11 @@
 /** Implements `tango.metrics()` in the Prometheus text format, version 0.0.4 (docs/operations/metrics.md). */
 import { checkKeys } from '../../common/arguments.ts';
 import { typeNameOf } from '../../runtime/objects/base/object-type.ts';
-import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import type { TangoStats } from '../../runtime/stats/tango-stats.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkLabels, familyText, type Sample } from './metrics-text.ts';
-import { elementsOf, unlessGone } from './object-info.ts';
+import { elementsOf, readIfAvailable } from './object-info.ts';
 
 /** The maximum number of objects reported, because each object is a series that Prometheus must store. */
 const OBJECTS_MAX = 100;
@@ -22,13 +22,17 @@ export interface MetricsOptions {
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
-export function metricsText(world: PastWorld, stats: TangoStats, options: MetricsOptions): string {
+export function metricsText(
+  context: HistoryContext,
+  stats: TangoStats,
+  options: MetricsOptions,
+): string {
   checkKeys('metrics', options, ['labels']);
   const { labels = {} } = options;
   const common = checkLabels(labels, OWN_LABELS);
-  world.gate.check();
+  context.gate.check();
   const { memory, all, attached, disk } = stats;
-  const { jobs, elements } = objectSamples(world);
+  const { jobs, elements } = objectSamples(context);
   const family = (suffix: string, help: string, values: number | readonly Sample[]): string => {
     const samples = typeof values === 'number' ? [{ labels: {}, value: values }] : values;
     const labelled = samples.map((one) => ({ ...one, labels: { ...common, ...one.labels } }));
@@ -50,11 +54,11 @@ export function metricsText(world: PastWorld, stats: TangoStats, options: Metric
   ].join('');
 }
 
-function objectSamples({ hosted }: PastWorld): Record<'jobs' | 'elements', Sample[]> {
+function objectSamples({ hosted }: HistoryContext): Record<'jobs' | 'elements', Sample[]> {
   const jobs: Sample[] = [];
   const elements: Sample[] = [];
   for (const { object: view, name: object, type } of hosted.byId.values()) {
-    unlessGone(() => {
+    readIfAvailable(() => {
       const value = elementsOf(view);
       if (value === undefined) return;
       elements.push({ labels: { object, class: typeNameOf(type) }, value });

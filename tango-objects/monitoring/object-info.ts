@@ -1,9 +1,9 @@
 /** Implements `tango.objects()`, which lists the objects and their sizes. */
 
 import { TangoError } from '../../common/tango-error.ts';
-import { keeperName } from '../../runtime/objects/base/object-type.ts';
+import { containerName } from '../../runtime/objects/base/object-type.ts';
 import { listObjects } from '../../runtime/objects/history/copies.ts';
-import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import { isCorrupt } from '../../runtime/objects/records/change-errors.ts';
 import type { ObjectId } from '../../runtime/objects/records/record.ts';
@@ -26,25 +26,28 @@ export interface ObjectInfo {
   readonly elements?: number;
 }
 
-export async function objectInfos(world: PastWorld, sizes: StateSizes): Promise<ObjectInfo[]> {
-  await world.sync();
-  world.gate.check();
+export async function objectInfos(
+  context: HistoryContext,
+  sizes: StateSizes,
+): Promise<ObjectInfo[]> {
+  await context.sync();
+  context.gate.check();
   const { bytes } = await sizes.read();
-  const objects = listObjects(world).filter((object) => !isLocks(object));
+  const objects = listObjects(context).filter((object) => !isLockTable(object));
   return objects.map(({ id, name, type }) => {
     const info = { object: name, class: type, bytes: bytes.get(id) ?? 0 };
-    const elements = unlessGone(() => elementsOf(openView(world, id)));
+    const elements = readIfAvailable(() => elementsOf(openView(context, id)));
     return elements === undefined ? info : { ...info, elements };
   });
 }
 
 /** Returns true for the internal object that stores all locks, which is hidden from the application. */
-export function isLocks({ name }: NamedObject): boolean {
-  return name === keeperName(LockTable);
+export function isLockTable({ name }: NamedObject): boolean {
+  return name === containerName(LockTable);
 }
 
 /** Returns this thread's view of an object, or undefined if the object is not open in this thread. */
-export function openView({ hosted }: PastWorld, object: ObjectId): unknown {
+export function openView({ hosted }: HistoryContext, object: ObjectId): unknown {
   return hosted.byId.get(object)?.object;
 }
 
@@ -57,7 +60,7 @@ export function elementsOf(view: unknown): number | undefined {
  * Calls `read`. Returns undefined if the object was dropped or is corrupt, so that the other objects can
  * still be listed.
  */
-export function unlessGone<T>(read: () => T): T | undefined {
+export function readIfAvailable<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {

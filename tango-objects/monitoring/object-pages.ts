@@ -5,65 +5,65 @@
 import type { ObjectPages } from '../../runtime/dashboard/dashboard.ts';
 import type { Html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
-import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import type { StateSizes } from '../../runtime/stats/state-sizes.ts';
-import { unheldDelay } from '../../shared-memory/real-time.ts';
+import { unrefDelay } from '../../shared-memory/real-time.ts';
 import { entriesPage } from './entries-page.ts';
 import { emptyPanels, objectPanels } from './object-panels.ts';
 import { ObjectSurvey, type Survey } from './object-survey.ts';
 
 /** The copies of objects are freed after this long without a request. */
-const KEPT_MS = 5000;
-const NOT_YET = 'The objects are being read.';
+const CACHE_MS = 5000;
+const LOADING_MESSAGE = 'The objects are being read.';
 
 export class SurveyedPages implements ObjectPages {
-  readonly #world: PastWorld;
+  readonly #context: HistoryContext;
   readonly #sizes: StateSizes;
   #survey: ObjectSurvey | undefined;
   /** The latest survey, or a message that explains why there is no survey. */
-  #latest: Survey | string = NOT_YET;
-  #looking: Promise<void> | undefined;
-  #unwatched: AbortController | undefined;
+  #latest: Survey | string = LOADING_MESSAGE;
+  #refreshing: Promise<void> | undefined;
+  #evictionTimer: AbortController | undefined;
   /** Pages of entries are rendered one at a time, because each may copy a whole map. */
   #lastPage: Promise<unknown> = Promise.resolve();
 
-  constructor(world: PastWorld, sizes: StateSizes) {
+  constructor(context: HistoryContext, sizes: StateSizes) {
     this.#sizes = sizes;
-    this.#world = world;
+    this.#context = context;
   }
 
   look(): Promise<void> {
-    this.#looking ??= this.#look();
-    return this.#looking;
+    this.#refreshing ??= this.#refresh();
+    return this.#refreshing;
   }
 
   panels(showsData: boolean): ObjectPanels {
     if (typeof this.#latest === 'string') return emptyPanels(this.#latest);
-    return objectPanels(this.#latest, this.#world.client, showsData);
+    return objectPanels(this.#latest, this.#context.client, showsData);
   }
 
   entries(query: URLSearchParams): Promise<Html> {
-    const page = this.#lastPage.then(() => entriesPage(this.#world, query));
+    const page = this.#lastPage.then(() => entriesPage(this.#context, query));
     this.#lastPage = page.catch(() => {});
     return page;
   }
 
-  async #look(): Promise<void> {
-    this.#unwatched?.abort();
-    this.#survey ??= new ObjectSurvey(this.#world, this.#sizes);
+  async #refresh(): Promise<void> {
+    this.#evictionTimer?.abort();
+    this.#survey ??= new ObjectSurvey(this.#context, this.#sizes);
     // Show only the error code: every viewer sees this text, and a message may contain application data.
     const failed = ({ code, name }: NodeJS.ErrnoException): string =>
       `The objects cannot be read: ${code ?? name}`;
-    this.#latest = await this.#survey.look().catch(failed);
-    this.#looking = undefined;
-    this.#unwatched = new AbortController();
-    void this.#forgetLater(this.#unwatched.signal);
+    this.#latest = await this.#survey.collect().catch(failed);
+    this.#refreshing = undefined;
+    this.#evictionTimer = new AbortController();
+    void this.#evictLater(this.#evictionTimer.signal);
   }
 
-  async #forgetLater(signal: AbortSignal): Promise<void> {
-    await unheldDelay(KEPT_MS, signal);
+  async #evictLater(signal: AbortSignal): Promise<void> {
+    await unrefDelay(CACHE_MS, signal);
     if (signal.aborted) return;
     this.#survey = undefined;
-    this.#latest = NOT_YET;
+    this.#latest = LOADING_MESSAGE;
   }
 }

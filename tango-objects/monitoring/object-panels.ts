@@ -5,7 +5,12 @@
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Html, html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
-import { ago, short, shortBytes, whole } from '../../runtime/dashboard/shown-figures.ts';
+import {
+  formatAge,
+  formatInteger,
+  formatShort,
+  shortBytes,
+} from '../../runtime/dashboard/shown-figures.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
 import { dataBytesMax } from '../../runtime/objects/checkpoints/data-limit.ts';
 import { isSameProcess, processOf } from '../../shared-memory/process-table.ts';
@@ -13,7 +18,7 @@ import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { JobInfo } from '../jobs/tango-jobs.ts';
 import { entriesLink } from './entries-page.ts';
 import { type JobsRow, MAP_CLASSES, type Survey } from './object-survey.ts';
-import { shownText, shownTime, shownValue } from './shown-text.ts';
+import { formatText, formatTime, formatValue } from './shown-text.ts';
 
 const HOLDERS_MAX = 8;
 /** A job that has been due for longer than this is highlighted. */
@@ -38,15 +43,15 @@ function objectsPanel({ objects, used }: Survey, client: LogClient, showsData: b
   const rows = objects.rows.map(({ name, type, elements, bytes, changes }) => {
     const title =
       showsData && MAP_CLASSES.includes(type)
-        ? html`<a href="${entriesLink({ map: name })}">${shownText(name)}</a>`
-        : shownText(name);
-    return html`<tr><td><bdi>${title}</bdi> <small>${shownText(type)}</small></td>
-<td>${elements === undefined ? '–' : whole(elements)}</td>
-<td>${bytes === 0 ? '–' : shortBytes(bytes)}</td><td>${changes === 0 ? '' : short(changes)}</td></tr>`;
+        ? html`<a href="${entriesLink({ map: name })}">${formatText(name)}</a>`
+        : formatText(name);
+    return html`<tr><td><bdi>${title}</bdi> <small>${formatText(type)}</small></td>
+<td>${elements === undefined ? '–' : formatInteger(elements)}</td>
+<td>${bytes === 0 ? '–' : shortBytes(bytes)}</td><td>${changes === 0 ? '' : formatShort(changes)}</td></tr>`;
   });
-  const room = `${shortBytes(used)} of ${shortBytes(dataBytesMax(client))}`;
+  const usage = `${shortBytes(used)} of ${shortBytes(dataBytesMax(client))}`;
   const notes = [
-    `All objects take ${room}.`,
+    `All objects take ${usage}.`,
     objects.hasMore ? 'Only the busiest and largest objects are shown.' : '',
     showsData ? '' : 'Entries of maps and single jobs are shown at the dataUrl of this dashboard.',
   ];
@@ -57,12 +62,12 @@ function objectsPanel({ objects, used }: Survey, client: LogClient, showsData: b
 function locksPanel({ locks }: Survey, memory: LogMemory): Html {
   if (locks.rows.length === 0) return note('No lock is held.');
   const rows = locks.rows.map(({ name, holders, waiting }) => {
-    const some = holders.slice(0, HOLDERS_MAX).map(({ writer, token }) => {
+    const samples = holders.slice(0, HOLDERS_MAX).map(({ writer, token }) => {
       return html`<div>${threadOf(memory, writer)} <small>token ${token}</small></div>`;
     });
-    const others = holders.length - some.length;
-    return html`<tr><td><bdi>${shownText(name)}</bdi></td>
-<td>${some}${others === 0 ? '' : `and ${whole(others)} more`}</td><td>${whole(waiting)}</td></tr>`;
+    const others = holders.length - samples.length;
+    return html`<tr><td><bdi>${formatText(name)}</bdi></td>
+<td>${samples}${others === 0 ? '' : `and ${formatInteger(others)} more`}</td><td>${formatInteger(waiting)}</td></tr>`;
   });
   return html`<table class="named"><thead><tr><th>lock</th><th>held by</th><th>waiting</th></tr>
 </thead><tbody>${rows}</tbody></table>${locks.hasMore ? note('Further locks are held.') : ''}`;
@@ -73,7 +78,7 @@ function locksPanel({ locks }: Survey, memory: LogMemory): Html {
  * process.
  */
 function threadOf({ threads, processes }: LogMemory, writer: number): string {
-  if (processes !== undefined && !isSameProcess(writer, threads.numbered())) {
+  if (processes !== undefined && !isSameProcess(writer, threads.lastIncarnation())) {
     return `process ${processOf(writer)}`;
   }
   for (let thread = 0; thread < threads.count; thread++) {
@@ -93,21 +98,23 @@ function jobsPanel({ jobs }: Survey, showsData: boolean): Html {
 
 function countsRow({ name, waiting, running, failed, lateMs }: JobsRow): Html {
   const late =
-    lateMs < LATE_MS ? '' : html` <small class="busy">first due ${ago(lateMs / 1000)}</small>`;
-  return html`<tr><td><bdi>${shownText(name)}</bdi>${late}</td><td>${whole(waiting)}</td>
-<td>${whole(running)}</td><td class="${failed > 0 ? 'failed' : ''}">${whole(failed)}</td></tr>`;
+    lateMs < LATE_MS
+      ? ''
+      : html` <small class="busy">first due ${formatAge(lateMs / 1000)}</small>`;
+  return html`<tr><td><bdi>${formatText(name)}</bdi>${late}</td><td>${formatInteger(waiting)}</td>
+<td>${formatInteger(running)}</td><td class="${failed > 0 ? 'failed' : ''}">${formatInteger(failed)}</td></tr>`;
 }
 
-function jobRows({ some }: JobsRow): Html[] {
-  return Object.entries(some).flatMap(([state, jobs]) => jobs.map((job) => jobRow(state, job)));
+function jobRows({ samples }: JobsRow): Html[] {
+  return Object.entries(samples).flatMap(([state, jobs]) => jobs.map((job) => jobRow(state, job)));
 }
 
 function jobRow(state: string, { key, data, attempt, dueAt, error }: JobInfo<unknown>): Html {
-  const what = state === 'waiting' ? `due ${shownTime(dueAt)}` : state;
-  const why = error === undefined ? '' : html`<div class="failed">${shownText(error)}</div>`;
-  return html`<tr><td class="job" colspan="4"><bdi>${shownText(key)}</bdi>
+  const what = state === 'waiting' ? `due ${formatTime(dueAt)}` : state;
+  const why = error === undefined ? '' : html`<div class="failed">${formatText(error)}</div>`;
+  return html`<tr><td class="job" colspan="4"><bdi>${formatText(key)}</bdi>
 <small>${what}${attempt === 0 ? '' : `, attempt ${attempt}`}</small>
-<div><code>${shownText(shownValue(data))}</code></div>${why}</td></tr>`;
+<div><code>${formatText(formatValue(data))}</code></div>${why}</td></tr>`;
 }
 
 function note(text: string): Html {

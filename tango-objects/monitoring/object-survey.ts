@@ -3,7 +3,7 @@
  * directly. Other objects are copied, so the dashboard also works in a thread that has opened nothing.
  */
 import { Copies, type ListedObject, listObjects } from '../../runtime/objects/history/copies.ts';
-import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import { type ObjectId, streamOf } from '../../runtime/objects/records/record.ts';
 import { countChanges } from '../../runtime/stats/object-figures.ts';
 import type { Sizes, StateSizes } from '../../runtime/stats/state-sizes.ts';
@@ -13,7 +13,7 @@ import { type JobInfo, type JobStats, TangoJobs } from '../jobs/tango-jobs.ts';
 import type { LockHolder } from '../lock/lock-hold.ts';
 import { LockTable } from '../lock/lock-table.ts';
 import { ReplicatedMap } from '../map/replicated-map.ts';
-import { elementsOf, isLocks, openView, unlessGone } from './object-info.ts';
+import { elementsOf, isLockTable, openView, readIfAvailable } from './object-info.ts';
 
 const OBJECTS_MAX = 50;
 const LOCKS_MAX = 20;
@@ -48,7 +48,7 @@ export interface LockRow {
 export interface JobsRow extends JobStats {
   readonly name: string;
   /** Sample jobs: the latest failed jobs, some running jobs, and the first waiting jobs. */
-  readonly some: Readonly<Record<'failed' | 'running' | 'waiting', readonly JobInfo<unknown>[]>>;
+  readonly samples: Readonly<Record<'failed' | 'running' | 'waiting', readonly JobInfo<unknown>[]>>;
 }
 
 /** The rows that fit in a panel. */
@@ -66,50 +66,53 @@ export interface Survey {
 }
 
 export class ObjectSurvey {
-  readonly #world: PastWorld;
+  readonly #context: HistoryContext;
   readonly #sizes: StateSizes;
   readonly #copies: Copies;
   #before: { readonly tail: number; readonly ms: number } | undefined;
 
-  constructor(world: PastWorld, sizes: StateSizes) {
+  constructor(context: HistoryContext, sizes: StateSizes) {
     this.#sizes = sizes;
-    this.#world = world;
-    this.#copies = new Copies(world, { typeOf: ({ id }) => world.hosted.typeOf(id) });
+    this.#context = context;
+    this.#copies = new Copies(context, { typeOf: ({ id }) => context.hosted.typeOf(id) });
   }
 
   /**
    * Takes a survey. Calls must not overlap. Does not wait for the cluster, because the dashboard matters
    * most when the cluster is unreachable.
    */
-  async look(): Promise<Survey> {
-    const world = this.#world;
-    world.gate.check();
-    const now = { tail: world.client.tail(), ms: world.client.context.now() };
+  async collect(): Promise<Survey> {
+    const context = this.#context;
+    context.gate.check();
+    const now = { tail: context.client.tail(), ms: context.client.context.now() };
     const before = this.#before ?? now;
     this.#before = now;
-    const counts = await world.run(countChanges(world, before.tail, now.tail));
-    world.gate.check();
+    const counts = await context.run(countChanges(context, before.tail, now.tail));
+    context.gate.check();
     const sizes = await this.#sizes.read();
     await this.#copies.follow((all) => this.#toCopy(all, sizes));
-    const all = listObjects(world);
+    const all = listObjects(context);
     const objects = all
-      .filter((object) => !isLocks(object))
+      .filter((object) => !isLockTable(object))
       .map((object) => ({
         ...object,
         bytes: sizes.bytes.get(object.id) ?? 0,
-        elements: unlessGone(() => elementsOf(this.#view(object.id))),
+        elements: readIfAvailable(() => elementsOf(this.#view(object.id))),
         changes: (1000 * (counts.get(streamOf(object.id)) ?? 0)) / Math.max(1, now.ms - before.ms),
       }))
       .sort((a, b) => b.changes - a.changes || b.bytes - a.bytes);
-    const table = all.find(isLocks);
+    const table = all.find(isLockTable);
     const jobs = all.filter(isJobs);
     return {
       used: sizes.used,
       objects: firstRows(objects, OBJECTS_MAX),
-      locks: firstRows(unlessGone(() => lockRows(table && this.#view(table.id))) ?? [], LOCKS_MAX),
+      locks: firstRows(
+        readIfAvailable(() => lockRows(table && this.#view(table.id))) ?? [],
+        LOCKS_MAX,
+      ),
       jobs: {
         rows: firstOf(jobs, JOB_OBJECTS_MAX).flatMap(
-          ({ id }) => unlessGone(() => jobsRow(this.#view(id))) ?? [],
+          ({ id }) => readIfAvailable(() => jobsRow(this.#view(id))) ?? [],
         ),
         hasMore: jobs.length > JOB_OBJECTS_MAX,
       },
@@ -117,12 +120,12 @@ export class ObjectSurvey {
   }
 
   #view(object: ObjectId): unknown {
-    return openView(this.#world, object) ?? this.#copies.view(object)?.object;
+    return openView(this.#context, object) ?? this.#copies.view(object)?.object;
   }
 
   #toCopy(all: readonly ListedObject[], sizes: Sizes): ListedObject[] {
-    const isClosed = ({ id }: ListedObject): boolean => openView(this.#world, id) === undefined;
-    const shown = [...all.filter(isLocks), ...firstOf(all.filter(isJobs), JOB_OBJECTS_MAX)];
+    const isClosed = ({ id }: ListedObject): boolean => openView(this.#context, id) === undefined;
+    const shown = [...all.filter(isLockTable), ...firstOf(all.filter(isJobs), JOB_OBJECTS_MAX)];
     const counted: ListedObject[] = [];
     let left = COUNTED_BYTES_MAX;
     for (const object of all.filter(isClosed)) {
@@ -158,19 +161,19 @@ function jobsRow(jobs: unknown): JobsRow | undefined {
   const waiting = firstOf(jobs.saved(), Math.min(JOBS_MAX, stats.waiting));
   const running = firstOf(jobs.list('running'), JOBS_MAX);
   const failed = firstOf(jobs.list('failed').reverse(), JOBS_MAX);
-  return { name: jobs.name, ...stats, some: { failed, running, waiting } };
+  return { name: jobs.name, ...stats, samples: { failed, running, waiting } };
 }
 
-/** Returns the first `most` rows, sorted by name so that they do not jump around between refreshes. */
-function firstRows<R extends { readonly name: string }>(all: readonly R[], most: number): Rows<R> {
-  const rows = all.slice(0, most).sort((a, b) => (a.name < b.name ? -1 : 1));
-  return { rows, hasMore: all.length > most };
+/** Returns the first `limit` rows, sorted by name so that they do not jump around between refreshes. */
+function firstRows<R extends { readonly name: string }>(all: readonly R[], limit: number): Rows<R> {
+  const rows = all.slice(0, limit).sort((a, b) => (a.name < b.name ? -1 : 1));
+  return { rows, hasMore: all.length > limit };
 }
 
-function firstOf<T>(all: Iterable<T>, most: number): T[] {
+function firstOf<T>(all: Iterable<T>, limit: number): T[] {
   const first: T[] = [];
   for (const one of all) {
-    if (first.length === most) break;
+    if (first.length === limit) break;
     first.push(one);
   }
   return first;

@@ -8,21 +8,21 @@ const VALUE_LENGTH_MAX = 1000;
  * Truncates a text, and escapes control characters, lone surrogates and bidirectional controls. The `html`
  * tag escapes markup.
  */
-export function shownText(text: string, most = NAME_LENGTH_MAX): string {
+export function formatText(text: string, maxLength = NAME_LENGTH_MAX): string {
   if (text === '') return '""';
-  const cut = text.length > most ? `${text.slice(0, most)}…` : text;
+  const cut = text.length > maxLength ? `${text.slice(0, maxLength)}…` : text;
   const escaped = (one: string): string => `\\u{${one.codePointAt(0)?.toString(16)}}`;
   return cut.replace(/[\p{Cc}\p{Cs}\p{Bidi_Control}]/gu, escaped);
 }
 
-export function shownValue(value: unknown): string {
+export function formatValue(value: unknown): string {
   const limits = { depth: 3, maxArrayLength: 20, maxStringLength: VALUE_LENGTH_MAX };
   const text = inspect(value, { ...limits, breakLength: Number.POSITIVE_INFINITY, compact: true });
-  return shownText(text, VALUE_LENGTH_MAX);
+  return formatText(text, VALUE_LENGTH_MAX);
 }
 
 /** Formats a time in milliseconds since 1970. Returns 'never' if the time is beyond the range of a Date. */
-export function shownTime(time: number): string {
+export function formatTime(time: number): string {
   const text: string | null = new Date(time).toJSON();
   return text?.replace(/T(.{8}).*/, ' $1 UTC') ?? 'never';
 }

@@ -6,7 +6,7 @@ import {
   countOf,
   type Fields,
   LineError,
-  type NewObject,
+  type ObjectImporter,
   timeOf,
   type ViewLines,
 } from '../export/class-lines.ts';
@@ -14,27 +14,27 @@ import { checkPath, childOf, parentOf, ROOT } from './node-path.ts';
 import { newNode, PERSISTENT, type TreeNode } from './node-tree.ts';
 import { TangoNamespace } from './tango-namespace.ts';
 
-class NewNamespace extends TangoNamespace {
+class ImportedNamespace extends TangoNamespace {
   /**
    * Replaces the view's nodes without a log entry, so only the next checkpoint stores them. No operation
    * could create a node with an arbitrary version.
    */
-  become(nodes: Iterable<TreeNode>): void {
+  replaceNodes(nodes: Iterable<TreeNode>): void {
     this.restore([[], [...nodes]]);
   }
 }
 
 export const namespaceLines: ViewLines<TangoNamespace> = {
   timeFields: ['ctime', 'mtime'],
-  filled: NewNamespace,
+  importType: ImportedNamespace,
   count: (namespace) => {
     let count = 0;
     for (const _line of lines(namespace)) count++;
     return count;
   },
   lines,
-  fill: (namespace, tango) =>
-    filling(namespace as NewNamespace, () => Math.max(0, tango.log.tailSync() - 1)),
+  createImporter: (namespace, tango) =>
+    namespaceImporter(namespace as ImportedNamespace, () => Math.max(0, tango.log.tailSync() - 1)),
 };
 
 function* lines(namespace: TangoNamespace): Iterable<Fields> {
@@ -56,13 +56,13 @@ function* lines(namespace: TangoNamespace): Iterable<Fields> {
   }
 }
 
-function filling(namespace: NewNamespace, position: () => number): NewObject {
+function namespaceImporter(namespace: ImportedNamespace, position: () => number): ObjectImporter {
   const nodes = new Map<string, TreeNode>();
   const children = new Map<string, number>();
   /** The value of `created`, for the nodes whose lines have one. */
   const created = new Map<string, number>();
   return {
-    take(fields) {
+    importLine(fields) {
       checkFields(fields, ['path'], ['data', 'version', 'created', 'ctime', 'mtime']);
       const path = checkPath(fields.path);
       if (nodes.has(path)) throw new LineError('a node with this path already exists');
@@ -95,7 +95,7 @@ function filling(namespace: NewNamespace, position: () => number): NewObject {
         const creates = Math.max(node.creates, children.get(node.path) ?? 0);
         return { ...node, creates };
       });
-      namespace.become(all);
+      namespace.replaceNodes(all);
     },
   };
 }

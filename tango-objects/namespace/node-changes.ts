@@ -46,14 +46,14 @@ export type OwnSession = () => SessionId | undefined;
 const KINDS = ['create', 'set', 'delete', 'check'] as const;
 const CREATE_OPTIONS = ['ephemeral', 'sequential'];
 /** The properties that each kind of change may have besides its path. */
-const BESIDE = {
+const ALLOWED_PROPERTIES = {
   create: ['data', ...CREATE_OPTIONS],
   set: ['data', 'version'],
   delete: ['version'],
   check: ['version'],
 } as const;
 
-export function createOf(
+export function createOperation(
   path: string,
   data: unknown,
   options: CreateOptions,
@@ -68,16 +68,16 @@ export function createOf(
   return [CREATE, path, data, owner, isSequential, Date.now()];
 }
 
-export function setOf(path: string, data: unknown, version: number): NodeOperation {
+export function setOperation(path: string, data: unknown, version: number): NodeOperation {
   return [SET, checkPath(path), data, checkVersion(version), Date.now()];
 }
 
-export function deleteOf(path: string, version: number): NodeOperation {
+export function deleteOperation(path: string, version: number): NodeOperation {
   if (checkPath(path) === ROOT) throw invalid('path', path, 'a path other than the root');
   return [DELETE, path, checkVersion(version)];
 }
 
-export function multiOf(changes: readonly NodeChange[], session: OwnSession): Operation {
+export function multiOperation(changes: readonly NodeChange[], session: OwnSession): Operation {
   if (!Array.isArray(changes)) throw invalid('changes', changes, 'an array of changes');
   return [MULTI, changes.map((change) => operationOf(change, session))];
 }
@@ -86,11 +86,11 @@ function operationOf(change: NodeChange, session: OwnSession): NodeOperation {
   checkKind(change);
   if ('create' in change) {
     const { create, data, ...options } = change;
-    return createOf(create, data, options, session);
+    return createOperation(create, data, options, session);
   }
   const { version = ANY_VERSION } = change;
-  if ('set' in change) return setOf(change.set, change.data, version);
-  if ('delete' in change) return deleteOf(change.delete, version);
+  if ('set' in change) return setOperation(change.set, change.data, version);
+  if ('delete' in change) return deleteOperation(change.delete, version);
   return [CHECK, checkPath(change.check), checkVersion(version)];
 }
 
@@ -99,7 +99,7 @@ function checkKind(change: unknown): void {
   const kinds = isObject ? KINDS.filter((kind) => kind in change) : [];
   const [kind] = kinds;
   if (kinds.length === 1)
-    return checkKeys(`a change with ${kind}`, change, [kind, ...BESIDE[kind]]);
+    return checkKeys(`a change with ${kind}`, change, [kind, ...ALLOWED_PROPERTIES[kind]]);
   // Reports an unknown property first, so that the message can suggest a correction for a typo.
   if (isObject) checkKeys('a change', change, [...KINDS, ...CREATE_OPTIONS, 'data', 'version']);
   throw invalid('changes', change, `objects that each have exactly one of ${KINDS.join(', ')}`);

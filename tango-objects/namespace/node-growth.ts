@@ -29,12 +29,12 @@ import { newNode, type TreeNode } from './node-tree.ts';
 export function namespaceGrowth(operation: Operation, context: NodeContext): number {
   checkOperation(operation);
   if (operation[0] === END_SESSION) {
-    const [firstNode] = context.tree.heldBy(operation[1]);
+    const [firstNode] = context.tree.ownedBy(operation[1]);
     return firstNode === undefined ? ALWAYS_ALLOWED : FREES_UNKNOWN;
   }
   const changes = operation[0] === MULTI ? operation[1] : [operation];
   // Each change of a multi sees the changes before it, as in hasEffect().
-  const growth = context.tree.tried(() => applyAndMeasure(changes, context));
+  const growth = context.tree.dryRun(() => applyAndMeasure(changes, context));
   if (growth !== undefined) return growth;
   const kinds = changes.map(([kind]) => kind).filter((kind) => kind !== CHECK);
   return kinds.length > 0 && kinds.every((kind) => kind === DELETE) ? ALWAYS_ALLOWED : 0;

@@ -42,14 +42,14 @@ function existsKey(path: string): string {
 }
 
 /** Returns the keys that the operation writes. An empty list means the whole namespace. */
-export function touchedBy(operation: Operation): string[] {
+export function writtenKeys(operation: Operation): string[] {
   const operations = nodeOperationsOf(operation);
   if (operations === undefined) return [];
-  const touched = new Set(operations.flatMap(touchedByOne));
+  const touched = new Set(operations.flatMap(writtenKeysOfChange));
   return touched.size === 0 ? NOTHING : [...touched];
 }
 
-function touchedByOne(operation: NodeOperation): string[] {
+function writtenKeysOfChange(operation: NodeOperation): string[] {
   const [kind, path] = operation;
   if (kind === CHECK) return [];
   if (kind === SET) return [nodeKey(path)];
@@ -60,21 +60,21 @@ function touchedByOne(operation: NodeOperation): string[] {
 
 /**
  * Yields the keys that the operation's effect and result depend on. The caller must read each key BEFORE it
- * asks for the next key, because the read updates the state that `isThere` inspects.
+ * asks for the next key, because the read updates the state that `nodeExists` inspects.
  */
-export function* readBy(
+export function* readKeys(
   operation: Operation,
-  isThere: (path: string) => boolean,
+  nodeExists: (path: string) => boolean,
 ): Generator<string> {
   for (const one of nodeOperationsOf(operation) ?? []) {
     const [kind, path] = one;
     if (kind === CREATE) {
-      yield* existence(parentOf(path), isThere);
+      yield* existenceKeys(parentOf(path), nodeExists);
       if (one[4]) yield namesKey(parentOf(path));
-      else yield* existence(path, isThere);
+      else yield* existenceKeys(path, nodeExists);
       continue;
     }
-    yield* existence(path, isThere);
+    yield* existenceKeys(path, nodeExists);
     // The result of set() includes the version.
     if (kind === SET || one[2] !== ANY_VERSION) yield nodeKey(path);
     if (kind === DELETE) yield namesKey(path);
@@ -82,9 +82,12 @@ export function* readBy(
 }
 
 /** Yields the keys that determine whether a node exists. */
-export function* existence(path: string, isThere: (path: string) => boolean): Generator<string> {
+export function* existenceKeys(
+  path: string,
+  nodeExists: (path: string) => boolean,
+): Generator<string> {
   yield existsKey(path);
-  if (!isThere(path) && isNumbered(path)) yield numbersKey(parentOf(path));
+  if (!nodeExists(path) && isNumbered(path)) yield numbersKey(parentOf(path));
 }
 
 function nodeOperationsOf(operation: Operation): readonly NodeOperation[] | undefined {

@@ -84,13 +84,13 @@ export class Refusal {
   /** Returns the error to throw to the caller that requested the change. */
   error(object: string): TangoError {
     const place = this.index === undefined ? '' : `, index=${this.index}`;
-    const text = `${TEXTS[this.code]}: path=${this.path}${place}`;
+    const text = `${MESSAGES[this.code]}: path=${this.path}${place}`;
     const index = this.index === undefined ? {} : { index: this.index };
     return new TangoError(this.code, text, { object, key: this.path, ...index });
   }
 }
 
-const TEXTS: Partial<Record<TangoErrorCode, string>> = {
+const MESSAGES: Partial<Record<TangoErrorCode, string>> = {
   ERR_NO_NODE: 'the node or its parent does not exist',
   ERR_NODE_EXISTS: 'the node already exists',
   ERR_NOT_EMPTY: 'the node has children',
@@ -106,7 +106,7 @@ export interface NodeContext {
   stat(path: string): Stat | undefined;
   isEnded(session: SessionId): boolean;
   /** Reports an event, in order. */
-  happened(type: NodeEventType, path: string): void;
+  emit(type: NodeEventType, path: string): void;
 }
 
 /**
@@ -180,8 +180,8 @@ function firstRefusal(
   operations: readonly NodeOperation[],
   context: NodeContext,
 ): Refusal | undefined {
-  const silent = { ...context, happened: () => {} };
-  return context.tree.tried(() => {
+  const silent = { ...context, emit: () => {} };
+  return context.tree.dryRun(() => {
     for (const [index, operation] of operations.entries()) {
       const result = changeNode(operation, silent);
       if (result instanceof Refusal) return new Refusal(result.code, result.path, index);
@@ -197,11 +197,11 @@ export function changeNode(operation: NodeOperation, context: NodeContext): Node
   if (kind === CREATE) return create(operation, context);
   if (kind === DELETE) remove(path, context);
   if (kind !== SET) return undefined;
-  const { tree, position, happened, stat } = context;
+  const { tree, position, emit, stat } = context;
   const [, , data, , mtime] = operation;
   const node = tree.get(path) as TreeNode;
   tree.put(path, { ...node, data, version: node.version + 1, mzxid: position, mtime });
-  happened('changed', path);
+  emit('changed', path);
   return stat(path);
 }
 
@@ -231,31 +231,31 @@ export function refusalOf(
 }
 
 /** Deletes the session's ephemeral nodes, which never have children. */
-export function deleteHeld(session: SessionId, context: NodeContext): void {
-  for (const path of [...context.tree.heldBy(session)].sort()) remove(path, context);
+export function deleteEphemeralNodes(session: SessionId, context: NodeContext): void {
+  for (const path of [...context.tree.ownedBy(session)].sort()) remove(path, context);
 }
 
 function createdPath([, path, , , isSequential]: CreateOperation, parent: TreeNode): string {
   return isSequential ? numbered(path, parent.creates) : path;
 }
 
-function create(operation: CreateOperation, { tree, position, happened }: NodeContext): string {
+function create(operation: CreateOperation, { tree, position, emit }: NodeContext): string {
   const [, path, data, owner, , time] = operation;
   const parentPath = parentOf(path);
   const parent = tree.get(parentPath) as TreeNode;
   const created = createdPath(operation, parent);
   tree.put(created, newNode(created, data, owner, position, time));
   tree.put(parentPath, { ...parent, creates: parent.creates + 1, pzxid: position });
-  happened('created', created);
-  happened('children', parentPath);
+  emit('created', created);
+  emit('children', parentPath);
   return created;
 }
 
-function remove(path: string, { tree, position, happened }: NodeContext): void {
+function remove(path: string, { tree, position, emit }: NodeContext): void {
   const parentPath = parentOf(path);
   tree.put(path, undefined);
   const parent = tree.get(parentPath);
   if (parent !== undefined) tree.put(parentPath, { ...parent, pzxid: position });
-  happened('deleted', path);
-  happened('children', parentPath);
+  emit('deleted', path);
+  emit('children', parentPath);
 }

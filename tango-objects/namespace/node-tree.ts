@@ -4,7 +4,7 @@ import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
-import { allOf } from '../map/versioned-entries.ts';
+import { mapCursor } from '../map/versioned-entries.ts';
 import { nameOf, parentOf, ROOT } from './node-path.ts';
 
 /** The ephemeralOwner of a node that belongs to no session. */
@@ -71,10 +71,10 @@ export class NodeTree {
   /** Names of children, by parent. */
   readonly #names = new GrowingMap<string, Names>();
   /** Paths of ephemeral nodes, by owner. */
-  readonly #held = new GrowingMap<SessionId, Names>();
-  /** The undo log for `#names` and `#held`: the nodes that were speculatively created or deleted. */
-  readonly #changed: (readonly [path: string, wasThere: boolean, owner: SessionId])[] = [];
-  #trials = 0;
+  readonly #ephemeralPaths = new GrowingMap<SessionId, Names>();
+  /** The undo log for `#names` and `#ephemeralPaths`: the nodes that were speculatively created or deleted. */
+  readonly #undoLog: (readonly [path: string, wasThere: boolean, owner: SessionId])[] = [];
+  #speculationDepth = 0;
 
   constructor() {
     this.#nodes.set(ROOT, newNode(ROOT, undefined, PERSISTENT, 0, 0));
@@ -102,17 +102,17 @@ export class NodeTree {
   }
 
   /** The paths of a session's ephemeral nodes, in no particular order. */
-  heldBy(session: SessionId): Iterable<string> {
-    return this.#held.get(session)?.keys() ?? [];
+  ownedBy(session: SessionId): Iterable<string> {
+    return this.#ephemeralPaths.get(session)?.keys() ?? [];
   }
 
   /** The sessions that have ephemeral nodes. */
   owners(): Iterable<SessionId> {
-    return this.#held.keys();
+    return this.#ephemeralPaths.keys();
   }
 
   hasOwners(): boolean {
-    return this.#held.size > 0;
+    return this.#ephemeralPaths.size > 0;
   }
 
   /** Stores a node, or deletes it if `node` is undefined. A replacement must have the same owner. */
@@ -122,7 +122,7 @@ export class NodeTree {
     else this.#nodes.set(path, node);
     if ((before === undefined) === (node === undefined)) return;
     const owner = (before ?? (node as TreeNode)).owner;
-    if (this.#trials > 0) this.#changed.push([path, before !== undefined, owner]);
+    if (this.#speculationDepth > 0) this.#undoLog.push([path, before !== undefined, owner]);
     this.#link(path, owner, node !== undefined);
   }
 
@@ -132,17 +132,17 @@ export class NodeTree {
    */
   tryOut(): Undo {
     const nodes = this.#nodes.tryOut();
-    const first = this.#changed.length;
-    this.#trials++;
+    const first = this.#undoLog.length;
+    this.#speculationDepth++;
     const undo = (): void => {
       nodes();
-      this.#trials--;
-      const changed = this.#changed.splice(first).reverse();
-      for (const [path, wasThere, owner] of changed) this.#link(path, owner, wasThere);
+      this.#speculationDepth--;
+      const changed = this.#undoLog.splice(first).reverse();
+      for (const [path, existed, owner] of changed) this.#link(path, owner, existed);
     };
     return nestable(undo, () => {
       nodes.keep?.();
-      this.#trials--;
+      this.#speculationDepth--;
     });
   }
 
@@ -151,11 +151,11 @@ export class NodeTree {
    * order.
    */
   all(): Iterable<TreeNode> {
-    return allOf(this.#nodes.cursor(), ({ value }) => value);
+    return mapCursor(this.#nodes.cursor(), ({ value }) => value);
   }
 
   /** Calls `change` and returns its result, then undoes its changes, even if it throws. */
-  tried<T>(change: () => T): T {
+  dryRun<T>(change: () => T): T {
     const undo = this.tryOut();
     try {
       return change();
@@ -184,9 +184,9 @@ export class NodeTree {
     };
   }
 
-  #link(path: string, owner: SessionId, isThere: boolean): void {
-    if (path !== ROOT) put(this.#names, parentOf(path), nameOf(path), isThere);
-    if (owner !== PERSISTENT) put(this.#held, owner, path, isThere);
+  #link(path: string, owner: SessionId, exists: boolean): void {
+    if (path !== ROOT) put(this.#names, parentOf(path), nameOf(path), exists);
+    if (owner !== PERSISTENT) put(this.#ephemeralPaths, owner, path, exists);
   }
 }
 
@@ -214,10 +214,10 @@ function lengthOf(node: TreeNode): number {
 /** Caches `dataLength` for the nodes whose Stat was read. */
 const LENGTHS = new WeakMap<TreeNode, number>();
 
-/** Adds the name to the set under `key` if `isThere` is true, and removes it otherwise. */
-function put<K>(all: GrowingMap<K, Names>, key: K, name: string, isThere: boolean): void {
+/** Adds the name to the set under `key` if `exists` is true, and removes it otherwise. */
+function put<K>(all: GrowingMap<K, Names>, key: K, name: string, exists: boolean): void {
   const names = all.get(key) ?? new GrowingMap();
-  if (isThere) names.set(name, true);
+  if (exists) names.set(name, true);
   else names.delete(name);
   if (names.size === 0) all.delete(key);
   else if (names.size === 1) all.set(key, names);

@@ -3,10 +3,10 @@
 import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { isClosing } from '../../runtime/log/open-gate.ts';
-import { Line } from '../../runtime/log/queue.ts';
-import { inTurns } from '../../runtime/log/turns.ts';
+import { Queue } from '../../runtime/log/queue.ts';
+import { timeSliced } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
-import { PlayedWaits, type PlayUntil } from '../base/played-waits.ts';
+import { PlaybackWaiters, type PlayUntil } from '../base/played-waits.ts';
 import type { NodeEvent, NodeEventType } from './node-operations.ts';
 import { parentOf, ROOT } from './node-path.ts';
 import type { NodeTree } from './node-tree.ts';
@@ -22,7 +22,7 @@ export interface WatchedNodes {
 }
 
 /** The events that end the watches set by ZooKeeper's exists(), getData() and getChildren(). */
-export const ONCE = {
+export const ONE_TIME_EVENT_TYPES = {
   exists: ['created', 'deleted', 'changed'],
   data: ['deleted', 'changed'],
   children: ['deleted', 'children'],
@@ -32,10 +32,13 @@ export const ONCE = {
  * Selects the events of {@link TangoNamespace.watchOnce}. `'exists'` waits for `created`, `deleted` or
  * `changed`. `'data'` waits for `deleted` or `changed`. `'children'` waits for `deleted` or `children`.
  */
-export type WatchKind = keyof typeof ONCE;
+export type WatchKind = keyof typeof ONE_TIME_EVENT_TYPES;
 
 /** The event types of a persistent watch. A recursive watch uses ONCE.exists instead. */
-export const EVERY_TYPE: readonly NodeEventType[] = [...ONCE.exists, 'children'];
+export const ALL_EVENT_TYPES: readonly NodeEventType[] = [
+  ...ONE_TIME_EVENT_TYPES.exists,
+  'children',
+];
 
 /** The options of {@link TangoNamespace.watch}. */
 export interface WatchOptions {
@@ -56,7 +59,7 @@ interface Waiter {
 type Durable = Pick<ObjectBinding, 'told' | 'withDurability'>;
 
 /** The active watches of one namespace view. Plays the log while any of them is awaited. */
-export class NodeWatches extends PlayedWaits {
+export class NodeWatches extends PlaybackWaiters {
   readonly #binding: Durable;
   readonly #all = new Set<NodeWatch>();
   readonly #byPath = new Map<string, Set<NodeWatch>>();
@@ -74,22 +77,22 @@ export class NodeWatches extends PlayedWaits {
   add(nodes: WatchedNodes, signal: AbortSignal | undefined): NodeWatch {
     const watch = new NodeWatch(nodes, signal, this);
     this.#all.add(watch);
-    const there = this.#byPath.get(nodes.path) ?? new Set();
-    this.#byPath.set(nodes.path, there.add(watch));
+    const watchesAtPath = this.#byPath.get(nodes.path) ?? new Set();
+    this.#byPath.set(nodes.path, watchesAtPath.add(watch));
     return watch;
   }
 
   remove(watch: NodeWatch): void {
     if (!this.#all.delete(watch)) return;
-    const there = this.#byPath.get(watch.path);
-    there?.delete(watch);
-    if (there?.size === 0) this.#byPath.delete(watch.path);
+    const watchesAtPath = this.#byPath.get(watch.path);
+    watchesAtPath?.delete(watch);
+    if (watchesAtPath?.size === 0) this.#byPath.delete(watch.path);
   }
 
   /**
    * Passes an event to the watches of the node and its ancestors. Costs O(depth), or O(1) without watches.
    */
-  tell(event: NodeEvent): void {
+  notify(event: NodeEvent): void {
     if (this.#all.size === 0) return;
     // Frozen, because all watches share the event object.
     Object.freeze(event);
@@ -104,14 +107,14 @@ export class NodeWatches extends PlayedWaits {
    * Delivers an event once it is durable, regardless of the namespace's durability, because the application
    * may pass the event on to other systems.
    */
-  hand(event: NodeEvent, { resolve, reject }: Waiter): void {
+  deliver(event: NodeEvent, { resolve, reject }: Waiter): void {
     const result = { done: false, value: event } as const;
     const { told, withDurability } = this.#binding;
     if (told === undefined) resolve(result);
     else withDurability('commit', () => told(Promise.resolve(result))).then(resolve, reject);
   }
 
-  protected isWaitedFor(): boolean {
+  protected hasWaiters(): boolean {
     return [...this.#all].some((watch) => watch.isWaitedFor);
   }
 
@@ -130,9 +133,9 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
   readonly path: string;
   readonly #nodes: WatchedNodes;
   readonly #watches: NodeWatches;
-  readonly #forgetSignal: () => void;
-  readonly #events = new Line<NodeEvent>();
-  readonly #waiters = new Line<Waiter>();
+  readonly #unsubscribe: () => void;
+  readonly #events = new Queue<NodeEvent>();
+  readonly #waiters = new Queue<Waiter>();
   #hasEnded = false;
   #failure: unknown;
 
@@ -141,7 +144,7 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
     this.path = nodes.path;
     this.#nodes = nodes;
     this.#watches = watches;
-    this.#forgetSignal = whenAborted(signal, () => {
+    this.#unsubscribe = whenAborted(signal, () => {
       this.fail(abortedError(signal as AbortSignal));
     });
   }
@@ -160,13 +163,13 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
   next(): Promise<IteratorResult<NodeEvent, undefined>> {
     const event = this.#events.take();
     if (event !== undefined) {
-      return inTurns(
-        new Promise((resolve, reject) => this.#watches.hand(event, { resolve, reject })),
+      return timeSliced(
+        new Promise((resolve, reject) => this.#watches.deliver(event, { resolve, reject })),
       );
     }
-    if (this.#failure !== undefined) return inTurns(Promise.reject(this.#failure));
-    if (this.#hasEnded) return inTurns(Promise.resolve({ done: true, value: undefined }));
-    // Not wrapped in inTurns(): a new event must be delivered at once, before a read can show its change.
+    if (this.#failure !== undefined) return timeSliced(Promise.reject(this.#failure));
+    if (this.#hasEnded) return timeSliced(Promise.resolve({ done: true, value: undefined }));
+    // Not wrapped in timeSliced(): a new event must be delivered at once, before a read can show its change.
     return new Promise((resolve, reject) => {
       this.#waiters.add({ resolve, reject });
       this.#watches.play();
@@ -178,7 +181,7 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
     this.#end();
     this.#events.takeAll();
     for (const { resolve } of this.#waiters.takeAll()) resolve({ done: true, value: undefined });
-    return inTurns(Promise.resolve({ done: true, value: undefined }));
+    return timeSliced(Promise.resolve({ done: true, value: undefined }));
   }
 
   /** Returns the watch itself, so that it works with `for await`. */
@@ -197,7 +200,7 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
     if (!types.includes(event.type) || (event.path !== path && !isRecursive)) return;
     const waiter = this.#waiters.take();
     if (waiter === undefined) this.#events.add(event);
-    else this.#watches.hand(event, waiter);
+    else this.#watches.deliver(event, waiter);
     if (isOnce) this.#end();
   }
 
@@ -214,7 +217,7 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
   #end(): void {
     this.#hasEnded = true;
     this.#watches.remove(this);
-    this.#forgetSignal();
+    this.#unsubscribe();
   }
 }
 
@@ -223,7 +226,7 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
  * at most one event of each type per node, in log order, at the position of the last change of that type. A
  * node that was created and deleted in between has no events. Costs O(n log n).
  */
-export function differences(before: NodeTree, after: NodeTree): NodeEvent[] {
+export function diffEvents(before: NodeTree, after: NodeTree): NodeEvent[] {
   const events: NodeEvent[] = [];
   // Children come before their parents.
   for (const { path, czxid } of [...before.all()].reverse()) {

@@ -3,37 +3,44 @@
 import { checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredFields } from '../../common/unknown-format.ts';
-import { inTurns } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/trials.ts';
-import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
+import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import { ANY_TERM, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { EndedSessions } from '../base/ended-sessions.ts';
 import type { PlayUntil } from '../base/played-waits.ts';
-import { frozenState, restoringState } from '../base/state-slices.ts';
-import { guarded } from '../base/stored-value.ts';
+import { frozenState, stateRestorer } from '../base/state-slices.ts';
+import { freezeOrCopy } from '../base/stored-value.ts';
 import {
   type CreateOptions,
   checkBoolean,
-  createOf,
-  deleteOf,
-  multiOf,
+  createOperation,
+  deleteOperation,
+  multiOperation,
   type NodeChange,
-  setOf,
+  setOperation,
 } from './node-changes.ts';
 import { namespaceGrowth } from './node-growth.ts';
-import { existence, namesKey, nodeKey, numbersKey, readBy, touchedBy } from './node-keys.ts';
+import {
+  existenceKeys,
+  namesKey,
+  nodeKey,
+  numbersKey,
+  readKeys,
+  writtenKeys,
+} from './node-keys.ts';
 import {
   ANY_VERSION,
   changeNode,
   changeNodes,
   checkOperation,
-  deleteHeld,
+  deleteEphemeralNodes,
   describeOperation,
   END_SESSION,
   ephemeralOf,
@@ -48,11 +55,11 @@ import {
 import { checkPath, childOf, isNumbered, parentOf } from './node-path.ts';
 import { NODE_FIELDS, NodeTree, PERSISTENT, type Stat, type TreeNode } from './node-tree.ts';
 import {
-  differences,
-  EVERY_TYPE,
+  ALL_EVENT_TYPES,
+  diffEvents,
   type NodeWatch,
   NodeWatches,
-  ONCE,
+  ONE_TIME_EVENT_TYPES,
   type WatchedNodes,
   type WatchKind,
   type WatchOptions,
@@ -113,7 +120,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     this.#binding = binding;
     this.#sessions = binding.sessions;
     this.#ended = new EndedSessions(binding.sessions?.own);
-    const playUntil: PlayUntil = (look) => this.until(() => this.query(look));
+    const playUntil: PlayUntil = (check) => this.until(() => this.query(check));
     this.#watches = new NodeWatches(playUntil, binding);
   }
 
@@ -133,7 +140,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   get(path: string): NodeState<T> {
     const stat = this.exists(path);
     if (stat === undefined) throw new Refusal('ERR_NO_NODE', path).error(this.name);
-    return { data: guarded(this.#tree.get(path)?.data) as T, stat };
+    return { data: freezeOrCopy(this.#tree.get(path)?.data) as T, stat };
   }
 
   /** Returns a node's metadata, or undefined if the node does not exist. */
@@ -153,7 +160,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    */
   children(path: string): string[] {
     checkPath(path);
-    for (const key of existence(path, (one) => this.#tree.has(one))) this.ready(key);
+    for (const key of existenceKeys(path, (one) => this.#tree.has(one))) this.ready(key);
     this.ready(namesKey(path));
     if (!this.#tree.has(path)) throw new Refusal('ERR_NO_NODE', path).error(this.name);
     return [...this.#tree.names(path)].sort();
@@ -176,12 +183,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * ```
    */
   create(path: string, data?: T, options: CreateOptions = {}): Promise<string> {
-    return this.#change(() => createOf(path, data, options, this.#ownSession));
+    return this.#change(() => createOperation(path, data, options, this.#ownSession));
   }
 
   /** Creates a node, blocks until the change is in the log, and returns the path. See {@link create}. */
   createSync(path: string, data?: T, options: CreateOptions = {}): string {
-    return this.#changeNow(createOf(path, data, options, this.#ownSession));
+    return this.#changeBlocking(createOperation(path, data, options, this.#ownSession));
   }
 
   /**
@@ -192,12 +199,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_BAD_VERSION` if the node has a different version.
    */
   set(path: string, data: T, version = ANY_VERSION): Promise<Stat> {
-    return this.#change(() => setOf(path, data, version));
+    return this.#change(() => setOperation(path, data, version));
   }
 
   /** Replaces a node's data and blocks until the change is in the log. See {@link set}. */
   setSync(path: string, data: T, version = ANY_VERSION): Stat {
-    return this.#changeNow(setOf(path, data, version));
+    return this.#changeBlocking(setOperation(path, data, version));
   }
 
   /**
@@ -210,12 +217,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_INVALID_ARGUMENT` if the path is the root.
    */
   delete(path: string, version = ANY_VERSION): Promise<void> {
-    return this.#change(() => deleteOf(path, version));
+    return this.#change(() => deleteOperation(path, version));
   }
 
   /** Deletes a node and blocks until the change is in the log. See {@link delete}. */
   deleteSync(path: string, version = ANY_VERSION): void {
-    this.#changeNow(deleteOf(path, version));
+    this.#changeBlocking(deleteOperation(path, version));
   }
 
   /**
@@ -240,12 +247,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * ```
    */
   multi(changes: readonly NodeChange<T>[]): Promise<NodeResult[]> {
-    return this.#change(() => multiOf(changes, this.#ownSession));
+    return this.#change(() => multiOperation(changes, this.#ownSession));
   }
 
   /** Applies several changes atomically and blocks until they are in the log. See {@link multi}. */
   multiSync(changes: readonly NodeChange<T>[]): NodeResult[] {
-    return this.#changeNow(multiOf(changes, this.#ownSession));
+    return this.#changeBlocking(multiOperation(changes, this.#ownSession));
   }
 
   /**
@@ -267,12 +274,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * ```
    */
   move(path: string, other: TangoNamespace<T>, toPath = path): Promise<string> {
-    return this.transact(() => this.#moved(path, other, toPath));
+    return this.transact(() => this.#moveSubtree(path, other, toPath));
   }
 
   /** Moves a node and its descendants, and blocks until the move is in the log. See {@link move}. */
   moveSync(path: string, other: TangoNamespace<T>, toPath = path): string {
-    return this.transactSync(() => this.#moved(path, other, toPath));
+    return this.transactSync(() => this.#moveSubtree(path, other, toPath));
   }
 
   /**
@@ -300,7 +307,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     checkPath(path);
     checkKeys('watch', options, ['recursive', 'signal']);
     const isRecursive = checkBoolean('recursive', options.recursive);
-    const types = isRecursive ? ONCE.exists : EVERY_TYPE;
+    const types = isRecursive ? ONE_TIME_EVENT_TYPES.exists : ALL_EVENT_TYPES;
     return this.#watch({ path, types, isRecursive, isOnce: false }, options.signal);
   }
 
@@ -327,8 +334,8 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   ): Promise<NodeEvent> {
     // Throw synchronously, so that a call inside a transaction fails that transaction.
     this.outsideBody('nodes are watched');
-    const once = this.#watchedOnce(path, kind, options);
-    return once.catch((error) => inTurns(Promise.reject(error)));
+    const once = this.#watchOnce(path, kind, options);
+    return once.catch((error) => timeSliced(Promise.reject(error)));
   }
 
   /** @internal The number of nodes, including the root. */
@@ -361,9 +368,9 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   protected apply(operation: Operation, { position }: ApplyContext): unknown {
     checkOperation(operation);
     const events: NodeEvent[] = [];
-    const result = this.#make(operation, this.#context(position, events));
-    if (result instanceof Refusal || position === ON_TRIAL) return result;
-    for (const event of events) this.#watches.tell(event);
+    const result = this.#applyOperation(operation, this.#context(position, events));
+    if (result instanceof Refusal || position === SPECULATIVE_POSITION) return result;
+    for (const event of events) this.#watches.notify(event);
     return result;
   }
 
@@ -388,14 +395,14 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
       checkStoredFields('state', 'namespace', node, NODE_FIELDS);
       tree.put(node.path, node);
     };
-    return restoringState('namespace', 1, take, (ended: SessionId[]) => {
+    return stateRestorer('namespace', 1, take, (ended: SessionId[]) => {
       checkStoredArray('state', 'namespace', ended);
       const before = this.#tree;
       this.#tree = tree;
       this.#ended.restore(ended);
       this.#sessions?.watch(this);
       if (this.#watches.isEmpty) return;
-      for (const event of differences(before, tree)) this.#watches.tell(event);
+      for (const event of diffEvents(before, tree)) this.#watches.notify(event);
     });
   }
 
@@ -408,9 +415,9 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return kind === MULTI ? 3 : 1;
   }
 
-  #make(operation: Operation, context: NodeContext): unknown {
+  #applyOperation(operation: Operation, context: NodeContext): unknown {
     if (operation[0] === END_SESSION) {
-      deleteHeld(operation[1], context);
+      deleteEphemeralNodes(operation[1], context);
       return this.#ended.end(operation[1], operation[2]);
     }
     const isMulti = operation[0] === MULTI;
@@ -420,29 +427,29 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return result;
   }
 
-  #context(position = ON_TRIAL, events: NodeEvent[] = []): NodeContext {
+  #context(position = SPECULATIVE_POSITION, events: NodeEvent[] = []): NodeContext {
     return {
       tree: this.#tree,
       position,
       stat: (path) => this.#stat(path),
       isEnded: (session) => this.#ended.has(session),
-      happened: (type, path) => events.push({ type, path, position }),
+      emit: (type, path) => events.push({ type, path, position }),
     };
   }
 
   #change<R>(plan: () => Operation): Promise<R> {
-    if (this.#binding.isInBody()) return Promise.resolve(this.#changeNow<R>(plan()));
-    return inTurns(this.#changed(plan));
+    if (this.#binding.isInBody()) return Promise.resolve(this.#changeBlocking<R>(plan()));
+    return timeSliced(this.#changeAsync(plan));
   }
 
-  async #changed<R>(plan: () => Operation): Promise<R> {
+  async #changeAsync<R>(plan: () => Operation): Promise<R> {
     const operation = plan();
-    return this.#resultOf<R>(await this.change(operation, touchedBy(operation)), operation);
+    return this.#resultOf<R>(await this.change(operation, writtenKeys(operation)), operation);
   }
 
-  #changeNow<R>(operation: Operation): R {
-    if (this.#binding.isInBody()) return this.#changeInBody(operation);
-    return this.#resultOf<R>(this.changeSync(operation, touchedBy(operation)), operation);
+  #changeBlocking<R>(operation: Operation): R {
+    if (this.#binding.isInBody()) return this.#changeInTransaction(operation);
+    return this.#resultOf<R>(this.changeSync(operation, writtenKeys(operation)), operation);
   }
 
   /**
@@ -451,16 +458,16 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * the keys that the change depends on, computes the result speculatively, and then writes without
    * reading.
    */
-  #changeInBody<R>(operation: Operation): R {
-    for (const key of readBy(operation, (path) => this.#tree.has(path))) this.ready(key);
-    const result = this.#tree.tried(() => this.#make(operation, this.#context()));
+  #changeInTransaction<R>(operation: Operation): R {
+    for (const key of readKeys(operation, (path) => this.#tree.has(path))) this.ready(key);
+    const result = this.#tree.dryRun(() => this.#applyOperation(operation, this.#context()));
     const made = this.#resultOf<R>(result, operation);
-    this.writeSync(operation, touchedBy(operation));
+    this.writeSync(operation, writtenKeys(operation));
     return made;
   }
 
   #resultOf<R>(result: unknown, operation: Operation): R {
-    const refusal = result instanceof Refusal ? result : this.#expired(operation);
+    const refusal = result instanceof Refusal ? result : this.#expiredSessionRefusal(operation);
     if (refusal === undefined) return result as R;
     if (refusal.code === 'ERR_SESSION_EXPIRED') this.#sessions?.own.hear();
     throw refusal.error(this.name);
@@ -470,7 +477,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * Returns a Refusal if the operation created an ephemeral node under a session that expired while this
    * thread was blocked. Other threads delete such a node as soon as they see it.
    */
-  #expired(operation: Operation): Refusal | undefined {
+  #expiredSessionRefusal(operation: Operation): Refusal | undefined {
     const own = this.#sessions?.own;
     const created = ephemeralOf(operation);
     if (created === undefined || own === undefined || own.isLive(created[3])) return undefined;
@@ -496,7 +503,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return stat;
   }
 
-  #moved(path: string, other: TangoNamespace<T>, toPath: string): string {
+  #moveSubtree(path: string, other: TangoNamespace<T>, toPath: string): string {
     if (!(other instanceof TangoNamespace) || other.#sessions !== this.#sessions) {
       throw invalid('other', other, 'a namespace that was opened by the same client of the log');
     }
@@ -519,17 +526,18 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return toPath;
   }
 
-  async #watchedOnce(
+  async #watchOnce(
     path: string,
     kind: WatchKind,
     options: Pick<WatchOptions, 'signal'>,
   ): Promise<NodeEvent> {
     checkPath(path);
-    if (!Object.hasOwn(ONCE, kind)) throw invalid('kind', kind, Object.keys(ONCE).join(' or '));
+    if (!Object.hasOwn(ONE_TIME_EVENT_TYPES, kind))
+      throw invalid('kind', kind, Object.keys(ONE_TIME_EVENT_TYPES).join(' or '));
     checkKeys('watchOnce', options, ['signal']);
     // The watch must start from the caller's last read, so update the view only if the node seems missing.
     if (kind !== 'exists' && !this.#tree.has(path)) this.get(path);
-    const types = ONCE[kind];
+    const types = ONE_TIME_EVENT_TYPES[kind];
     const watch = this.#watch({ path, types, isRecursive: false, isOnce: true }, options.signal);
     const { value } = await watch.next();
     return value as NodeEvent;

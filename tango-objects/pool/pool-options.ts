@@ -111,11 +111,11 @@ const KEYS = [
 /**
  * Validates the options and fills in the defaults.
  *
- * @param room How many more threads may attach. It limits the default of `maxThreads`.
+ * @param freeSlots How many more threads may attach. It limits the default of `maxThreads`.
  */
-export function checkPoolOptions(options: PoolOptions, room: number) {
+export function checkPoolOptions(options: PoolOptions, freeSlots: number) {
   checkKeys('pool', options, KEYS);
-  const cores = Math.max(1, Math.min(availableParallelism(), room));
+  const cores = Math.max(1, Math.min(availableParallelism(), freeSlots));
   const {
     maxThreads = Math.max(cores, options.minThreads ?? 0),
     minThreads = 1,
@@ -144,14 +144,14 @@ export function checkPoolOptions(options: PoolOptions, room: number) {
 
 function checkExecArgv(execArgv: readonly string[]): string[] {
   if (!Array.isArray(execArgv)) throw invalid('execArgv', execArgv, 'an array');
-  const why = whyRefused({ execArgv });
+  const why = workerOptionsError({ execArgv });
   if (why !== undefined) throw invalid('execArgv', execArgv, `options for a thread (${why})`);
   return [...execArgv];
 }
 
 /** Validates `env`. The error message omits the values, which may be secrets. */
 function checkEnv(env: Env): Env {
-  const why = env === null ? 'it is null' : whyRefused({ env });
+  const why = env === null ? 'it is null' : workerOptionsError({ env });
   if (why !== undefined) throw invalid('env', typeof env, `an object of strings (${why})`);
   return env === SHARE_ENV ? env : { ...env };
 }
@@ -160,7 +160,7 @@ function checkEnv(env: Env): Env {
  * Returns why Node rejects these Worker options, or undefined if it accepts them. No thread is started:
  * Node validates the options first, and then fails on the `workerData`, which cannot be cloned.
  */
-function whyRefused(options: WorkerOptions): string | undefined {
+function workerOptionsError(options: WorkerOptions): string | undefined {
   try {
     void new Worker('', { ...options, eval: true, workerData: () => {} });
   } catch (error) {

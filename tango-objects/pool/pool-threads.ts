@@ -7,7 +7,7 @@ import { abortedError, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
-import { apart, queueMicrotask } from '../../shared-memory/real-time.ts';
+import { inRootContext, queueMicrotask } from '../../shared-memory/real-time.ts';
 import type { CheckedPool } from './pool-options.ts';
 import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 
@@ -27,7 +27,7 @@ export interface PoolJobs {
 type Balancer = NonNullable<ConstructorParameters<typeof Piscina>[0]>['loadBalancer'];
 
 /** Records where a task runs, once it has been handed to piscina. */
-interface Placed {
+interface Placement {
   /** The id of the task's thread, or undefined until piscina has assigned a thread. */
   thread?: number;
 }
@@ -35,15 +35,15 @@ interface Placed {
 export class PoolThreads {
   readonly #piscina: Piscina;
   /** The key under which piscina passes a task's Placed to the balancer. Symbol keys are not posted. */
-  readonly #placedSymbol: symbol;
+  readonly #placementSymbol: symbol;
   /** The ids of the threads that have finished loading. */
   readonly #loaded = new Set<number>();
   readonly stopJobs: PoolJobs['stop'];
   readonly #conditions = new Conditions();
   /** One promise for each thread that is being terminated. It resolves when the thread exits. */
-  readonly #ending = new Set<Promise<void>>();
+  readonly #pendingExits = new Set<Promise<void>>();
   /** The tasks in progress, by the controller that terminates each task. */
-  readonly #tasks = new Map<AbortController, Placed>();
+  readonly #tasks = new Map<AbortController, Placement>();
   /** How many threads exited without being terminated. */
   exits = 0;
   /** The error of the last thread that died before it was ready. */
@@ -55,7 +55,7 @@ export class PoolThreads {
     // Loaded lazily, because most threads that attach to a log have no pool.
     const { Piscina: Pool } = requirePackage('piscina') as typeof import('piscina');
     const { module, minThreads, maxThreads, idleTimeoutMs, worker } = options;
-    this.#placedSymbol = Pool.queueOptionsSymbol;
+    this.#placementSymbol = Pool.queueOptionsSymbol;
     this.#piscina = new Pool({
       filename: commonJsEntry('tango-objects/pool/pool-entry'),
       minThreads,
@@ -70,11 +70,11 @@ export class PoolThreads {
       recordTiming: false,
     });
     this.#piscina.on('message', (message: unknown) => this.#onMessage(message));
-    this.#piscina.on('workerDestroy', ({ id }: { id: number }) => this.#onEnding(id));
+    this.#piscina.on('workerDestroy', ({ id }: { id: number }) => this.#onThreadDestroyed(id));
     // An uncaught error in an idle thread, for example from a timer that an earlier task left behind.
     this.#piscina.on('error', (error: unknown) => {
       this.exits++;
-      if (this.#isDeserted) this.#lastError = error;
+      if (this.#hasOrphanedTasks) this.#lastError = error;
       else process.emitWarning(`a thread of a pool has exited: ${error}`, 'TangoPoolWarning');
     });
   }
@@ -97,39 +97,39 @@ export class PoolThreads {
     if (this.#ended !== undefined) throw closedError();
     if (signal?.aborted) throw abortedError(signal);
     const stop = new AbortController();
-    const placed: Placed = {};
+    const placement: Placement = {};
     const onAbort = async (): Promise<void> => {
-      await this.#onceLoaded(() => (placed.thread === undefined ? [] : [placed.thread]));
+      await this.#onceLoaded(() => (placement.thread === undefined ? [] : [placement.thread]));
       stop.abort(signal && abortedError(signal));
     };
-    const forget = whenAborted(signal, onAbort);
-    this.#tasks.set(stop, placed);
+    const unsubscribe = whenAborted(signal, onAbort);
+    this.#tasks.set(stop, placement);
     try {
       const options = { transferList: [...transferList], signal: stop.signal };
-      const task = { ...call, [this.#placedSymbol]: placed };
-      const outcome = (await apart(() => this.#piscina.run(task, options))) as TaskOutcome;
+      const task = { ...call, [this.#placementSymbol]: placement };
+      const outcome = (await inRootContext(() => this.#piscina.run(task, options))) as TaskOutcome;
       if (!signal?.aborted) return outcome;
     } catch (cause) {
       throw await this.#failure(call, stop.signal, cause);
     } finally {
       this.#tasks.delete(stop);
-      this.#conditions.look();
-      forget();
+      this.#conditions.check();
+      unsubscribe();
     }
     // The signal was aborted, but the task finished before its thread could be terminated.
     throw abortedError(signal);
   }
 
   async #failure(call: TaskCall, stop: AbortSignal, cause: unknown): Promise<unknown> {
-    if (isNotPosted(cause)) return invalidInput(call, cause);
-    await Promise.all(this.#ending);
+    if (isPostMessageError(cause)) return invalidInput(call, cause);
+    await Promise.all(this.#pendingExits);
     if (isStop(cause, stop)) return stop.reason;
     if (this.#ended !== undefined) return closedError();
     this.exits++;
     const text = `the thread exited in the middle of a task: task=${call.task}`;
     // Node forwards the properties of an uncaught error, but not its class.
-    const isOurs = cause instanceof Error && cause.name === 'TangoError';
-    const details = { cause: isOurs ? TangoError.from(cause) : cause };
+    const isTangoError = cause instanceof Error && cause.name === 'TangoError';
+    const details = { cause: isTangoError ? TangoError.from(cause) : cause };
     return new TangoError('ERR_ACTOR_EXITED', `${text}: ${cause}`, details);
   }
 
@@ -147,13 +147,16 @@ export class PoolThreads {
       await this.#conditions.once(() => this.#tasks.size === 0, ABORT_MS_MAX);
     // Loop, because piscina replaces a thread that an abort has terminated, even after it was destroyed.
     do {
-      let isLate = false;
-      while (!isLate && (this.#ending.size > 0 || this.#allThreads().some(this.#isLoading))) {
-        isLate = !(await this.#onceLoaded(this.#allThreads));
-        await Promise.all(this.#ending);
+      let hasTimedOut = false;
+      while (
+        !hasTimedOut &&
+        (this.#pendingExits.size > 0 || this.#allThreads().some(this.#isLoading))
+      ) {
+        hasTimedOut = !(await this.#onceLoaded(this.#allThreads));
+        await Promise.all(this.#pendingExits);
       }
       await this.#piscina.destroy();
-    } while (this.#ending.size > 0 || this.#piscina.threads.length > 0);
+    } while (this.#pendingExits.size > 0 || this.#piscina.threads.length > 0);
   }
 
   /** Handles a LoadedMessage. Ignores any other message, which a task may have posted. */
@@ -161,22 +164,22 @@ export class PoolThreads {
     const { loaded } = (message ?? {}) as Partial<LoadedMessage>;
     if (typeof loaded !== 'number') return;
     this.#loaded.add(loaded);
-    this.#conditions.look();
+    this.#conditions.check();
   }
 
   /** Tracks the exit of a thread that piscina is removing but still lists. `id` is -1 if it has exited. */
-  #onEnding(id: number): void {
+  #onThreadDestroyed(id: number): void {
     const worker = this.#piscina.threads.find(({ threadId }) => threadId === id);
     if (worker !== undefined && id >= 0) {
       const exited = new Promise<void>((resolve) => worker.once('exit', () => resolve()));
-      this.#ending.add(exited);
-      void exited.then(() => this.#ending.delete(exited));
+      this.#pendingExits.add(exited);
+      void exited.then(() => this.#pendingExits.delete(exited));
     }
     // Deferred until piscina has removed this thread and started any replacement.
     queueMicrotask(() => {
       this.#loaded.delete(id);
-      this.#stopIfDeserted();
-      this.#conditions.look();
+      this.#failOrphanedTasks();
+      this.#conditions.check();
     });
   }
 
@@ -184,8 +187,8 @@ export class PoolThreads {
   readonly #balancer: NonNullable<Balancer> = (task, workers) => {
     const free = workers.find(({ currentUsage }) => currentUsage === 0);
     if (free === undefined) return null;
-    const { [this.#placedSymbol]: placed } = task as unknown as Record<symbol, Placed>;
-    placed.thread = free.id;
+    const { [this.#placementSymbol]: placement } = task as unknown as Record<symbol, Placement>;
+    placement.thread = free.id;
     return free;
   };
 
@@ -206,12 +209,12 @@ export class PoolThreads {
    * True if tasks remain but no thread does. piscina does not replace a thread that dies before it is
    * ready.
    */
-  get #isDeserted(): boolean {
+  get #hasOrphanedTasks(): boolean {
     return this.#tasks.size > 0 && this.#piscina.threads.length === 0;
   }
 
-  #stopIfDeserted(): void {
-    if (!this.#isDeserted) return;
+  #failOrphanedTasks(): void {
+    if (!this.#hasOrphanedTasks) return;
     const cause = this.#lastError;
     const why = cause === undefined ? '' : `: ${cause}`;
     const text = `the thread exited before it was ready for a task${why}`;
@@ -239,7 +242,7 @@ const TRANSFER_ERRORS: ReadonlySet<unknown> = new Set([
 /**
  * Returns true if postMessage failed in this thread. An error from another thread is never a DOMException.
  */
-function isNotPosted(error: unknown): boolean {
+function isPostMessageError(error: unknown): boolean {
   const { code } = (error ?? {}) as { code?: unknown };
   return error instanceof DOMException || TRANSFER_ERRORS.has(code);
 }

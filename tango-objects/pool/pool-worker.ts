@@ -54,7 +54,7 @@ let attached: Promise<Tango> | undefined;
 
 /** Attaches to the log once. If attaching fails, the next task tries again. */
 function attach(): Promise<Tango> {
-  attached ??= attachWhenThereIsRoom().catch((error: unknown) => {
+  attached ??= attachWithRetry().catch((error: unknown) => {
     attached = undefined;
     throw error;
   });
@@ -72,7 +72,7 @@ async function load(): Promise<Exports> {
   }
 }
 
-async function attachWhenThereIsRoom(): Promise<Tango> {
+async function attachWithRetry(): Promise<Tango> {
   const end = performance.now() + ATTACH_MS_MAX;
   for (;;) {
     try {
@@ -101,7 +101,7 @@ function taskOf(exports: Exports, name: string): Task {
  * Runs a task, then waits until all its calls, awaited or not, are in the log. After that the thread can be
  * terminated safely.
  */
-async function settled(tango: Tango, run: () => unknown): Promise<unknown> {
+async function runAndSettle(tango: Tango, run: () => unknown): Promise<unknown> {
   try {
     return await run();
   } finally {
@@ -118,7 +118,7 @@ export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
     const run = taskOf(await load(), task);
     const tango = await attach();
     began = performance.now();
-    const value = await settled(tango, () => run(tango, input));
+    const value = await runAndSettle(tango, () => run(tango, input));
     const ms = performance.now() - began;
     const cause = whyNotCloneable(value);
     if (cause === undefined) return { value, ms };

@@ -2,11 +2,16 @@
 import { Conditions } from '../../actors/conditions.ts';
 import { checkInteger, checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
 import { TangoError, withCaller } from '../../common/tango-error.ts';
-import { inTurns, runInTurns } from '../../runtime/log/turns.ts';
+import { runTimeSliced, timeSliced } from '../../runtime/log/turns.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
-import { apart, clearTimeout, performance, setTimeout } from '../../shared-memory/real-time.ts';
-import { WaitingLine } from '../base/wait-queue.ts';
+import {
+  clearTimeout,
+  inRootContext,
+  performance,
+  setTimeout,
+} from '../../shared-memory/real-time.ts';
+import { WaitQueue } from '../base/wait-queue.ts';
 import {
   type CheckedPool,
   CLOSE_MS_MAX,
@@ -70,7 +75,7 @@ export interface PoolStats {
 export class TangoPool<M = TaskModule> implements AsyncDisposable {
   readonly #threads: PoolThreads;
   /** The task queue. piscina's own queue does not count tasks that have a signal, and may reorder tasks. */
-  readonly #line: WaitingLine;
+  readonly #queue: WaitQueue;
   readonly #maxQueue: number;
   /** The waits of onceBelow() and drained(). Checked whenever a task starts, ends or leaves the queue. */
   readonly #conditions = new Conditions();
@@ -87,7 +92,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   constructor(handle: TangoHandle, options: CheckedPool, onClosed: () => void, jobs: PoolJobs) {
     const { maxThreads, maxQueue } = options;
     this.#threads = new PoolThreads(handle, options, jobs);
-    this.#line = new WaitingLine(maxThreads);
+    this.#queue = new WaitQueue(maxThreads);
     this.#maxQueue = maxQueue;
     this.#onClosed = onClosed;
     this.maxThreads = maxThreads;
@@ -122,7 +127,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
     ...rest: TaskArguments<M, K, TaskOptions>
   ): Promise<TaskResult<M, K>> {
     const [input, options = {}] = rest as [input?: unknown, options?: TaskOptions];
-    return inTurns(this.#run<TaskResult<M, K>>(task, input, options));
+    return timeSliced(this.#run<TaskResult<M, K>>(task, input, options));
   }
 
   /**
@@ -132,16 +137,16 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * @throws `ERR_INVALID_ARGUMENT` if `waiting` is not a positive integer.
    */
   onceBelow(waiting: number): Promise<void> {
-    return runInTurns(async () => {
+    return runTimeSliced(async () => {
       checkInteger('waiting', waiting, 1, Number.MAX_SAFE_INTEGER);
-      await this.#conditions.once(() => this.#line.length < waiting);
+      await this.#conditions.once(() => this.#queue.length < waiting);
     });
   }
 
   /** Resolves once no task is waiting or running. */
   drained(): Promise<void> {
-    return runInTurns(async () => {
-      await this.#conditions.once(() => this.#line.taken === 0);
+    return runTimeSliced(async () => {
+      await this.#conditions.once(() => this.#queue.slotsInUse === 0);
     });
   }
 
@@ -149,8 +154,8 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   stats(): PoolStats {
     return {
       threads: this.#threads.count,
-      running: this.#line.taken,
-      waiting: this.#line.length,
+      running: this.#queue.slotsInUse,
+      waiting: this.#queue.length,
       completed: this.#completed,
       failed: this.#failed,
       exits: this.#threads.exits,
@@ -167,17 +172,17 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * one more second to return. A second call with a shorter limit also shortens the first call's wait.
    */
   close(options: PoolCloseOptions = {}): Promise<void> {
-    return runInTurns(async () => {
+    return runTimeSliced(async () => {
       checkKeys('close', options, ['drain', 'timeoutMs']);
       const { drain = true, timeoutMs } = options;
       if (typeof drain !== 'boolean') throw invalid('drain', drain, 'a boolean');
       if (timeoutMs !== undefined) checkInteger('timeoutMs', timeoutMs, 0, CLOSE_MS_MAX);
-      this.#closing ??= apart(() => this.#close());
+      this.#closing ??= inRootContext(() => this.#close());
       if (!drain || timeoutMs === 0) this.#stop();
       else if (timeoutMs !== undefined) {
-        const late = setTimeout(() => this.#stop(), timeoutMs).unref();
+        const timer = setTimeout(() => this.#stop(), timeoutMs).unref();
         await this.#closing;
-        clearTimeout(late);
+        clearTimeout(timer);
       }
       await this.#closing;
     });
@@ -202,7 +207,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
     if (this.#closing !== undefined) throw closedError();
     const began = performance.now();
     try {
-      const outcome = await this.#runInTurn({ task, input }, transferList, signal);
+      const outcome = await this.#enqueueAndRun({ task, input }, transferList, signal);
       recordMs(this.#runTimes, outcome.ms);
       recordMs(this.#waitTimes, performance.now() - began - outcome.ms);
       if ('error' in outcome) throw errorFrom(outcome.error);
@@ -212,22 +217,22 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
       this.#failed++;
       throw withCaller(error);
     } finally {
-      this.#conditions.look();
+      this.#conditions.check();
     }
   }
 
-  async #runInTurn(...run: Parameters<PoolThreads['run']>): Promise<TaskOutcome> {
-    const { taken, length } = this.#line;
-    if (taken === this.maxThreads && length >= this.#maxQueue) {
-      const text = `all ${taken} threads of the pool are busy and its queue is full`;
+  async #enqueueAndRun(...run: Parameters<PoolThreads['run']>): Promise<TaskOutcome> {
+    const { slotsInUse, length } = this.#queue;
+    if (slotsInUse === this.maxThreads && length >= this.#maxQueue) {
+      const text = `all ${slotsInUse} threads of the pool are busy and its queue is full`;
       throw new TangoError('ERR_QUEUE_FULL', `${text}: maxQueue=${this.#maxQueue}`);
     }
     const [, , signal] = run;
-    await this.#line.stand(signal);
+    await this.#queue.acquire(signal);
     try {
       return await this.#threads.run(...run);
     } finally {
-      this.#line.leave();
+      this.#queue.release();
     }
   }
 
@@ -239,7 +244,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
 
   /** Terminates the remaining tasks, which reject with ERR_CLOSED. */
   #stop(): void {
-    this.#line.refuseAll(closedError());
+    this.#queue.rejectAll(closedError());
     void this.#threads.end();
   }
 }

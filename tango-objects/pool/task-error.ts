@@ -27,32 +27,32 @@ const CAUSES_MAX = 8;
 /** Converts any thrown value to data that can be cloned. */
 export function plainError(thrown: unknown, depth = 0): PlainError {
   if (!(thrown instanceof Error) || depth > CAUSES_MAX) {
-    return { kind: 'value', value: cloneableOr(thrown) };
+    return { kind: 'value', value: toCloneable(thrown) };
   }
   const cause = thrown.cause === undefined ? {} : { cause: plainError(thrown.cause, depth + 1) };
   if (thrown instanceof TangoError) {
     const { cause: _cause, key, ...rest } = thrown.toJSON();
-    const plain = key === undefined ? rest : { ...rest, key: cloneableOr(key) };
+    const plain = key === undefined ? rest : { ...rest, key: toCloneable(key) };
     return { kind: 'tango', plain, ...cause };
   }
   const { name, message } = thrown;
   const stack = stackOf(thrown);
-  const several =
+  const aggregated =
     thrown instanceof AggregateError
       ? { errors: thrown.errors.map((error: unknown) => plainError(error, depth + 1)) }
       : {};
-  return { kind: 'error', name, message, stack, ...cause, ...several, fields: fieldsOf(thrown) };
+  return { kind: 'error', name, message, stack, ...cause, ...aggregated, fields: fieldsOf(thrown) };
 }
 
 const OWN_FIELDS: ReadonlySet<string> = new Set(['name', 'message', 'stack', 'cause', 'errors']);
 
 function fieldsOf(error: Error): Record<string, unknown> {
   const fields = Object.entries(error).filter(([name]) => !OWN_FIELDS.has(name));
-  return Object.fromEntries(fields.map(([name, value]) => [name, cloneableOr(value)]));
+  return Object.fromEntries(fields.map(([name, value]) => [name, toCloneable(value)]));
 }
 
 /** Returns the value if it can be cloned, and otherwise a string that describes it. */
-function cloneableOr(value: unknown): unknown {
+function toCloneable(value: unknown): unknown {
   return whyNotCloneable(value) === undefined ? value : show(value);
 }
 
@@ -82,12 +82,12 @@ export function errorFrom(plain: PlainError): unknown {
     errors === undefined
       ? new Class(message, options)
       : new AggregateError(errors.map(errorFrom), message, options);
-  if (error.name !== name) hidden(error, 'name', name);
-  hidden(error, 'stack', stack);
+  if (error.name !== name) defineNonEnumerable(error, 'name', name);
+  defineNonEnumerable(error, 'stack', stack);
   return Object.assign(error, fields);
 }
 
 /** Defines a non-enumerable property, like the built-in properties of an error. */
-function hidden(error: Error, name: string, value: unknown): void {
+function defineNonEnumerable(error: Error, name: string, value: unknown): void {
   Object.defineProperty(error, name, { value, writable: true, configurable: true });
 }

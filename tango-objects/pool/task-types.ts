@@ -2,19 +2,19 @@
 import type { Tango } from '../../runtime/tango.ts';
 
 /** A function that runs in a pool thread. Its input and result are copied as by `postMessage`. */
-type Task = BothWays<[tango: Tango, input: never]>;
+type Task = Bivariant<[tango: Tango, input: never]>;
 
 /**
  * A function type whose parameters are bivariant, like a method's. Tasks declare the public Tango class,
  * but this file can import only its base class.
  */
-type BothWays<Parameters extends unknown[]> = { call(...parameters: Parameters): unknown }['call'];
+type Bivariant<Parameters extends unknown[]> = { call(...parameters: Parameters): unknown }['call'];
 
 /**
  * The type of a task module whose exports are unknown: any task name is accepted, and results are
  * `unknown`. For checked types, use `tango.pool<typeof import('./tasks.js')>(…)`.
  */
-export type TaskModule = Readonly<Record<string, BothWays<[tango: Tango, input?: unknown]>>>;
+export type TaskModule = Readonly<Record<string, Bivariant<[tango: Tango, input?: unknown]>>>;
 
 /** The names of the module's exports that are tasks. */
 export type TaskName<M> = { [K in keyof M]: M[K] extends Task ? K : never }[keyof M] & string;

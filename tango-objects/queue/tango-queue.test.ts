@@ -45,13 +45,13 @@ async function twoQueues<T = number>() {
 }
 
 /** Returns the operations on the queue since `from`, as a change feed reports them. */
-async function toldSince(from: number, { name }: TangoQueue): Promise<unknown[]> {
-  const told: unknown[] = [];
+async function operationsSince(from: number, { name }: TangoQueue): Promise<unknown[]> {
+  const reported: unknown[] = [];
   const to = tango.log.tailSync();
   for await (const { updates } of tango.changes({ from, to, objects: [name] })) {
-    told.push(...updates.map(({ operation }) => operation));
+    reported.push(...updates.map(({ operation }) => operation));
   }
-  return told;
+  return reported;
 }
 
 queues('take() waits, and receives the elements of another client in order', async () => {
@@ -81,8 +81,8 @@ queues('the takes of one thread send no more shifts than there are elements', as
   for (let i = 0; i < count; i += 3) await queue.push(i, i + 1, i + 2);
   const taken = await within(DEADLINE_MS, 'all', Promise.all(takes));
   assert.equal(taken, Array.from(taken.keys()));
-  const told = await toldSince(from, queue);
-  assert.is(told.filter((one) => 'shift' in (one as object)).length, count);
+  const reported = await operationsSince(from, queue);
+  assert.is(reported.filter((one) => 'shift' in (one as object)).length, count);
 });
 
 queues('does not claim an element that another take of the thread has claimed', async () => {
@@ -97,31 +97,31 @@ queues('does not claim an element that another take of the thread has claimed', 
   await within(DEADLINE_MS, 'the sequencer', stalled);
   await queue.push(1, 2, 3, 4);
   assert.equal(await within(DEADLINE_MS, 'the others', Promise.all(takes)), [0, 1, 2, 3, 4]);
-  const told = await toldSince(from, queue);
-  assert.is(told.filter((one) => 'shift' in (one as object)).length, 5);
+  const reported = await operationsSince(from, queue);
+  assert.is(reported.filter((one) => 'shift' in (one as object)).length, 5);
 });
 
 queues('an aborted take removes no element', async () => {
   const { queue, same } = await twoQueues();
-  const ending = new AbortController();
-  const waits = codeOf(() => queue.take({ signal: ending.signal }));
+  const controller = new AbortController();
+  const waits = codeOf(() => queue.take({ signal: controller.signal }));
   const patient = queue.take();
   await queue.push();
-  ending.abort();
+  controller.abort();
   assert.is(await within(DEADLINE_MS, 'the end', waits), 'ERR_ABORTED');
   await same.push(1, 2);
   assert.is(await within(DEADLINE_MS, 'the other', patient), 1);
-  assert.is(await codeOf(() => queue.take({ signal: ending.signal })), 'ERR_ABORTED');
+  assert.is(await codeOf(() => queue.take({ signal: controller.signal })), 'ERR_ABORTED');
   assert.equal([...same], [2]);
 });
 
 queues('a take can be aborted while it is queued behind another take', async () => {
   const { queue, same } = await twoQueues();
-  const ending = new AbortController();
+  const controller = new AbortController();
   const first = queue.take();
-  const second = codeOf(() => queue.take({ signal: ending.signal }));
+  const second = codeOf(() => queue.take({ signal: controller.signal }));
   const third = queue.take();
-  ending.abort();
+  controller.abort();
   assert.is(await within(DEADLINE_MS, 'the one that leaves', second), 'ERR_ABORTED');
   await same.push(1, 2);
   assert.equal(await within(DEADLINE_MS, 'the others', Promise.all([first, third])), [1, 2]);
@@ -154,17 +154,17 @@ queues(
     const given: number[] = [];
     const takes: Promise<string>[] = [];
     for (let i = 0; i < count; i++) {
-      const ending = new AbortController();
+      const controller = new AbortController();
       const taker = i % 2 === 0 ? queue : same;
       takes.push(
         codeOf(async () => {
-          given.push(await taker.take({ signal: ending.signal }));
+          given.push(await taker.take({ signal: controller.signal }));
         }),
       );
       const pushed = i % 3 === 0 ? same.push(i) : queue.push(i);
       // Abort after a varying number of microtasks.
       for (let turns = i % 25; turns > 0; turns--) await null;
-      ending.abort();
+      controller.abort();
       await pushed;
     }
     const ends = await within(DEADLINE_MS, 'the takes', Promise.all(takes));
@@ -319,29 +319,29 @@ queues('reports only effective pushes, shifts and clears in a feed', async () =>
   queue.clearSync();
   assert.is(queue.shiftSync(), undefined);
   queue.clearSync();
-  const told = await toldSince(from, queue);
-  assert.equal(told, [{ push: [1, 2] }, { shift: true }, { clear: true }]);
+  const reported = await operationsSince(from, queue);
+  assert.equal(reported, [{ push: [1, 2] }, { shift: true }, { clear: true }]);
   assert.equal(TangoQueue.describe([2]), { clear: true });
 });
 
 /** A worker thread that uses the queue, and the elements that it has reported. */
-class Seat {
-  readonly told: number[] = [];
+class QueueWorker {
+  readonly reported: number[] = [];
   readonly ready: Promise<unknown>;
   readonly exit: Promise<unknown>;
   readonly role: QueueRole;
   isKilled = false;
   readonly #worker: Worker;
 
-  constructor(workerData: QueueWorkerData, heard: (from: Seat) => void) {
+  constructor(workerData: QueueWorkerData, onReport: (from: QueueWorker) => void) {
     this.role = workerData.role;
     this.#worker = new Worker(WORKER, { workerData });
     this.ready = once(this.#worker, 'message');
     this.exit = once(this.#worker, 'exit');
     this.#worker.on('message', (element: number) => {
       if (element === READY) return;
-      this.told.push(element);
-      heard(this);
+      this.reported.push(element);
+      onReport(this);
     });
   }
 
@@ -359,18 +359,22 @@ inLongRun(queues)(
     const moved = await tango.map<number, number>('moved by workers');
     const COUNT = IS_LONG ? 150 : 30;
     const data = { handle: tango.handle, queue: queue.name, moved: moved.name };
-    let seats = 0;
-    const seat = (role: QueueRole, first: number, heard: (from: Seat) => void): Seat => {
-      const link = seats++ % 2 === 0 ? 'mailbox' : 'direct';
-      return new Seat({ ...data, link, role, first, end: first + COUNT }, heard);
+    let workerCount = 0;
+    const startWorker = (
+      role: QueueRole,
+      first: number,
+      onReport: (from: QueueWorker) => void,
+    ): QueueWorker => {
+      const link = workerCount++ % 2 === 0 ? 'mailbox' : 'direct';
+      return new QueueWorker({ ...data, link, role, first, end: first + COUNT }, onReport);
     };
-    const consumer = (role: QueueRole): Seat => seat(role, 0, () => {});
+    const consumer = (role: QueueRole): QueueWorker => startWorker(role, 0, () => {});
     const consumers = [consumer('taker'), consumer('taker'), consumer('mover')];
     await within(DEADLINE_MS, 'the consumers', Promise.all(consumers.map(({ ready }) => ready)));
     let acknowledgements = 0;
     const producers = [0, 1, 2, 3].map((i) =>
-      seat('producer', i * COUNT, (from) => {
-        if (from.told.length === [COUNT / 3, 0.6 * COUNT][i]) from.kill();
+      startWorker('producer', i * COUNT, (from) => {
+        if (from.reported.length === [COUNT / 3, 0.6 * COUNT][i]) from.kill();
         const victim = [undefined, (2 * COUNT) / 3, (4 * COUNT) / 3].indexOf(++acknowledgements);
         if (victim < 0) return;
         consumers[victim].kill();
@@ -389,17 +393,17 @@ inLongRun(queues)(
       'each is moved once',
     );
     const takers = consumers.filter(({ role }) => role === 'taker');
-    const given = [...takers.flatMap(({ told }) => told), ...moved.keys()];
+    const given = [...takers.flatMap(({ reported }) => reported), ...moved.keys()];
     assert.is(new Set(given).size, given.length, 'each is given once');
-    const acknowledged = producers.flatMap(({ told }) => told);
+    const acknowledged = producers.flatMap(({ reported }) => reported);
     const found = new Set(given);
     const lost = acknowledged.filter((element) => !found.has(element));
     assert.ok(lost.length <= 1, `only the killed taker may lose an element: ${lost}`);
     // A push that was in flight when its producer died may have reached the log.
     assert.ok(found.size - (acknowledged.length - lost.length) <= 2, 'one for each producer');
-    for (const { told } of consumers) {
+    for (const { reported } of consumers) {
       for (let i = 0; i < 4; i++) {
-        const ofOne = told.filter((element) => Math.floor(element / COUNT) === i);
+        const ofOne = reported.filter((element) => Math.floor(element / COUNT) === i);
         assert.equal(
           ofOne,
           ofOne.slice().sort((a, b) => a - b),

@@ -2,7 +2,7 @@
 
 import { abortedError, checkKeys, checkSignal } from '../../common/arguments.ts';
 import { checkStoredNumber } from '../../common/unknown-format.ts';
-import { inTurns } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { ANY_LENGTH, OperationTable } from '../../runtime/objects/base/operation-table.ts';
@@ -17,9 +17,15 @@ import {
   GROWTH_OF,
 } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
-import { frozenState, mapped, restoringState } from '../base/state-slices.ts';
-import { contentOf, type Kept, keep, ownCopyOf, shown } from '../base/stored-value.ts';
-import { WaitingLine } from '../base/wait-queue.ts';
+import { frozenState, mapLazily, stateRestorer } from '../base/state-slices.ts';
+import {
+  contentOf,
+  forReader,
+  mutableCopyOf,
+  type Stored,
+  toStored,
+} from '../base/stored-value.ts';
+import { WaitQueue } from '../base/wait-queue.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
 
 /** Operation codes, as stored in the log. */
@@ -38,12 +44,12 @@ const HEAD = 'head';
 const TAIL = 'tail';
 
 /** The result of a shift on an empty queue. A symbol is needed because undefined is a valid element. */
-const NOTHING = Symbol('nothing');
+const EMPTY = Symbol('nothing');
 
-type Shifted<T> = Kept<T> | typeof NOTHING;
+type Shifted<T> = Stored<T> | typeof EMPTY;
 
 /** The minimum number of shifted elements that makes compacting the array worthwhile. */
-const RELEASED_MIN = 64;
+const COMPACT_MIN = 64;
 
 /**
  * A first-in, first-out queue that all threads share. Open it with {@link Tango.queue}.
@@ -76,7 +82,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   readonly #binding: ObjectBinding;
   /** The elements from number #first on. The elements before #head have already been shifted. */
-  #elements: Kept<T | undefined>[] = [];
+  #elements: Stored<T | undefined>[] = [];
   /**
    * Elements are numbered in push order. #first is the number of #elements[0], and #head is the number of
    * the next element to shift.
@@ -84,11 +90,11 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   #first = 0;
   #head = 0;
   /** The number of the first speculatively pushed element, or Infinity outside speculation. */
-  #trialTail = Number.POSITIVE_INFINITY;
+  #speculativeFrom = Number.POSITIVE_INFINITY;
   /** Iterators may still read #elements below this index, so shift must not clear those slots. */
-  #iterated = 0;
+  #iteratorLimit = 0;
   /** Makes this thread's take() calls claim elements one at a time, in order. */
-  readonly #line = new WaitingLine();
+  readonly #takers = new WaitQueue();
   /** Elements below this number are already claimed by take() in this thread. */
   #claimed = 0;
 
@@ -104,7 +110,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    */
   peek(): T | undefined {
     this.#readHead();
-    return shown(this.#elements[this.#head - this.#first]);
+    return forReader(this.#elements[this.#head - this.#first]);
   }
 
   /** The number of elements in the queue. */
@@ -116,17 +122,17 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   /** Iterates over the elements as they are at this call, oldest first, without removing them. */
   values(): IterableIterator<T> {
     this.ready();
-    const elements = this.#elements as Kept<T>[];
+    const elements = this.#elements as Stored<T>[];
     const end = elements.length;
-    const lasting = Math.min(this.#tail, this.#trialTail) - this.#first;
+    const committed = Math.min(this.#tail, this.#speculativeFrom) - this.#first;
     // Copy the speculative elements, because a rollback removes them from the array.
-    const onTrial = elements.slice(lasting);
-    this.#iterated = lasting;
+    const speculative = elements.slice(committed);
+    this.#iteratorLimit = committed;
     let next = this.#head - this.#first;
     return new LazyIterator<T>(() => {
       if (next === end) return END;
       const index = next++;
-      return shown(index < lasting ? elements[index] : onTrial[index - lasting]);
+      return forReader(index < committed ? elements[index] : speculative[index - committed]);
     });
   }
 
@@ -176,7 +182,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   take(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<T> {
     // Throw synchronously, so that the error fails the transaction function.
     this.outsideBody('an element is waited for');
-    return inTurns(this.#taken(options));
+    return timeSliced(this.#waitAndTake(options));
   }
 
   /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
@@ -197,13 +203,13 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     OPERATIONS.check(operation);
     switch (operation[0]) {
       case PUSH:
-        for (let i = 1; i < operation.length; i++) this.#elements.push(keep(operation[i] as T));
+        for (let i = 1; i < operation.length; i++) this.#elements.push(toStored(operation[i] as T));
         return undefined;
       case SHIFT:
-        return this.#head === this.#tail ? NOTHING : this.#takeOut();
+        return this.#head === this.#tail ? EMPTY : this.#removeFirst();
       case CLEAR:
         this.#head = this.#tail;
-        this.#release();
+        this.#compact();
         return undefined;
     }
   }
@@ -226,16 +232,16 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** A checkpoint contains the number of the first element, followed by the elements. */
   protected freeze(): FrozenState {
-    return frozenState([this.#head], mapped(this.#held(), contentOf));
+    return frozenState([this.#head], mapLazily(this.#liveElements(), contentOf));
   }
 
   protected restoring(): Restoring {
-    const elements: Kept<T>[] = [];
-    const take = (element: T) => elements.push(keep(element));
-    return restoringState('queue', 1, take, (head: number) => {
+    const elements: Stored<T>[] = [];
+    const take = (element: T) => elements.push(toStored(element));
+    return stateRestorer('queue', 1, take, (head: number) => {
       checkStoredNumber('state', 'queue', head);
       this.#elements = elements;
-      this.#iterated = 0;
+      this.#iteratorLimit = 0;
       this.#first = this.#head = head;
     });
   }
@@ -244,12 +250,12 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   protected override tryOut(): Undo {
     const head = this.#head;
     const tail = this.#tail;
-    const trialTail = this.#trialTail;
-    this.#trialTail = Math.min(trialTail, tail);
+    const trialTail = this.#speculativeFrom;
+    this.#speculativeFrom = Math.min(trialTail, tail);
     return nestable(() => {
       this.#elements.length = tail - this.#first;
       this.#head = head;
-      this.#trialTail = trialTail;
+      this.#speculativeFrom = trialTail;
     });
   }
 
@@ -257,23 +263,23 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     return this.#first + this.#elements.length;
   }
 
-  #held(): Kept<T>[] {
-    return this.#elements.slice(this.#head - this.#first) as Kept<T>[];
+  #liveElements(): Stored<T>[] {
+    return this.#elements.slice(this.#head - this.#first) as Stored<T>[];
   }
 
   /** Records a read of the first element. Pushes affect that read only if no committed element is left. */
   #readHead(): void {
     this.ready(HEAD);
-    if (this.#head >= Math.min(this.#tail, this.#trialTail)) this.ready(TAIL);
+    if (this.#head >= Math.min(this.#tail, this.#speculativeFrom)) this.ready(TAIL);
   }
 
-  async #taken(options: { readonly signal?: AbortSignal | undefined }): Promise<T> {
+  async #waitAndTake(options: { readonly signal?: AbortSignal | undefined }): Promise<T> {
     checkKeys('take', options, ['signal']);
     const signal = checkSignal(options.signal);
-    for (let isBack = false; ; isBack = true) {
-      // #line does not notice a signal that was aborted while the previous claim was in flight.
+    for (let isRetry = false; ; isRetry = true) {
+      // #takers does not notice a signal that was aborted while the previous claim was in flight.
       if (signal?.aborted) throw abortedError(signal);
-      await this.#line.stand(signal, isBack);
+      await this.#takers.acquire(signal, isRetry);
       let claim: Promise<Shifted<T>>;
       try {
         // Wait for an element that no other call in this thread has claimed.
@@ -281,10 +287,10 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
         await this.until(() => this.query(isFree), signal);
         claim = this.#claim();
       } finally {
-        this.#line.leave();
+        this.#takers.release();
       }
       const shifted = await claim;
-      if (shifted !== NOTHING) return ownCopyOf(shifted as Kept<T>);
+      if (shifted !== EMPTY) return mutableCopyOf(shifted as Stored<T>);
     }
   }
 
@@ -301,28 +307,29 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     }
   }
 
-  #takeOut(): Kept<T> {
+  #removeFirst(): Stored<T> {
     const index = this.#head - this.#first;
-    const element = this.#elements[index] as Kept<T>;
+    const element = this.#elements[index] as Stored<T>;
     this.#head++;
-    const isNeeded = this.#trialTail !== Number.POSITIVE_INFINITY || index < this.#iterated;
+    const isNeeded =
+      this.#speculativeFrom !== Number.POSITIVE_INFINITY || index < this.#iteratorLimit;
     if (!isNeeded) this.#elements[index] = undefined;
-    this.#release();
+    this.#compact();
     return element;
   }
 
   /** Compacts the array once half of it has been shifted, which keeps push and shift amortized O(1). */
-  #release(): void {
-    if (this.#trialTail !== Number.POSITIVE_INFINITY) return;
+  #compact(): void {
+    if (this.#speculativeFrom !== Number.POSITIVE_INFINITY) return;
     const released = this.#head - this.#first;
-    if (this.#head < this.#tail && released < Math.max(RELEASED_MIN, this.#elements.length / 2))
+    if (this.#head < this.#tail && released < Math.max(COMPACT_MIN, this.#elements.length / 2))
       return;
-    this.#elements = this.#held();
-    this.#iterated = 0;
+    this.#elements = this.#liveElements();
+    this.#iteratorLimit = 0;
     this.#first = this.#head;
   }
 }
 
 function elementOf<T>(shifted: Shifted<T>): T | undefined {
-  return shifted === NOTHING ? undefined : ownCopyOf(shifted as Kept<T>);
+  return shifted === EMPTY ? undefined : mutableCopyOf(shifted as Stored<T>);
 }

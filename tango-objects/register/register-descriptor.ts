@@ -12,6 +12,6 @@ export const registerDescriptor = defineType<TangoRegister>({
       const value = register.get();
       if (value !== undefined) yield { value };
     },
-    fill: (register) => importOnce((value) => register.set(value)),
+    createImporter: (register) => importOnce((value) => register.set(value)),
   },
 });

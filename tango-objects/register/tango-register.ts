@@ -6,7 +6,7 @@ import { GROWTH_OF, overwriteGrowth } from '../../runtime/objects/base/state-gro
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import type { RegisterChange } from '../base/change-types.ts';
 import { isSame } from '../base/same-value.ts';
-import { contentOf, type Kept, keep, shown } from '../base/stored-value.ts';
+import { contentOf, forReader, type Stored, toStored } from '../base/stored-value.ts';
 
 /** The new value and, for compareAndSet(), the expected current value. */
 type Operation<T> = readonly [value: T] | readonly [value: T, expected: T | undefined];
@@ -28,14 +28,14 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
     return (operation as unknown[]).length === 1 ? { set: value } : { expected, set: value };
   }
 
-  #value: Kept<T | undefined>;
+  #value: Stored<T | undefined>;
 
   /**
    * Returns the value, or `undefined` if it has never been set. The value is frozen, or copied if it cannot
    * be frozen. Like every read, it is synchronous and linearizable.
    */
   get(): T | undefined {
-    return this.query(() => shown(this.#value));
+    return this.query(() => forReader(this.#value));
   }
 
   /**
@@ -80,7 +80,7 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   protected apply(operation: Operation<T>): boolean {
     checkOperation(operation);
     if (!this.hasEffect(operation)) return false;
-    this.#value = keep(operation[0]);
+    this.#value = toStored(operation[0]);
     return true;
   }
 
@@ -95,7 +95,7 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   }
 
   protected restore(state: unknown): void {
-    this.#value = keep(state as T | undefined);
+    this.#value = toStored(state as T | undefined);
   }
 
   /** Saving a reference is enough for the rollback, because the value is never modified in place. */

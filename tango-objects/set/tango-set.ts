@@ -13,11 +13,11 @@ import {
 } from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/trials.ts';
 import type { SetChange } from '../base/change-types.ts';
-import { frozenState, restoringState } from '../base/state-slices.ts';
-import { guarded } from '../base/stored-value.ts';
+import { frozenState, stateRestorer } from '../base/state-slices.ts';
+import { freezeOrCopy } from '../base/stored-value.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { closable, END, LazyIterator } from '../collections/lazy-iterator.ts';
-import { allOf, TIMELESS } from '../map/versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES, mapCursor } from '../map/versioned-entries.ts';
 
 /** Operation codes, as stored in the log. */
 const ADD = 0;
@@ -163,14 +163,14 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   protected freeze(): FrozenState {
     return frozenState(
       [],
-      allOf(this.#members.cursor(), ({ key }) => key),
+      mapCursor(this.#members.cursor(), ({ key }) => key),
     );
   }
 
   protected restoring(): Restoring {
     const members = new KeyedMap<T, undefined>();
     const take = (value: T): void => members.set(value, undefined);
-    return restoringState('set', 0, take, () => this.#members.become(members));
+    return stateRestorer('set', 0, take, () => this.#members.adopt(members));
   }
 
   protected override tryOut(): Undo {
@@ -180,6 +180,8 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   #iterator<E>(pick: (value: T) => E): IterableIterator<E> {
     this.ready();
     const cursor = this.#members.cursor();
-    return new LazyIterator<E>(() => (cursor.advance(TIMELESS) ? pick(guarded(cursor.key)) : END));
+    return new LazyIterator<E>(() =>
+      cursor.advance(BEFORE_ALL_DEADLINES) ? pick(freezeOrCopy(cursor.key)) : END,
+    );
   }
 }

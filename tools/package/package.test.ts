@@ -66,8 +66,10 @@ async function packedFiles(): Promise<string[]> {
       cpSync(join(root, path), join(copy, path), { recursive: true, filter });
     }
     writeFileSync(join(copy, 'package.json'), JSON.stringify(about));
-    const told = await run('npm', ['pack', '--dry-run', '--json'], copy);
-    const [{ files: listed }] = Object.values(JSON.parse(told)) as [{ files: { path: string }[] }];
+    const output = await run('npm', ['pack', '--dry-run', '--json'], copy);
+    const [{ files: listed }] = Object.values(JSON.parse(output)) as [
+      { files: { path: string }[] },
+    ];
     return listed.map(({ path }) => path);
   } finally {
     rmSync(copy, { recursive: true, force: true });
@@ -106,10 +108,10 @@ packed('contains every imported file, and no tests', () => {
     }
   }
   assert.equal(missing, []);
-  const apparatus = files.filter((path) =>
+  const testFiles = files.filter((path) =>
     /\.test\.|\.map$|\/(?:tools|examples|fixtures)\//.test(path),
   );
-  assert.equal(apparatus, []);
+  assert.equal(testFiles, []);
 });
 
 packed('does not make npm install the packages that it has adapters for', () => {

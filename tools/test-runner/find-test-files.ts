@@ -39,9 +39,9 @@ export function findTestFiles(folder: string, filter = ''): string[] {
     }
   };
   visit(folder);
-  const place = (path: string): number =>
+  const rank = (path: string): number =>
     LONGEST_FIRST.findIndex((kind) => kind.test(path.slice(folder.length)));
-  return found.sort().sort((a, b) => place(a) - place(b));
+  return found.sort().sort((a, b) => rank(a) - rank(b));
 }
 
 /** Groups up to `size` files per process. Adjacent files are grouped because they load the same modules. */

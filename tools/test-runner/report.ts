@@ -1,6 +1,6 @@
 /** The runner's output: one line per file, and the details of each failed file at the end. */
 import { relative } from 'node:path';
-import { withSourcePlaces } from './source-places.ts';
+import { withSourceLocations } from './source-places.ts';
 import type { TestFileReport } from './test-file.ts';
 
 /** How many of the slowest files are listed. */
@@ -8,7 +8,7 @@ const SLOWEST = 5;
 /** The slowest files are listed only if all files together took at least this many seconds. */
 const SHORT_S = 20;
 /** Matches the command that a randomized test prints to reproduce its failure. */
-const AGAIN = /\b(?:again with|repeat with|repeat): +(.+)/g;
+const RERUN_HINT = /\b(?:again with|repeat with|repeat): +(.+)/g;
 
 export function printFile({ file, passed, failed, seconds, cpuS, problems }: TestFileReport): void {
   const sum = `${passed} passed${failed > 0 ? `, ${failed} failed` : ''}`;
@@ -18,14 +18,14 @@ export function printFile({ file, passed, failed, seconds, cpuS, problems }: Tes
 }
 
 /** Prints the summary. Returns true if at least one test passed and none failed. */
-export function printSum(reports: readonly TestFileReport[]): boolean {
-  const red = reports.filter(({ problems }) => problems.length > 0);
-  for (const { file, output } of red) {
-    const shown = withSourcePlaces(output.trimEnd());
+export function printSummary(reports: readonly TestFileReport[]): boolean {
+  const failures = reports.filter(({ problems }) => problems.length > 0);
+  for (const { file, output } of failures) {
+    const shown = withSourceLocations(output.trimEnd());
     console.log(`\n--- output of ${nameOf(file)}\n${shown}\n--- end of ${nameOf(file)}`);
   }
   printSlowest(reports);
-  for (const report of red) printProblems(report);
+  for (const report of failures) printProblems(report);
   const skipped = sum(reports, (report) => report.skipped);
   if (skipped > 0) console.log(`${skipped} skipped: they belong to the long run, or need etcd`);
   const passed = sum(reports, (report) => report.passed);
@@ -49,7 +49,7 @@ function printProblems({ file, after, output, problems }: TestFileReport): void 
   console.log(`FAIL  ${nameOf(file)}`);
   for (const problem of problems) console.log(`      ${problem}`);
   const again = new Set(
-    [...output.matchAll(AGAIN)].map(([, found]) => found.replace('<this test>', nameOf(file))),
+    [...output.matchAll(RERUN_HINT)].map(([, found]) => found.replace('<this test>', nameOf(file))),
   );
   again.add(`${process.env.LONG === '1' ? 'LONG=1 ' : ''}node ${nameOf(file)}`);
   for (const command of again) console.log(`      again: ${command}`);

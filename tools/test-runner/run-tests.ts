@@ -20,9 +20,9 @@ import { parseArgs } from 'node:util';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
 import { isRepeat, isSlow } from './choose-files.ts';
 import { findTestFiles, groupFiles } from './find-test-files.ts';
-import { printFile, printSum } from './report.ts';
+import { printFile, printSummary } from './report.ts';
 import { runTestFiles, type TestFileReport } from './test-file.ts';
-import { placeStandIn } from './uvu-stand-in.ts';
+import { installStandIn } from './uvu-stand-in.ts';
 
 /** Concurrent files per core. A test spends about half its time waiting for threads, disks and servers. */
 const FILES_PER_CORE = 2;
@@ -44,7 +44,7 @@ interface Options {
 
 const dist = fileURLToPath(new URL('../..', import.meta.url));
 const options = parseOptions(process.argv.slice(2));
-placeStandIn(dist);
+installStandIn(dist);
 const found = findTestFiles(options.folder, options.filter);
 const files = found.filter((file) =>
   isSlow(file) ? options.hasSlow : options.hasRepeats || !isRepeat(file),
@@ -55,8 +55,8 @@ if (files.length < found.length) {
   );
 }
 if (files.length === 0) console.log(`no test file found in ${options.folder}`);
-const isGreen = printSum(await runAll(files, options));
-process.exitCode = isGreen ? 0 : 1;
+const hasPassed = printSummary(await runAll(files, options));
+process.exitCode = hasPassed ? 0 : 1;
 
 function parseOptions(args: string[]): Options {
   const { values, positionals } = parseArgs({
@@ -95,7 +95,7 @@ async function runAll(paths: readonly string[], options: Options): Promise<TestF
     Math.min(options.filesPerProcess, paths.length / options.concurrency),
   );
   const done: TestFileReport[] = [];
-  const lane = async (): Promise<void> => {
+  const runQueue = async (): Promise<void> => {
     for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
       const reports = await runTestFiles(group, options.deadlineS);
       if (reports.length < group.length) waiting.unshift(group.slice(reports.length));
@@ -103,6 +103,6 @@ async function runAll(paths: readonly string[], options: Options): Promise<TestF
       reports.forEach(printFile);
     }
   };
-  await Promise.all(Array.from({ length: options.concurrency }, lane));
+  await Promise.all(Array.from({ length: options.concurrency }, runQueue));
   return done;
 }

@@ -6,15 +6,15 @@ import { existsSync, readFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-const PLACE = /((?:file:\/\/)?\/[^\s()]+\.js):(\d+):(\d+)/g;
+const LOCATION = /((?:file:\/\/)?\/[^\s()]+\.js):(\d+):(\d+)/g;
 
-export function withSourcePlaces(text: string): string {
+export function withSourceLocations(text: string): string {
   const maps = new Map<string, SourceMap | undefined>();
-  return text.replace(PLACE, (place: string, file: string, line: string, column: string) => {
+  return text.replace(LOCATION, (location: string, file: string, line: string, column: string) => {
     const url = file.startsWith('file:') ? file : pathToFileURL(file).href;
     if (!maps.has(url)) maps.set(url, mapOf(url));
     const entry = maps.get(url)?.findEntry(Number(line) - 1, Number(column) - 1);
-    if (entry === undefined || !('originalSource' in entry)) return place;
+    if (entry === undefined || !('originalSource' in entry)) return location;
     const source = fileURLToPath(new URL(entry.originalSource, url));
     return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
   });

@@ -35,13 +35,13 @@ export type TestEvent =
   | { readonly type: 'LoadFailed'; readonly message: string }
   | { readonly type: 'Crashed'; readonly origin: string; readonly message: string }
   | { readonly type: 'Finished' }
-  /** The reply to ASKS_WHAT_IS_OPEN. */
+  /** The reply to LIST_RESOURCES_SIGNAL. */
   | { readonly type: 'Stuck'; readonly resources: readonly string[] }
   /** The last event of a file. `cpuS` includes the child processes that were waited for. */
   | { readonly type: 'Ended'; readonly seconds: number; readonly cpuS: number };
 
 /** The signal with which the runner asks a stalled test process to report its active resources. */
-export const ASKS_WHAT_IS_OPEN = 'SIGUSR2';
+export const LIST_RESOURCES_SIGNAL = 'SIGUSR2';
 
 /** The descriptor of the event pipe in the test process; 0 to 2 are the standard streams. */
 export const EVENT_FD = 3;

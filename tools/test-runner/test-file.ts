@@ -9,8 +9,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { Patience } from '../../shared-memory/testing/patience.ts';
-import { ASKS_WHAT_IS_OPEN, EVENT_FD, NEXT_FILE, parseEvents } from './test-events.ts';
+import { LoadAwareDeadline } from '../../shared-memory/testing/patience.ts';
+import { EVENT_FD, LIST_RESOURCES_SIGNAL, NEXT_FILE, parseEvents } from './test-events.ts';
 import { judge, type Verdict } from './verdict.ts';
 
 export interface TestFileReport extends Verdict {
@@ -54,9 +54,9 @@ export async function runTestFiles(
   });
   running.add(child);
   let isStuck = false;
-  const patience = new Patience(deadlineMs, () => {
+  const patience = new LoadAwareDeadline(deadlineMs, () => {
     isStuck = true;
-    child.kill(ASKS_WHAT_IS_OPEN);
+    child.kill(LIST_RESOURCES_SIGNAL);
     setTimeout(killGroup, Math.min(ANSWER_MS_MAX, deadlineMs), child).unref();
   });
   let isFinished = false;

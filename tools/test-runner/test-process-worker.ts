@@ -14,11 +14,11 @@ import { pathToFileURL } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
 import { beginFile, describe, observed } from './observed-uvu.ts';
-import { ASKS_WHAT_IS_OPEN, emitEvent, NEXT_FILE } from './test-events.ts';
+import { emitEvent, LIST_RESOURCES_SIGNAL, NEXT_FILE } from './test-events.ts';
 
 const files = process.argv.splice(2);
 /** The unit of CPU times in /proc, on every Linux architecture. */
-const TICKS_A_SECOND = 100;
+const TICKS_PER_SECOND = 100;
 const MAPPED_BYTES_MAX = 2 ** 30;
 
 // Delay optimization: most tests finish before it pays off, and it would cost a quarter of the short run.
@@ -33,7 +33,7 @@ Object.assign(globalThis, { UVU_DEFER: 1, observeUvu: observed });
 let used = { seconds: 0, cpuS: 0 };
 
 process.on('exit', endFile);
-process.on(ASKS_WHAT_IS_OPEN, () => {
+process.on(LIST_RESOURCES_SIGNAL, () => {
   emitEvent({ type: 'Stuck', resources: [...new Set(process.getActiveResourcesInfo())] });
   process.exit(1);
 });
@@ -109,7 +109,7 @@ function childrenSeconds(): number {
     const fields = readFileSync('/proc/self/stat', 'latin1')
       .replace(/^.*\) /s, '')
       .split(' ');
-    return (Number(fields[13]) + Number(fields[14])) / TICKS_A_SECOND;
+    return (Number(fields[13]) + Number(fields[14])) / TICKS_PER_SECOND;
   } catch {
     return 0;
   }

@@ -20,10 +20,10 @@ const FILES = {
 };
 
 /** @param dist The folder of the compiled files. */
-export function placeStandIn(dist: string): void {
+export function installStandIn(dist: string): void {
   const packages = join(dist, 'node_modules');
-  const place = join(packages, 'uvu');
-  if (existsSync(place)) return;
+  const target = join(packages, 'uvu');
+  if (existsSync(target)) return;
   // Resolve from the parent of `dist`, where only the real uvu is visible.
   const uvu = createRequire(join(dist, '..', 'package.json')).resolve('uvu');
   const draft = join(packages, `uvu-${process.pid}`);
@@ -31,10 +31,10 @@ export function placeStandIn(dist: string): void {
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(draft, name), text);
   symlinkSync(dirname(dirname(uvu)), join(draft, 'uvu'), 'junction');
   try {
-    renameSync(draft, place);
+    renameSync(draft, target);
   } catch (error) {
     // Another runner may have installed the stand-in first.
     rmSync(draft, { recursive: true });
-    if (!existsSync(place)) throw error;
+    if (!existsSync(target)) throw error;
   }
 }

@@ -2,12 +2,12 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
-  checkCircles,
+  checkCycles,
   checkDeadFiles,
   checkImportDirection,
   checkIndex,
-  checkRooms,
-  checkTestingApart,
+  checkLayers,
+  checkNoTestImports,
   checkTestPackages,
 } from './import-checks.ts';
 import { checkLinks } from './link-checks.ts';
@@ -16,12 +16,12 @@ import {
   checkAmbientEffects,
   checkAtomics,
   checkCitedRules,
-  checkMarks,
+  checkMarkers,
   checkReadmes,
   checkRealTime,
   checkSizes,
-  checkThreadEntries,
   checkWords,
+  checkWorkerEntries,
   FILE_LINES_MAX,
   FUNCTION_LINES_MAX,
   TEST_FILE_LINES_MAX,
@@ -32,7 +32,7 @@ function tree(files: Record<string, string>): SourceTree {
 }
 
 /** Returns the locations of the findings as `path:line`. */
-function places(findings: Iterable<Finding>): string[] {
+function locations(findings: Iterable<Finding>): string[] {
   return Array.from(findings, ({ path, line }) => `${path}:${line}`);
 }
 
@@ -86,7 +86,7 @@ checks('finds an import from a higher layer, also in tests', () => {
     'index.ts': "export * from './runtime/c.ts';",
     'tools/tidy/tidy.test.ts': "import '../../bench/f.ts';",
   };
-  assert.equal(places(checkImportDirection(tree(files))), [
+  assert.equal(locations(checkImportDirection(tree(files))), [
     'actors/b.test.ts:1',
     'runtime/c.ts:2',
     'runtime/d/e.ts:1',
@@ -96,7 +96,7 @@ checks('finds an import from a higher layer, also in tests', () => {
 
 checks('finds a source file outside the known folders, and an import of a missing file', () => {
   const files = { 'util/a.ts': '', 'other.ts': '', 'actors/b.ts': "import './c.ts';" };
-  assert.equal(places(checkImportDirection(tree(files))), [
+  assert.equal(locations(checkImportDirection(tree(files))), [
     'actors/b.ts:1',
     'other.ts:1',
     'util/a.ts:1',
@@ -110,7 +110,7 @@ checks('lets an example import only the public API', () => {
     'examples/b.ts': "import '../index.ts';\nimport '../runtime/a.ts';",
     'bench/c.ts': "import '../examples/b.ts';",
   };
-  assert.equal(places(checkImportDirection(tree(files))), ['bench/c.ts:1', 'examples/b.ts:2']);
+  assert.equal(locations(checkImportDirection(tree(files))), ['bench/c.ts:1', 'examples/b.ts:2']);
 });
 
 checks('lets an adapter import the library only through the public API', () => {
@@ -121,7 +121,7 @@ checks('lets an adapter import the library only through the public API', () => {
     'adapters/c.ts': '',
     'adapters/testing/d.ts': "import '../../runtime/a.ts';",
   };
-  assert.equal(places(checkImportDirection(tree(files))), ['adapters/b.ts:3', 'index.ts:1']);
+  assert.equal(locations(checkImportDirection(tree(files))), ['adapters/b.ts:3', 'index.ts:1']);
 });
 
 checks('finds test helpers in production code, and allows them in tests and bench/', () => {
@@ -135,7 +135,7 @@ checks('finds test helpers in production code, and allows them in tests and benc
     'bench/e.ts': "import '../actors/testing/a.ts';",
     'index.ts': "export * from './actors/testing/a.ts';",
   };
-  assert.equal(places(checkTestingApart(tree(files))), [
+  assert.equal(locations(checkNoTestImports(tree(files))), [
     'actors/c.ts:1',
     'actors/d.ts:1',
     'index.ts:1',
@@ -168,7 +168,7 @@ checks(
       'runtime/open.ts': "import './objects/views.ts';",
       'tango-objects/b.ts': all,
     };
-    assert.equal(places(checkRooms(tree(files))), [
+    assert.equal(locations(checkLayers(tree(files))), [
       'runtime/journal/b.ts:5',
       'runtime/log/b.ts:3',
       'runtime/log/b.ts:4',
@@ -189,19 +189,19 @@ checks('finds import cycles, including type-only cycles, and allows diamonds', (
     'actors/c.ts': "import './d.ts';",
     'actors/d.ts': "new Worker(new URL('./a.ts', import.meta.url));",
   };
-  assert.equal(checkCircles(tree(fork)), []);
+  assert.equal(checkCycles(tree(fork)), []);
   const files = { ...fork, 'actors/d.ts': "\nimport type { A } from './a.ts';" };
-  const [finding, ...others] = checkCircles(tree(files));
+  const [finding, ...others] = checkCycles(tree(files));
   assert.equal(others, []);
   assert.is(finding.what, 'an import cycle: actors/a.ts → actors/b.ts → actors/d.ts → actors/a.ts');
-  assert.equal(places([finding]), ['actors/d.ts:2']);
+  assert.equal(locations([finding]), ['actors/d.ts:2']);
 });
 
 checks('finds code in index.ts', () => {
   const good =
     "/** Face. */\nexport { a,\n  b } from './runtime/c.ts';\nexport type { D } from './d.ts';\n";
   assert.equal(checkIndex(tree({ 'index.ts': good })), []);
-  assert.equal(places(checkIndex(tree({ 'index.ts': `${good}export const e = 1;\n` }))), [
+  assert.equal(locations(checkIndex(tree({ 'index.ts': `${good}export const e = 1;\n` }))), [
     'index.ts:5',
   ]);
 });
@@ -209,7 +209,7 @@ checks('finds code in index.ts', () => {
 checks('finds a test package outside tests and bench/', () => {
   const text = "import { suite } from 'uvu';\nimport * as assert from 'uvu/assert';";
   const files = { 'actors/a.ts': text, 'actors/a.test.ts': text, 'bench/b.ts': text };
-  assert.equal(places(checkTestPackages(tree(files))), ['actors/a.ts:1', 'actors/a.ts:2']);
+  assert.equal(locations(checkTestPackages(tree(files))), ['actors/a.ts:1', 'actors/a.ts:2']);
 });
 
 checks('finds a dead file and one that only a dead file imports', () => {
@@ -224,7 +224,10 @@ checks('finds a dead file and one that only a dead file imports', () => {
     'actors/c.test.ts': "import './c.ts';",
     'actors/c.ts': '',
   };
-  assert.equal(places(checkDeadFiles(tree(files))), ['runtime/dead.ts:1', 'runtime/deader.ts:1']);
+  assert.equal(locations(checkDeadFiles(tree(files))), [
+    'runtime/dead.ts:1',
+    'runtime/deader.ts:1',
+  ]);
 });
 
 checks('finds Atomics in code outside shared-memory/, and not in comments or strings', () => {
@@ -233,7 +236,7 @@ checks('finds Atomics in code outside shared-memory/, and not in comments or str
     'actors/b.ts': "// Atomics.wait is elsewhere.\nlog('Atomics.load');\nx = Atomics.load(w, 0);",
     'bench/c.test.ts': 'Atomics.notify(w, 0);',
   };
-  assert.equal(places(checkAtomics(tree(files))), ['actors/b.ts:3', 'bench/c.test.ts:1']);
+  assert.equal(locations(checkAtomics(tree(files))), ['actors/b.ts:3', 'bench/c.test.ts:1']);
 });
 
 const AMBIENT = [
@@ -253,14 +256,14 @@ for (const line of AMBIENT) {
   checks(`finds the ambient effect in ${line}`, () => {
     for (const path of ['actors/a.ts', 'runtime/b/a.ts', 'tango-objects/a.ts']) {
       const found = checkAmbientEffects(tree({ [path]: `\n${line}` }), new Set());
-      assert.equal(places(found), [`${path}:2`]);
+      assert.equal(locations(found), [`${path}:2`]);
     }
   });
 }
 
 checks('allows a Date constructed from a given time', () => {
   const files = { 'actors/a.ts': 'new Date(5);\nnew Date(time);\nnew Date( );\nnew Date;' };
-  const found = places(checkAmbientEffects(tree(files), new Set()));
+  const found = locations(checkAmbientEffects(tree(files), new Set()));
   assert.equal(found, ['actors/a.ts:3', 'actors/a.ts:4']);
 });
 
@@ -275,7 +278,7 @@ checks(
       'bench/a.ts': all,
       'runtime/a.ts': 'this.#clock.setTimeout(f, 1); clock.now(); x.performanceNow();',
     };
-    assert.equal(places(checkAmbientEffects(tree(files), new Set(['actors/allowed.ts']))), []);
+    assert.equal(locations(checkAmbientEffects(tree(files), new Set(['actors/allowed.ts']))), []);
   },
 );
 
@@ -285,7 +288,7 @@ checks('finds clock and timers in shared-memory/ outside the allowed files', () 
     'shared-memory/idle.ts': 'performance.now();',
   };
   const found = checkAmbientEffects(tree(files), new Set(['shared-memory/idle.ts']));
-  assert.equal(places(found), ['shared-memory/a.ts:2']);
+  assert.equal(locations(found), ['shared-memory/a.ts:2']);
 });
 
 checks('finds timers and clocks that a test framework may have replaced', () => {
@@ -298,7 +301,7 @@ checks('finds timers and clocks that a test framework may have replaced', () => 
     'runtime/e.test.ts': 'setTimeout(f, 1);',
     'bench/f.ts': 'setTimeout(f, 1);',
   };
-  const found = places(checkRealTime(tree(files)));
+  const found = locations(checkRealTime(tree(files)));
   assert.equal([...new Set(found)].sort(), [
     'actors/a.ts:3',
     'runtime/b.ts:2',
@@ -317,7 +320,7 @@ checks('finds a file that is too long, with a higher limit for tests', () => {
     'actors/c.test.ts': lines(TEST_FILE_LINES_MAX),
     'actors/d.test.ts': lines(TEST_FILE_LINES_MAX + 1),
   };
-  assert.equal(places(checkSizes(tree(files))), [
+  assert.equal(locations(checkSizes(tree(files))), [
     `actors/b.ts:${FILE_LINES_MAX + 1}`,
     `actors/d.test.ts:${TEST_FILE_LINES_MAX + 1}`,
   ]);
@@ -325,7 +328,7 @@ checks('finds a file that is too long, with a higher limit for tests', () => {
 
 checks('finds a line that is too long', () => {
   const text = `${'a'.repeat(110)}\n${'b'.repeat(111)}\n`;
-  assert.equal(places(checkSizes(tree({ 'actors/a.ts': text }))), ['actors/a.ts:2']);
+  assert.equal(locations(checkSizes(tree({ 'actors/a.ts': text }))), ['actors/a.ts:2']);
 });
 
 const HEADS: Record<string, string> = {
@@ -343,10 +346,10 @@ for (const [name, head] of Object.entries(HEADS)) {
     const last = head.split('\n').length;
     const indent = head.startsWith(' ') ? '  ' : '';
     const body = (count: number): string => `${head}\n${'    b();\n'.repeat(count)}${indent}}\n`;
-    const good = places(checkSizes(tree({ 'actors/a.ts': body(FUNCTION_LINES_MAX - 2) })));
+    const good = locations(checkSizes(tree({ 'actors/a.ts': body(FUNCTION_LINES_MAX - 2) })));
     assert.equal(good, []);
     const bad = checkSizes(tree({ 'actors/a.ts': body(FUNCTION_LINES_MAX - 1) }));
-    assert.equal(places(bad), [`actors/a.ts:${last}`]);
+    assert.equal(locations(bad), [`actors/a.ts:${last}`]);
   });
 }
 
@@ -359,7 +362,7 @@ checks('does not mistake classes or control statements for functions', () => {
     'for (const d of e) {',
   ];
   for (const head of heads) {
-    assert.equal(places(checkSizes(tree({ 'actors/a.ts': `${head}\n${long}}\n` }))), [], head);
+    assert.equal(locations(checkSizes(tree({ 'actors/a.ts': `${head}\n${long}}\n` }))), [], head);
   }
 });
 
@@ -371,7 +374,7 @@ checks('finds top-level await in worker entry points', () => {
     'runtime/words-worker.ts': '/** Do not await here. */\nconst text = "await";\n',
     'tools/test-runner/a-worker.ts': 'await run();\n',
   };
-  assert.equal(places(checkThreadEntries(tree(files))), [
+  assert.equal(locations(checkWorkerEntries(tree(files))), [
     'runtime/one-worker.ts:1',
     'runtime/one-worker.ts:2',
   ]);
@@ -383,7 +386,7 @@ checks('finds markers of unfinished work, and skipped or exclusive tests', () =>
     'actors/a.test.ts': "test.only('b', f);\ntest.skip('c', f);",
     'tools/tidy/a.ts': '// TODO',
   };
-  assert.equal(places(checkMarks(tree(files))), [
+  assert.equal(locations(checkMarkers(tree(files))), [
     'actors/a.test.ts:1',
     'actors/a.test.ts:2',
     'actors/a.ts:1',
@@ -401,7 +404,7 @@ checks('finds vague words, and allows quoted mentions', () => {
   };
   const found = [...checkWords(tree(files), /\/old\//)];
   assert.equal(
-    places(found),
+    locations(found),
     [1, 2, 3, 4].map((line) => `actors/a.ts:${line}`).concat(['actors/b.md:2', 'actors/b.md:3']),
   );
   assert.match(formatFinding(found[4]), /actors\/b\.md:2: the vague word "Those who", use what/);
@@ -409,7 +412,7 @@ checks('finds vague words, and allows quoted mentions', () => {
 
 checks('finds a folder without a README', () => {
   const files = { 'actors/README.md': 'Actors.', 'actors/log.ts': '', 'runtime/a.ts': '' };
-  assert.equal(places(checkReadmes(tree(files))), ['runtime/README.md:1']);
+  assert.equal(locations(checkReadmes(tree(files))), ['runtime/README.md:1']);
 });
 
 checks('finds a citation of a rule that does not exist', () => {
@@ -418,7 +421,7 @@ checks('finds a citation of a rule that does not exist', () => {
     'actors/a.ts': '// See protocol.md#token, #read-at-tail.',
     'actors/b.ts': '\n// See protocol.md#token, #read.',
   };
-  assert.equal(places(checkCitedRules(tree(files))), ['actors/b.ts:2']);
+  assert.equal(locations(checkCitedRules(tree(files))), ['actors/b.ts:2']);
 });
 
 checks('finds links to a missing page or heading', () => {
@@ -426,7 +429,7 @@ checks('finds links to a missing page or heading', () => {
     'README.md': '[a](docs/a.md#one-thing) [b](docs/b.md) [c](https://example.org/c.md)\n[d](#d)',
     'docs/a.md': '# `One` thing!\n[up](../README.md)\n[two](#two)',
   };
-  assert.equal(places(checkLinks(tree(files))), ['README.md:1', 'README.md:2', 'docs/a.md:3']);
+  assert.equal(locations(checkLinks(tree(files))), ['README.md:1', 'README.md:2', 'docs/a.md:3']);
 });
 
 checks.run();

@@ -100,7 +100,7 @@ function isProduct(path: string): boolean {
 }
 
 /** Checks that production code imports no test helpers. */
-export function* checkTestingApart(tree: SourceTree): Iterable<Finding> {
+export function* checkNoTestImports(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree).filter(isProduct)) {
     for (const { specifier, line } of importsOf(textOf(tree, path))) {
       const target = resolve(path, specifier);
@@ -115,7 +115,7 @@ export function* checkTestingApart(tree: SourceTree): Iterable<Finding> {
  * The layers of runtime/ in dependency order. A file may import only from its own layer and from earlier
  * layers.
  */
-const ROOMS = [
+const LAYERS = [
   'runtime/log/',
   'runtime/recovery/',
   'runtime/objects/values/',
@@ -144,17 +144,17 @@ const OBJECTS = 'runtime/objects/';
 const OBJECTS_LOG = 'runtime/objects/records/log.ts';
 
 /** Checks the layer order of runtime/, and that the object layers reach the rest only through OBJECTS_LOG. */
-export function* checkRooms(tree: SourceTree): Iterable<Finding> {
+export function* checkLayers(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree).filter(isProduct)) {
     if (!path.startsWith('runtime/')) continue;
     for (const { specifier, line } of importsOf(textOf(tree, path))) {
       const target = resolve(path, specifier);
       if (!target?.startsWith('runtime/')) continue;
-      const what = `imports ${target} into ${roomOf(path)}`;
+      const what = `imports ${target} into ${layerOf(path)}`;
       const isFromObjects = path.startsWith(OBJECTS) && path !== OBJECTS_LOG;
       if (isFromObjects && !target.startsWith(OBJECTS)) {
         yield { path, line, what, instead: `use ${OBJECTS_LOG}` };
-      } else if (ROOMS.indexOf(roomOf(target)) > ROOMS.indexOf(roomOf(path))) {
+      } else if (LAYERS.indexOf(layerOf(target)) > LAYERS.indexOf(layerOf(path))) {
         yield {
           path,
           line,
@@ -166,14 +166,14 @@ export function* checkRooms(tree: SourceTree): Iterable<Finding> {
   }
 }
 
-function roomOf(path: string): (typeof ROOMS)[number] {
+function layerOf(path: string): (typeof LAYERS)[number] {
   // Pick the innermost matching layer.
-  const rooms = ROOMS.filter((room) => path.startsWith(room));
-  return rooms.reduce((inner, room) => (room.length > inner.length ? room : inner));
+  const layers = LAYERS.filter((layer) => path.startsWith(layer));
+  return layers.reduce((inner, layer) => (layer.length > inner.length ? layer : inner));
 }
 
 /** Finds import cycles, including type-only cycles. Files in a cycle are effectively one module. */
-export function checkCircles(tree: SourceTree): Finding[] {
+export function checkCycles(tree: SourceTree): Finding[] {
   const imports = new Map<string, { target: string; line: number }[]>();
   for (const path of codePaths(tree)) {
     const targets = importsOf(textOf(tree, path)).flatMap(({ specifier, line }) => {
@@ -185,21 +185,21 @@ export function checkCircles(tree: SourceTree): Finding[] {
     imports.set(path, targets);
   }
   const findings: Finding[] = [];
-  const left = new Set<string>();
-  const way: string[] = [];
+  const finished = new Set<string>();
+  const stack: string[] = [];
   const visit = (path: string): void => {
-    way.push(path);
+    stack.push(path);
     for (const { target, line } of imports.get(path) ?? []) {
-      const from = way.indexOf(target);
+      const from = stack.indexOf(target);
       if (from >= 0) {
-        const what = `an import cycle: ${[...way.slice(from), target].join(' → ')}`;
+        const what = `an import cycle: ${[...stack.slice(from), target].join(' → ')}`;
         findings.push({ path, line, what, instead: 'use a separate file for the shared parts' });
-      } else if (!left.has(target)) visit(target);
+      } else if (!finished.has(target)) visit(target);
     }
-    way.pop();
-    left.add(path);
+    stack.pop();
+    finished.add(path);
   };
-  for (const path of imports.keys()) if (!left.has(path)) visit(path);
+  for (const path of imports.keys()) if (!finished.has(path)) visit(path);
   return findings;
 }
 

@@ -128,7 +128,7 @@ export function blank(text: string, what: 'comments' | 'comments and strings'): 
     result += text.slice(copied, start);
     if (comment) result += toBlanks(found);
     else if (what === 'comments') result += found;
-    else result += found[0] + keepHoles(found.slice(1, -1)) + found[found.length - 1];
+    else result += found[0] + blankTemplate(found.slice(1, -1)) + found[found.length - 1];
     copied = start + found.length;
   }
   return result + text.slice(copied);
@@ -144,7 +144,7 @@ function startsRegExp(before: string): boolean {
  * Blanks a template literal except for its `${…}` expressions. One level of nesting is enough for these
  * sources.
  */
-function keepHoles(contents: string): string {
+function blankTemplate(contents: string): string {
   return contents
     .split(/(\$\{[^{}]*\})/)
     .map((part) => (part.startsWith('${') ? part : toBlanks(part)))

@@ -51,20 +51,20 @@ export function* checkAmbientEffects(
     if (!LIBRARY_FOLDERS.includes(folder)) continue;
     if (isTest(path) || isWorker(path) || allowed.has(path)) continue;
     const text = tree.get(path) ?? '';
-    const isLow = folder === 'shared-memory';
+    const isSharedMemory = folder === 'shared-memory';
     const rest = 'idle.ts, the only place where a thread sleeps';
     const given = 'passed to the constructor';
     const forbidden: [RegExp, string][] = [
-      [CLOCK, isLow ? rest : `the clock ${given}`],
-      [TIMER, isLow ? rest : `the timers ${given}`],
+      [CLOCK, isSharedMemory ? rest : `the clock ${given}`],
+      [TIMER, isSharedMemory ? rest : `the timers ${given}`],
     ];
-    if (!isLow) forbidden.push([RANDOM, `the random source ${given}`]);
+    if (!isSharedMemory) forbidden.push([RANDOM, `the random source ${given}`]);
     for (const [pattern, instead] of forbidden) {
       for (const { match, line } of matchesIn(text, pattern)) {
         yield { path, line, what: `ambient ${match[0]}`, instead: `use ${instead}` };
       }
     }
-    if (isLow) continue;
+    if (isSharedMemory) continue;
     for (const { specifier, line } of importsOf(text)) {
       if (!/^(?:node:)?fs(?:\/|$)/.test(specifier)) continue;
       const instead = 'use the storage passed to the constructor';
@@ -171,7 +171,7 @@ function indentOf(line: string): number {
 }
 
 /** Finds markers of unfinished work, and tests that are skipped or exclude other tests. */
-export function* checkMarks(tree: SourceTree): Iterable<Finding> {
+export function* checkMarkers(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     // The tidy checks and their tests have to spell out the markers.
     if (path.startsWith('tools/tidy/')) continue;
@@ -193,7 +193,7 @@ export function* checkMarks(tree: SourceTree): Iterable<Finding> {
  * Forbids top-level await in worker entry points. Terminating a thread just as such a module starts crashes
  * the whole process (V8 11.3 in Node 20: `Check failed: (location_) != nullptr` in ExecuteAsyncModule).
  */
-export function* checkThreadEntries(tree: SourceTree): Iterable<Finding> {
+export function* checkWorkerEntries(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     // These files start child processes, which are not terminated the way threads are.
     if (!/-worker\.ts$/.test(path) || path.startsWith('tools/test-runner/')) continue;

@@ -7,12 +7,12 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
-  checkCircles,
+  checkCycles,
   checkDeadFiles,
   checkImportDirection,
   checkIndex,
-  checkRooms,
-  checkTestingApart,
+  checkLayers,
+  checkNoTestImports,
   checkTestPackages,
 } from './import-checks.ts';
 import { checkLinks } from './link-checks.ts';
@@ -21,12 +21,12 @@ import {
   checkAmbientEffects,
   checkAtomics,
   checkCitedRules,
-  checkMarks,
+  checkMarkers,
   checkReadmes,
   checkRealTime,
   checkSizes,
-  checkThreadEntries,
   checkWords,
+  checkWorkerEntries,
 } from './text-checks.ts';
 
 /** The files that may use the real clock, timers, randomness and file system. Each needs a reason. */
@@ -133,11 +133,11 @@ tidy('found the source tree', () => {
 
 tidy('each folder imports only from lower layers', () => none(checkImportDirection(tree)));
 
-tidy('production code imports nothing from testing/', () => none(checkTestingApart(tree)));
+tidy('production code imports nothing from testing/', () => none(checkNoTestImports(tree)));
 
-tidy('the layers of the runtime import in one direction', () => none(checkRooms(tree)));
+tidy('the layers of the runtime import in one direction', () => none(checkLayers(tree)));
 
-tidy('there are no import cycles', () => none(checkCircles(tree)));
+tidy('there are no import cycles', () => none(checkCycles(tree)));
 
 tidy('index.ts contains only re-exports', () => none(checkIndex(tree)));
 
@@ -153,12 +153,12 @@ tidy('clock, timers, randomness and files are injected', () => {
 
 tidy('library timers keep working under fake timers', () => none(checkRealTime(tree)));
 
-tidy('worker entry points have no top-level await', () => none(checkThreadEntries(tree)));
+tidy('worker entry points have no top-level await', () => none(checkWorkerEntries(tree)));
 
 tidy('files, lines and functions are within their size limits', () => none(checkSizes(tree)));
 
 tidy('there are no markers of unfinished work, and no skipped or exclusive tests', () =>
-  none(checkMarks(tree)),
+  none(checkMarkers(tree)),
 );
 
 tidy('comments cite rules that exist', () => none(checkCitedRules(tree)));

@@ -4,12 +4,12 @@
  * same seed gives the same run. Comparisons read three numeric arrays and allocate nothing.
  */
 
-const CAPACITY_AT_FIRST = 64;
+const INITIAL_CAPACITY = 64;
 
 export class EventQueue<Event> {
-  #times = new Float64Array(CAPACITY_AT_FIRST);
-  #ties = new Uint32Array(CAPACITY_AT_FIRST);
-  #sequences = new Float64Array(CAPACITY_AT_FIRST);
+  #times = new Float64Array(INITIAL_CAPACITY);
+  #ties = new Uint32Array(INITIAL_CAPACITY);
+  #sequences = new Float64Array(INITIAL_CAPACITY);
   readonly #events: Event[] = [];
   #size = 0;
   #pushed = 0;

@@ -1,5 +1,5 @@
 /** The events of a simulation. All kinds share one object shape, so that the main loop stays fast. */
-import type { Life } from './life.ts';
+import type { SimulatedActor } from './life.ts';
 
 export const EventKind = {
   /** Starts the actor `life`. */
@@ -17,9 +17,9 @@ export const EventKind = {
 } as const;
 export type EventKind = (typeof EventKind)[keyof typeof EventKind];
 
-export class WorldEvent {
+export class SimulationEvent {
   readonly kind: EventKind;
-  readonly life: Life | undefined;
+  readonly life: SimulatedActor | undefined;
   readonly timer: number;
   readonly buffer: Int32Array | undefined;
   readonly action: (() => void) | undefined;
@@ -28,7 +28,7 @@ export class WorldEvent {
 
   constructor(
     kind: EventKind,
-    life: Life | undefined,
+    life: SimulatedActor | undefined,
     timer: number,
     buffer: Int32Array | undefined,
     action: (() => void) | undefined,
@@ -40,27 +40,27 @@ export class WorldEvent {
     this.action = action;
   }
 
-  static start(life: Life): WorldEvent {
-    return new WorldEvent(EventKind.START, life, 0, undefined, undefined);
+  static start(life: SimulatedActor): SimulationEvent {
+    return new SimulationEvent(EventKind.START, life, 0, undefined, undefined);
   }
 
-  static message(buffer: Int32Array): WorldEvent {
-    return new WorldEvent(EventKind.MESSAGE, undefined, 0, buffer, undefined);
+  static message(buffer: Int32Array): SimulationEvent {
+    return new SimulationEvent(EventKind.MESSAGE, undefined, 0, buffer, undefined);
   }
 
-  static timer(life: Life, timer: number): WorldEvent {
-    return new WorldEvent(EventKind.TIMER, life, timer, undefined, undefined);
+  static timer(life: SimulatedActor, timer: number): SimulationEvent {
+    return new SimulationEvent(EventKind.TIMER, life, timer, undefined, undefined);
   }
 
-  static act(life: Life, action: () => void): WorldEvent {
-    return new WorldEvent(EventKind.ACT, life, 0, undefined, action);
+  static act(life: SimulatedActor, action: () => void): SimulationEvent {
+    return new SimulationEvent(EventKind.ACT, life, 0, undefined, action);
   }
 
-  static wake(life: Life): WorldEvent {
-    return new WorldEvent(EventKind.WAKE, life, 0, undefined, undefined);
+  static wake(life: SimulatedActor): SimulationEvent {
+    return new SimulationEvent(EventKind.WAKE, life, 0, undefined, undefined);
   }
 
-  static callback(action: () => void): WorldEvent {
-    return new WorldEvent(EventKind.CALLBACK, undefined, 0, undefined, action);
+  static callback(action: () => void): SimulationEvent {
+    return new SimulationEvent(EventKind.CALLBACK, undefined, 0, undefined, action);
   }
 }

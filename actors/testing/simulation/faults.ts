@@ -36,23 +36,23 @@ export interface Faults {
   readonly detectionMs: number;
 }
 
-const DELAY_LEAST_MS = 0.01;
-const STALL_LEAST_MS = 1;
-const STALL_LONGEST_MS = 10_000;
+const DELAY_MIN_MS = 0.01;
+const STALL_MIN_MS = 1;
+const STALL_MAX_MS = 10_000;
 const DETECTION_MS = 1;
 /** Finding a bug of depth 3 requires two priority changes. */
 const PRIORITY_CHANGES = 2;
 
 /** No faults: constant delay, FIFO delivery, and no losses, stalls or kills. */
 export const NO_FAULTS: Faults = Object.freeze({
-  delayMinMs: DELAY_LEAST_MS,
-  delayMeanMs: DELAY_LEAST_MS,
+  delayMinMs: DELAY_MIN_MS,
+  delayMeanMs: DELAY_MIN_MS,
   reorder: false,
   lossRate: 0,
   duplicateRate: 0,
   stallRate: 0,
-  stallMinMs: STALL_LEAST_MS,
-  stallMaxMs: STALL_LONGEST_MS,
+  stallMinMs: STALL_MIN_MS,
+  stallMaxMs: STALL_MAX_MS,
   killRate: 0,
   killable: [],
   killsMax: 0,
@@ -73,8 +73,8 @@ export function drawFaults(random: Random, fixed: Partial<Faults> = {}): Faults 
     lossRate: drawRate(random.fork('loss'), 0.001, 0.3),
     duplicateRate: drawRate(random.fork('duplicates'), 0.002, 0.2),
     stallRate: drawRate(random.fork('stall'), 0.0005, 0.05),
-    stallMinMs: STALL_LEAST_MS,
-    stallMaxMs: STALL_LONGEST_MS,
+    stallMinMs: STALL_MIN_MS,
+    stallMaxMs: STALL_MAX_MS,
     killRate: drawRate(random.fork('kill'), 0.002, 0.2),
     killable: NO_FAULTS.killable,
     killsMax: fixed.killable === undefined ? 0 : 1,
@@ -104,7 +104,7 @@ export function drawKillEffect(faults: Faults, random: Random): number {
 
 function drawDelay(random: Random): Pick<Faults, 'delayMinMs' | 'delayMeanMs'> {
   const varies = random.chance(0.5);
-  const delayMinMs = random.logarithmic(DELAY_LEAST_MS, 1);
+  const delayMinMs = random.logarithmic(DELAY_MIN_MS, 1);
   const spread = random.logarithmic(0.05, 20);
   return { delayMinMs, delayMeanMs: delayMinMs + (varies ? spread : 0) };
 }

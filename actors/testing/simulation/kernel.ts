@@ -6,29 +6,35 @@ import { assert } from '../../../shared-memory/assert.ts';
 import type { Actor } from '../../actor.ts';
 import { type ActorId, Message } from '../../message.ts';
 import { decodeMessage } from '../../message-codec.ts';
-import { EventKind, WorldEvent } from './event.ts';
+import { EventKind, SimulationEvent } from './event.ts';
 import { EventQueue } from './event-queue.ts';
 import { drawFaults, drawKillEffect, type Faults, NO_FAULTS } from './faults.ts';
-import { KillSignal, Life, type Surroundings } from './life.ts';
+import { type ActorEnvironment, KillSignal, SimulatedActor } from './life.ts';
 import { Network } from './network.ts';
-import { Counts, SimulationError, STEPS_MAX, TRACE_LINES, type WorldOptions } from './options.ts';
+import {
+  Counts,
+  SimulationError,
+  type SimulationOptions,
+  STEPS_MAX,
+  TRACE_LINES,
+} from './options.ts';
 import { Priorities } from './priorities.ts';
 import { Random } from './random.ts';
 import { Stalls } from './stalls.ts';
-import { Happening, Trace } from './trace.ts';
+import { Trace, TraceEvent } from './trace.ts';
 
 /** The tie-breaker of deferred events. They run after other events of the same time, in their own order. */
-const LAGGARD_TIE = 0xffff_ffff;
+const DEFERRED_TIE = 0xffff_ffff;
 
-export class Kernel implements Surroundings {
+export class Kernel implements ActorEnvironment {
   readonly seed: number;
   readonly counts = new Counts();
   readonly trace: Trace;
-  readonly queue = new EventQueue<WorldEvent>();
-  readonly lives = new Map<ActorId, Life>();
+  readonly queue = new EventQueue<SimulationEvent>();
+  readonly actors = new Map<ActorId, SimulatedActor>();
   faults: Faults;
   /** The actor whose step is running. */
-  running: Life | undefined;
+  running: SimulatedActor | undefined;
   /** Called for each death, at the time when it is detected. */
   onKilled: (id: ActorId) => void = () => {};
   readonly #streams: Random;
@@ -42,9 +48,9 @@ export class Kernel implements Surroundings {
   readonly #received = new Message();
   #now = 0;
   #drawnKillsLeft: number;
-  #births = 0;
+  #actorsAdded = 0;
 
-  constructor({ seed, faults, traceLines, stepsMax }: WorldOptions) {
+  constructor({ seed, faults, traceLines, stepsMax }: SimulationOptions) {
     this.seed = seed;
     this.#streams = new Random(seed);
     this.#scheduler = this.#streams.fork('scheduler');
@@ -69,47 +75,52 @@ export class Kernel implements Surroundings {
     if (timeMs > this.#now) this.#now = timeMs;
   }
 
-  bear(id: ActorId, actor: Actor): void {
-    assert(!this.lives.has(id), 'the actor id is already in use');
-    this.#births += 1;
-    const life = new Life(id, actor, this, this.#streams.fork(`actor ${this.#births}`));
-    this.lives.set(id, life);
-    life.lagMs = this.#priorities.lagAtBirth();
+  add(id: ActorId, actor: Actor): void {
+    assert(!this.actors.has(id), 'the actor id is already in use');
+    this.#actorsAdded += 1;
+    const life = new SimulatedActor(
+      id,
+      actor,
+      this,
+      this.#streams.fork(`actor ${this.#actorsAdded}`),
+    );
+    this.actors.set(id, life);
+    life.lagMs = this.#priorities.initialLag();
     this.trace.nameActor(id, actor.role);
     if (this.faults.killRate > 0 && this.faults.killable.includes(id)) {
       life.mayDieBeforeEffect(drawKillEffect(this.faults, this.#kills));
     }
-    this.push(0, WorldEvent.start(life));
+    this.push(0, SimulationEvent.start(life));
   }
 
   /** Queues an event for `delayMs` from now. Simultaneous events run in random order. */
-  push(delayMs: number, event: WorldEvent): void {
+  push(delayMs: number, event: SimulationEvent): void {
     assert(delayMs >= 0, 'a delay must not be negative');
     this.queue.push(this.#now + delayMs, this.#tie(), event);
   }
 
-  send(life: Life, message: Message): void {
+  send(life: SimulatedActor, message: Message): void {
     message.from = life.self;
     this.counts.sent += 1;
     const network = this.#network;
     const buffer = network.send(message, this.#now, this.#tie(), this.faults);
     if (buffer === undefined) {
       this.counts.lost += 1;
-      this.trace.message(this.#now, Happening.LOST, message);
+      this.trace.message(this.#now, TraceEvent.LOST, message);
       return;
     }
     if (network.overtakes) this.counts.overtaken += 1;
-    this.trace.message(this.#now, Happening.SENT, message);
-    this.queue.push(network.arrival, network.tie, WorldEvent.message(buffer));
-    const again = network.sendAgain(message, this.#now, this.faults);
+    this.trace.message(this.#now, TraceEvent.SENT, message);
+    this.queue.push(network.arrival, network.tie, SimulationEvent.message(buffer));
+    const again = network.duplicate(message, this.#now, this.faults);
     if (again === undefined) return;
     this.counts.duplicated += 1;
-    this.trace.message(this.#now, Happening.REPEATED, message);
-    this.queue.push(network.arrival, network.tie, WorldEvent.message(again));
+    this.trace.message(this.#now, TraceEvent.REPEATED, message);
+    this.queue.push(network.arrival, network.tie, SimulationEvent.message(again));
   }
 
-  after(life: Life, delayMs: number, timer: number): void {
-    this.push(delayMs, WorldEvent.timer(life, timer));
+  after(life: SimulatedActor, delayMs: number, timer: number): void {
+    this.push(delayMs, SimulationEvent.timer(life, timer));
   }
 
   takeDrawnKill(): boolean {
@@ -153,7 +164,7 @@ export class Kernel implements Surroundings {
   }
 
   /** Runs one step of a live actor. An exception from the actor fails the run. */
-  perform(life: Life, event: WorldEvent): void {
+  perform(life: SimulatedActor, event: SimulationEvent): void {
     let passed = false;
     this.running = life;
     life.running = true;
@@ -180,25 +191,25 @@ export class Kernel implements Surroundings {
   }
 
   /** Runs the actor's START step if it has not run yet. The actor may be dead afterwards. */
-  start(life: Life): void {
-    if (life.started || life.buried) return;
+  start(life: SimulatedActor): void {
+    if (life.started || life.isDead) return;
     life.started = true;
-    this.trace.actor(this.#now, Happening.STARTED, life.self);
-    this.perform(life, WorldEvent.start(life));
+    this.trace.actor(this.#now, TraceEvent.STARTED, life.self);
+    this.perform(life, SimulationEvent.start(life));
   }
 
   /** Kills an actor now or, if its own step is running, before its next effect. */
-  end(life: Life): void {
+  end(life: SimulatedActor): void {
     if (life.dying) return;
     life.dying = true;
-    if (!life.running) this.#bury(life);
+    if (!life.running) this.#remove(life);
   }
 
-  stall(life: Life, durationMs: number): void {
+  stall(life: SimulatedActor, durationMs: number): void {
     this.#stalls.begin(life, durationMs, this.#now);
   }
 
-  resume(life: Life): void {
+  resume(life: SimulatedActor): void {
     this.#stalls.end(life, this.#now);
   }
 
@@ -211,7 +222,7 @@ export class Kernel implements Surroundings {
     this.faults = { ...NO_FAULTS, delayMinMs, delayMeanMs: delayMinMs, detectionMs };
     this.#drawnKillsLeft = 0;
     this.#priorities.stop();
-    for (const life of this.lives.values()) {
+    for (const life of this.actors.values()) {
       life.lagMs = 0;
       this.#stalls.end(life, this.#now);
     }
@@ -225,25 +236,25 @@ export class Kernel implements Surroundings {
     return this.#scheduler.word() >>> 0 || 1;
   }
 
-  #arrive(event: WorldEvent, buffer: Int32Array): void {
+  #arrive(event: SimulationEvent, buffer: Int32Array): void {
     const message = this.#received;
     decodeMessage(message, buffer, 0);
-    const life = this.lives.get(message.to);
-    if (life !== undefined && this.#waits(life, event)) return;
-    this.#network.giveBack(buffer);
+    const life = this.actors.get(message.to);
+    if (life !== undefined && this.#postpone(life, event)) return;
+    this.#network.release(buffer);
     if (life !== undefined) this.start(life);
-    if (life === undefined || life.buried) {
+    if (life === undefined || life.isDead) {
       this.counts.vanished += 1;
-      this.trace.message(this.#now, Happening.VANISHED, message);
+      this.trace.message(this.#now, TraceEvent.VANISHED, message);
       return;
     }
     this.counts.delivered += 1;
-    this.trace.message(this.#now, Happening.DELIVERED, message);
+    this.trace.message(this.#now, TraceEvent.DELIVERED, message);
     this.perform(life, event);
   }
 
-  #dispatch(event: WorldEvent, life: Life): void {
-    if (life.buried) return;
+  #dispatch(event: SimulationEvent, life: SimulatedActor): void {
+    if (life.isDead) return;
     const now = this.#now;
     if (event.kind === EventKind.START) this.start(life);
     else if (event.kind !== EventKind.WAKE) this.#due(event, life);
@@ -251,56 +262,56 @@ export class Kernel implements Surroundings {
   }
 
   /** Handles a TIMER or ACT event. */
-  #due(event: WorldEvent, life: Life): void {
-    if (this.#waits(life, event)) return;
+  #due(event: SimulationEvent, life: SimulatedActor): void {
+    if (this.#postpone(life, event)) return;
     this.start(life);
-    if (life.buried) return;
+    if (life.isDead) return;
     const isTimer = event.kind === EventKind.TIMER;
     if (isTimer) this.counts.timers += 1;
-    const happening = isTimer ? Happening.TIMER : Happening.ACTED;
+    const happening = isTimer ? TraceEvent.TIMER : TraceEvent.ACTED;
     this.trace.actor(this.#now, happening, life.self, event.timer);
     this.perform(life, event);
   }
 
   /** Returns true if the event was postponed, because its actor has a low priority or is stalled. */
-  #waits(life: Life, event: WorldEvent): boolean {
+  #postpone(life: SimulatedActor, event: SimulationEvent): boolean {
     const now = this.#now;
     const isFirst = event.deferred || !this.#priorities.defers(life, now);
     event.deferred = true;
-    if (isFirst) return this.#stalls.putsAside(life, event, now, this.faults);
-    this.queue.push(life.deferredTo, LAGGARD_TIE, event);
+    if (isFirst) return this.#stalls.queueIfStalled(life, event, now, this.faults);
+    this.queue.push(life.deferredTo, DEFERRED_TIE, event);
     return true;
   }
 
-  #enter(life: Life, event: WorldEvent): void {
+  #enter(life: SimulatedActor, event: SimulationEvent): void {
     if (event.kind === EventKind.MESSAGE) life.actor.receive(this.#received, life);
     else if (event.kind === EventKind.TIMER) life.actor.onTimer?.(event.timer, life);
     else if (event.kind === EventKind.START) life.actor.start?.(life);
     else event.action?.();
   }
 
-  #endWithin(life: Life, passed: boolean): void {
+  #endWithin(life: SimulatedActor, passed: boolean): void {
     if (life.signalled) this.counts.killsInStep += 1;
     if (life.signalled && !passed) {
       this.counts.swallowed += 1;
-      this.trace.actor(this.#now, Happening.SWALLOWED, life.self);
+      this.trace.actor(this.#now, TraceEvent.SWALLOWED, life.self);
     }
-    this.#bury(life);
+    this.#remove(life);
   }
 
   /** Removes a dead actor. Its pending messages go to any successor with its id; other events are dropped. */
-  #bury(life: Life): void {
+  #remove(life: SimulatedActor): void {
     const id = life.self;
-    life.buried = true;
-    this.lives.delete(id);
+    life.isDead = true;
+    this.actors.delete(id);
     this.#stalls.end(life, this.#now);
-    this.trace.actor(this.#now, life.leaving ? Happening.REMOVED : Happening.KILLED, id);
+    this.trace.actor(this.#now, life.leaving ? TraceEvent.REMOVED : TraceEvent.KILLED, id);
     if (life.leaving) return;
     this.counts.kills += 1;
-    const tell = () => {
-      this.trace.actor(this.#now, Happening.TOLD, id);
+    const notify = () => {
+      this.trace.actor(this.#now, TraceEvent.TOLD, id);
       this.onKilled(id);
     };
-    this.push(this.faults.detectionMs, WorldEvent.callback(tell));
+    this.push(this.faults.detectionMs, SimulationEvent.callback(notify));
   }
 }

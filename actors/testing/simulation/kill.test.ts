@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import type { Actor, ActorContext } from '../../actor.ts';
 import { Message } from '../../message.ts';
 import { NO_FAULTS } from './faults.ts';
-import { World } from './world.ts';
+import { Simulation } from './world.ts';
 
 const kill = suite('kill');
 
@@ -16,12 +16,12 @@ const EFFECTS_OF_ROUND = 4;
 /** Each round writes a word, sends, writes another word, and sets a timer for the next round. */
 class Writer implements Actor {
   readonly role = 'writer';
-  readonly #world: World;
+  readonly #world: Simulation;
   readonly #memory: string[];
   readonly #message = new Message();
   received = 0;
 
-  constructor(world: World, memory: string[]) {
+  constructor(world: Simulation, memory: string[]) {
     this.#world = world;
     this.#memory = memory;
   }
@@ -70,8 +70,8 @@ function expected(n: number): { memory: string[]; values: number[] } {
   return { memory, values };
 }
 
-function worldOfWriter(): { world: World; memory: string[]; writer: Writer; reader: Reader } {
-  const world = new World({ seed: 1, faults: NO_FAULTS });
+function worldOfWriter(): { world: Simulation; memory: string[]; writer: Writer; reader: Reader } {
+  const world = new Simulation({ seed: 1, faults: NO_FAULTS });
   const memory: string[] = [];
   const writer = new Writer(world, memory);
   const reader = new Reader();
@@ -110,7 +110,7 @@ kill('drops messages and timers of a dead actor, but delivers the messages that 
 });
 
 kill('listeners are notified after the detection delay, and only of kills', () => {
-  const world = new World({ seed: 1, faults: { ...NO_FAULTS, detectionMs: 250 } });
+  const world = new Simulation({ seed: 1, faults: { ...NO_FAULTS, detectionMs: 250 } });
   const told: [number, number][] = [];
   world.onKilled((id) => told.push([id, world.now()]));
   for (const id of [1, 2, 3]) world.add(id, new Reader());
@@ -127,7 +127,7 @@ kill('listeners are notified after the detection delay, and only of kills', () =
 });
 
 kill('an actor that catches the signal still dies, and the catch is counted', () => {
-  const world = new World({ seed: 1, faults: NO_FAULTS });
+  const world = new Simulation({ seed: 1, faults: NO_FAULTS });
   const reader = new Reader();
   const message = new Message();
   message.to = READER;
@@ -152,7 +152,7 @@ kill('an actor that catches the signal still dies, and the catch is counted', ()
 });
 
 kill('an error that a dying actor throws instead of the signal is no failure of the run', () => {
-  const world = new World({ seed: 1, faults: NO_FAULTS });
+  const world = new Simulation({ seed: 1, faults: NO_FAULTS });
   world.add(WRITER, new Reader());
   world.killAtEffect(WRITER, 1);
   world.act(WRITER, () => {
@@ -200,7 +200,7 @@ kill('random kills hit killable actors only, and no more than the maximum', () =
   const effects = new Set<number>();
   for (let seed = 0; seed < 300; seed++) {
     const faults = { ...NO_FAULTS, killRate: 0.2, killable: [WRITER], killsMax: 1 };
-    const world = new World({ seed, faults });
+    const world = new Simulation({ seed, faults });
     const memory: string[] = [];
     world.add(WRITER, new Writer(world, memory));
     world.add(READER, new Reader());
@@ -216,7 +216,7 @@ kill('random kills hit killable actors only, and no more than the maximum', () =
 kill('no random kill happens after stopFaults', () => {
   for (let seed = 0; seed < 50; seed++) {
     const faults = { ...NO_FAULTS, killRate: 0.5, killable: [WRITER], killsMax: 1 };
-    const world = new World({ seed, faults });
+    const world = new Simulation({ seed, faults });
     world.add(WRITER, new Writer(world, []));
     world.stopFaults();
     world.run();

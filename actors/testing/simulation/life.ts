@@ -13,19 +13,19 @@ import type { Random } from './random.ts';
 /** Thrown to unwind the stack of a killed actor. Only the kernel may catch it. */
 export class KillSignal extends Error {
   override readonly name = 'KillSignal';
-  readonly life: Life;
+  readonly life: SimulatedActor;
 
-  constructor(life: Life) {
+  constructor(life: SimulatedActor) {
     super(`actor ${life.self} is killed here; code that catches this must rethrow it`);
     this.life = life;
   }
 }
 
 /** The part of the kernel that a Life uses. */
-export interface Surroundings {
+export interface ActorEnvironment {
   now(): number;
-  send(life: Life, message: Message): void;
-  after(life: Life, delayMs: number, timer: number): void;
+  send(life: SimulatedActor, message: Message): void;
+  after(life: SimulatedActor, delayMs: number, timer: number): void;
   /** Consumes one of the remaining random kills. Returns false if none is left. */
   takeDrawnKill(): boolean;
 }
@@ -33,7 +33,7 @@ export interface Surroundings {
 /** Effects are numbered from 1. */
 const NEVER = 0;
 
-export class Life implements ActorContext {
+export class SimulatedActor implements ActorContext {
   readonly self: ActorId;
   readonly actor: Actor;
   /** The number of effects so far. */
@@ -41,12 +41,12 @@ export class Life implements ActorContext {
   started = false;
   /** True while one of the actor's steps is running. */
   running = false;
-  /** True once the actor may perform no more effects. Set during a step, or together with `buried`. */
+  /** True once the actor may perform no more effects. Set during a step, or together with `isDead`. */
   dying = false;
   /** True if World.remove() removed the actor, so no listener is notified. */
   leaving = false;
   /** True once the actor's last step has finished. */
-  buried = false;
+  isDead = false;
   /** The virtual time in milliseconds until which the actor is stalled. */
   stalledUntil = 0;
   /** The milliseconds by which the actor's events are delayed because of its priority. */
@@ -55,20 +55,20 @@ export class Life implements ActorContext {
   deferredTo = -1;
   /** True if a KillSignal was thrown. */
   signalled = false;
-  readonly #surroundings: Surroundings;
+  readonly #environment: ActorEnvironment;
   readonly #random: Random;
   #killEffect = NEVER;
   #drawnKillEffect = NEVER;
 
-  constructor(self: ActorId, actor: Actor, surroundings: Surroundings, random: Random) {
+  constructor(self: ActorId, actor: Actor, environment: ActorEnvironment, random: Random) {
     this.self = self;
     this.actor = actor;
-    this.#surroundings = surroundings;
+    this.#environment = environment;
     this.#random = random;
   }
 
   now(): number {
-    return this.#surroundings.now();
+    return this.#environment.now();
   }
 
   random(): number {
@@ -78,13 +78,13 @@ export class Life implements ActorContext {
   send(message: Message): void {
     assert(this.running || this.dying, 'an actor must send within one of its steps');
     this.effect();
-    this.#surroundings.send(this, message);
+    this.#environment.send(this, message);
   }
 
   after(delayMs: number, timer: number): void {
     assert(this.running || this.dying, 'an actor must set a timer within one of its steps');
     this.effect();
-    this.#surroundings.after(this, delayMs, timer);
+    this.#environment.after(this, delayMs, timer);
   }
 
   /** Must be called BEFORE each effect. Throws KillSignal if the actor dies here. */
@@ -92,7 +92,7 @@ export class Life implements ActorContext {
     if (!this.dying) {
       this.effects += 1;
       if (this.effects === this.#killEffect) this.dying = true;
-      else if (this.effects === this.#drawnKillEffect && this.#surroundings.takeDrawnKill()) {
+      else if (this.effects === this.#drawnKillEffect && this.#environment.takeDrawnKill()) {
         this.dying = true;
       }
     }

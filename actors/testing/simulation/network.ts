@@ -8,8 +8,8 @@ import { encodeMessage, MESSAGE_WORDS_MAX, messageWords } from '../../message-co
 import { drawMessageDelay, type Faults } from './faults.ts';
 import type { Random } from './random.ts';
 
-const AGAIN_LEAST_MS = 0.1;
-const AGAIN_LONGEST_MS = 100;
+const DUPLICATE_DELAY_MIN_MS = 0.1;
+const DUPLICATE_DELAY_MAX_MS = 100;
 const BUFFER_WORDS_MIN = 16;
 const SIZE_CLASSES = Math.log2(ceilPowerOfTwo(MESSAGE_WORDS_MAX)) + 1;
 
@@ -22,7 +22,7 @@ class BufferPool {
     return this.#free[sizeClass(size)].pop() ?? new Int32Array(size);
   }
 
-  giveBack(buffer: Int32Array): void {
+  release(buffer: Int32Array): void {
     this.#free[sizeClass(buffer.length)].push(buffer);
   }
 }
@@ -66,20 +66,22 @@ export class Network {
    * Decides whether to duplicate the message that send() has just accepted. If so, returns another copy and
    * sets `arrival` and `tie` for it. The duplicate may arrive before or after any other message.
    */
-  sendAgain(message: Message, now: number, faults: Faults): Int32Array | undefined {
+  duplicate(message: Message, now: number, faults: Faults): Int32Array | undefined {
     const random = this.#duplicates;
     if (!random.chance(faults.duplicateRate)) return undefined;
     const delay = drawMessageDelay(faults, random);
     // Delay half of the duplicates further, like requests that are retried after a timeout.
-    const later = random.chance(0.5) ? random.logarithmic(AGAIN_LEAST_MS, AGAIN_LONGEST_MS) : 0;
+    const later = random.chance(0.5)
+      ? random.logarithmic(DUPLICATE_DELAY_MIN_MS, DUPLICATE_DELAY_MAX_MS)
+      : 0;
     this.arrival = now + delay + later;
     this.tie = random.word() >>> 0 || 1;
     return this.#copy(message);
   }
 
   /** Recycles the buffer of a message that was decoded or dropped. */
-  giveBack(buffer: Int32Array): void {
-    this.#pool.giveBack(buffer);
+  release(buffer: Int32Array): void {
+    this.#pool.release(buffer);
   }
 
   #copy(message: Message): Int32Array {

@@ -1,7 +1,7 @@
 /** The options and the results of a simulation. */
 import type { Faults } from './faults.ts';
 
-export interface WorldOptions {
+export interface SimulationOptions {
   /** A non-negative safe integer. */
   readonly seed: number;
   /** Overrides for the faults that the seed would select. Pass NO_FAULTS to disable all faults. */

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import type { Actor, ActorContext } from '../../actor.ts';
 import { type ActorId, Message } from '../../message.ts';
 import { type Faults, NO_FAULTS } from './faults.ts';
-import { World } from './world.ts';
+import { Simulation } from './world.ts';
 
 const priorities = suite('priorities');
 
@@ -35,14 +35,14 @@ class Ticker implements Actor {
 }
 
 interface Run {
-  readonly world: World;
+  readonly world: Simulation;
   readonly steps: [ActorId, number][];
   /** Steps of each actor, in the order of ACTORS. */
   readonly counts: () => number[];
 }
 
 function tick(seed: number, faults: Partial<Faults>): Run {
-  const world = new World({ seed, faults: { ...NO_FAULTS, ...faults } });
+  const world = new Simulation({ seed, faults: { ...NO_FAULTS, ...faults } });
   const steps: [ActorId, number][] = [];
   for (const id of ACTORS) world.add(id, new Ticker(steps));
   world.run({ untilMs: 100 });
@@ -90,7 +90,7 @@ function longestGap(steps: readonly [ActorId, number][], id: ActorId): number {
 
 priorities('deferred events stay in order, even after priorities become equal again', () => {
   for (let seed = 0; seed < 50; seed++) {
-    const world = new World({ seed, faults: { ...NO_FAULTS, lagMs: 20, priorityChanges: 2 } });
+    const world = new Simulation({ seed, faults: { ...NO_FAULTS, lagMs: 20, priorityChanges: 2 } });
     const receiver = new Ticker([]);
     world.add(1, new Ticker([]));
     world.add(2, receiver);

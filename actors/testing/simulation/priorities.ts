@@ -6,16 +6,16 @@
  * A priority is modelled as a bounded lag in virtual time, so no actor starves.
  */
 import type { Faults } from './faults.ts';
-import type { Life } from './life.ts';
+import type { SimulatedActor } from './life.ts';
 import type { Counts } from './options.ts';
 import type { Random } from './random.ts';
 
 /** Priority changes happen within this many steps, which is roughly the length of a run. */
 const STEPS_OF_RUN = 600;
-const LAG_LEAST_MS = 0.01;
+const LAG_MIN_MS = 0.01;
 /** Bounds for how long an actor pauses when it drops to the lowest priority. */
-const FALL_LEAST_MS = 1;
-const FALL_LONGEST_MS = 300;
+const DEMOTION_MIN_MS = 1;
+const DEMOTION_MAX_MS = 300;
 
 export class Priorities {
   readonly #counts: Counts;
@@ -34,19 +34,19 @@ export class Priorities {
   }
 
   /** Draws the lag of a new actor. Half of the actors have none. */
-  lagAtBirth(): number {
+  initialLag(): number {
     const lagMs = this.#lagMs;
     if (lagMs === 0 || this.#random.chance(0.5)) return 0;
-    return this.#random.logarithmic(LAG_LEAST_MS, Math.max(LAG_LEAST_MS, lagMs));
+    return this.#random.logarithmic(LAG_MIN_MS, Math.max(LAG_MIN_MS, lagMs));
   }
 
   /** Returns whether the actor's current event is deferred. If so, it runs at `life.deferredTo`. */
-  defers(life: Life, now: number): boolean {
+  defers(life: SimulatedActor, now: number): boolean {
     if (this.#counts.steps >= (this.#changes.at(-1) ?? Number.POSITIVE_INFINITY)) {
       this.#changes.pop();
       this.#counts.priorityChanges += 1;
       life.lagMs = this.#lagMs;
-      const fallMs = this.#random.logarithmic(FALL_LEAST_MS, FALL_LONGEST_MS);
+      const fallMs = this.#random.logarithmic(DEMOTION_MIN_MS, DEMOTION_MAX_MS);
       life.deferredTo = Math.max(life.deferredTo, now + fallMs);
     }
     if (life.lagMs === 0 && life.deferredTo < now) return false;

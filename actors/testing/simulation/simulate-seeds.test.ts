@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { NO_FAULTS } from './faults.ts';
 import { Caller, Echo } from './relay-actors.ts';
 import {
-  type CreateWorld,
+  type CreateSimulation,
   faultsOf,
   runSeed,
   runSeeds,
@@ -28,7 +28,7 @@ function withSeed<Result>(seed: string | undefined, action: () => Result): Resul
   }
 }
 
-function relay(createWorld: CreateWorld): void {
+function relay(createWorld: CreateSimulation): void {
   const world = createWorld({ faults: { killable: [1], killsMax: 1 } });
   const caller = new Caller([1], 20, 100);
   world.add(1, new Echo());

@@ -9,14 +9,14 @@
  */
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { SimulationError, STEPS_MAX, type WorldOptions } from './options.ts';
-import { World } from './world.ts';
+import { SimulationError, type SimulationOptions, STEPS_MAX } from './options.ts';
+import { Simulation } from './world.ts';
 
 /** Coverage marks: how often each named situation occurred. */
 export type Marks = Readonly<Record<string, number>> | ReadonlyMap<string, number>;
 
 /** Creates a World with this run's seed. Its marks, counts and trace are included in the report. */
-export type CreateWorld = (options?: Omit<WorldOptions, 'seed'>) => World;
+export type CreateSimulation = (options?: Omit<SimulationOptions, 'seed'>) => Simulation;
 
 /** How one seed is run. */
 export interface SeedRun {
@@ -28,7 +28,7 @@ export interface SeedRun {
   /** The number of trace lines that each World retains. */
   readonly traceLines?: number;
   /** Simulates one seed and throws if anything is wrong. */
-  readonly run: (seed: number, createWorld: CreateWorld) => Marks | undefined;
+  readonly run: (seed: number, createWorld: CreateSimulation) => Marks | undefined;
 }
 
 export interface SeedOptions extends SeedRun {
@@ -40,7 +40,7 @@ export interface SeedOptions extends SeedRun {
 
 /** The result of a seed that did not fail. */
 export interface SeedOutcome {
-  readonly worlds: readonly World[];
+  readonly worlds: readonly Simulation[];
   /** What `run` returned. */
   readonly marks: Marks | undefined;
   /** The total number of events in all worlds. */
@@ -126,11 +126,11 @@ export class SeedFailure extends Error {
 /** Runs one seed, ignoring SEED. Throws SeedFailure if it fails. */
 export function runSeed(seed: number, options: SeedRun): SeedOutcome {
   const { steps = Number.POSITIVE_INFINITY, traceLines } = options;
-  const worlds: World[] = [];
-  const createWorld: CreateWorld = (given) => {
+  const worlds: Simulation[] = [];
+  const createWorld: CreateSimulation = (given) => {
     const stepsMax = Math.min(steps, given?.stepsMax ?? STEPS_MAX);
     const kept = traceLines === undefined ? {} : { traceLines };
-    const world = new World({ ...kept, ...given, stepsMax, seed });
+    const world = new Simulation({ ...kept, ...given, stepsMax, seed });
     worlds.push(world);
     return world;
   };
@@ -147,12 +147,12 @@ export function runSeed(seed: number, options: SeedRun): SeedOutcome {
   return { worlds, marks, steps: happened, cutShort };
 }
 
-export function traceOf(worlds: readonly World[]): string {
+export function traceOf(worlds: readonly Simulation[]): string {
   return worlds.map((world) => world.traceText()).join('\n--- next world\n');
 }
 
 /** How often each kind of fault happened. */
-export function faultsOf(world: World): Readonly<Record<string, number>> {
+export function faultsOf(world: Simulation): Readonly<Record<string, number>> {
   const { lost, duplicated, vanished, overtaken, stalls, kills, killsInStep } = world.counts;
   const { deferred, priorityChanges } = world.counts;
   return {

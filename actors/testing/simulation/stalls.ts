@@ -2,26 +2,26 @@
  * Simulates a thread that is descheduled or collecting garbage. A stalled actor runs no steps. Its events
  * are queued, and run in order when the stall ends.
  */
-import { WorldEvent } from './event.ts';
+import { SimulationEvent } from './event.ts';
 import type { EventQueue } from './event-queue.ts';
 import { drawStall, type Faults } from './faults.ts';
-import type { Life } from './life.ts';
+import type { SimulatedActor } from './life.ts';
 import type { Counts } from './options.ts';
 import type { Random } from './random.ts';
-import { Happening, type Trace } from './trace.ts';
+import { type Trace, TraceEvent } from './trace.ts';
 
 /** The tie-breaker of queued events. They run before other events of the same time, in their own order. */
 const FIRST_TIE = 0;
 
 export class Stalls {
-  readonly #queue: EventQueue<WorldEvent>;
+  readonly #queue: EventQueue<SimulationEvent>;
   readonly #trace: Trace;
   readonly #counts: Counts;
   readonly #random: Random;
   /** The events that became due during each actor's stall, in order. */
-  readonly #backlogs = new Map<Life, WorldEvent[]>();
+  readonly #backlogs = new Map<SimulatedActor, SimulationEvent[]>();
 
-  constructor(queue: EventQueue<WorldEvent>, trace: Trace, counts: Counts, random: Random) {
+  constructor(queue: EventQueue<SimulationEvent>, trace: Trace, counts: Counts, random: Random) {
     this.#queue = queue;
     this.#trace = trace;
     this.#counts = counts;
@@ -32,7 +32,12 @@ export class Stalls {
    * Queues the event and returns true if its actor is stalled. A running actor may start a stall here, with
    * the probability `faults.stallRate`.
    */
-  putsAside(life: Life, event: WorldEvent, now: number, faults: Faults): boolean {
+  queueIfStalled(
+    life: SimulatedActor,
+    event: SimulationEvent,
+    now: number,
+    faults: Faults,
+  ): boolean {
     if (life.stalledUntil <= now) {
       if (!this.#random.chance(faults.stallRate)) return false;
       this.begin(life, drawStall(faults, this.#random), now);
@@ -44,20 +49,20 @@ export class Stalls {
   }
 
   /** Stalls the actor until `durationMs` from now. It does not shorten a stall in progress. */
-  begin(life: Life, durationMs: number, now: number): void {
+  begin(life: SimulatedActor, durationMs: number, now: number): void {
     life.stalledUntil = Math.max(life.stalledUntil, now + durationMs);
     this.#counts.stalls += 1;
-    this.#trace.actor(now, Happening.STALLED, life.self, durationMs);
+    this.#trace.actor(now, TraceEvent.STALLED, life.self, durationMs);
     if (life.stalledUntil === Number.POSITIVE_INFINITY) return;
-    this.#queue.push(life.stalledUntil, FIRST_TIE, WorldEvent.wake(life));
+    this.#queue.push(life.stalledUntil, FIRST_TIE, SimulationEvent.wake(life));
   }
 
   /** Ends a stall, on time or early, and makes the queued events due now. */
-  end(life: Life, now: number): void {
+  end(life: SimulatedActor, now: number): void {
     life.stalledUntil = now;
     const backlog = this.#backlogs.get(life);
     if (backlog === undefined) return;
-    this.#trace.actor(now, Happening.WOKEN, life.self, backlog.length);
+    this.#trace.actor(now, TraceEvent.WOKEN, life.self, backlog.length);
     for (const event of backlog) this.#queue.push(now, FIRST_TIE, event);
     this.#backlogs.delete(life);
   }

@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Message, MessageType } from '../../message.ts';
-import { Happening, Trace } from './trace.ts';
+import { Trace, TraceEvent } from './trace.ts';
 
 const trace = suite('trace');
 
@@ -35,13 +35,13 @@ trace('the hash depends on time, happening and every field of a message', () => 
     (message) => (message.extraCount = 1),
   ];
   const hashes = changes.map((change) =>
-    hashOf((fresh) => fresh.message(1, Happening.SENT, messageWith(change))),
+    hashOf((fresh) => fresh.message(1, TraceEvent.SENT, messageWith(change))),
   );
   hashes.push(
     hashOf((fresh) =>
       fresh.message(
         1.5,
-        Happening.SENT,
+        TraceEvent.SENT,
         messageWith(() => {}),
       ),
     ),
@@ -50,7 +50,7 @@ trace('the hash depends on time, happening and every field of a message', () => 
     hashOf((fresh) =>
       fresh.message(
         1,
-        Happening.LOST,
+        TraceEvent.LOST,
         messageWith(() => {}),
       ),
     ),
@@ -61,18 +61,18 @@ trace('the hash depends on time, happening and every field of a message', () => 
 trace('the hash depends on what happened to which actor, when, and in which order', () => {
   const hashes = [
     hashOf(() => {}),
-    hashOf((fresh) => fresh.actor(1, Happening.TIMER, 1, 5)),
-    hashOf((fresh) => fresh.actor(2, Happening.TIMER, 1, 5)),
-    hashOf((fresh) => fresh.actor(1, Happening.KILLED, 1, 5)),
-    hashOf((fresh) => fresh.actor(1, Happening.TIMER, 2, 5)),
-    hashOf((fresh) => fresh.actor(1, Happening.TIMER, 1, 6)),
+    hashOf((fresh) => fresh.actor(1, TraceEvent.TIMER, 1, 5)),
+    hashOf((fresh) => fresh.actor(2, TraceEvent.TIMER, 1, 5)),
+    hashOf((fresh) => fresh.actor(1, TraceEvent.KILLED, 1, 5)),
+    hashOf((fresh) => fresh.actor(1, TraceEvent.TIMER, 2, 5)),
+    hashOf((fresh) => fresh.actor(1, TraceEvent.TIMER, 1, 6)),
     hashOf((fresh) => {
-      fresh.actor(1, Happening.TIMER, 1, 5);
-      fresh.actor(1, Happening.TIMER, 2, 5);
+      fresh.actor(1, TraceEvent.TIMER, 1, 5);
+      fresh.actor(1, TraceEvent.TIMER, 2, 5);
     }),
     hashOf((fresh) => {
-      fresh.actor(1, Happening.TIMER, 2, 5);
-      fresh.actor(1, Happening.TIMER, 1, 5);
+      fresh.actor(1, TraceEvent.TIMER, 2, 5);
+      fresh.actor(1, TraceEvent.TIMER, 1, 5);
     }),
   ];
   assert.is(new Set(hashes).size, hashes.length);
@@ -82,7 +82,7 @@ trace('the hash depends on what happened to which actor, when, and in which orde
 trace('keeps the last lines, or all, or none, and the same hash', () => {
   const traces = [new Trace(3), new Trace(Number.POSITIVE_INFINITY), new Trace(0)];
   for (const each of traces) {
-    for (let timer = 0; timer < 100; timer++) each.actor(timer, Happening.TIMER, 1, timer);
+    for (let timer = 0; timer < 100; timer++) each.actor(timer, TraceEvent.TIMER, 1, timer);
   }
   const [last, all, none] = traces.map((each) => each.lines());
   assert.is(all.length, 100);
@@ -98,8 +98,8 @@ trace('a line has the time, the roles and the name of the message type', () => {
     message.position = 2 ** 40;
     message.value = -1;
   };
-  named.message(12.3456, Happening.SENT, messageWith(change));
-  named.actor(13, Happening.KILLED, 1);
+  named.message(12.3456, TraceEvent.SENT, messageWith(change));
+  named.actor(13, TraceEvent.KILLED, 1);
   const fields = 'operation=0 epoch=0 position=1099511627776 outcome=0 value=-1';
   assert.equal(named.lines(), [
     `      12.346 ms  sent       client#1 -> actor#2  UNIT_WRITE ${fields}`,

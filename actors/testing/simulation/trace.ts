@@ -6,7 +6,7 @@
 import { highWord, lowWord } from '../../../shared-memory/words.ts';
 import { type ActorId, type Message, MessageType } from '../../message.ts';
 
-export const Happening = {
+export const TraceEvent = {
   STARTED: 0,
   SENT: 1,
   LOST: 2,
@@ -22,28 +22,28 @@ export const Happening = {
   TOLD: 12,
   REPEATED: 13,
 } as const;
-export type Happening = (typeof Happening)[keyof typeof Happening];
+export type TraceEvent = (typeof TraceEvent)[keyof typeof TraceEvent];
 
-const HAPPENING_NAMES = invert(Happening);
+const EVENT_NAMES = invert(TraceEvent);
 const MESSAGE_TYPE_NAMES = invert(MessageType);
 
 /** Columns of a record: time, happening, from, to, then the fields of the message. */
 const COLUMNS = 10;
-const HASH_AT_FIRST = [0x9e3779b9 | 0, 0x243f6a88];
+const INITIAL_HASH = [0x9e3779b9 | 0, 0x243f6a88];
 
 export class Trace {
   readonly #records: Float64Array | number[];
-  readonly #kept: number;
+  readonly #capacity: number;
   readonly #roles = new Map<ActorId, string>();
   readonly #time = new Float64Array(1);
   readonly #timeWords = new Uint32Array(this.#time.buffer);
   #count = 0;
-  #hash1 = HASH_AT_FIRST[0];
-  #hash2 = HASH_AT_FIRST[1];
+  #hash1 = INITIAL_HASH[0];
+  #hash2 = INITIAL_HASH[1];
 
   /** Retains the last `kept` records. Infinity retains all. */
   constructor(kept: number) {
-    this.#kept = kept;
+    this.#capacity = kept;
     this.#records = Number.isFinite(kept) ? new Float64Array(kept * COLUMNS) : [];
   }
 
@@ -58,8 +58,8 @@ export class Trace {
   }
 
   /** Records an event of a message. */
-  message(time: number, happening: Happening, message: Message): void {
-    this.#mixHead(time, happening, message.from, message.to);
+  message(time: number, event: TraceEvent, message: Message): void {
+    this.#mixHead(time, event, message.from, message.to);
     this.#mix(message.type);
     this.#mix(message.operation);
     this.#mix(lowWord(message.position));
@@ -68,7 +68,7 @@ export class Trace {
     this.#mix(message.value);
     this.#mix(message.epoch);
     for (let i = 0; i < message.extraCount; i++) this.#mix(message.extra[i]);
-    const at = this.#keepHead(time, happening, message.from, message.to);
+    const at = this.#storeHead(time, event, message.from, message.to);
     if (at < 0) return;
     const records = this.#records;
     records[at + 4] = message.type;
@@ -80,10 +80,10 @@ export class Trace {
   }
 
   /** Records an event of an actor. `value` is a timer id or a duration in milliseconds. */
-  actor(time: number, happening: Happening, id: ActorId, value = 0): void {
-    this.#mixHead(time, happening, id, 0);
+  actor(time: number, event: TraceEvent, id: ActorId, value = 0): void {
+    this.#mixHead(time, event, id, 0);
     this.#mix(lowWord(value));
-    const at = this.#keepHead(time, happening, id, 0);
+    const at = this.#storeHead(time, event, id, 0);
     if (at < 0) return;
     this.#records.fill(0, at + 4, at + COLUMNS);
     this.#records[at + 8] = value;
@@ -91,7 +91,7 @@ export class Trace {
 
   /** Formats the retained records, one line each, oldest first. */
   lines(): string[] {
-    const kept = Math.min(this.#count, this.#kept);
+    const kept = Math.min(this.#count, this.#capacity);
     const lines: string[] = [];
     for (let i = this.#count - kept; i < this.#count; i++) lines.push(this.#line(i));
     return lines;
@@ -99,11 +99,11 @@ export class Trace {
 
   #line(index: number): string {
     const at = this.#place(index);
-    const [time, happening, from, to, type, operation, position, outcome, value, epoch] =
+    const [time, event, from, to, type, operation, position, outcome, value, epoch] =
       this.#records.slice(at, at + COLUMNS);
-    const what = HAPPENING_NAMES.get(happening)?.toLowerCase() ?? '?';
+    const what = EVENT_NAMES.get(event)?.toLowerCase() ?? '?';
     const head = `${time.toFixed(3).padStart(12)} ms  ${what.padEnd(9)} `;
-    if (!ofMessage(happening)) return `${head} ${this.#named(from)} ${value}`;
+    if (!ofMessage(event)) return `${head} ${this.#named(from)} ${value}`;
     const name = MESSAGE_TYPE_NAMES.get(type) ?? `type ${type}`;
     const fields = { operation, epoch, position, outcome, value };
     const text = Object.entries(fields).map(([field, number]) => `${field}=${number}`);
@@ -115,12 +115,12 @@ export class Trace {
   }
 
   #place(index: number): number {
-    return (Number.isFinite(this.#kept) ? index % this.#kept : index) * COLUMNS;
+    return (Number.isFinite(this.#capacity) ? index % this.#capacity : index) * COLUMNS;
   }
 
   /** Stores the common fields of a record and returns its index, or -1 if no records are retained. */
-  #keepHead(time: number, happening: Happening, from: ActorId, to: ActorId): number {
-    if (this.#kept === 0) return -1;
+  #storeHead(time: number, event: TraceEvent, from: ActorId, to: ActorId): number {
+    if (this.#capacity === 0) return -1;
     const at = this.#place(this.#count);
     this.#count += 1;
     const records = this.#records;
@@ -128,17 +128,17 @@ export class Trace {
       for (let i = 0; i < COLUMNS; i++) records.push(0);
     }
     records[at] = time;
-    records[at + 1] = happening;
+    records[at + 1] = event;
     records[at + 2] = from;
     records[at + 3] = to;
     return at;
   }
 
-  #mixHead(time: number, happening: Happening, from: ActorId, to: ActorId): void {
+  #mixHead(time: number, event: TraceEvent, from: ActorId, to: ActorId): void {
     this.#time[0] = time;
     this.#mix(this.#timeWords[0]);
     this.#mix(this.#timeWords[1]);
-    this.#mix(happening);
+    this.#mix(event);
     this.#mix(from | (to << 16));
   }
 
@@ -149,9 +149,9 @@ export class Trace {
   }
 }
 
-function ofMessage(happening: number): boolean {
-  const isEarly = happening >= Happening.SENT && happening <= Happening.VANISHED;
-  return isEarly || happening === Happening.REPEATED;
+function ofMessage(event: number): boolean {
+  const isEarly = event >= TraceEvent.SENT && event <= TraceEvent.VANISHED;
+  return isEarly || event === TraceEvent.REPEATED;
 }
 
 function invert(names: Readonly<Record<string, number>>): ReadonlyMap<number, string> {

@@ -5,7 +5,7 @@ import { EXTRA_WORDS_MAX, Message } from '../../message.ts';
 import { type Faults, NO_FAULTS } from './faults.ts';
 import { SimulationError } from './options.ts';
 import { Caller, Echo } from './relay-actors.ts';
-import { World } from './world.ts';
+import { Simulation } from './world.ts';
 
 const world = suite('world');
 
@@ -39,9 +39,9 @@ function send(context: ActorContext, to: number, value: number): void {
 }
 
 /** Actor 1 sends 0…count-1 to the recorder 2, all at once. */
-function burst(seed: number, faults: Partial<Faults>, count: number): [World, Recorder] {
+function burst(seed: number, faults: Partial<Faults>, count: number): [Simulation, Recorder] {
   const recorder = new Recorder();
-  const burstWorld = new World({ seed, faults });
+  const burstWorld = new Simulation({ seed, faults });
   burstWorld.add(1, new Recorder());
   burstWorld.add(2, recorder);
   burstWorld.act(1, (context) => {
@@ -51,9 +51,9 @@ function burst(seed: number, faults: Partial<Faults>, count: number): [World, Re
   return [burstWorld, recorder];
 }
 
-function relay(seed: number): World {
+function relay(seed: number): Simulation {
   const faults = { killable: [1, 2, 11, 12], killsMax: 2 };
-  const relayWorld = new World({ seed, faults });
+  const relayWorld = new Simulation({ seed, faults });
   for (const id of [1, 2]) relayWorld.add(id, new Echo());
   for (const id of [11, 12, 13]) relayWorld.add(id, new Caller([1, 2], 10, 200));
   relayWorld.run({ untilMs: 20_000 });
@@ -132,7 +132,7 @@ world('a duplicated message is identical both times, and may arrive between othe
 });
 
 world('copies a message as it is sent, with all its words, and sets its sender', () => {
-  const copying = new World({ seed: 1, faults: NO_FAULTS });
+  const copying = new Simulation({ seed: 1, faults: NO_FAULTS });
   const recorder = new Recorder();
   copying.add(1, new Recorder());
   copying.add(2, recorder);
@@ -155,7 +155,7 @@ world('copies a message as it is sent, with all its words, and sets its sender',
 });
 
 world('timers fire in the order they are due, not before they are due', () => {
-  const timing = new World({ seed: 1, faults: NO_FAULTS });
+  const timing = new Simulation({ seed: 1, faults: NO_FAULTS });
   const recorder = new Recorder();
   timing.add(1, recorder);
   timing.act(1, (context) => {
@@ -170,7 +170,7 @@ world('timers fire in the order they are due, not before they are due', () => {
 });
 
 world('a stalled actor catches up at the end of the stall, in order', () => {
-  const stalling = new World({ seed: 1, faults: NO_FAULTS });
+  const stalling = new Simulation({ seed: 1, faults: NO_FAULTS });
   const recorder = new Recorder();
   stalling.add(1, new Recorder());
   stalling.add(2, recorder);
@@ -185,7 +185,7 @@ world('a stalled actor catches up at the end of the stall, in order', () => {
 
 world('after stopFaults stalled actors resume and every caller finishes', () => {
   for (let seed = 0; seed < 100; seed++) {
-    const healing = new World({ seed, faults: { stallMinMs: 1e9, stallMaxMs: 1e9 } });
+    const healing = new Simulation({ seed, faults: { stallMinMs: 1e9, stallMaxMs: 1e9 } });
     const callers = numbers(3).map(() => new Caller([1, 2], 10, 50));
     for (const id of [1, 2]) healing.add(id, new Echo());
     callers.forEach((caller, i) => {
@@ -204,7 +204,7 @@ world('after stopFaults stalled actors resume and every caller finishes', () => 
 world(
   'actAfter acts in time, schedule calls the test, act within its own step is part of it',
   () => {
-    const acting = new World({ seed: 1, faults: NO_FAULTS });
+    const acting = new Simulation({ seed: 1, faults: NO_FAULTS });
     const order: string[] = [];
     acting.add(1, new Recorder());
     acting.actAfter(1, 10, (context) => {
@@ -227,7 +227,7 @@ world(
 
 world('the start of an actor comes before every other step of it', () => {
   const order: string[] = [];
-  const starting = new World({ seed: 1, faults: NO_FAULTS });
+  const starting = new Simulation({ seed: 1, faults: NO_FAULTS });
   starting.add(1, { role: 'starter', start: () => order.push('start'), receive: () => {} });
   assert.equal(order, []);
   starting.act(1, () => order.push('act'));
@@ -236,7 +236,7 @@ world('the start of an actor comes before every other step of it', () => {
 });
 
 world('an error of an actor ends the run with seed, time and step', () => {
-  const failing = new World({ seed: 77, faults: NO_FAULTS });
+  const failing = new Simulation({ seed: 77, faults: NO_FAULTS });
   const cause = new Error('bad state');
   failing.add(1, new Recorder());
   failing.actAfter(1, 12.5, () => {
@@ -253,7 +253,7 @@ world('an error of an actor ends the run with seed, time and step', () => {
 });
 
 world('a global invariant is checked after every event', () => {
-  const checked = new World({ seed: 1, faults: NO_FAULTS });
+  const checked = new Simulation({ seed: 1, faults: NO_FAULTS });
   let checks = 0;
   checked.onStep(() => {
     if (++checks === 3) throw new Error('broken');
@@ -265,7 +265,7 @@ world('a global invariant is checked after every event', () => {
 });
 
 world('actors that never become idle fail the run', () => {
-  const busy = new World({ seed: 1, faults: NO_FAULTS, stepsMax: 500 });
+  const busy = new Simulation({ seed: 1, faults: NO_FAULTS, stepsMax: 500 });
   const restless: Actor = {
     role: 'restless',
     start: (context) => context.after(1, 0),

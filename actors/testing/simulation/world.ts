@@ -14,13 +14,13 @@
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Actor, ActorContext } from '../../actor.ts';
 import type { ActorId } from '../../message.ts';
-import { WorldEvent } from './event.ts';
+import { SimulationEvent } from './event.ts';
 import type { Faults } from './faults.ts';
 import { Kernel } from './kernel.ts';
-import type { Counts, RunEnd, RunOptions, WorldOptions } from './options.ts';
+import type { Counts, RunEnd, RunOptions, SimulationOptions } from './options.ts';
 import { Random } from './random.ts';
 
-export class World {
+export class Simulation {
   /** Random numbers for the test itself. Using them does not change the faults. */
   readonly random: Random;
   /** How often mark() was called with each name. */
@@ -32,7 +32,7 @@ export class World {
   #failure: unknown;
 
   /** The seed determines every kind of fault that `options.faults` does not specify. */
-  constructor(options: WorldOptions) {
+  constructor(options: SimulationOptions) {
     this.random = new Random(options.seed).fork('workload');
     this.#kernel = new Kernel(options);
     this.#kernel.onKilled = (id) => {
@@ -77,12 +77,12 @@ export class World {
    * id may be a dead actor's; messages that are still in transit then reach the new actor.
    */
   add(id: ActorId, actor: Actor): void {
-    this.#kernel.bear(id, actor);
+    this.#kernel.add(id, actor);
   }
 
   /** Like kill(), but does not notify the onKilled listeners. */
   remove(id: ActorId): void {
-    const life = this.#kernel.lives.get(id);
+    const life = this.#kernel.actors.get(id);
     if (life === undefined || life.dying) return;
     life.leaving = true;
     this.#kernel.end(life);
@@ -90,12 +90,12 @@ export class World {
 
   /** False for an actor that was killed, removed or never added. */
   isAlive(id: ActorId): boolean {
-    return this.#kernel.lives.get(id)?.dying === false;
+    return this.#kernel.actors.get(id)?.dying === false;
   }
 
   /** Returns the context of a live actor. Its effects may be used only within a step; see act(). */
   context(id: ActorId): ActorContext {
-    const life = this.#kernel.lives.get(id);
+    const life = this.#kernel.actors.get(id);
     assert(life !== undefined, 'the actor must be alive');
     return life;
   }
@@ -109,33 +109,33 @@ export class World {
    */
   act<Result>(id: ActorId, action: (context: ActorContext) => Result): Result | undefined {
     const kernel = this.#kernel;
-    const life = kernel.lives.get(id);
+    const life = kernel.actors.get(id);
     if (life !== undefined && kernel.running === life) return action(life);
     assert(
       kernel.running === undefined,
       'act() must not be called within the step of another actor',
     );
     if (life !== undefined) kernel.start(life);
-    if (life === undefined || life.buried) return undefined;
+    if (life === undefined || life.isDead) return undefined;
     let result: Result | undefined;
     const step = () => {
       result = action(life);
     };
-    kernel.perform(life, WorldEvent.act(life, step));
+    kernel.perform(life, SimulationEvent.act(life, step));
     return result;
   }
 
   /** Like act(), but `delayMs` from now or when a stall ends. Does nothing if the actor is dead by then. */
   actAfter(id: ActorId, delayMs: number, action: (context: ActorContext) => void): void {
-    const life = this.#kernel.lives.get(id);
+    const life = this.#kernel.actors.get(id);
     if (life === undefined) return;
     const step = () => action(life);
-    this.#kernel.push(delayMs, WorldEvent.act(life, step));
+    this.#kernel.push(delayMs, SimulationEvent.act(life, step));
   }
 
   /** Calls `callback` after `delayMs`, outside of any actor. Tests use it to inject faults. */
   schedule(delayMs: number, callback: () => void): void {
-    this.#kernel.push(delayMs, WorldEvent.callback(callback));
+    this.#kernel.push(delayMs, SimulationEvent.callback(callback));
   }
 
   /**
@@ -143,13 +143,13 @@ export class World {
    * arrive. If its own step is running, it dies before its next effect.
    */
   kill(id: ActorId): void {
-    const life = this.#kernel.lives.get(id);
+    const life = this.#kernel.actors.get(id);
     if (life !== undefined) this.#kernel.end(life);
   }
 
   /** Kills the actor before the n-th effect from now, n >= 1, in whichever step that is. */
   killAtEffect(id: ActorId, n: number): void {
-    this.#kernel.lives.get(id)?.killBeforeEffect(n);
+    this.#kernel.actors.get(id)?.killBeforeEffect(n);
   }
 
   /**
@@ -180,13 +180,13 @@ export class World {
 
   /** Stalls the actor for `durationMs`. Its events are queued in order until then. */
   stall(id: ActorId, durationMs: number): void {
-    const life = this.#kernel.lives.get(id);
+    const life = this.#kernel.actors.get(id);
     if (life !== undefined) this.#kernel.stall(life, durationMs);
   }
 
   /** Ends a stall early, including an infinite one. */
   resume(id: ActorId): void {
-    const life = this.#kernel.lives.get(id);
+    const life = this.#kernel.actors.get(id);
     if (life !== undefined) this.#kernel.resume(life);
   }
 

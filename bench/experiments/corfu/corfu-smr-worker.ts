@@ -22,10 +22,10 @@ const COMMANDS = 1;
 const OF_COMMANDS = { streams: [COMMANDS] };
 const KEYS = 1000;
 /** The maximum number of entries to propose before executing commands again. */
-const TURN_MAX = 16;
+const BATCH_MAX = 16;
 /** The maximum number of proposals that are not yet awaited. */
 const PROPOSALS_MAX = 1000;
-const REST_MS = 1;
+const IDLE_MS = 1;
 
 class Replica {
   readonly #tango: Tango;
@@ -63,11 +63,11 @@ class Replica {
     for (let elapsedMs = 0; elapsedMs < ms; elapsedMs = performance.now() - startMs) {
       const paced = 1 + Math.floor(elapsedMs * entriesPerMs);
       // A replica that is behind schedule proposes as fast as it can, but still executes between batches.
-      const due = Math.min(paced, proposed + TURN_MAX);
+      const due = Math.min(paced, proposed + BATCH_MAX);
       const isBusy = proposed < due;
       for (; proposed < due; proposed++) proposals.push(this.#propose());
       if (this.#execute() > 0 || isBusy) await setImmediate();
-      else await setTimeout(REST_MS);
+      else await setTimeout(IDLE_MS);
       if (proposals.length < PROPOSALS_MAX) continue;
       await Promise.all(proposals);
       proposals = [];

@@ -13,7 +13,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { open } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
-import { type Experiment, noteTurns } from '../../harness/experiment.ts';
+import { type Experiment, noteCoreContention } from '../../harness/experiment.ts';
 import { type Rate, type Rounds, rateResult, spreadOf } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
 import type { ReplicaData, ReplicaOrder } from './corfu-smr-worker.ts';
@@ -56,7 +56,7 @@ export const experiment: Experiment<typeof parameters> = {
         report.add({ ...result, limit: proposed });
       }
     }
-    noteTurns(report, Math.max(...values.replicas));
+    noteCoreContention(report, Math.max(...values.replicas));
     report.note(
       'Rates are per replica: the median, minimum and maximum over all replicas and rounds. ' +
         'The limit is the total proposed rate. The paper: 7,000 n up to ten replicas, then about 70,000 ' +

@@ -14,9 +14,14 @@ import { availableParallelism } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { unitAloneOnItsThread, untilWhole } from '../../../cli/run/whole-log.ts';
+import { unitAloneOnItsThread, untilRecovered } from '../../../cli/run/whole-log.ts';
 import { open, type Tango } from '../../../index.ts';
-import { type Experiment, noteTurns, type Report, type Result } from '../../harness/experiment.ts';
+import {
+  type Experiment,
+  noteCoreContention,
+  type Report,
+  type Result,
+} from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
 import { OrderThread } from '../../harness/order-thread.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
@@ -59,7 +64,7 @@ export const experiment: Experiment<typeof parameters> = {
     await reportFirstGets(values, report);
     await reportBlocking(values, report);
     await reportDeaths(values, report);
-    noteTurns(report, availableParallelism() + 1);
+    noteCoreContention(report, availableParallelism() + 1);
   },
 };
 
@@ -174,7 +179,7 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
     // Interleave the kinds of failure, because the speed of the machine may drift.
     for (const [name, die] of Object.entries(DEATHS)) {
       const lateMs = performance.now() + WHOLE_MS_MAX;
-      await untilWhole(memory, () => performance.now() > lateMs);
+      await untilRecovered(memory, () => performance.now() > lateMs);
       // Trim the log, so that every recovery has the same amount to copy.
       await tango.forget(await tango.checkpoint());
       await busy.begin(deathMs);

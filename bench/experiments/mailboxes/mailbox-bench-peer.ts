@@ -18,8 +18,8 @@ const WORKER = new URL(
   import.meta.url,
 );
 /** A generous deadline for the other thread. If it expires, that thread has died. */
-export const LATEST_MS = 10_000;
-const SPINS_PER_LOOK = 100_000;
+export const TIMEOUT_MS = 10_000;
+const SPINS_PER_CLOCK_READ = 100_000;
 
 /** The transport, and whether the worker answers every record (echo) or only the last of a round (sink). */
 export type PeerMode =
@@ -54,7 +54,7 @@ export interface SmallMessage {
 }
 
 /** Byte offsets within `PeerTask.buffer`. */
-export const THERE_OFFSET = 0;
+export const OUTGOING_OFFSET = 0;
 
 export function backOffset(ringWords: number): number {
   return mailboxBytesFor(ringWords);
@@ -83,7 +83,7 @@ export async function startPeer(mode: PeerMode, ringWords: number): Promise<Peer
   return {
     worker,
     words,
-    sender: new MailboxSender(words, THERE_OFFSET, ringWords),
+    sender: new MailboxSender(words, OUTGOING_OFFSET, ringWords),
     receiver: new MailboxReceiver(words, backOffset(ringWords), ringWords),
     baton: batonOffset(ringWords) / Int32Array.BYTES_PER_ELEMENT,
     async [Symbol.asyncDispose]() {
@@ -112,20 +112,20 @@ export function spinForRecord(receiver: MailboxReceiver): number {
 }
 
 /** Spins until the ring has space, and returns the index of the claimed record. */
-export function spinForRoom(sender: MailboxSender): number {
+export function spinForSpace(sender: MailboxSender): number {
   return spinUntil(() => sender.claim(RECORD_WORDS));
 }
 
 function spinUntil(attempt: () => number): number {
   let latest = 0;
   for (;;) {
-    for (let spin = 0; spin < SPINS_PER_LOOK; spin++) {
+    for (let spin = 0; spin < SPINS_PER_CLOCK_READ; spin++) {
       const index = attempt();
       if (index !== NO_RECORD) return index;
     }
     const now = performance.now();
-    if (latest === 0) latest = now + LATEST_MS;
+    if (latest === 0) latest = now + TIMEOUT_MS;
     else if (now > latest)
-      throw new Error(`the other thread did not respond within ${LATEST_MS} ms`);
+      throw new Error(`the other thread did not respond within ${TIMEOUT_MS} ms`);
   }
 }

@@ -10,20 +10,20 @@ import {
   backOffset,
   batonOffset,
   KIND_WORD,
-  LATEST_MS,
+  OUTGOING_OFFSET,
   type PeerTask,
   RECORD_WORDS,
   RecordKind,
   type SmallMessage,
-  spinForRoom,
-  THERE_OFFSET,
+  spinForSpace,
+  TIMEOUT_MS,
 } from './mailbox-bench-peer.ts';
 
 const RELEASE_RECORDS = 64;
 
 function run({ mode, buffer, ringWords }: PeerTask, port: MessagePort): void {
   const words = new Int32Array(buffer);
-  const receiver = new MailboxReceiver(words, THERE_OFFSET, ringWords);
+  const receiver = new MailboxReceiver(words, OUTGOING_OFFSET, ringWords);
   const sender = new MailboxSender(words, backOffset(ringWords), ringWords);
   port.postMessage('ready');
   switch (mode) {
@@ -55,7 +55,7 @@ function sinkRecords(receiver: MailboxReceiver, sender: MailboxSender): void {
     const isLast = words[index + KIND_WORD] === RecordKind.LAST;
     if (isLast || seen % RELEASE_RECORDS === 0) receiver.release();
     if (!isLast) continue;
-    words[spinForRoom(sender) + KIND_WORD] = seen;
+    words[spinForSpace(sender) + KIND_WORD] = seen;
     sender.publish();
     seen = 0;
   }
@@ -66,7 +66,7 @@ function echoRecords(receiver: MailboxReceiver, sender: MailboxSender): void {
   for (;;) {
     const index = receiver.next();
     if (index === NO_RECORD) continue;
-    const answer = spinForRoom(sender);
+    const answer = spinForSpace(sender);
     for (let word = 1; word < RECORD_WORDS; word++) words[answer + word] = words[index + word];
     receiver.release();
     sender.publish();
@@ -89,7 +89,7 @@ function sinkMessages(port: MessagePort): void {
 
 function echoBaton(baton: Baton): void {
   for (;;) {
-    baton.take(1, LATEST_MS);
+    baton.waitFor(1, TIMEOUT_MS);
     baton.pass(0);
   }
 }

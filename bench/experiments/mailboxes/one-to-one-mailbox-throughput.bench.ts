@@ -17,7 +17,7 @@ import {
   RecordKind,
   type SmallMessage,
   spinForRecord,
-  spinForRoom,
+  spinForSpace,
   startPeer,
 } from './mailbox-bench-peer.ts';
 
@@ -64,7 +64,7 @@ function sendRecords({ words, sender, receiver }: Peer, count: number, batch: nu
     if (index < 0) {
       // Publish BEFORE waiting for space, because the worker cannot consume unpublished records.
       sender.publish();
-      index = spinForRoom(sender);
+      index = spinForSpace(sender);
     }
     words[index + KIND_WORD] = number === count ? RecordKind.LAST : RecordKind.USUAL;
     for (let word = KIND_WORD + 1; word < RECORD_WORDS; word++) words[index + word] = number;

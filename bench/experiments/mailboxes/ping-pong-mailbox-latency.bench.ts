@@ -14,15 +14,15 @@ import type { Experiment } from '../../harness/experiment.ts';
 import { latencyResult, recordLatencies, recordWarm } from '../../harness/measure.ts';
 import {
   KIND_WORD,
-  LATEST_MS,
   type Peer,
   type PeerMode,
   pingMessages,
   RECORD_WORDS,
   RecordKind,
   spinForRecord,
-  spinForRoom,
+  spinForSpace,
   startPeer,
+  TIMEOUT_MS,
 } from './mailbox-bench-peer.ts';
 
 const parameters = {
@@ -58,7 +58,7 @@ export const experiment: Experiment<typeof parameters> = {
 function pingMailbox({ words, sender, receiver }: Peer, histogram: Histogram, count: number): void {
   let number = 0;
   recordLatencies(histogram, count, () => {
-    const index = spinForRoom(sender);
+    const index = spinForSpace(sender);
     words[index + KIND_WORD] = RecordKind.USUAL;
     for (let word = KIND_WORD + 1; word < RECORD_WORDS; word++) words[index + word] = number;
     sender.publish();
@@ -73,6 +73,6 @@ function pingBaton({ words, baton: index }: Peer, histogram: Histogram, count: n
   const baton = new Baton(words, index);
   recordLatencies(histogram, count, () => {
     baton.pass(1);
-    baton.take(0, LATEST_MS);
+    baton.waitFor(0, TIMEOUT_MS);
   });
 }

@@ -58,7 +58,7 @@ export const experiment: Experiment<typeof parameters> = {
       const limit = await ringRate(records, { window, perRound: tokens }, values);
       const byMailbox = { streams, window, link: 'mailbox' };
       report.add({ ...rateResult('tokens', 'tokens/s', rate, byMailbox), limit });
-      const here = await measureRate(() => takeTokensHere(bench, tokens, ids), values);
+      const here = await measureRate(() => takeTokensDirectly(bench, tokens, ids), values);
       report.add({ ...rateResult('tokens', 'tokens/s', here, { streams, link: 'direct' }), limit });
     }
     report.note('The limit is round trips of records of the same sizes through bare mailboxes.');
@@ -69,8 +69,8 @@ function takeTokens(bench: BenchLog, count: number, window: number, streams: num
   const tokens = new TokenWindow(bench.client, count, streams);
   tokens.begin(window);
   bench.link.drive(() => tokens.isOver);
-  if (tokens.refusal !== SlotOutcome.OK) {
-    throw new Error(`the sequencer rejected a token request: outcome=${tokens.refusal}`);
+  if (tokens.rejection !== SlotOutcome.OK) {
+    throw new Error(`the sequencer rejected a token request: outcome=${tokens.rejection}`);
   }
   trimEverything(bench);
   return count;
@@ -80,7 +80,7 @@ function takeTokens(bench: BenchLog, count: number, window: number, streams: num
  * Requests each token in a separate flight, so that a client that seals the sequencer waits for at most
  * one.
  */
-function takeTokensHere(bench: BenchLog, count: number, streams: readonly number[]): number {
+function takeTokensDirectly(bench: BenchLog, count: number, streams: readonly number[]): number {
   const { client } = bench;
   const { sequencer } = client.oneSided;
   const request = new Message();
@@ -111,7 +111,7 @@ function fillRequest(request: Message, { map }: LogClient, streams: readonly num
 
 /** Maintains a window of token requests: each grant triggers the next request. */
 class TokenWindow implements RequestHandler {
-  refusal: number = SlotOutcome.OK;
+  rejection: number = SlotOutcome.OK;
   readonly #client: LogClient;
   readonly #count: number;
   readonly #streams: readonly number[];
@@ -139,8 +139,8 @@ class TokenWindow implements RequestHandler {
       return this.#ask();
     }
     this.#answered++;
-    if (message.outcome !== SlotOutcome.OK) this.refusal = message.outcome;
-    else if (this.#asked < this.#count && this.refusal === SlotOutcome.OK) this.#ask();
+    if (message.outcome !== SlotOutcome.OK) this.rejection = message.outcome;
+    else if (this.#asked < this.#count && this.rejection === SlotOutcome.OK) this.#ask();
   }
 
   #ask(): void {

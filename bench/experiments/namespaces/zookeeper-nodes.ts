@@ -75,11 +75,11 @@ export class ZooKeeperNodes implements NodeClient {
 
   /** A ZooKeeper watch fires only once, so each call sets a new watch with a read. */
   async watched(): Promise<{ changed: Promise<number> }> {
-    let tell: (at: number) => void = () => {};
+    let notify: (at: number) => void = () => {};
     const changed = new Promise<number>((resolve) => {
-      tell = resolve;
+      notify = resolve;
     });
-    await request((done) => this.#client.getData(this.#path(WATCHED), () => tell(now()), done));
+    await request((done) => this.#client.getData(this.#path(WATCHED), () => notify(now()), done));
     return { changed };
   }
 

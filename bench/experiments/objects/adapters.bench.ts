@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { open } from '../../../index.ts';
-import { type Experiment, noteTurns } from '../../harness/experiment.ts';
+import { type Experiment, noteCoreContention } from '../../harness/experiment.ts';
 import type { Samples, Use } from './adapters-worker.ts';
 
 const WORKER = new URL('./adapters-worker.js', import.meta.url);
@@ -27,7 +27,7 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run({ uses, threads, requests }, report) {
     if (!PACKAGES.every(isInstalled)) return report.note(`It needs ${PACKAGES.join(', ')}.`);
-    noteTurns(report, threads);
+    noteCoreContention(report, threads);
     report.note(
       "The adapter's time includes the log, and the playback of each change in every thread.",
     );

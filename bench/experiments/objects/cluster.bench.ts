@@ -122,8 +122,8 @@ async function measureGaps(
   const client = new EtcdClient(checkEtcdOptions(etcd));
   const tango = await open({ etcd });
   const map = await tango.map<number, number>('map');
-  const own = new Silence(() => map.set(1, 1));
-  const plain = new Silence(() => put(client, 'plain', new Uint8Array(100)));
+  const own = new PauseMeter(() => map.set(1, 1));
+  const plain = new PauseMeter(() => put(client, 'plain', new Uint8Array(100)));
   const longest: { own: number; plain: number }[] = [];
   for (let i = 0; i < failures; i++) {
     let worst = { own: 0, plain: 0 };
@@ -165,7 +165,7 @@ async function measureGaps(
 }
 
 /** Repeats an operation and tracks the longest time between two successes. */
-class Silence {
+class PauseMeter {
   longestMs = 0;
   #isOver = false;
   readonly #ended: Promise<void>;

@@ -9,12 +9,12 @@ export interface ViewerOrder {
 }
 
 void serveOrders<ViewerOrder>(async () => ({
-  run: look,
+  run: subscribe,
   async [Symbol.asyncDispose]() {},
 }));
 
 /** Resolves to the number of updates received. */
-async function look({ url, ms }: ViewerOrder): Promise<number> {
+async function subscribe({ url, ms }: ViewerOrder): Promise<number> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     get(new URL('/events', url), { agent: false }, resolve).on('error', reject);
   });

@@ -40,19 +40,19 @@ export const experiment: Experiment<typeof parameters> = {
     await transact();
     const alone: number[] = [];
     const watched: number[] = [];
-    let looks = 0;
+    let updates = 0;
     for (let pair = 0; pair < values.pairs; pair++) {
       // Alternate which kind of round comes first.
       for (const isWatched of pair % 2 === 0 ? [false, true] : [true, false]) {
         const shown = isWatched ? viewer.ask([{ url, ms: values.ms }]) : [0];
         (isWatched ? watched : alone).push(await transact());
-        looks += (await shown)[0];
+        updates += (await shown)[0];
       }
     }
     const rate = { ...spreadOf(watched), rounds: watched };
     const peers = { 'nobody looks': spreadOf(alone).median };
     report.add({ ...rateResult('transactions', 'transactions/s', rate, {}), peers });
-    report.note(`The viewer received ${looks} updates in ${values.pairs} rounds.`);
+    report.note(`The viewer received ${updates} updates in ${values.pairs} rounds.`);
     report.note(costOf(alone, watched));
   },
 };

@@ -47,7 +47,7 @@ export const experiment: Experiment<typeof parameters> = {
         const times = Math.max(1, Math.min(rounds, Math.floor(ELEMENTS_MAX / count)));
         const measured: Measured[] = [];
         for (let i = 0; i < times; i++) measured.push(await measure(logMib * MIB, kind, count));
-        tell(report, kind, count, measured);
+        reportResults(report, kind, count, measured);
       }
     }
     report.note(
@@ -77,7 +77,12 @@ function collectGarbage(): void {
   (runInNewContext('gc') as () => void)();
 }
 
-function tell(report: Report, kind: Kind, elements: number, measured: readonly Measured[]): void {
+function reportResults(
+  report: Report,
+  kind: Kind,
+  elements: number,
+  measured: readonly Measured[],
+): void {
   const labels = { kind, elements };
   for (const what of ['load', 'checkpoint', 'open'] as const) {
     const times = measured.map((one) => one[what]);

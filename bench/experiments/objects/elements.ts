@@ -21,7 +21,7 @@ export type Kind = (typeof KINDS)[number];
 const AT_ONCE = 250;
 const NAME = 'elements';
 const RESOLUTION_MS = 1;
-const TURNS = 5;
+const SETTLE_TICKS = 5;
 
 /** An index in which 100 elements share each index value. */
 const INDEXED = { indexes: { byHundred: (value: number): number => Math.floor(value / 100) } };
@@ -129,14 +129,14 @@ export async function timed(work: () => Promise<unknown>): Promise<Timed> {
   const delays: IntervalHistogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
   delays.enable();
   // The monitor measures between its own timer ticks, so let it tick before the work starts.
-  await setTimeout(TURNS * RESOLUTION_MS);
+  await setTimeout(SETTLE_TICKS * RESOLUTION_MS);
   delays.reset();
-  await setTimeout(TURNS * RESOLUTION_MS);
+  await setTimeout(SETTLE_TICKS * RESOLUTION_MS);
   const startMs = performance.now();
   await work();
   const ms = performance.now() - startMs;
   // The monitor records a pause only at the tick that ends it.
-  await setTimeout(TURNS * RESOLUTION_MS);
+  await setTimeout(SETTLE_TICKS * RESOLUTION_MS);
   delays.disable();
   return { ms, pauseMs: delays.max / 1e6 };
 }

@@ -14,7 +14,7 @@ import { latencySpread, rateResult, spreadOf } from '../../harness/measure.ts';
 
 const TTL_MS = 3_600_000;
 const AT_ONCE = 250;
-const LOOK_MS = 10;
+const POLL_MS = 10;
 
 const parameters = {
   logMib: { quick: 32, full: 1024 },
@@ -60,7 +60,7 @@ async function measureMap(map: AnyMap, one: Case, report: Report): Promise<void>
     if (!map.keys().next().done) throw new Error('a read returned an expired entry');
     report.add(latencySpread('first read of a backlog', [performance.now() - startMs], one));
     const ms = await withPauses('sweep', one, report, async () => {
-      while (map.size > 0) await setTimeout(LOOK_MS);
+      while (map.size > 0) await setTimeout(POLL_MS);
     });
     const rounds = [(one.entries * 1000) / ms];
     report.add(rateResult('sweep', 'entries/s', { ...spreadOf(rounds), rounds }, one));
@@ -121,18 +121,18 @@ async function withPauses(
   const collections: PerformanceEntry[] = [];
   const observer = new PerformanceObserver((list) => collections.push(...list.getEntries()));
   observer.observe({ entryTypes: ['gc'] });
-  const turns = [performance.now()];
-  const timer = setInterval(() => turns.push(performance.now()), 1);
+  const ticks = [performance.now()];
+  const timer = setInterval(() => ticks.push(performance.now()), 1);
   try {
     await work();
-    const workMs = performance.now() - turns[0];
+    const workMs = performance.now() - ticks[0];
     // Pauses and collections are reported in later ticks.
-    await setTimeout(LOOK_MS);
-    const pauses = turns.slice(1).map((end, i) => {
+    await setTimeout(POLL_MS);
+    const pauses = ticks.slice(1).map((end, i) => {
       const within = collections.filter(
-        ({ startTime }) => startTime >= turns[i] && startTime < end,
+        ({ startTime }) => startTime >= ticks[i] && startTime < end,
       );
-      return { ms: end - turns[i], gcMs: within.reduce((sum, { duration }) => sum + duration, 0) };
+      return { ms: end - ticks[i], gcMs: within.reduce((sum, { duration }) => sum + duration, 0) };
     });
     const longest = pauses.reduce((most, pause) => (pause.ms > most.ms ? pause : most));
     const ownMs = pauses.reduce((most, { ms, gcMs }) => Math.max(most, ms - gcMs), 0);

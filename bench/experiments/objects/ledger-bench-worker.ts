@@ -25,7 +25,7 @@ interface Entries {
   append(bytes: Uint8Array): Promise<number>;
   appendSync(bytes: Uint8Array): number;
   /** Discards the entries that were appended so far. */
-  startAnew(): Promise<void>;
+  reset(): Promise<void>;
   /** Selects the only writer's entries for reading, and returns their number. */
   count(): number;
   read(entry: number): void;
@@ -38,7 +38,7 @@ async function ofLedgers(tango: Tango): Promise<Entries> {
   return {
     append: (bytes) => ledgers.append(own, bytes),
     appendSync: (bytes) => ledgers.appendSync(own, bytes),
-    async startAnew() {
+    async reset() {
       await ledgers.delete(own);
       own = await ledgers.create();
     },
@@ -55,7 +55,7 @@ function ofLog({ log }: Tango): Entries {
   return {
     append: (bytes) => log.append(bytes),
     appendSync: (bytes) => log.appendSync(bytes),
-    async startAnew() {
+    async reset() {
       first = log.tailSync();
     },
     count: () => log.tailSync() - first,
@@ -68,7 +68,7 @@ async function run(entries: Entries, bytes: Uint8Array, order: LedgerOrder): Pro
     case 'rest':
       return 0;
     case 'start anew':
-      await entries.startAnew();
+      await entries.reset();
       return 0;
     case 'read': {
       const count = entries.count();

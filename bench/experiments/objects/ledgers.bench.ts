@@ -90,20 +90,17 @@ async function measure(plan: Plan, isBare: boolean): Promise<Measured> {
   const data: LedgerClientData = { handle: tango.handle, entryBytes, isBare };
   const most = Math.max(...plan.writers);
   await using threads = await RoundThreads.start<LedgerOrder>(WORKER, Array(most).fill(data));
-  const startAnew = async (): Promise<void> => {
+  const reset = async (): Promise<void> => {
     if (isBare) await tango.log.trimPrefix(tango.log.tailSync());
     await threads.ask(Array(most).fill({ what: 'start anew', ms: 0, window: 0 }));
   };
-  await startAnew();
+  await reset();
   const measured = new Map<string, Rate>();
   for (const writers of plan.writers) {
     for (const window of windows) {
       const order: LedgerOrder = { what: 'append', window, ms: MS_MAX, callsMax: appends };
       const orders = Array<LedgerOrder>(writers).fill(order);
-      measured.set(
-        [writers, window].join(),
-        await measureThreads(threads, orders, plan, startAnew),
-      );
+      measured.set([writers, window].join(), await measureThreads(threads, orders, plan, reset));
     }
   }
   return { appends: measured, reads: await measureReads(threads, plan) };

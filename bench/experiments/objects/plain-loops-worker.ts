@@ -26,9 +26,9 @@ async function measure({ place, loop, ms }: LoopTask): Promise<number> {
       for (const key of keys) store.transact(() => store.set(key, store.get(key)! + 1));
     },
     turn(): unknown {
-      if (store.setSoon === undefined) return store.transact(loops.setSync);
+      if (store.setAsync === undefined) return store.transact(loops.setSync);
       let last: unknown;
-      for (const key of keys) last = store.setSoon(key, value++);
+      for (const key of keys) last = store.setAsync(key, value++);
       return last;
     },
   };

@@ -22,11 +22,11 @@ const MEASURED_OPERATIONS = 4000;
 const MEASURED_MS_MAX = 1000;
 const CLOCKED_MS = 100;
 
-/** Runs `underWay` concurrent operations per client and returns their rates. */
+/** Runs `inFlight` concurrent operations per client and returns their rates. */
 export function closedLoop<Client = ModelClient>(
   { time }: ModelLog,
   clients: readonly Client[],
-  underWay: number,
+  inFlight: number,
   operation: Operation<Client>,
 ): Rates {
   let ended = 0;
@@ -37,7 +37,7 @@ export function closedLoop<Client = ModelClient>(
       for (const outcome of outcomes) if (outcome) tookEffect++;
       next(client);
     });
-  for (const client of clients) for (let i = 0; i < underWay; i++) next(client);
+  for (const client of clients) for (let i = 0; i < inFlight; i++) next(client);
   time.run(time.now() + WARM_UP_MS);
   const before = { ended, tookEffect };
   const beganMs = time.now();

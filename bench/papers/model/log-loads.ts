@@ -13,14 +13,14 @@ import type { ModelParameters } from './parameters.ts';
 
 export const PAYLOAD = new Uint8Array(8);
 /** Operations in flight per client, enough to saturate the links. */
-export const UNDER_WAY = 16;
+export const IN_FLIGHT = 16;
 /** The entries per storage unit that exist before the first read. */
 export const ENTRIES_PER_UNIT = 32;
 
 /** Returns the tokens per second. */
 export function tokenRate(clients: number, parameters: ModelParameters): number {
   const log = new ModelLog({ units: parameters.replicas, clients }, parameters);
-  const { ended } = closedLoop(log, log.clients, UNDER_WAY, (client, done) =>
+  const { ended } = closedLoop(log, log.clients, IN_FLIGHT, (client, done) =>
     client.run(token(client), () => done(DONE)),
   );
   return ended;
@@ -28,7 +28,7 @@ export function tokenRate(clients: number, parameters: ModelParameters): number 
 
 export function appendRate(shape: ModelShape, parameters: ModelParameters): number {
   const log = new ModelLog(shape, parameters);
-  const { ended } = closedLoop(log, log.clients, UNDER_WAY, (client, done) =>
+  const { ended } = closedLoop(log, log.clients, IN_FLIGHT, (client, done) =>
     client.append(PAYLOAD, [], () => done(DONE)),
   );
   return ended;
@@ -74,7 +74,7 @@ export function sealLatency(units: number, parameters: ModelParameters): number 
   });
 }
 
-/** Returns the time to read the whole log with UNDER_WAY reads in flight, in microseconds. */
+/** Returns the time to read the whole log with IN_FLIGHT reads in flight, in microseconds. */
 export function scanLatency(
   shape: ModelShape,
   entries: number,
@@ -93,7 +93,7 @@ export function scanLatency(
       if (--left === 0) done();
       read();
     };
-    for (let i = 0; i < UNDER_WAY; i++) read();
+    for (let i = 0; i < IN_FLIGHT; i++) read();
   });
 }
 

@@ -13,7 +13,7 @@ import { adoptedActor } from '../../../actors/adoption.ts';
 import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
 import { type ActorId, Message, MessageType } from '../../../actors/message.ts';
 import { decodeMessage, encodeMessage, messageWords } from '../../../actors/message-codec.ts';
-import { placeActors, settle } from '../../../actors/placement.ts';
+import { applyPlacement, placeActors } from '../../../actors/placement.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
 import { LogClient } from '../../../runtime/log/log-client.ts';
@@ -68,7 +68,7 @@ export class ModelLog {
       chunkBytes: CHUNK_BYTES,
     });
     this.memory = memory;
-    settle(memory.homes, placeActors(ACTOR_THREADS, units));
+    applyPlacement(memory.hosts, placeActors(ACTOR_THREADS, units));
     for (let thread = 0; thread < ACTOR_THREADS; thread++) {
       memory.threads.claim(thread, thread + 1);
     }
@@ -77,7 +77,7 @@ export class ModelLog {
     this.units = hostsOfUnits(units, parameters);
     this.#host(sequencerActor(0), 0, this.sequencer);
     for (let unit = 0; unit < units; unit++) {
-      this.#host(unitActor(unit), memory.homes.home(unit), this.units[unit]);
+      this.#host(unitActor(unit), memory.hosts.hostOf(unit), this.units[unit]);
     }
     const links = Array.from({ length: Math.ceil(clients / clientsPerMachine) }, () => new Link());
     this.clients = Array.from({ length: clients }, (_, index) => {
@@ -109,18 +109,24 @@ export class ModelLog {
     this.#add(id, actor, new Flight(this.memory.threads, thread), host);
   }
 
-  #add(id: ActorId, actor: Actor, flight: Flight, host: Host, looks: Position[] = []): void {
-    const hosted = new HostedActor(this, id, { actor, flight, host, looks });
+  #add(
+    id: ActorId,
+    actor: Actor,
+    flight: Flight,
+    host: Host,
+    readPositions: Position[] = [],
+  ): void {
+    const hosted = new HostedActor(this, id, { actor, flight, host, readPositions });
     this.#hosted.set(id, hosted);
     hosted.within(() => actor.start?.(hosted));
   }
 
   #client(index: number, buffers: LogBuffers, host: Host): ModelClient {
     const memory = new LogMemory(buffers);
-    const looks: Position[] = [];
+    const readPositions: Position[] = [];
     const { locate } = memory;
     memory.locate = (unit, address, position) => {
-      looks.push(position);
+      readPositions.push(position);
       return locate.call(memory, unit, address, position);
     };
     const thread = memory.threads.claim(ACTOR_THREADS + index, ACTOR_THREADS + index + 1);
@@ -130,8 +136,8 @@ export class ModelLog {
       incarnation: memory.threads.incarnation(thread),
       membership: membershipOf(memory),
     });
-    this.#add(clientActor(index), log, flight, host, looks);
-    return new ModelClient(this, index, { log, host, looks });
+    this.#add(clientActor(index), log, flight, host, readPositions);
+    return new ModelClient(this, index, { log, host, readPositions });
   }
 }
 
@@ -157,7 +163,7 @@ interface Hosting {
   readonly flight: Flight;
   readonly host: Host;
   /** The positions that the actor has read during its current step. */
-  readonly looks: Position[];
+  readonly readPositions: Position[];
 }
 
 /** An actor on its modelled machine. Each of its steps runs as a flight, as it does on a real thread. */
@@ -167,16 +173,16 @@ class HostedActor implements ActorContext {
   readonly #log: ModelLog;
   readonly #actor: Actor;
   readonly #flight: Flight;
-  readonly #looks: Position[];
+  readonly #readPositions: Position[];
   readonly #message = new Message();
 
-  constructor(log: ModelLog, self: ActorId, { actor, flight, host, looks }: Hosting) {
+  constructor(log: ModelLog, self: ActorId, { actor, flight, host, readPositions }: Hosting) {
     this.self = self;
     this.host = host;
     this.#log = log;
     this.#actor = actor;
     this.#flight = flight;
-    this.#looks = looks;
+    this.#readPositions = readPositions;
   }
 
   now(): number {
@@ -202,7 +208,7 @@ class HostedActor implements ActorContext {
   }
 
   within(step: () => void): void {
-    this.#looks.length = 0;
+    this.#readPositions.length = 0;
     this.#flight.enter();
     step();
     this.#flight.leave();
@@ -215,18 +221,22 @@ export class ModelClient {
   readonly log: LogClient;
   readonly host: Host;
   readonly model: ModelLog;
-  readonly #looks: readonly Position[];
+  readonly #readPositions: readonly Position[];
 
   constructor(
     model: ModelLog,
     index: number,
-    { log, host, looks }: { log: LogClient; host: Host; looks: readonly Position[] },
+    {
+      log,
+      host,
+      readPositions,
+    }: { log: LogClient; host: Host; readPositions: readonly Position[] },
   ) {
     this.model = model;
     this.index = index;
     this.log = log;
     this.host = host;
-    this.#looks = looks;
+    this.#readPositions = readPositions;
   }
 
   append(payload: Uint8Array, streams: readonly number[], done: (at: Position) => void): void {
@@ -249,7 +259,9 @@ export class ModelClient {
    */
   sync(stream: StreamReader, done: (fetched: readonly Position[]) => void): void {
     this.run(stream.sync(), () => {
-      const followed = [...new Set(this.#looks)].filter((position) => !this.#hasWritten(position));
+      const followed = [...new Set(this.#readPositions)].filter(
+        (position) => !this.#hasWritten(position),
+      );
       const next = (i: number): void => {
         if (i === followed.length) done(followed);
         else this.fetch(followed[i], () => next(i + 1));

@@ -134,7 +134,7 @@ model('decides each transaction identically on every node, using decision record
   const COMMON = 3;
   const KEYS = 6;
   const nodes = log.clients.map((client) => new TangoNode(client, [client.index, COMMON], batches));
-  const told = new Map<Commit, boolean>();
+  const outcomes = new Map<Commit, boolean>();
   for (const node of nodes) {
     let left = 40;
     const next = (): void => {
@@ -144,7 +144,7 @@ model('decides each transaction identically on every node, using decision record
       const reads = [place, own].map((one) => ({ ...one, version: node.views.versionOf(one) }));
       const commit = { reads, writes: [place, own], needsDecision: true };
       node.commit([commit], ([takesEffect]) => {
-        told.set(commit, takesEffect);
+        outcomes.set(commit, takesEffect);
         next();
       });
     };
@@ -152,9 +152,9 @@ model('decides each transaction identically on every node, using decision record
     next();
   }
   log.time.run(END_MS);
-  assert.is(told.size, 120);
-  const committed = [...told.values()].filter((takesEffect) => takesEffect).length;
-  assert.ok(committed > 0 && committed < told.size, 'some commit and some abort');
+  assert.is(outcomes.size, 120);
+  const committed = [...outcomes.values()].filter((takesEffect) => takesEffect).length;
+  assert.ok(committed > 0 && committed < outcomes.size, 'some commit and some abort');
   let current = 0;
   for (const node of nodes) node.read(() => current++);
   log.time.run(2 * END_MS);

@@ -10,7 +10,7 @@ const REGISTER = 0;
  * The maximum number of operations in flight for a paced client. It is also the window of the reader in T3,
  * derived from latency times rate in the paper.
  */
-const UNDER_WAY = 32;
+const IN_FLIGHT = 32;
 
 /**
  * T2: one client has `window` operations in flight, and a fraction of them are writes. Returns the
@@ -65,13 +65,13 @@ export function readRateOfSecondView(
 ): number {
   const log = new ModelLog({ units, clients: 2 }, parameters);
   const [writer, reader] = nodesOf(log, () => [REGISTER]);
-  writeByTheClock(log, writer, writesPerS, parameters.recordsPerEntry);
-  return closedLoop(log, [reader], UNDER_WAY, (node, ended) => node.read(() => ended(DONE))).ended;
+  writePaced(log, writer, writesPerS, parameters.recordsPerEntry);
+  return closedLoop(log, [reader], IN_FLIGHT, (node, ended) => node.read(() => ended(DONE))).ended;
 }
 
 /** Returns the latency of those reads in microseconds, by Little's law. */
 export function latencyOfSecondView(readsPerS: number): number {
-  return (UNDER_WAY / readsPerS) * 1e6;
+  return (IN_FLIGHT / readsPerS) * 1e6;
 }
 
 export interface RegisterLoad {
@@ -87,7 +87,7 @@ export function readRateOfRegister(load: RegisterLoad, parameters: ModelParamete
   const { units, readers, readsPerS, writesPerS } = load;
   const log = new ModelLog({ units, clients: readers + 1 }, parameters);
   const [writer, ...others] = nodesOf(log, () => [REGISTER]);
-  writeByTheClock(log, writer, writesPerS, parameters.recordsPerEntry);
+  writePaced(log, writer, writesPerS, parameters.recordsPerEntry);
   let ended = 0;
   for (const reader of others) {
     const read = (done: () => void): void =>
@@ -95,7 +95,7 @@ export function readRateOfRegister(load: RegisterLoad, parameters: ModelParamete
         ended++;
         done();
       });
-    byTheClock(log, readsPerS, read);
+    runPaced(log, readsPerS, read);
   }
   return perSecond(log, () => ended);
 }
@@ -131,20 +131,20 @@ function writes(count: number): Commit[] {
   return Array.from({ length: count }, () => write);
 }
 
-function writeByTheClock(log: ModelLog, node: TangoNode, perS: number, perEntry: number): void {
+function writePaced(log: ModelLog, node: TangoNode, perS: number, perEntry: number): void {
   const entry = writes(perEntry);
-  byTheClock(log, perS / perEntry, (done) => node.commit(entry, done));
+  runPaced(log, perS / perEntry, (done) => node.commit(entry, done));
 }
 
-/** Starts `operation` `perS` times per second, but skips a start while UNDER_WAY operations are in flight. */
-function byTheClock({ time }: ModelLog, perS: number, operation: (done: () => void) => void): void {
+/** Starts `operation` `perS` times per second, but skips a start while IN_FLIGHT operations are in flight. */
+function runPaced({ time }: ModelLog, perS: number, operation: (done: () => void) => void): void {
   if (perS === 0) return;
-  let underWay = 0;
+  let inFlight = 0;
   const tick = (): void => {
     time.after(1000 / perS, tick);
-    if (underWay === UNDER_WAY) return;
-    underWay++;
-    operation(() => underWay--);
+    if (inFlight === IN_FLIGHT) return;
+    inFlight++;
+    operation(() => inFlight--);
   };
   tick();
 }

@@ -78,7 +78,7 @@ export class TangoNode {
   read(done: () => void): void {
     this.#reads.push({ limit: Number.POSITIVE_INFINITY, done });
     // Defer the sync, so that all reads of this instant share it.
-    this.client.model.time.after(0, () => this.#ask());
+    this.client.model.time.after(0, () => this.#syncStreams());
   }
 
   #append(batch: Batch, commits: Iterable<Commit>): void {
@@ -90,12 +90,12 @@ export class TangoNode {
       if (position < this.#limit) return;
       this.#own.set(position, batch);
       this.#wanted = Math.max(this.#wanted, position + 1);
-      this.#ask();
+      this.#syncStreams();
     });
   }
 
   /** Syncs the streams if necessary. A read that arrives during a sync is served by the next sync. */
-  #ask(): void {
+  #syncStreams(): void {
     // If a commit is undecided, continue syncing until its decision record arrives.
     const isStuck = this.views.openFrom !== Number.POSITIVE_INFINITY;
     const isNeeded = isStuck || this.#wanted > this.#limit || this.#reads.some(isUnasked);
@@ -113,7 +113,7 @@ export class TangoNode {
         this.#isAsking = false;
         this.#fetch(limit);
         this.#apply();
-        this.#ask();
+        this.#syncStreams();
       });
     }
   }
@@ -128,7 +128,7 @@ export class TangoNode {
       const read = (payload: Uint8Array | undefined): void => {
         known.batch = this.#batchOf(payload);
         this.#apply(known.batch.decisions);
-        this.#ask();
+        this.#syncStreams();
       };
       if (this.#fetched.has(position)) this.client.readFetched(position, read);
       else this.client.read(position, read);
@@ -170,7 +170,7 @@ export class TangoNode {
     const operations = this.views.changes - changes + reads;
     if (ended.length === 0 && operations === 0 && decided.size === 0) return;
     this.client.work(operations * this.client.model.parameters.operationUs, () => {
-      if (decided.size > 0) this.#tell(decided);
+      if (decided.size > 0) this.#appendDecisions(decided);
       for (const done of ended) done();
     });
   }
@@ -189,7 +189,7 @@ export class TangoNode {
     }
   }
 
-  #tell(decisions: ReadonlyMap<Commit, boolean>): void {
+  #appendDecisions(decisions: ReadonlyMap<Commit, boolean>): void {
     this.#append({ commits: [], decisions, writer: this, done: () => {} }, decisions.keys());
   }
 }

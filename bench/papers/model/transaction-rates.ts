@@ -11,7 +11,7 @@ import { nodesOf, type TangoNode } from './tango-node.ts';
  * Transactions in flight per client. The paper does not state this number, but with 2 clients in T5, its
  * latency times its rate gives 58 per client.
  */
-export const UNDER_WAY = 64;
+export const IN_FLIGHT = 64;
 
 export interface TransactionLoad {
   readonly units: number;
@@ -36,7 +36,7 @@ export function transactionRates(load: TransactionLoad, parameters: ModelParamet
   const log = new ModelLog({ units, clients, isTogether }, parameters);
   const { recordsPerEntry, operationUs } = parameters;
   const nodes = nodesOf(log, load.hosts);
-  return closedLoop(log, nodes, UNDER_WAY / recordsPerEntry, (node, ended) => {
+  return closedLoop(log, nodes, IN_FLIGHT / recordsPerEntry, (node, ended) => {
     const { client } = node;
     const drawn = Array.from({ length: recordsPerEntry }, () =>
       load.draw(client.index, log.random),
@@ -61,7 +61,7 @@ export function lockingRates(
   const log = new ModelLog({ units: load.units, clients: load.nodes }, parameters);
   const nodes: LockingNode[] = [];
   for (const client of log.clients) nodes.push(new LockingNode(client, nodes, isOneByOne));
-  return closedLoop(log, nodes, UNDER_WAY, (node, ended) => {
+  return closedLoop(log, nodes, IN_FLIGHT, (node, ended) => {
     const { reads, writes } = load.draw(node.client.index, log.random);
     node.transact(reads, writes, (takesEffect) => ended([takesEffect]));
   });

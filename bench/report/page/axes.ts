@@ -39,8 +39,8 @@ export function extentOf(panel: Panel, side: 'x' | 'y'): [number, number] {
   axis.includes?.forEach(include);
   if (least > most) return [0, 1];
   if (axis.scale === 'log') {
-    const room = Math.max((most - least) * 0.06, 0.05);
-    return [least - room, most + room];
+    const margin = Math.max((most - least) * 0.06, 0.05);
+    return [least - margin, most + margin];
   }
   if (axis.scale === 'percentile') return [0, Math.max(most, 1)];
   if (most === 0) return [Math.min(least, 0), 1];

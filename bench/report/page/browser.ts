@@ -45,7 +45,7 @@ export interface PageWindow {
 }
 
 /** The 2D drawing context of a canvas. */
-export interface Pen {
+export interface CanvasContext {
   strokeStyle: string;
   fillStyle: string;
   globalAlpha: number;
@@ -78,7 +78,7 @@ export interface Box {
 
 /** An instance of uPlot. */
 export interface Plot {
-  readonly ctx: Pen;
+  readonly ctx: CanvasContext;
   /** The plotting area, in canvas pixels. */
   readonly bbox: Box;
   /** An element that covers the plotting area. */

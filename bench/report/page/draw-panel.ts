@@ -5,7 +5,7 @@
  */
 import type { Axis, Curve, CurvePoint, Panel } from '../plot.ts';
 import { extentOf, labelAt, placeOn, ticksAcross, ticksUp } from './axes.ts';
-import type { PageElement, PageWindow, Pen, Plot, Plotter } from './browser.ts';
+import type { CanvasContext, PageElement, PageWindow, Plot, Plotter } from './browser.ts';
 
 declare const window: PageWindow;
 declare const document: { readonly documentElement: PageElement };
@@ -76,21 +76,21 @@ export function colourOf(curve: Curve): string {
 }
 
 export function drawCurves(plotter: Plotter, plot: Plot, panel: Panel, choice: Choice): void {
-  const { ctx: pen, bbox } = plot;
+  const { ctx: context, bbox } = plot;
   const unit = plotter.pxRatio;
   const at = (x: number, y: number): [number, number] => [
     plot.valToPos(placeOn(panel.x, x), 'x', true),
     plot.valToPos(placeOn(panel.y, y), 'y', true),
   ];
-  pen.save();
-  pen.beginPath();
-  pen.rect(
+  context.save();
+  context.beginPath();
+  context.rect(
     bbox.left - 6 * unit,
     bbox.top - 6 * unit,
     bbox.width + 24 * unit,
     bbox.height + 12 * unit,
   );
-  pen.clip();
+  context.clip();
   const isShown = ({ name }: Curve) => choice.shown.size === 0 || choice.shown.has(name);
   const curves = panel.curves.filter(isShown);
   let taken = Number.NEGATIVE_INFINITY;
@@ -98,104 +98,104 @@ export function drawCurves(plotter: Plotter, plot: Plot, panel: Panel, choice: C
     const left = at(x, 0)[0];
     const isFree = left > taken;
     if (isFree) taken = left + 130 * unit;
-    drawEvent(pen, left, bbox, isFree ? text : '', unit);
+    drawEvent(context, left, bbox, isFree ? text : '', unit);
   }
   // Draw grey curves first, so that coloured curves cover them.
   for (const curve of [...curves].sort((a, b) => Math.min(a.colour, 0) - Math.min(b.colour, 0))) {
     const isBehind = choice.pointed !== undefined && choice.pointed !== curve.name;
-    pen.globalAlpha = isBehind ? 0.15 : 1;
-    drawCurve(pen, curve, at, unit, panel.x);
+    context.globalAlpha = isBehind ? 0.15 : 1;
+    drawCurve(context, curve, at, unit, panel.x);
   }
   const labelled = curves.filter(({ name }) => name === (choice.pointed ?? name));
-  pen.globalAlpha = 1;
-  drawLabels(pen, labelled, at, unit);
-  pen.restore();
+  context.globalAlpha = 1;
+  drawLabels(context, labelled, at, unit);
+  context.restore();
 }
 
 export function drawCurve(
-  pen: Pen,
+  context: CanvasContext,
   curve: Curve,
   at: (x: number, y: number) => [number, number],
   unit: number,
   { scale }: Axis,
 ): void {
-  const alpha = pen.globalAlpha;
-  pen.strokeStyle = pen.fillStyle = colourOf(curve);
-  pen.globalAlpha = alpha * 0.32;
+  const alpha = context.globalAlpha;
+  context.strokeStyle = context.fillStyle = colourOf(curve);
+  context.globalAlpha = alpha * 0.32;
   for (const [x, y] of curve.dots ?? []) {
-    pen.beginPath();
-    pen.arc(...at(x, y), 2.2 * unit, 0, 7);
-    pen.fill();
+    context.beginPath();
+    context.arc(...at(x, y), 2.2 * unit, 0, 7);
+    context.fill();
   }
-  pen.globalAlpha = alpha;
-  pen.lineWidth = 1.25 * unit;
-  pen.setLineDash([]);
+  context.globalAlpha = alpha;
+  context.lineWidth = 1.25 * unit;
+  context.setLineDash([]);
   for (const { x, spread } of curve.line) {
     if (!spread) continue;
-    pen.beginPath();
-    pen.moveTo(...at(x, spread[0]));
-    pen.lineTo(...at(x, spread[1]));
-    pen.stroke();
+    context.beginPath();
+    context.moveTo(...at(x, spread[0]));
+    context.lineTo(...at(x, spread[1]));
+    context.stroke();
   }
   const dashes = { solid: [], dashed: [7 * unit, 4 * unit], dotted: [1.5 * unit, 3.5 * unit] };
   // Categories have no order, so the line is faint: it only shows which points belong together.
-  pen.globalAlpha = alpha * (scale === 'words' ? 0.3 : 1);
-  pen.lineWidth = (curve.isGuide ? 1.25 : 2) * unit;
-  pen.lineJoin = 'round';
-  pen.setLineDash(dashes[curve.style]);
-  pen.beginPath();
+  context.globalAlpha = alpha * (scale === 'words' ? 0.3 : 1);
+  context.lineWidth = (curve.isGuide ? 1.25 : 2) * unit;
+  context.lineJoin = 'round';
+  context.setLineDash(dashes[curve.style]);
+  context.beginPath();
   let before: CurvePoint | undefined;
   for (const point of curve.line) {
     // Each step spans its interval, from the end of the previous interval.
-    if (curve.isStepped) pen.lineTo(...at(before?.x ?? 0, point.y));
-    pen.lineTo(...at(point.x, point.y));
+    if (curve.isStepped) context.lineTo(...at(before?.x ?? 0, point.y));
+    context.lineTo(...at(point.x, point.y));
     before = point;
   }
-  pen.stroke();
-  pen.setLineDash([]);
-  pen.globalAlpha = alpha;
+  context.stroke();
+  context.setLineDash([]);
+  context.globalAlpha = alpha;
   if (curve.isStepped || curve.isGuide || scale === 'percentile') return;
   for (const { x, y } of curve.line) {
-    pen.beginPath();
-    pen.arc(...at(x, y), 3.2 * unit, 0, 7);
-    pen.fill();
+    context.beginPath();
+    context.arc(...at(x, y), 3.2 * unit, 0, 7);
+    context.fill();
   }
 }
 
 /** Draws a vertical line with a label at the top. */
 export function drawEvent(
-  pen: Pen,
+  context: CanvasContext,
   x: number,
   { left, top, width, height }: Plot['bbox'],
   text: string,
   unit: number,
 ): void {
-  pen.strokeStyle = pen.fillStyle = colourNamed('--alert');
-  pen.lineWidth = 1.25 * unit;
-  pen.beginPath();
-  pen.moveTo(x, top);
-  pen.lineTo(x, top + height);
-  pen.stroke();
-  pen.font = `${12 * unit}px system-ui, sans-serif`;
-  pen.textBaseline = 'top';
-  const isLeft = x + pen.measureText(text).width + 8 * unit > left + width;
-  pen.textAlign = isLeft ? 'right' : 'left';
-  pen.fillText(text, x + (isLeft ? -6 : 6) * unit, top);
+  context.strokeStyle = context.fillStyle = colourNamed('--alert');
+  context.lineWidth = 1.25 * unit;
+  context.beginPath();
+  context.moveTo(x, top);
+  context.lineTo(x, top + height);
+  context.stroke();
+  context.font = `${12 * unit}px system-ui, sans-serif`;
+  context.textBaseline = 'top';
+  const isLeft = x + context.measureText(text).width + 8 * unit > left + width;
+  context.textAlign = isLeft ? 'right' : 'left';
+  context.fillText(text, x + (isLeft ? -6 : 6) * unit, top);
 }
 
 /** Draws each label next to its point, and skips labels that would overlap. */
 export function drawLabels(
-  pen: Pen,
+  context: CanvasContext,
   curves: readonly Curve[],
   at: (x: number, y: number) => [number, number],
   unit: number,
 ): void {
   const taken: [number, number][] = [];
-  pen.font = `${11 * unit}px system-ui, sans-serif`;
-  pen.textAlign = 'left';
-  pen.textBaseline = 'top';
+  context.font = `${11 * unit}px system-ui, sans-serif`;
+  context.textAlign = 'left';
+  context.textBaseline = 'top';
   for (const curve of curves) {
-    pen.fillStyle = colourOf(curve);
+    context.fillStyle = colourOf(curve);
     for (const { x, y, label } of curve.line) {
       if (label === undefined) continue;
       const [left, top] = at(x, y);
@@ -203,7 +203,7 @@ export function drawLabels(
         Math.abs(otherLeft - left) < 30 * unit && Math.abs(otherTop - top) < 15 * unit;
       if (taken.some(isNear)) continue;
       taken.push([left, top]);
-      pen.fillText(label, left + 5 * unit, top + 4 * unit);
+      context.fillText(label, left + 5 * unit, top + 4 * unit);
     }
   }
 }

@@ -23,9 +23,9 @@ export interface AppendTask {
 }
 
 /** The number of appends between two checks for entries to trim. */
-const LOOK_EVERY = 64;
+const TRIM_CHECK_EVERY = 64;
 /** Callback appends are timed in batches of this size, because only their throughput matters. */
-export const CALLED_BACK_AT_ONCE = 4096;
+export const CALLBACK_BATCH = 4096;
 
 export async function openAppendClient(task: AppendTask): Promise<LoadClient> {
   const { handle, link, entryBytes, call, window } = task;
@@ -34,9 +34,9 @@ export async function openAppendClient(task: AppendTask): Promise<LoadClient> {
   if (call === 'callback') {
     const bench = await attachLink(handle, link);
     const trimEvery = entriesPerTrim(bench.client, entryBytes, task.streams);
-    const plan = { count: CALLED_BACK_AT_ONCE, window, payload, trimEvery };
+    const plan = { count: CALLBACK_BATCH, window, payload, trimEvery };
     return {
-      operationsPerCall: CALLED_BACK_AT_ONCE,
+      operationsPerCall: CALLBACK_BATCH,
       callSync: () => appendAll(bench, { ...plan, streams: [streams] }),
       [Symbol.asyncDispose]: () => bench[Symbol.asyncDispose](),
     };
@@ -51,7 +51,7 @@ export async function openAppendClient(task: AppendTask): Promise<LoadClient> {
       call === 'promise'
         ? undefined
         : () => {
-            while (!trimmer.hadRoomFor(() => log.appendSync(payload, options))) trimmer.trimSync();
+            while (!trimmer.tryAppend(() => log.appendSync(payload, options))) trimmer.trimSync();
             if (trimmer.isDue()) trimmer.trimSync();
           },
     call: async () => {
@@ -82,7 +82,7 @@ class Trimmer {
   readonly #log: SharedLog;
   readonly #bench: AttachedLink;
   readonly #trimEvery: number;
-  readonly #kept: number;
+  readonly #retained: number;
   #appended = 0;
   #trimming = false;
   #full = 0;
@@ -91,12 +91,12 @@ class Trimmer {
     const { entryBytes, streams, kept = 0 } = task;
     this.#log = log;
     this.#bench = bench;
-    this.#kept = kept;
+    this.#retained = kept;
     this.#trimEvery = kept + entriesPerTrim(bench.client, entryBytes, streams);
   }
 
   /** Runs `append`, and returns false if it failed because the log was full. */
-  hadRoomFor(append: () => unknown): boolean {
+  tryAppend(append: () => unknown): boolean {
     try {
       append();
       return true;
@@ -113,7 +113,7 @@ class Trimmer {
   }
 
   isDue(): boolean {
-    if (++this.#appended % LOOK_EVERY !== 0 || this.#trimming) return false;
+    if (++this.#appended % TRIM_CHECK_EVERY !== 0 || this.#trimming) return false;
     return isTrimDue(this.#bench.client, this.#trimEvery);
   }
 
@@ -138,6 +138,6 @@ class Trimmer {
 
   #end(): number {
     this.#bench.client.refreshProjection();
-    return Math.max(0, decidedEnd(this.#bench.client) - this.#kept);
+    return Math.max(0, decidedEnd(this.#bench.client) - this.#retained);
   }
 }

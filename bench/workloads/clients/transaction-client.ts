@@ -8,7 +8,7 @@ import type { TangoPlace } from '../../stores/tango-access.ts';
 import type { LoadClient } from '../load.ts';
 
 /** Retry almost without limit, because abandoned transactions would inflate the rate. */
-const TRY_ON = { retries: 1_000_000 };
+const MANY_RETRIES = { retries: 1_000_000 };
 
 export type TransactionPlace = TangoPlace | FilePlace;
 
@@ -117,8 +117,8 @@ async function openStore(task: TransactionTask): Promise<Store> {
   return {
     map: numbersOf(map),
     common: numbersOf(common),
-    transactSync: (body) => tango.transactSync(body, TRY_ON),
-    transact: (body) => tango.transact(body, TRY_ON),
+    transactSync: (body) => tango.transactSync(body, MANY_RETRIES),
+    transact: (body) => tango.transact(body, MANY_RETRIES),
     [Symbol.asyncDispose]: () => tango.close(),
   };
 }

@@ -45,12 +45,12 @@ async function runChecked(workload: Workload, trial: Trial): Promise<TinyResult>
 }
 
 /** Returns the message with which the workload rejects a point. */
-export function refusalOf(workload: Workload, given: Knobs): string {
-  return whyRefused(workload, given) ?? `not refused: ${JSON.stringify(given)}`;
+export function rejectionOf(workload: Workload, given: Knobs): string {
+  return whyRejected(workload, given) ?? `not refused: ${JSON.stringify(given)}`;
 }
 
 /** Returns the message with which the workload rejects a point, or undefined if it accepts the point. */
-export function whyRefused(workload: Workload, given: Knobs): string | undefined {
+export function whyRejected(workload: Workload, given: Knobs): string | undefined {
   try {
     workload.check(pointOf(workload, given));
     return undefined;

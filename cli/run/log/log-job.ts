@@ -10,9 +10,9 @@ import { count, grouped } from '../../text/counted-words.ts';
 import { humanise } from '../../text/table.ts';
 import { type ProgressStream, RateMeter } from '../progress.ts';
 import {
-  type JobFigures,
   type LinkReport,
   openRunLog,
+  type ProgressParts,
   RunJob,
   type RunOptions,
 } from '../run-job.ts';
@@ -30,7 +30,7 @@ type LogRunOptions = RunOptions & LogWorkload;
 /** Uses this module's own extension, so that the URL is correct both in the sources and in dist. */
 const ENTRY = new URL(`./log-load-worker${extname(import.meta.url)}`, import.meta.url);
 /** A round ends when a unit is this full. */
-const FULL_ENOUGH = 0.6;
+const ROUND_FULLNESS_MAX = 0.6;
 /** How long the units may take to reclaim trimmed space. */
 const RECLAIM_MS_MAX = 5000;
 
@@ -57,7 +57,7 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
   #verifiedTo = 0;
   #verified = 0;
   /** The number of system entries, which the log wrote itself. */
-  #own = 0;
+  #systemEntries = 0;
 
   constructor(tango: Tango, options: LogRunOptions, stop: AbortSignal) {
     const { threads, entryBytes, window, sharedStreams } = options;
@@ -71,7 +71,7 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
     const { entryBytes, replicas } = this.#options;
     const seconds = this.time.elapsedMs / 1000;
     const streams = streamsOfRun(this.#options).length;
-    const junk = this.#verifiedTo - this.#verified - this.#own;
+    const junk = this.#verifiedTo - this.#verified - this.#systemEntries;
     return this.linkReport({
       verified: this.#verified,
       rates: [
@@ -82,12 +82,12 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
       details: [
         `verified: ${grouped(this.#verified)} entries on ${count(replicas, 'replica')}, ` +
           `${count(streams, 'stream')} = full scan, ${grouped(junk)} positions junk, ` +
-          `${grouped(this.#own)} the log's own`,
+          `${grouped(this.#systemEntries)} the log's own`,
       ],
     });
   }
 
-  protected figures(full: string): JobFigures {
+  protected figures(full: string): ProgressParts {
     const { appended, played } = this.threads.counts();
     const rates = [
       `${humanise(this.#appendRate.perSecond(appended), 'appends/s').padStart(9)} appends`,
@@ -98,7 +98,7 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
 
   protected async loadRound(): Promise<void> {
     this.time.begin();
-    const loading = this.threads.askAll((control) => control.load());
+    const loading = this.threads.callAll((control) => control.load());
     const all = Promise.all(loading);
     // Prevents an unhandled rejection if a thread fails while the other threads are being paused.
     all.catch(() => {});
@@ -108,9 +108,9 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
       ended = true;
     };
     for (const one of loading) one.then(onEnd, onEnd);
-    await this.time.watch(() => {
-      this.faults.look(this.time.elapsedMs);
-      return ended || this.fullness() >= FULL_ENOUGH;
+    await this.time.waitForEnd(() => {
+      this.faults.injectIfDue(this.time.elapsedMs);
+      return ended || this.fullness() >= ROUND_FULLNESS_MAX;
     });
     // A thread's failure is reported through `all`.
     await this.threads.pause().catch(() => {});
@@ -120,14 +120,14 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
 
   /** Verifies the positions [verifiedTo, tail). */
   protected async verify(): Promise<void> {
-    const played = await Promise.all(this.threads.askAll((control) => control.catchUp()));
+    const played = await Promise.all(this.threads.callAll((control) => control.catchUp()));
     const { log } = this.tango;
     const from = this.#verifiedTo;
     const to = log.tailSync();
     const expected = new ExpectedEntries(this.#options, from, to);
     for (const [thread, one] of this.#appended.entries()) expected.add(thread, one);
     const streams = await scanLog(log, expected, this.#incarnations);
-    this.#own += await checkReplicas(this.memory, log.projection(), expected);
+    this.#systemEntries += await checkReplicas(this.memory, log.projection(), expected);
     for (const stream of streamsOfRun(this.#options)) {
       await checkStream(log, stream, from, streams.get(stream) ?? []);
     }

@@ -6,7 +6,7 @@
  */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import type { StreamCursor, TangoError } from '../../../index.ts';
-import { Load, type LoadParts, type RunThreadControl } from '../serve-load.ts';
+import { Load, type LoadContext, type RunThreadControl } from '../serve-load.ts';
 
 /** The parameters shared by all threads. Must be structured-cloneable. */
 export interface LogWorkload {
@@ -21,7 +21,7 @@ export interface LogWorkload {
 export const ENTRY_BYTES_MIN = 16;
 export const COUNTER_NAMES = ['appended', 'played'] as const;
 type CounterName = (typeof COUNTER_NAMES)[number];
-type LogLoadParts = LoadParts<LogWorkload, CounterName>;
+type LogLoadContext = LoadContext<LogWorkload, CounterName>;
 
 const FIRST_SHARED_STREAM = 1000;
 /** How many entries a player reads before it yields to the thread's appends. */
@@ -122,7 +122,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
   #sequence = 1;
   #positions: number[] = [];
 
-  constructor(parts: LogLoadParts) {
+  constructor(parts: LogLoadContext) {
     super(parts);
     this.#payloads = new Payloads(parts.workload.entryBytes);
     const { workload, thread } = parts;
@@ -142,8 +142,8 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
     this.#positions = [];
     const { window } = this.parts.workload;
     await this.loadUntilPause(() => [
-      ...Array.from({ length: window }, () => this.#appendOn(first)),
-      this.#playOn(),
+      ...Array.from({ length: window }, () => this.#appendLoop(first)),
+      this.#playLoop(),
     ]);
     return { first, positions: Float64Array.from(this.#positions) };
   }
@@ -161,7 +161,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
   }
 
   /** Appends sequentially. `window` of these loops run concurrently. */
-  async #appendOn(first: number): Promise<void> {
+  async #appendLoop(first: number): Promise<void> {
     const { tango, workload, thread, counters } = this.parts;
     const appended = counters.index('appended');
     while (this.isLoading) {
@@ -182,7 +182,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
     }
   }
 
-  async #playOn(): Promise<void> {
+  async #playLoop(): Promise<void> {
     while (this.isLoading) {
       let played = 0;
       for (const player of this.#players) {
@@ -204,12 +204,12 @@ class StreamPlayer {
   readonly #stream: number;
   readonly #cursor: StreamCursor;
   readonly #payloads: Payloads;
-  readonly #counters: LogLoadParts['counters'];
+  readonly #counters: LogLoadContext['counters'];
   readonly #counter: number;
   #count = 0;
   #digest = 0;
 
-  constructor(stream: number, { tango, workload, counters }: LogLoadParts) {
+  constructor(stream: number, { tango, workload, counters }: LogLoadContext) {
     this.#stream = stream;
     this.#cursor = tango.log.stream(stream);
     this.#payloads = new Payloads(workload.entryBytes);

@@ -10,7 +10,7 @@ import {
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { Tango as TangoOfObjects } from '../../../tango-objects/tango.ts';
-import { untilWhole } from '../whole-log.ts';
+import { untilRecovered } from '../whole-log.ts';
 import { digestOf, type LogWorkload, Payloads, streamsOf } from './log-load.ts';
 import { checkPlayed, checkReplicas, ExpectedEntries, scanLog } from './verify.ts';
 
@@ -19,7 +19,7 @@ const WORKLOAD: LogWorkload = { threads: 1, entryBytes: 64, window: 1, sharedStr
 const OWN_STREAM = 0;
 
 interface Sample {
-  readonly tango: OwnTango;
+  readonly tango: SystemTango;
   readonly memory: LogMemory;
   readonly positions: Float64Array;
   readonly expected: ExpectedEntries;
@@ -29,7 +29,7 @@ interface Sample {
 /** Creates a small log as thread 0 of a run would write it. Each test corrupts its own copy. */
 async function withSample(body: (sample: Sample) => Promise<void>): Promise<void> {
   const sizes = { logBytes: 256 * 1024, entryBytesMax: 64, attachMax: 2 };
-  await using tango = await openLight(OwnTango, sizes);
+  await using tango = await openLight(SystemTango, sizes);
   const payloads = new Payloads(WORKLOAD.entryBytes);
   const positions = new Float64Array(ENTRIES);
   for (let i = 0; i < ENTRIES; i++) {
@@ -51,7 +51,7 @@ function expectedOf(positions: Float64Array, to = ENTRIES): ExpectedEntries {
 type TangoParts = ConstructorParameters<typeof TangoOfObjects>[0];
 
 /** A log that can append system entries, as the housekeeper does. */
-class OwnTango extends TangoOfObjects {
+class SystemTango extends TangoOfObjects {
   readonly #link: TangoParts['link'];
 
   constructor(parts: TangoParts) {
@@ -59,7 +59,7 @@ class OwnTango extends TangoOfObjects {
     this.#link = parts.link;
   }
 
-  appendOwn(): Promise<number> {
+  appendSystemEntry(): Promise<number> {
     const bytes = new Uint8Array(40).fill(3);
     return new Promise((done, failed) => {
       this.#link.client.append(bytes, [], true, { done, failed }, EntryKind.SYSTEM);
@@ -168,10 +168,10 @@ verify('finds an unacknowledged entry, in a scan and on each replica', () =>
     const expected = expectedOf(without);
     const scanned = await differenceOf(() => scanLog(tango.log, expected, new Map()));
     assert.equal([scanned.position, scanned.expected], [40, 'no acknowledged entry']);
-    const looked = await differenceOf(() =>
+    const onReplicas = await differenceOf(() =>
       checkReplicas(memory, tango.log.projection(), expected),
     );
-    assert.equal([looked.position, looked.found], [40, 'an entry']);
+    assert.equal([onReplicas.position, onReplicas.found], [40, 'an entry']);
   }),
 );
 
@@ -189,7 +189,7 @@ verify('finds an undecided position', () =>
 verify('accepts system entries, and finds one that differs between replicas', () =>
   withSample(async (sample) => {
     const { tango, memory, positions } = sample;
-    const position = await tango.appendOwn();
+    const position = await tango.appendSystemEntry();
     const expected = expectedOf(positions, position + 1);
     await scanLog(tango.log, expected, new Map());
     const check = () => checkReplicas(memory, tango.log.projection(), expected);
@@ -211,7 +211,7 @@ verify('checks every replica of every range, including a rebuilt replica', () =>
   withSample(async (sample) => {
     const { tango, memory, positions } = sample;
     const short = await tango.log.reconfigure({ remove: 1 });
-    await untilWhole(memory, () => false);
+    await untilRecovered(memory, () => false);
     const more = positions.length + 1;
     const payload = new Payloads(WORKLOAD.entryBytes).make(0, more);
     const position = tango.log.appendSync(payload, { streams: streamsOf(WORKLOAD, 0, more) });
@@ -226,8 +226,8 @@ verify('checks every replica of every range, including a rebuilt replica', () =>
     const { reader, bytes } = memory.unit(chain[1]);
     reader.locate(20, 20);
     bytes[reader.payloadOffset + 50] ^= 1;
-    const spoiled = await differenceOf(check);
-    assert.equal([spoiled.position, spoiled.unit], [20, chain[1]]);
+    const corrupted = await differenceOf(check);
+    assert.equal([corrupted.position, corrupted.unit], [20, chain[1]]);
     assert.not.equal(chain[1], 1);
   }),
 );

@@ -14,8 +14,8 @@ import { ProjectionMap } from '../../../actors/projection.ts';
 import type { DataEntry, Projection, SharedLog } from '../../../index.ts';
 import {
   checkDecided,
+  ENTRIES_PER_TICK,
   locate,
-  TURN_ENTRIES,
   VerificationError,
   type Wanted,
 } from '../../../runtime/testing/simulation/log-scan.ts';
@@ -33,7 +33,7 @@ import {
 } from './log-load.ts';
 
 const WRITTEN = [SlotOutcome.WRITTEN];
-const OWN: Wanted = { outcomes: WRITTEN, words: "the log's own entry, as at the head" };
+const SYSTEM_ENTRY: Wanted = { outcomes: WRITTEN, words: "the log's own entry, as at the head" };
 const JUNK: Wanted = {
   outcomes: [SlotOutcome.JUNK],
   words: 'junk, because no append was acknowledged',
@@ -119,7 +119,7 @@ export async function scanLog(
       if (!streams.has(stream)) streams.set(stream, []);
       streams.get(stream)?.push(position);
     }
-    if (position % TURN_ENTRIES === 0) await setImmediate();
+    if (position % ENTRIES_PER_TICK === 0) await setImmediate();
   }
   for (; next < to; next++) checkAbsent(expected, next);
   return streams;
@@ -182,9 +182,9 @@ export async function checkReplicas(
   expected: ExpectedEntries,
 ): Promise<number> {
   const map = new ProjectionMap(projection);
-  let own = 0;
+  let systemEntries = 0;
   for (let position = expected.from; position < expected.to; position++) {
-    if (position % TURN_ENTRIES === 0) await setImmediate();
+    if (position % ENTRIES_PER_TICK === 0) await setImmediate();
     const chain = map.chainOf(position);
     if (chain.length !== memory.sizes.replicas) {
       const found = `${chain.length} in its chain`;
@@ -198,12 +198,12 @@ export async function checkReplicas(
       locate(memory, head, map.addressOf(position), position) === SlotOutcome.WRITTEN &&
       memory.unit(head).reader.kind === EntryKind.SYSTEM
     ) {
-      wanted = OWN;
-      own++;
+      wanted = SYSTEM_ENTRY;
+      systemEntries++;
     }
     checkDecided(memory, map, position, wanted);
   }
-  return own;
+  return systemEntries;
 }
 
 /** Checks that live playback delivered exactly `positions`, in order. */

@@ -30,13 +30,13 @@ money('accepts a snapshot with all accounts and the correct sum', () => {
 });
 
 money('detects a wrong sum, balance, account count, transfer count or final state', () => {
-  const refuses = (books: Partial<Books>, message: RegExp): void => {
+  const assertRejects = (books: Partial<Books>, message: RegExp): void => {
     assert.throws(() => checkBooks({ ...BOOKS, ...books }, 3, 'here'), message);
   };
-  refuses({ sum: 2999 }, /^here: expected a sum of 3000, found 2999$/);
-  refuses({ lowest: -1 }, /no balance below 0, found -1/);
-  refuses({ accounts: 2 }, /3 accounts, found 2/);
-  refuses({ receipts: 6 }, /expected 5 receipts, found 6/);
+  assertRejects({ sum: 2999 }, /^here: expected a sum of 3000, found 2999$/);
+  assertRejects({ lowest: -1 }, /no balance below 0, found -1/);
+  assertRejects({ accounts: 2 }, /3 accounts, found 2/);
+  assertRejects({ receipts: 6 }, /expected 5 receipts, found 6/);
   assert.throws(() => checkCounted(BOOKS, 6, 'here'), /5 transfers counted, found 6/);
   for (const other of [{ digest: 8 }, { transfers: 4 }]) {
     assert.throws(() => checkSame(BOOKS, { ...BOOKS, ...other }, 'here'), /expected \d transfers/);
@@ -78,18 +78,18 @@ money('requires acknowledged transfers, and allows transfers with an unknown out
 });
 
 money('detects a lost transfer, and a transfer that should not exist', () => {
-  const refuses = (end: RoundState, message: RegExp): void => {
+  const assertRejects = (end: RoundState, message: RegExp): void => {
     assert.throws(() => checkTransfers(KNOWN, end), message);
   };
-  refuses(endWith(), /transfer 1: expected an acknowledged transfer, found none/);
-  refuses(
+  assertRejects(endWith(), /transfer 1: expected an acknowledged transfer, found none/);
+  assertRejects(
     endWith(1, 2),
     /transfer 2: expected none, because it did not commit, found a transfer of 7/,
   );
-  refuses(endWith(1, 3), /transfer 3: expected none/);
+  assertRejects(endWith(1, 3), /transfer 3: expected none/);
   const stranger = endWith(1);
-  refuses({ ...stranger, transfers: new Map([...stranger.transfers, [9, 1]]) }, /found 2$/);
-  refuses(
+  assertRejects({ ...stranger, transfers: new Map([...stranger.transfers, [9, 1]]) }, /found 2$/);
+  assertRejects(
     { ...stranger, transfers: new Map([[1, 6]]) },
     /transfer 1: expected an amount of 5, found 6/,
   );

@@ -9,7 +9,7 @@
 import { type Books, OPENING_BALANCE } from './bank.ts';
 import { type KnownTransfer, TransferState } from './transfer-journal.ts';
 
-function differs(where: string, expected: string, found: unknown): Error {
+function mismatchError(where: string, expected: string, found: unknown): Error {
   return new Error(`${where}: expected ${expected}, found ${found}`);
 }
 
@@ -17,22 +17,23 @@ function differs(where: string, expected: string, found: unknown): Error {
 export function checkBooks(books: Books, accounts: number, where: string): void {
   const { sum, lowest, transfers, receipts } = books;
   const wanted = accounts * OPENING_BALANCE;
-  if (books.accounts !== accounts) throw differs(where, `${accounts} accounts`, books.accounts);
-  if (sum !== wanted) throw differs(where, `a sum of ${wanted}`, sum);
-  if (lowest < 0) throw differs(where, 'no balance below 0', lowest);
-  if (receipts !== transfers) throw differs(where, `${transfers} receipts`, receipts);
+  if (books.accounts !== accounts)
+    throw mismatchError(where, `${accounts} accounts`, books.accounts);
+  if (sum !== wanted) throw mismatchError(where, `a sum of ${wanted}`, sum);
+  if (lowest < 0) throw mismatchError(where, 'no balance below 0', lowest);
+  if (receipts !== transfers) throw mismatchError(where, `${transfers} receipts`, receipts);
 }
 
 /** Checks that the teller counters have grown from `countedBefore` by exactly the number of transfers. */
 export function checkCounted(books: Books, countedBefore: number, where: string): void {
   const counted = books.counted - countedBefore;
   if (counted === books.transfers) return;
-  throw differs(where, `${books.transfers} transfers counted`, counted);
+  throw mismatchError(where, `${books.transfers} transfers counted`, counted);
 }
 
 export function checkSame(books: Books, others: Books, where: string): void {
   const show = ({ transfers, digest }: Books): string => `${transfers} transfers, digest ${digest}`;
-  if (show(books) !== show(others)) throw differs(where, show(others), show(books));
+  if (show(books) !== show(others)) throw mismatchError(where, show(others), show(books));
 }
 
 export interface CheckedTransfers {
@@ -61,21 +62,26 @@ export function checkTransfers(
 ): CheckedTransfers {
   let [moved, unknown, landed] = [0, 0, 0];
   for (const { id, amount, state } of known) {
-    const there = transfers.get(id);
+    const recorded = transfers.get(id);
     const isUnknown = state === TransferState.BEGUN || state === TransferState.UNKNOWN;
     if (isUnknown) unknown++;
-    if (there === undefined) {
+    if (recorded === undefined) {
       if (state !== TransferState.MOVED) continue;
-      throw differs(`transfer ${id}`, 'an acknowledged transfer', 'none');
+      throw mismatchError(`transfer ${id}`, 'an acknowledged transfer', 'none');
     }
     if (state === TransferState.MOVED) moved++;
     else if (isUnknown) landed++;
     else
-      throw differs(`transfer ${id}`, 'none, because it did not commit', `a transfer of ${there}`);
-    if (there !== amount) throw differs(`transfer ${id}`, `an amount of ${amount}`, there);
+      throw mismatchError(
+        `transfer ${id}`,
+        'none, because it did not commit',
+        `a transfer of ${recorded}`,
+      );
+    if (recorded !== amount)
+      throw mismatchError(`transfer ${id}`, `an amount of ${amount}`, recorded);
   }
   if (transfers.size !== moved + landed) {
-    throw differs(
+    throw mismatchError(
       'transfers',
       `${moved + landed} (the transfers that were started)`,
       transfers.size,
@@ -99,6 +105,6 @@ export function checkBalances(
   for (const [account, balance] of expected) {
     const found = balances.get(account);
     if (found === balance) continue;
-    throw differs(`${where}, account ${account}`, `a balance of ${balance}`, found);
+    throw mismatchError(`${where}, account ${account}`, `a balance of ${balance}`, found);
   }
 }

@@ -6,19 +6,19 @@ import * as assert from 'uvu/assert';
 import { open, type Tango } from '../../../index.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { Bank } from './bank.ts';
-import { checkFoundStore } from './found-store.ts';
+import { checkExistingStore } from './found-store.ts';
 
-const foundStore = suite('a store that the main job finds');
+const existingStore = suite('a store that the main job finds');
 
-async function refusal(fill: (tango: Tango) => Promise<unknown>): Promise<string> {
+async function rejectionMessage(fill: (tango: Tango) => Promise<unknown>): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-found-'));
   try {
-    await checkFoundStore(directory);
+    await checkExistingStore(directory);
     const tango = await open({ directory, logBytes: 2 ** 20 });
     await fill(tango);
     await tango.close();
     const before = readFileSync(join(directory, 'log'));
-    const message = await checkFoundStore(directory).then(
+    const message = await checkExistingStore(directory).then(
       () => 'none',
       (error: Error) => error.message,
     );
@@ -29,14 +29,15 @@ async function refusal(fill: (tango: Tango) => Promise<unknown>): Promise<string
   }
 }
 
-foundStore('is rejected if an application created it', async () => {
-  if (IS_LONG) assert.match(await refusal((tango) => tango.queue('jobs')), 'object="jobs"');
+existingStore('is rejected if an application created it', async () => {
+  if (IS_LONG)
+    assert.match(await rejectionMessage((tango) => tango.queue('jobs')), 'object="jobs"');
   const named = async (tango: Tango) => (await tango.map('accounts')).set('alice', 100);
-  assert.match(await refusal(named), 'object="accounts"');
+  assert.match(await rejectionMessage(named), 'object="accounts"');
 });
 
-foundStore('is accepted if tangolog run created it', async () => {
-  const accepted = refusal(async (tango) => {
+existingStore('is accepted if tangolog run created it', async () => {
+  const accepted = rejectionMessage(async (tango) => {
     const bank = await Bank.of(tango, { threads: 1, accounts: 2, window: 1 }, [0]);
     await bank.open(tango, 2);
     await (await tango.lock('any')).acquire();
@@ -44,4 +45,4 @@ foundStore('is accepted if tangolog run created it', async () => {
   assert.is(await accepted, 'none');
 });
 
-foundStore.run();
+existingStore.run();

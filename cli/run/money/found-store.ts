@@ -1,8 +1,8 @@
 /** Keeps `tangolog run --directory` from writing into another program's store. */
 import { hasStore } from '../../../runtime/journal/store-directory.ts';
 import { TangoMap } from '../../../tango-objects/map/tango-map.ts';
-import { isLocks } from '../../../tango-objects/monitoring/object-info.ts';
-import { withStored } from '../../store-tools/stored-log.ts';
+import { isLockTable } from '../../../tango-objects/monitoring/object-info.ts';
+import { withReadOnlyStore } from '../../store-tools/stored-log.ts';
 import type { ReportProgress } from '../../text/delayed-progress.ts';
 import { OBJECTS } from './bank.ts';
 
@@ -10,23 +10,28 @@ import { OBJECTS } from './bank.ts';
  * Rejects if the directory contains a store with foreign objects, or a store that cannot be opened. Does
  * not modify the directory.
  */
-export async function checkFoundStore(directory: string, report?: ReportProgress): Promise<void> {
+export async function checkExistingStore(
+  directory: string,
+  report?: ReportProgress,
+): Promise<void> {
   if (!hasStore(directory)) return;
-  await withStored(
+  await withReadOnlyStore(
     directory,
     async (at) => {
-      const foreign = at.named().find((object) => !isLocks(object) && !OBJECTS.test(object.name));
-      if (foreign !== undefined) throw notOurs(directory, foreign.name);
+      const foreign = at
+        .named()
+        .find((object) => !isLockTable(object) && !OBJECTS.test(object.name));
+      if (foreign !== undefined) throw foreignStoreError(directory, foreign.name);
       const accounts = await at.object(TangoMap, 'accounts');
       for (const key of accounts.keys()) {
-        if (typeof key !== 'number') throw notOurs(directory, 'accounts');
+        if (typeof key !== 'number') throw foreignStoreError(directory, 'accounts');
       }
     },
     { report },
   );
 }
 
-function notOurs(directory: string, object: string): Error {
+function foreignStoreError(directory: string, object: string): Error {
   const text = 'the store was not created by `tangolog run`; use another directory';
   return new Error(`${text}: directory=${directory}, object=${JSON.stringify(object)}`);
 }

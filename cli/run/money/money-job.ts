@@ -12,9 +12,9 @@ import { withProgress } from '../../text/delayed-progress.ts';
 import { humanise } from '../../text/table.ts';
 import { type ProgressStream, RateMeter } from '../progress.ts';
 import {
-  type JobFigures,
   type LinkReport,
   openRunLog,
+  type ProgressParts,
   RunJob,
   type RunOptions,
 } from '../run-job.ts';
@@ -34,13 +34,13 @@ type MoneyRunOptions = RunOptions & MoneyWorkload;
 /** Uses this module's own extension, so that the URL is correct both in the sources and in dist. */
 const ENTRY = new URL(`./money-load-worker${extname(import.meta.url)}`, import.meta.url);
 /** How often the main thread audits the books during the load. */
-const LOOK_MS = 500;
+const AUDIT_INTERVAL_MS = 500;
 /** How many past positions of each round are audited. */
-const HISTORY_LOOKS = 4;
+const HISTORY_AUDITS = 4;
 /** The fraction of the load that is excluded from the rate as warm-up. The first kill happens later. */
 const WARM_UP_SHARE = 1 / 4;
 /** The log space budgeted for each transfer of a round. */
-const LOG_BYTES_A_TRANSFER = 512;
+const LOG_BYTES_PER_TRANSFER = 512;
 /** Fits the largest change, which opens a few hundred accounts. */
 export const MONEY_ENTRY_BYTES = 16 * 1024;
 
@@ -93,15 +93,15 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   #balancesBefore: ReadonlyMap<number, number>;
   /** The number of snapshots that the main thread has audited. */
   #snapshots = 0;
-  #looking: Promise<void> | undefined;
-  #nextLookMs = 0;
+  #audit: Promise<void> | undefined;
+  #nextAuditMs = 0;
   #failure: unknown;
   /** When a load thread was killed, in milliseconds of load, or 0 before the kill. */
   #killedMs = 0;
-  #succession: Promise<void> | undefined;
+  #replacement: Promise<void> | undefined;
   #verified = { moved: 0, unknown: 0, landed: 0 };
   /** The number of past positions that passed the audit. */
-  #history = 0;
+  #auditedPositions = 0;
 
   constructor(
     tango: Tango,
@@ -117,7 +117,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     this.#options = options;
     this.#countedBefore = countedBefore;
     this.#balancesBefore = new Map(bank.accounts);
-    const most = Math.floor(nominalBytes(options) / (LOG_BYTES_A_TRANSFER * threads));
+    const most = Math.floor(nominalBytes(options) / (LOG_BYTES_PER_TRANSFER * threads));
     this.#journalTransfers = Math.min(most, JOURNAL_TRANSFERS_MAX);
   }
 
@@ -127,7 +127,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     const { moved: verified, unknown, landed } = this.#verified;
     const loadMs = this.time.elapsedMs - this.#warm.atMs;
     const sum = grouped(this.#options.accounts * OPENING_BALANCE);
-    const looks = count(snapshots + this.#snapshots, 'snapshot');
+    const snapshotsText = count(snapshots + this.#snapshots, 'snapshot');
     const report = this.linkReport({
       verified,
       rates: [humanise(((moved - this.#warm.moved) * 1000) / loadMs, 'transfers/s')],
@@ -136,8 +136,8 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
           'as warm-up',
         `verified: ${grouped(verified)} transfers exactly once, ` +
           `${unknown} of unknown outcome (${landed} took effect)`,
-        `the sum is ${sum} in ${looks} of ${count(threads + 1, 'thread')} ` +
-          `and in their final states, and at ${count(this.#history, 'position')} of history`,
+        `the sum is ${sum} in ${snapshotsText} of ${count(threads + 1, 'thread')} ` +
+          `and in their final states, and at ${count(this.#auditedPositions, 'position')} of history`,
         `${abortedPercent(attempts, moved + refused)} % of ${count(attempts, 'attempt')} aborted, ` +
           `${count(conflicts, 'transfer')} given up, ${grouped(refused)} declined`,
       ],
@@ -150,7 +150,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     return faults ? { ...report, spared: [...report.spared, 'a load thread'] } : report;
   }
 
-  protected figures(full: string): JobFigures {
+  protected figures(full: string): ProgressParts {
     const { moved, attempts, refused, snapshots } = this.threads.counts();
     const rate = humanise(this.#rate.perSecond(moved), 'transfers/s').padStart(9);
     const others = [
@@ -172,26 +172,26 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
       ended = true;
     };
     for (let thread = 0; thread < this.#options.threads; thread++) this.#load(thread, onEnd);
-    await this.time.watch(() => {
+    await this.time.waitForEnd(() => {
       // Faults must not overlap: a gap is measured over the threads that were running before the kill.
-      if (this.#succession === undefined) this.faults.look(this.time.elapsedMs);
-      if (!this.faults.isUnderWay) this.#killOne(onEnd);
-      this.#lookAtBooks();
-      this.#noteWarm();
+      if (this.#replacement === undefined) this.faults.injectIfDue(this.time.elapsedMs);
+      if (!this.faults.isInProgress) this.#killOne(onEnd);
+      this.#auditIfDue();
+      this.#recordWarmUpEnd();
       return ended || this.#failure !== undefined;
     });
-    await this.#succession;
+    await this.#replacement;
     // A thread's failure is reported below.
     await this.threads.pause().catch(() => {});
     await Promise.all(this.#loading);
     this.time.end();
-    await this.#looking;
+    await this.#audit;
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  #noteWarm(): void {
-    const { elapsedMs, wholeMs } = this.time;
-    if (this.#warm.atMs > 0 || elapsedMs < wholeMs * WARM_UP_SHARE) return;
+  #recordWarmUpEnd(): void {
+    const { elapsedMs, totalMs } = this.time;
+    if (this.#warm.atMs > 0 || elapsedMs < totalMs * WARM_UP_SHARE) return;
     this.#warm = { atMs: elapsedMs, moved: this.threads.counts().moved };
   }
 
@@ -199,14 +199,14 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     const journal = TransferJournal.allocate(this.#journalCount++, this.#journalTransfers);
     this.#journals.push(journal);
     const { number, buffer } = journal;
-    const loading = this.threads.ask(thread, (control) => control.load(number, buffer));
+    const loading = this.threads.call(thread, (control) => control.load(number, buffer));
     this.#loading[thread] = loading;
     // A thread that fails or fills its journal ends the round for all threads; a killed thread does not.
     // While the killed thread's replacement is starting, a thread with a full journal continues with a new
     // journal.
     const ended = (hasFailed: boolean): void => {
       if (this.#loading[thread] !== loading) return;
-      if (hasFailed || this.#succession === undefined) onEnd();
+      if (hasFailed || this.#replacement === undefined) onEnd();
       else this.#load(thread, onEnd);
     };
     loading.then(
@@ -217,31 +217,31 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
 
   /** Kills the last load thread halfway through the load, whatever it is doing, and starts a replacement. */
   #killOne(onEnd: () => void): void {
-    const { elapsedMs, wholeMs } = this.time;
-    if (!this.#options.faults || this.#killedMs > 0 || elapsedMs < wholeMs / 2) return;
+    const { elapsedMs, totalMs } = this.time;
+    if (!this.#options.faults || this.#killedMs > 0 || elapsedMs < totalMs / 2) return;
     this.#killedMs = elapsedMs;
     const thread = this.#options.threads - 1;
     // The killed thread's load() rejects, which must not count as a failure.
     this.#loading[thread] = Promise.resolve();
-    const succeed = async (): Promise<void> => {
+    const replace = async (): Promise<void> => {
       await this.threads.kill(thread);
-      this.threads.succeed(thread);
+      this.threads.replace(thread);
       await this.threads.ready();
       this.#load(thread, onEnd);
     };
-    this.#succession = succeed().finally(() => {
-      this.#succession = undefined;
+    this.#replacement = replace().finally(() => {
+      this.#replacement = undefined;
     });
-    this.#succession.catch((error) => {
+    this.#replacement.catch((error) => {
       this.#failure ??= error;
     });
   }
 
   /** Starts an audit in the main thread, concurrently with the load, if one is due and none is running. */
-  #lookAtBooks(): void {
-    if (performance.now() < this.#nextLookMs) return;
-    this.#nextLookMs = performance.now() + LOOK_MS;
-    this.#looking ??= this.#checkedBooks('a snapshot of the main thread')
+  #auditIfDue(): void {
+    if (performance.now() < this.#nextAuditMs) return;
+    this.#nextAuditMs = performance.now() + AUDIT_INTERVAL_MS;
+    this.#audit ??= this.#checkedBooks('a snapshot of the main thread')
       .then(() => {
         this.#snapshots++;
       })
@@ -249,7 +249,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
         this.#failure ??= error;
       })
       .finally(() => {
-        this.#looking = undefined;
+        this.#audit = undefined;
       });
   }
 
@@ -262,7 +262,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
 
   protected async verify(): Promise<void> {
     const books = await this.#checkedBooks('the end, in the main thread');
-    const others = await Promise.all(this.threads.askAll((control) => control.books()));
+    const others = await Promise.all(this.threads.callAll((control) => control.books()));
     for (const [thread, other] of others.entries()) {
       const where = `the end, in thread ${thread}`;
       checkBooks(other, this.#options.accounts, where);
@@ -290,14 +290,15 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     const before = this.#balancesBefore;
     const journals = this.#journals.map(({ number, buffer }) => ({ number, buffer }));
     const { threads } = this.#options;
-    const lookFrom = async (thread: number): Promise<void> => {
-      for (let look = thread; look < HISTORY_LOOKS; look += threads) {
-        const position = this.#from + Math.floor((length * (look + 1)) / (HISTORY_LOOKS + 1));
+    const auditInThread = async (thread: number): Promise<void> => {
+      for (let audit = thread; audit < HISTORY_AUDITS; audit += threads) {
+        const position = this.#from + Math.floor((length * (audit + 1)) / (HISTORY_AUDITS + 1));
         const past = { position, before, journals };
-        if (await this.threads.ask(thread, (control) => control.checkPast(past))) this.#history++;
+        if (await this.threads.call(thread, (control) => control.checkPast(past)))
+          this.#auditedPositions++;
       }
     };
-    await Promise.all(Array.from({ length: threads }, (_, thread) => lookFrom(thread)));
+    await Promise.all(Array.from({ length: threads }, (_, thread) => auditInThread(thread)));
   }
 
   protected async forget(): Promise<void> {

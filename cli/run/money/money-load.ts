@@ -4,7 +4,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { TangoError } from '../../../index.ts';
-import { Load, type LoadParts, type RunThreadControl } from '../serve-load.ts';
+import { Load, type LoadContext, type RunThreadControl } from '../serve-load.ts';
 import { Bank, type Books, type MoneyWorkload, type Transfer } from './bank.ts';
 import { checkBalances, checkBooks } from './check-money.ts';
 import { TransferJournal, TransferState } from './transfer-journal.ts';
@@ -12,7 +12,7 @@ import { TransferJournal, TransferState } from './transfer-journal.ts';
 /** `attempts` counts every run of a transfer's transaction function. */
 export const COUNTER_NAMES = ['moved', 'refused', 'conflicts', 'attempts', 'snapshots'] as const;
 type CounterName = (typeof COUNTER_NAMES)[number];
-type MoneyLoadParts = LoadParts<MoneyWorkload, CounterName>;
+type MoneyLoadContext = LoadContext<MoneyWorkload, CounterName>;
 export type MoneyLoadControl = RunThreadControl & Pick<MoneyLoad, 'load' | 'books' | 'checkPast'>;
 
 /** A past position to audit, with the data of its round. */
@@ -25,17 +25,17 @@ export interface Past {
 
 const AMOUNT_MAX = 100;
 /** How many transfers a teller makes between audits. */
-const LOOK_EVERY = 256;
+const TRANSFERS_PER_AUDIT = 256;
 
 export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
   readonly #bank: Bank;
 
-  private constructor(parts: MoneyLoadParts, bank: Bank) {
+  private constructor(parts: MoneyLoadContext, bank: Bank) {
     super(parts);
     this.#bank = bank;
   }
 
-  static async start(parts: MoneyLoadParts): Promise<MoneyLoad> {
+  static async start(parts: MoneyLoadContext): Promise<MoneyLoad> {
     return new MoneyLoad(parts, await Bank.of(parts.tango, parts.workload, [parts.thread]));
   }
 
@@ -46,7 +46,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
   async load(number: number, buffer: SharedArrayBuffer): Promise<void> {
     const journal = new TransferJournal(number, buffer);
     const tellers = Array.from({ length: this.parts.workload.window }, (_, i) => i);
-    await this.loadUntilPause(() => tellers.map((teller) => this.#serve(teller, journal)));
+    await this.loadUntilPause(() => tellers.map((teller) => this.#runTeller(teller, journal)));
   }
 
   /** Reads this thread's view of the books at the tail of the log. */
@@ -72,13 +72,13 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
     return true;
   }
 
-  async #serve(teller: number, journal: TransferJournal): Promise<void> {
+  async #runTeller(teller: number, journal: TransferJournal): Promise<void> {
     for (let count = 1; this.isLoading; count++) {
-      const [from, to] = this.#draw();
+      const [from, to] = this.#pickAccounts();
       const transfer = journal.begin(from, to, 1 + Math.floor(Math.random() * AMOUNT_MAX));
       if (transfer === undefined) return this.pause();
       await this.#move(transfer, teller, journal);
-      if (count % LOOK_EVERY === 0) await this.#look();
+      if (count % TRANSFERS_PER_AUDIT === 0) await this.#audit();
     }
   }
 
@@ -105,7 +105,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
     this.acknowledged(startMs);
   }
 
-  async #look(): Promise<void> {
+  async #audit(): Promise<void> {
     const { tango, counters, workload, thread } = this.parts;
     checkBooks(await this.books(), workload.accounts, `a snapshot of thread ${thread}`);
     counters.add(SNAPSHOTS, 1);
@@ -119,7 +119,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
   }
 
   /** Picks two different accounts at random. */
-  #draw(): [from: number, to: number] {
+  #pickAccounts(): [from: number, to: number] {
     const { accounts } = this.parts.workload;
     const from = Math.floor(Math.random() * accounts);
     const to = Math.floor(Math.random() * (accounts - 1));

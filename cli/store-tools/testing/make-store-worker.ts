@@ -110,20 +110,20 @@ async function third(tango: Tango): Promise<void> {
   await (await tango.map('map')).set('very large', 'y'.repeat(20_000));
 }
 
-const LIVES = [first, second, third];
+const RUNS = [first, second, third];
 
-async function live(directory: string, number: number): Promise<void> {
+async function runProcess(directory: string, number: number): Promise<void> {
   const tango = await open({ ...SIZES, directory });
-  await LIVES[number](tango);
+  await RUNS[number](tango);
   if (number === 0) await tango.close();
   else process.kill(process.pid, 'SIGKILL');
 }
 
 const [, , directory, number] = process.argv;
-if (number !== undefined) void live(directory, Number(number));
+if (number !== undefined) void runProcess(directory, Number(number));
 else {
-  for (const life of LIVES.keys()) {
-    const args = [fileURLToPath(import.meta.url), directory, `${life}`];
+  for (const run of RUNS.keys()) {
+    const args = [fileURLToPath(import.meta.url), directory, `${run}`];
     spawnSync(process.execPath, args, { stdio: 'inherit' });
   }
 }

@@ -13,18 +13,18 @@
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { OwnBatch } from '../cluster-log.ts';
-import { keysNow, type Mark } from './catch-up.ts';
+import { type Mark, readLinearizable } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
-import { EtcdFailure, lapsedFailure } from './etcd-failure.ts';
+import { EtcdFailure, leaseExpiredFailure } from './etcd-failure.ts';
 import { Target } from './etcd-messages.ts';
 import type { Follower, OwnAppend } from './follower.ts';
 import { type Membership, randomNumber } from './membership.ts';
 
-interface Sent {
+interface SendResult {
   /** If the batch was ever appended, it lies at or before this mark. */
   readonly mark: Mark;
   /** The revision at which the process's `live` key was created, or 0 if the process is considered dead. */
-  readonly life: number;
+  readonly liveRevision: number;
 }
 
 export class Appender {
@@ -35,7 +35,7 @@ export class Appender {
    * Identifies this appender in batch keys. It is random because a counter in etcd would repeat after a
    * restore.
    */
-  readonly #life = randomNumber();
+  readonly #writerId = randomNumber();
   #number = 0;
 
   constructor(client: EtcdClient, follower: Follower, membership: Membership) {
@@ -48,17 +48,17 @@ export class Appender {
    * Appends the batch. Rejects with an EtcdFailure whose outcome says whether the batch may be in the log.
    */
   append(entries: number, bytes: Uint8Array, own: OwnBatch): Promise<Position> {
-    const key = this.#client.keys.batch(this.#life, ++this.#number, entries, bytes.length);
+    const key = this.#client.keys.batch(this.#writerId, ++this.#number, entries, bytes.length);
     return new Promise((resolve, reject) => {
       const end = (result: Position | EtcdFailure): void => {
-        append.isOver = true;
+        append.isSettled = true;
         if (typeof result === 'number') resolve(result);
         else reject(result);
       };
-      const append = { own, end, isOver: false, mayBePassed: false };
+      const append = { own, end, isSettled: false, mayBeSkipped: false };
       this.#follower.expected.set(key, append);
-      this.#carry(key, bytes, append).catch((error: Error) => {
-        if (append.isOver) return;
+      this.#sendUntilSeen(key, bytes, append).catch((error: Error) => {
+        if (append.isSettled) return;
         const isKnown = error instanceof EtcdFailure;
         const failure = isKnown ? error : new EtcdFailure('unsent', error.message, error);
         if (failure.outcome !== 'unknown') this.#follower.expected.delete(key);
@@ -68,30 +68,30 @@ export class Appender {
   }
 
   /** Sends the batch, and resends it if necessary, until this process has seen it in the log. */
-  async #carry(key: string, bytes: Uint8Array, append: OwnAppend): Promise<void> {
+  async #sendUntilSeen(key: string, bytes: Uint8Array, append: OwnAppend): Promise<void> {
     const endMs = monotonicMs() + this.#client.timeoutMs;
     const leftMs = (): number => endMs - monotonicMs();
     const since = await this.#membership.since(leftMs());
-    while (!append.isOver) {
+    while (!append.isSettled) {
       if (leftMs() <= 0)
         throw new EtcdFailure(
           'refused',
           'the append timed out because the log was trimmed repeatedly',
         );
-      const { mark, life } = await this.#send(key, bytes, since, leftMs()).catch(
+      const { mark, liveRevision } = await this.#send(key, bytes, since, leftMs()).catch(
         async (failure: EtcdFailure) => {
           const mark = failure.isOutOfSpace ? await this.#markAfter(key, leftMs()) : undefined;
           if (mark === undefined) throw failure;
-          return { mark, life: since };
+          return { mark, liveRevision: since };
         },
       );
       await this.#follower.reach(mark, leftMs()).catch(unknown);
-      if (append.isOver) return;
-      if (life !== since) {
+      if (append.isSettled) return;
+      if (liveRevision !== since) {
         this.#membership.ended(since);
-        throw lapsedFailure(append.mayBePassed);
+        throw leaseExpiredFailure(append.mayBeSkipped);
       }
-      if (append.mayBePassed) {
+      if (append.mayBeSkipped) {
         throw new EtcdFailure('unknown', 'the log was trimmed while this process was disconnected');
       }
     }
@@ -103,18 +103,25 @@ export class Appender {
    * effect.
    */
   async #markAfter(key: string, timeoutMs: number): Promise<Mark | undefined> {
-    const keys = await keysNow(this.#client, { key, keysOnly: true }, { timeoutMs }).catch(unknown);
+    const keys = await readLinearizable(this.#client, { key, keysOnly: true }, { timeoutMs }).catch(
+      unknown,
+    );
     return keys.length === 0 ? undefined : this.#follower.readMark({ timeoutMs }).catch(unknown);
   }
 
-  async #send(key: string, value: Uint8Array, since: number, timeoutMs: number): Promise<Sent> {
+  async #send(
+    key: string,
+    value: Uint8Array,
+    since: number,
+    timeoutMs: number,
+  ): Promise<SendResult> {
     const { keys } = this.#client;
     const { base, head } = keys;
     const live = keys.live(this.#membership.process);
     const { modRevision } = this.#follower.base;
     const compare = [
       { target: Target.CREATE, key, createRevision: 0 },
-      ...this.#follower.holds,
+      ...this.#follower.guards,
       { target: Target.CREATE, key: live, createRevision: since },
     ];
     // `head` is put first, so that followers learn the batch's number before they receive the batch.
@@ -125,16 +132,16 @@ export class Appender {
     if (succeeded) {
       const number = found[2]!.version;
       this.#follower.appended(key, revision, number, value);
-      return { mark: { batches: number, base: 0 }, life: since };
+      return { mark: { batches: number, base: 0 }, liveRevision: since };
     }
     const [last, trim, member, own] = found;
     if (trim === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
-    const life = member?.createRevision ?? 0;
-    if (own === undefined && life === since && trim.modRevision <= modRevision) {
-      const cause = this.#follower.anotherPast();
+    const liveRevision = member?.createRevision ?? 0;
+    if (own === undefined && liveRevision === since && trim.modRevision <= modRevision) {
+      const cause = this.#follower.divergedError();
       throw new EtcdFailure('refused', cause.message, cause);
     }
-    return { mark: { batches: last?.version ?? 0, base: trim.modRevision }, life };
+    return { mark: { batches: last?.version ?? 0, base: trim.modRevision }, liveRevision };
   }
 }
 

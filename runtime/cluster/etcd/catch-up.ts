@@ -1,7 +1,7 @@
 /** Reads the current state of the log from etcd: the live processes, the base, and the batches in order. */
 import { checkStoredFields } from '../../../common/unknown-format.ts';
 import type { Position } from '../../log/log-entry.ts';
-import type { EtcdClient, Patience } from './etcd-client.ts';
+import type { EtcdClient, RequestOptions } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type KEY_VALUE, RANGE_KEYS, TXN } from './etcd-messages.ts';
 import { BASE_FIELDS, type Base, type BatchName, decodeMeta, fromValue } from './log-keys.ts';
@@ -12,18 +12,18 @@ const PAGE_KEYS = 1000;
 /** etcd's default limit on the number of operations in a transaction. */
 export const OPERATIONS_MAX = 128;
 /** The maximum total size of the batches that one request reads. */
-const ANSWER_BYTES = 4 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 /** The number of requests that are sent ahead of the one being consumed. */
-const AHEAD = 2;
+const READ_AHEAD = 2;
 
-export type Found = Message<typeof KEY_VALUE>;
+export type KeyValue = Message<typeof KEY_VALUE>;
 
 export interface KnownBase extends Base {
   readonly modRevision: number;
   readonly createRevision: number;
 }
 
-export interface KeptBatch extends BatchName {
+export interface StoredBatch extends BatchName {
   readonly revision: number;
 }
 
@@ -40,14 +40,14 @@ interface Contents {
    * The batches in etcd, in order, including any that are trimmed but not yet deleted. Undefined if the
    * caller has seen all batches.
    */
-  readonly kept: readonly KeptBatch[] | undefined;
+  readonly stored: readonly StoredBatch[] | undefined;
 }
 
 /**
  * Decodes the base. Throws ERR_UNSUPPORTED for an unknown field, which is how a later format stops running
  * processes.
  */
-export function baseOf({ value, createRevision, modRevision }: Found): KnownBase {
+export function baseOf({ value, createRevision, modRevision }: KeyValue): KnownBase {
   const base = fromValue<Base>(value);
   checkStoredFields('value in etcd', 'begin', base, BASE_FIELDS);
   return { ...base, createRevision, modRevision };
@@ -66,10 +66,10 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
     // One range covers both `head` and `limit`, because etcd may allow only four operations per
     // transaction.
     { range: { key: keys.head, rangeEnd: `${keys.limit}\0` } },
-    { range: keys.living },
+    { range: keys.liveKeys },
     page,
   ];
-  const { header, responses } = await client.call(TXN, { success }, { isHeld: false });
+  const { header, responses } = await client.call(TXN, { success }, { keepsAlive: false });
   const [base, marks, living, first] = responses.map(({ range }) => range!);
   const revision = header!.revision;
   const [head, limit] = [keys.head, keys.limit].map((key) =>
@@ -84,18 +84,18 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
       living.kvs.map(({ key, value }) => [keys.processOf(key)!, Buffer.from(value).toString()]),
     ),
   };
-  if (found.base === undefined || found.batches === known) return { ...found, kept: undefined };
+  if (found.base === undefined || found.batches === known) return { ...found, stored: undefined };
   const all = [...first.kvs];
   for (let { more } = first; more; ) {
     const range = { ...page.range, key: `${all[all.length - 1].key}\0` };
-    const answer = await client.call(RANGE_KEYS, range, { isHeld: false });
+    const answer = await client.call(RANGE_KEYS, range, { keepsAlive: false });
     all.push(...answer.kvs);
     more = answer.more;
   }
   // The pages were read at different revisions. Batches added after the first page are left to the watch,
   // but a trim in between means starting over.
   if (first.more) {
-    const mark = await readMark(client, { isHeld: false });
+    const mark = await readMark(client, { keepsAlive: false });
     if (mark.base !== found.base.modRevision) return readContents(client, known);
   }
   const kept = all.flatMap(({ key, createRevision }) => {
@@ -103,10 +103,10 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
     const isThere = name !== undefined && createRevision <= revision;
     return isThere ? [{ ...name, revision: createRevision }] : [];
   });
-  return { ...found, kept: kept.sort((a, b) => a.revision - b.revision) };
+  return { ...found, stored: kept.sort((a, b) => a.revision - b.revision) };
 }
 
-export interface Past {
+export interface SeenPrefix {
   readonly base: KnownBase;
   /** The number of batches seen since the log was created. `position` is one past their last entry. */
   readonly batches: number;
@@ -123,13 +123,13 @@ export interface Past {
  * Returns whether the log in etcd is a continuation of `past`. It is not if etcd was restored from a
  * snapshot: later batches are then missing, and other batches may have taken their place.
  */
-export async function goesOnFrom(client: EtcdClient, past: Past): Promise<boolean> {
+export async function continuesFrom(client: EtcdClient, past: SeenPrefix): Promise<boolean> {
   const { keys } = client;
   const last = { key: past.key ?? keys.base, keysOnly: true };
   const success = [{ range: { key: keys.base } }, { range: last }];
-  // This unused branch forces an up-to-date read. See keysNow().
+  // This unused branch forces an up-to-date read. See readLinearizable().
   const failure = [{ delete: { key: keys.copy } }];
-  const { found } = await client.transact({ success, failure }, { isHeld: false });
+  const { found } = await client.transact({ success, failure }, { keepsAlive: false });
   // The follower reports a deleted log with a more specific error.
   if (found[0] === undefined) return true;
   const base = baseOf(found[0]);
@@ -150,13 +150,13 @@ interface KeysRead {
  * versions of etcd serve a plain read from stale state after a member has stalled. For those versions the
  * read is wrapped in a transaction that could write, which has to go through etcd's Raft log.
  */
-export async function keysNow(
+export async function readLinearizable(
   client: EtcdClient,
   range: KeysRead,
-  patience: Patience,
-): Promise<readonly Found[]> {
+  patience: RequestOptions,
+): Promise<readonly KeyValue[]> {
   const plain = async () => (await client.call(RANGE_KEYS, range, patience)).kvs;
-  if (!client.mayReadOld) return plain();
+  if (!client.mayReadStale) return plain();
   // This branch never runs, because the transaction has no comparison.
   const failure = [{ delete: { key: client.keys.copy } }];
   try {
@@ -176,17 +176,17 @@ export interface Mark {
   readonly base: number;
 }
 
-export async function readMark(client: EtcdClient, patience: Patience): Promise<Mark> {
+export async function readMark(client: EtcdClient, patience: RequestOptions): Promise<Mark> {
   const { keys } = client;
   const range = { key: keys.base, rangeEnd: `${keys.head}\0`, keysOnly: true } as const;
-  const kvs = await keysNow(client, range, patience);
+  const kvs = await readLinearizable(client, range, patience);
   const head = kvs.find(({ key }) => key === keys.head);
   const base = kvs.find(({ key }) => key === keys.base);
   // If the log has been deleted, the mark is unreachable, and the follower reports the deletion.
   return { batches: head?.version ?? 0, base: base?.modRevision ?? Number.POSITIVE_INFINITY };
 }
 
-type ReadBatch = readonly [KeptBatch, Uint8Array | undefined];
+type ReadBatch = readonly [StoredBatch, Uint8Array | undefined];
 
 /**
  * Yields the batches in order with their contents, or with undefined for a batch that has been deleted
@@ -194,25 +194,25 @@ type ReadBatch = readonly [KeptBatch, Uint8Array | undefined];
  */
 export async function* readBatches(
   client: EtcdClient,
-  batches: readonly KeptBatch[],
+  batches: readonly StoredBatch[],
 ): AsyncGenerator<ReadBatch> {
   const groups = grouped(batches);
-  const asked: Promise<readonly ReadBatch[]>[] = [];
-  for (let next = 0, told = 0; told < groups.length; told++) {
-    for (; next < groups.length && next <= told + AHEAD; next++) {
-      asked[next] = readGroup(client, groups[next]);
+  const reads: Promise<readonly ReadBatch[]>[] = [];
+  for (let next = 0, consumed = 0; consumed < groups.length; consumed++) {
+    for (; next < groups.length && next <= consumed + READ_AHEAD; next++) {
+      reads[next] = readGroup(client, groups[next]);
       // Avoids an unhandled rejection if the read fails before it is awaited.
-      asked[next].catch(() => {});
+      reads[next].catch(() => {});
     }
-    yield* await asked[told];
-    delete asked[told];
+    yield* await reads[consumed];
+    delete reads[consumed];
   }
 }
 
-function readGroup(client: EtcdClient, group: readonly KeptBatch[]): Promise<ReadBatch[]> {
+function readGroup(client: EtcdClient, group: readonly StoredBatch[]): Promise<ReadBatch[]> {
   return inParts(group, async (some) => {
     const success = some.map(({ key }) => ({ range: { key } }));
-    const { found } = await client.transact({ success }, { isHeld: false });
+    const { found } = await client.transact({ success }, { keepsAlive: false });
     if (found.length !== some.length) throw new EtcdFailure('unknown', 'incomplete response');
     return some.map((batch, i) => [batch, found[i]?.value] as const);
   });
@@ -237,12 +237,12 @@ export async function inParts<Item, Result>(
 }
 
 /** Splits the batches into groups that fit into one response. Each key contains the size of its batch. */
-function grouped(batches: readonly KeptBatch[]): KeptBatch[][] {
-  const groups: KeptBatch[][] = [];
+function grouped(batches: readonly StoredBatch[]): StoredBatch[][] {
+  const groups: StoredBatch[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const batch of batches) {
     bytes += batch.bytes;
-    if (bytes > ANSWER_BYTES || groups[groups.length - 1].length === OPERATIONS_MAX) {
+    if (bytes > RESPONSE_BYTES_MAX || groups[groups.length - 1].length === OPERATIONS_MAX) {
       groups.push([]);
       bytes = batch.bytes;
     }

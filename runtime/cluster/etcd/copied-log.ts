@@ -9,13 +9,13 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape } from '../cluster-log.ts';
-import type { EtcdClient, Patience, Transaction } from './etcd-client.ts';
+import type { EtcdClient, RequestOptions, Transaction } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type Comparison, Target } from './etcd-messages.ts';
 import { encodeMeta, FIRST_BASE, toValue } from './log-keys.ts';
-import { checkVersion, FORMAT, foreign } from './prefix.ts';
+import { checkVersion, FORMAT, foreignPrefixError } from './prefix.ts';
 
-const LIFE_OF_COPY = 0;
+const COPY_WRITER_ID = 0;
 const NOTHING = new Uint8Array(0);
 
 export class CopiedLog {
@@ -48,7 +48,7 @@ export class CopiedLog {
       if (succeeded) return new CopiedLog(client, revision, name);
       const [origin, copy] = found;
       if (origin !== undefined && Buffer.from(origin.value).toString() === name) return undefined;
-      if (copy === undefined) throw foreign(keys, 'have no keys');
+      if (copy === undefined) throw foreignPrefixError(keys, 'have no keys');
       // The existing copy was never completed, so no process can be using it.
       const { modRevision } = copy;
       await client.transact({
@@ -61,14 +61,17 @@ export class CopiedLog {
   /** Appends a batch to the copy. Calls must not overlap. */
   async append(entries: number, bytes: Uint8Array): Promise<void> {
     const { keys } = this.#client;
-    const key = keys.batch(LIFE_OF_COPY, this.#batches + 1, entries, bytes.length);
+    const key = keys.batch(COPY_WRITER_ID, this.#batches + 1, entries, bytes.length);
     const { succeeded, found } = await this.#client.transact({
-      compare: [...this.#isWhole(this.#batches), { target: Target.CREATE, key, createRevision: 0 }],
+      compare: [
+        ...this.#hasAllBatches(this.#batches),
+        { target: Target.CREATE, key, createRevision: 0 },
+      ],
       success: [{ put: { key: keys.head, value: NOTHING } }, { put: { key, value: bytes } }],
       failure: [{ range: { key, keysOnly: true } }],
     });
     // If the key exists, an earlier attempt succeeded and its response was lost.
-    if (!succeeded && found[0] === undefined) throw replaced();
+    if (!succeeded && found[0] === undefined) throw replacedError();
     this.#batches++;
   }
 
@@ -87,20 +90,20 @@ export class CopiedLog {
       { delete: { key: copy } },
     ];
     try {
-      const compare = this.#isWhole(this.#batches);
-      if ((await this.#end({ compare, success })) === 'gone') throw replaced();
+      const compare = this.#hasAllBatches(this.#batches);
+      if ((await this.#end({ compare, success })) === 'gone') throw replacedError();
     } catch (error) {
       if (!(error instanceof EtcdFailure)) throw error;
       // etcd may report that it is out of space even though it has applied the transaction.
       const mayBeDone = error.outcome === 'unknown' || error.isOutOfSpace;
-      if (!mayBeDone || !(await this.#isLogAfterAll(wait))) throw error;
+      if (!mayBeDone || !(await this.#resolveOutcome(wait))) throw error;
     }
   }
 
-  async #isLogAfterAll(wait: () => Promise<void>): Promise<boolean> {
+  async #resolveOutcome(wait: () => Promise<void>): Promise<boolean> {
     for (;;) {
       try {
-        return await this.takeBack();
+        return await this.discard();
       } catch (error) {
         if (!(error instanceof EtcdFailure)) throw error;
       }
@@ -112,16 +115,16 @@ export class CopiedLog {
    * Deletes the copy unless it has become the log, and resolves to true if it has. Works even if etcd is
    * out of space.
    */
-  async takeBack(patience?: Patience): Promise<boolean> {
+  async discard(patience?: RequestOptions): Promise<boolean> {
     const success = [{ delete: this.#client.keys.all }];
-    return (await this.#end({ compare: [this.#isMine], success }, patience)) === 'log';
+    return (await this.#end({ compare: [this.#isThisAttempt], success }, patience)) === 'log';
   }
 
   /**
    * Runs a transaction that completes or deletes the copy. Returns 'ended' if it succeeded, 'log' if the
    * copy had already become the log, and 'gone' if the copy no longer exists.
    */
-  async #end(change: Transaction, patience?: Patience): Promise<'ended' | 'log' | 'gone'> {
+  async #end(change: Transaction, patience?: RequestOptions): Promise<'ended' | 'log' | 'gone'> {
     const failure = [{ range: { key: this.#client.keys.origin } }];
     const { succeeded, found } = await this.#client.transact({ ...change, failure }, patience);
     if (succeeded) return 'ended';
@@ -129,17 +132,17 @@ export class CopiedLog {
   }
 
   /** Requires that the copy has all its batches. After a restore, etcd may have only some of them. */
-  #isWhole(batches: number): Comparison[] {
+  #hasAllBatches(batches: number): Comparison[] {
     const { head: key } = this.#client.keys;
-    return [this.#isMine, { target: Target.VERSION, key, version: batches }];
+    return [this.#isThisAttempt, { target: Target.VERSION, key, version: batches }];
   }
 
-  get #isMine(): Comparison {
+  get #isThisAttempt(): Comparison {
     return { target: Target.CREATE, key: this.#client.keys.copy, createRevision: this.#since };
   }
 }
 
-function replaced(): TangoError {
+function replacedError(): TangoError {
   const text =
     'the copy in etcd was replaced: another process is migrating to the same prefix, or etcd was restored';
   return new TangoError('ERR_CLUSTER', text);

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { PlayedMember, type Reply, replyTo } from '../testing/played-member.ts';
+import { FakeMember, type Reply, replyTo } from '../testing/played-member.ts';
 import { EtcdClient } from './etcd-client.ts';
 import type { EtcdFailure } from './etcd-failure.ts';
 import { AUTHENTICATE, STATUS, TXN } from './etcd-messages.ts';
@@ -9,7 +9,7 @@ import { checkEtcdOptions, type EtcdOptions } from './etcd-options.ts';
 const OK = replyTo(STATUS, { version: '3.4.0' });
 const etcdClient = suite('the client of etcd');
 
-let members: PlayedMember[] = [];
+let members: FakeMember[] = [];
 let client: EtcdClient;
 
 etcdClient.after.each(() => {
@@ -22,7 +22,7 @@ async function open(
   replies: readonly ((path: string, token?: string) => Reply)[],
   options: Partial<EtcdOptions> = {},
 ): Promise<void> {
-  members = await Promise.all(replies.map((reply) => PlayedMember.start(reply)));
+  members = await Promise.all(replies.map((reply) => FakeMember.start(reply)));
   const endpoints = members.map(({ url }) => url);
   client = new EtcdClient(checkEtcdOptions({ endpoints, prefix: 'a', timeoutMs: 500, ...options }));
 }

@@ -11,10 +11,10 @@ import { GrpcConnection, type GrpcStream, type StreamListener } from './grpc-con
 import { LogKeys } from './log-keys.ts';
 import { decode, encode, type Fields, type Message, type MessageGiven } from './protobuf.ts';
 
-export interface Patience {
+export interface RequestOptions {
   readonly timeoutMs?: number;
   /** Whether the pending call keeps the process alive. Defaults to true. */
-  readonly isHeld?: boolean;
+  readonly keepsAlive?: boolean;
 }
 
 export type Transaction = MessageGiven<typeof TXN.request>;
@@ -34,9 +34,9 @@ export class EtcdClient {
   readonly keys: LogKeys;
   readonly timeoutMs: number;
   /**
-   * Whether this version of etcd may serve a plain read from stale state. See keysNow() and checkVersion().
+   * Whether this version of etcd may serve a plain read from stale state. See readLinearizable() and checkVersion().
    */
-  mayReadOld = false;
+  mayReadStale = false;
   readonly #options: CheckedEtcdOptions;
   readonly #connections = new Map<Endpoint, GrpcConnection>();
   readonly #failedMs = new Map<Endpoint, number>();
@@ -48,7 +48,7 @@ export class EtcdClient {
    * The latency of the last response. Attempts get at least this long, since retries would slow etcd
    * further.
    */
-  #answerMs = 0;
+  #latencyMs = 0;
 
   constructor(options: CheckedEtcdOptions) {
     this.#options = options;
@@ -61,44 +61,44 @@ export class EtcdClient {
   async call<Request extends Fields, Answer extends Fields>(
     method: Method<Request, Answer>,
     request: MessageGiven<Request>,
-    { timeoutMs = this.timeoutMs, isHeld = true }: Patience = {},
+    { timeoutMs = this.timeoutMs, keepsAlive = true }: RequestOptions = {},
   ): Promise<Message<Answer>> {
     const bytes = encode(method.request, request);
     const endMs = monotonicMs() + timeoutMs;
-    const hopeless = new Set<Endpoint>();
+    const unusable = new Set<Endpoint>();
     let isUnknown = false;
-    let attemptMs = Math.max(FIRST_MS, timeoutMs * FIRST_SHARE, this.#answerMs * NEXT_SHARE);
+    let attemptMs = Math.max(FIRST_MS, timeoutMs * FIRST_SHARE, this.#latencyMs * NEXT_SHARE);
     for (let attempt = 1; ; attempt++) {
       const leftMs = endMs - monotonicMs();
-      const options = { isHeld, timeoutMs: Math.max(1, Math.min(leftMs, attemptMs)) };
+      const options = { keepsAlive, timeoutMs: Math.max(1, Math.min(leftMs, attemptMs)) };
       const sinceMs = monotonicMs();
       const connection = this.#connection();
       try {
         const token = method === (AUTHENTICATE as unknown) ? undefined : await this.#login();
         const answer = await connection.call(method.path, bytes, { ...options, token });
-        this.#answerMs = monotonicMs() - sinceMs;
+        this.#latencyMs = monotonicMs() - sinceMs;
         return decode(method.answer, answer);
       } catch (error) {
         const failure = asFailure(error);
         if (monotonicMs() - sinceMs >= attemptMs) attemptMs *= NEXT_SHARE;
         isUnknown ||= failure.outcome === 'unknown';
-        if (failure.isHopeless) hopeless.add(connection.endpoint);
-        const isFinal = failure.isHopeless
-          ? hopeless.size === this.#options.endpoints.length
-          : !failure.isPassing(this.#options.login !== undefined);
-        this.#learn(failure, connection);
+        if (failure.isEndpointUnusable) unusable.add(connection.endpoint);
+        const isFinal = failure.isEndpointUnusable
+          ? unusable.size === this.#options.endpoints.length
+          : !failure.isRetryable(this.#options.login !== undefined);
+        this.#recordFailure(failure, connection);
         const pauseMs = this.#pauseMs(attempt);
         if (isFinal || this.#isClosed || monotonicMs() + pauseMs >= endMs) {
-          throw this.#final(failure, isUnknown, connection);
+          throw this.#finalFailure(failure, isUnknown, connection);
         }
-        await this.pause(pauseMs, isHeld);
+        await this.pause(pauseMs, keepsAlive);
       }
     }
   }
 
   /** Runs a transaction. `found` has one element per operation: the first key that it read, if any. */
-  async transact(request: Transaction, patience?: Patience) {
-    const { succeeded, header, responses } = await this.call(TXN, request, patience);
+  async transact(request: Transaction, requestOptions?: RequestOptions) {
+    const { succeeded, header, responses } = await this.call(TXN, request, requestOptions);
     const found = responses.map(({ range }) => range?.kvs[0]);
     return { succeeded, revision: header?.revision ?? 0, found };
   }
@@ -114,7 +114,7 @@ export class EtcdClient {
   ): Promise<GrpcStream | undefined> {
     const connection = this.#connection();
     const ended = (failure: EtcdFailure | undefined): void => {
-      if (failure !== undefined) this.#learn(failure, connection);
+      if (failure !== undefined) this.#recordFailure(failure, connection);
       listener.ended(failure);
     };
     try {
@@ -141,14 +141,14 @@ export class EtcdClient {
   }
 
   /** Waits for `ms` milliseconds, or until the client is closed. */
-  pause(ms: number, isHeld: boolean): Promise<unknown> {
-    return this.#closing.once(() => this.#isClosed, ms, isHeld);
+  pause(ms: number, keepsAlive: boolean): Promise<unknown> {
+    return this.#closing.once(() => this.#isClosed, ms, keepsAlive);
   }
 
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#connections.values()) connection.close();
-    this.#closing.look();
+    this.#closing.check();
   }
 
   /** Returns the backoff after an attempt. Each endpoint is tried once before the first pause. */
@@ -160,15 +160,15 @@ export class EtcdClient {
   #connection(): GrpcConnection {
     const known = this.#connections.get(this.#endpoint);
     if (known !== undefined && !known.isClosed) return known;
-    const made = new GrpcConnection(this.#endpoint);
-    this.#connections.set(this.#endpoint, made);
-    if (this.#isClosed) made.close();
-    return made;
+    const created = new GrpcConnection(this.#endpoint);
+    this.#connections.set(this.#endpoint, created);
+    if (this.#isClosed) created.close();
+    return created;
   }
 
-  #learn(failure: EtcdFailure, { endpoint }: GrpcConnection): void {
+  #recordFailure(failure: EtcdFailure, { endpoint }: GrpcConnection): void {
     if (failure.needsToken) this.forgetToken();
-    else if (failure.isOfMember) this.avoid(endpoint);
+    else if (failure.isMemberFault) this.avoid(endpoint);
   }
 
   /** Returns the authentication token, which all calls share until etcd rejects it. */
@@ -192,7 +192,11 @@ export class EtcdClient {
     return token;
   }
 
-  #final(failure: EtcdFailure, isUnknown: boolean, { endpoint }: GrpcConnection): EtcdFailure {
+  #finalFailure(
+    failure: EtcdFailure,
+    isUnknown: boolean,
+    { endpoint }: GrpcConnection,
+  ): EtcdFailure {
     const outcome = isUnknown ? 'unknown' : failure.outcome;
     const text = failure.message.includes('endpoint=')
       ? failure.message

@@ -23,7 +23,7 @@ export class EtcdFailure extends Error {
   override readonly name = 'EtcdFailure';
   readonly outcome: Outcome;
   readonly status: number;
-  readonly #verdict = verdictOn(this.message);
+  readonly #rejection = rejectionOf(this.message);
 
   constructor(outcome: Outcome, message: string, cause?: unknown, status = Status.UNAVAILABLE) {
     super(message, cause === undefined ? undefined : { cause });
@@ -31,9 +31,9 @@ export class EtcdFailure extends Error {
     this.status = status;
   }
 
-  static answered(status: number, message: string): EtcdFailure {
+  static fromStatus(status: number, message: string): EtcdFailure {
     // A server that does not implement the service has not changed anything either.
-    const isRefused = verdictOn(message) !== undefined || status === Status.UNIMPLEMENTED;
+    const isRefused = rejectionOf(message) !== undefined || status === Status.UNIMPLEMENTED;
     return new EtcdFailure(isRefused ? 'refused' : 'unknown', message, undefined, status);
   }
 
@@ -42,9 +42,9 @@ export class EtcdFailure extends Error {
    *
    * @param hasLogin Whether this process has credentials.
    */
-  isPassing(hasLogin: boolean): boolean {
+  isRetryable(hasLogin: boolean): boolean {
     if (this.outcome !== 'refused') return true;
-    const verdict = this.#verdict;
+    const verdict = this.#rejection;
     return verdict === 'elsewhere' || verdict === 'stale' || (verdict === 'login' && hasLogin);
   }
 
@@ -53,11 +53,11 @@ export class EtcdFailure extends Error {
    * and authentication can be enabled at any time.
    */
   get needsToken(): boolean {
-    return this.#verdict === 'login' || this.#verdict === 'stale';
+    return this.#rejection === 'login' || this.#rejection === 'stale';
   }
 
-  get isOfMember(): boolean {
-    return this.outcome !== 'refused' || this.#verdict === 'elsewhere';
+  get isMemberFault(): boolean {
+    return this.outcome !== 'refused' || this.#rejection === 'elsewhere';
   }
 
   /**
@@ -77,9 +77,9 @@ export class EtcdFailure extends Error {
    * Whether retrying this endpoint is pointless: its certificate is not trusted, it rejects the client's
    * certificate, or it does not speak gRPC.
    */
-  get isHopeless(): boolean {
+  get isEndpointUnusable(): boolean {
     const { code = '' } = (this.cause ?? {}) as { code?: string };
-    return this.outcome === 'unsent' && HOPELESS.test(code);
+    return this.outcome === 'unsent' && UNUSABLE_ENDPOINT_CODES.test(code);
   }
 
   /**
@@ -108,7 +108,7 @@ export class EtcdFailure extends Error {
 }
 
 /** Node's error codes for certificate problems, and for a peer that does not speak HTTP/2. */
-const HOPELESS =
+const UNUSABLE_ENDPOINT_CODES =
   /^(ERR_SSL_|ERR_TLS_|ERR_HTTP2_ERROR|CERT_|UNABLE_TO_|DEPTH_ZERO_|SELF_SIGNED_|HOSTNAME_|INVALID_)/;
 
 /**
@@ -119,7 +119,7 @@ const HOPELESS =
  * - 'login': the client has to authenticate.
  * - 'stale': users or permissions changed while the request was in progress.
  */
-type Verdict = 'refused' | 'elsewhere' | 'login' | 'stale';
+type Rejection = 'refused' | 'elsewhere' | 'login' | 'stale';
 
 const PREFIX = 'etcdserver: ';
 
@@ -129,7 +129,7 @@ const PREFIX = 'etcdserver: ';
  * the request and from a member whose leader died after the request took effect. Some rejections have the
  * status UNKNOWN, and versions of etcd use different statuses for the same message.
  */
-const TEXTS: Readonly<Record<Verdict, readonly string[]>> = {
+const TEXTS: Readonly<Record<Rejection, readonly string[]>> = {
   refused: [
     'key is not provided',
     'key not found',
@@ -165,11 +165,11 @@ const TEXTS: Readonly<Record<Verdict, readonly string[]>> = {
   stale: ['revision of auth store is old'],
 };
 
-const VERDICTS = new Map<string, Verdict>([
+const REJECTIONS = new Map<string, Rejection>([
   // From the Raft library, when there is no leader to accept the proposal.
   ['raft proposal dropped', 'elsewhere'],
   ...Object.entries(TEXTS).flatMap(([verdict, texts]) =>
-    texts.map((text) => [PREFIX + text, verdict as Verdict] as const),
+    texts.map((text) => [PREFIX + text, verdict as Rejection] as const),
   ),
 ]);
 
@@ -177,10 +177,10 @@ const VERDICTS = new Map<string, Verdict>([
  * Classifies an error message. Returns undefined if the change may have been made or may still be made, as
  * after a timeout.
  */
-function verdictOn(text: string): Verdict | undefined {
+function rejectionOf(text: string): Rejection | undefined {
   // From the gRPC library, before etcd sees the request. The message ends with two sizes that vary.
   if (text.startsWith('grpc: received message larger than max')) return 'refused';
-  return VERDICTS.get(text);
+  return REJECTIONS.get(text);
 }
 
 /**
@@ -188,7 +188,7 @@ function verdictOn(text: string): Verdict | undefined {
  *
  * @param mayBeMade Whether the change may have taken effect before the lease expired.
  */
-export function lapsedFailure(mayBeMade: boolean): EtcdFailure {
+export function leaseExpiredFailure(mayBeMade: boolean): EtcdFailure {
   const text =
     'the lease of this process in etcd expired, and the other processes consider it dead';
   const cause = new TangoError('ERR_SESSION_EXPIRED', text);

@@ -12,18 +12,18 @@ import { Appender } from './appender.ts';
 import type { Mark } from './catch-up.ts';
 import { CopiedLog } from './copied-log.ts';
 import { EtcdClient } from './etcd-client.ts';
-import { EtcdFailure, lapsedFailure } from './etcd-failure.ts';
+import { EtcdFailure, leaseExpiredFailure } from './etcd-failure.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd-options.ts';
 import { Follower } from './follower.ts';
-import { Membership, takeNumber } from './membership.ts';
-import { checkVersion, enterPrefix, FORMAT, readMeta, type ShapeCheck } from './prefix.ts';
+import { Membership, reserveProcessNumber } from './membership.ts';
+import { checkVersion, FORMAT, openPrefix, readMeta, type ShapeCheck } from './prefix.ts';
 import { SharedRead } from './shared-read.ts';
 import { Trimmer } from './trimmer.ts';
 
 /** By default etcd accepts requests of up to 1.5 MiB. Part of that is left for keys and comparisons. */
 const BATCH_BYTES_MAX = 1.5 * 1024 * 1024 - 64 * 1024;
 const CLOSE_MS = 1000;
-const TAKE_BACK_MS = 1000;
+const DISCARD_TIMEOUT_MS = 1000;
 
 export interface ClusterOptions {
   readonly etcd: EtcdOptions;
@@ -42,7 +42,7 @@ export interface Joined {
 
 /**
  * Joins the log and reserves a process number. If there is no log yet, creates one with the sizes in
- * `first`. See enterPrefix() for how `given` is applied to an existing log.
+ * `first`. See openPrefix() for how `given` is applied to an existing log.
  */
 export function joinCluster(
   { etcd, sessionTimeoutMs }: ClusterOptions,
@@ -52,8 +52,8 @@ export function joinCluster(
 ): Promise<Joined> {
   return withClient(etcd, async (client) => {
     await checkVersion(client);
-    const shape = await enterPrefix(client, first, given, check);
-    const process = await takeNumber(client, sessionTimeoutMs);
+    const shape = await openPrefix(client, first, given, check);
+    const process = await reserveProcessNumber(client, sessionTimeoutMs);
     client.close();
     return { process, shape };
   });
@@ -94,7 +94,7 @@ export function copyLog(
       if (log !== undefined) await copy(log);
     } catch (error) {
       // The partial copy is useless, and would keep a new log from being created under the prefix.
-      await log?.takeBack({ timeoutMs: TAKE_BACK_MS }).catch(() => {});
+      await log?.discard({ timeoutMs: DISCARD_TIMEOUT_MS }).catch(() => {});
       if (!(error instanceof EtcdFailure) || error.outcome !== 'unknown') throw error;
       const text = `the log was not migrated because etcd did not respond in time: ${error.message}`;
       throw new TangoError('ERR_TIMEOUT', text, { cause: error });
@@ -131,7 +131,7 @@ class EtcdLog implements ClusterLog {
     this.#client = client;
     this.#membership = membership;
     this.#follower = new Follower(client, {
-      saw: (alive, revision) => membership.saw(alive, revision),
+      onProcesses: (alive, revision) => membership.onProcesses(alive, revision),
       ended: () => void this.close(),
     });
     this.#appender = new Appender(client, this.#follower, membership);
@@ -141,17 +141,18 @@ class EtcdLog implements ClusterLog {
 
   follow(listener: ClusterListener, from: Position = 0): Promise<Position> {
     this.#membership.start({
-      livesUntil: (untilMs) => listener.livesUntil(untilMs),
+      aliveUntil: (untilMs) => listener.aliveUntil(untilMs),
       ending: async () => {
-        const mark = await this.#follower.readMark({ isHeld: false });
+        const mark = await this.#follower.readMark({ keepsAlive: false });
         await this.#follower.reach(mark, this.#client.timeoutMs, false);
       },
-      lapsed: () => {
+      leaseExpired: () => {
         // Every successful append of this process has been delivered, so the remaining appends have failed.
         const { expected } = this.#follower;
-        for (const append of expected.values()) append.end(lapsedFailure(append.mayBePassed));
+        for (const append of expected.values())
+          append.end(leaseExpiredFailure(append.mayBeSkipped));
         expected.clear();
-        listener.lapsed();
+        listener.leaseExpired();
       },
     });
     this.#follower.start(listener, from);
@@ -186,8 +187,8 @@ class EtcdLog implements ClusterLog {
     }
   }
 
-  say(text: string): Promise<void> {
-    return this.#call(() => this.#membership.say(text));
+  publish(text: string): Promise<void> {
+    return this.#call(() => this.#membership.publish(text));
   }
 
   trim(position: Position): Promise<void> {

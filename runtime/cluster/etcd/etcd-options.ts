@@ -5,7 +5,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { checkInteger, checkKeys, invalid } from '../../../common/arguments.ts';
-import { refuseDeno } from '../../../common/other-runtimes.ts';
+import { throwIfDeno } from '../../../common/other-runtimes.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 
 /** The etcd cluster that stores a log, and how to connect to it. See docs/operations/etcd.md. */
@@ -69,7 +69,7 @@ const PREFIX_BYTES_MAX = 512;
 export function checkEtcdOptions(options: EtcdOptions): CheckedEtcdOptions {
   // The gateway shares the lease's expiry with other threads as a monotonicMs() time, so they need one
   // clock.
-  refuseDeno('a log in etcd', 'the threads of Deno have no common clock');
+  throwIfDeno('a log in etcd', 'the threads of Deno have no common clock');
   if (typeof options !== 'object' || options === null) throw invalid('etcd', options, 'an object');
   checkKeys('etcd', options, KEYS);
   const tls = checkTls(options);

@@ -8,29 +8,29 @@
  */
 import { Conditions } from '../../../actors/conditions.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { monotonicMs, unheldDelay } from '../../../shared-memory/real-time.ts';
+import { monotonicMs, unrefDelay } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterListener, OwnBatch } from '../cluster-log.ts';
 import {
   baseOf,
-  type Found,
-  goesOnFrom,
-  type KeptBatch,
+  continuesFrom,
+  type KeyValue,
   type KnownBase,
   type Mark,
-  type Past,
   readBatches,
   readContents,
   readMark,
+  type SeenPrefix,
+  type StoredBatch,
 } from './catch-up.ts';
-import type { EtcdClient, Patience } from './etcd-client.ts';
+import type { EtcdClient, RequestOptions } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type Comparison, EventType, Target, WATCH_KEYS } from './etcd-messages.ts';
 import type { GrpcStream } from './grpc-connection.ts';
 import { type BatchName, decodeMeta, FIRST_BASE } from './log-keys.ts';
 import { decode } from './protobuf.ts';
 
-export interface Place {
+export interface BatchLocation {
   readonly revision: number;
   /** One past the position of the batch's last entry. */
   readonly end: Position;
@@ -42,9 +42,9 @@ export interface Place {
 export interface OwnAppend {
   readonly own: OwnBatch;
   /** Whether the caller has received a result. After a failure, the batch may still arrive. */
-  isOver: boolean;
+  isSettled: boolean;
   /** Whether batches were trimmed before this process saw them. This batch may have been one of them. */
-  mayBePassed: boolean;
+  mayBeSkipped: boolean;
   end(result: Position | EtcdFailure): void;
 }
 
@@ -53,7 +53,7 @@ export interface OwnAppend {
  * alive.
  */
 interface Observer {
-  saw(alive: ReadonlyMap<number, string>, revision: number): void;
+  onProcesses(alive: ReadonlyMap<number, string>, revision: number): void;
   ended(): void;
 }
 
@@ -70,10 +70,10 @@ const NO_BASE: KnownBase = { ...FIRST_BASE, modRevision: 0, createRevision: 0 };
 /**
  * Makes the follower read the keys again: the watch skipped an event, or a batch was trimmed during a read.
  */
-class Missed extends Error {}
+class MissedEvents extends Error {}
 
 export class Follower {
-  places = new Map<string, Place>();
+  locations = new Map<string, BatchLocation>();
   /** The appends of this process that have not been seen in the log yet, by batch key. */
   readonly expected = new Map<string, OwnAppend>();
   readonly #client: EtcdClient;
@@ -84,17 +84,17 @@ export class Follower {
   /** The listener already has every batch that ends at or below this position. */
   #from: Position = 0;
   /** The prefix of the log that has been delivered to the listener or skipped. */
-  #past: Past = { base: NO_BASE, batches: 0, position: 0, key: undefined, revision: 0 };
+  #seen: SeenPrefix = { base: NO_BASE, batches: 0, position: 0, key: undefined, revision: 0 };
   /** The last put of `head`, which gives the number of the batch with the same revision. */
   #announced = { revision: 0, number: 0 };
   #alive: ReadonlyMap<number, string> | undefined;
-  #heardMs = 0;
+  #lastEventMs = 0;
   /**
    * Cancels the watch, and is set only while there is one. If `isSilent`, the member failed to send an
    * expected event, and the client switches to another member.
    */
   #endWatch: ((isSilent?: boolean) => void) | undefined;
-  #looksForStall = false;
+  #isCheckingStall = false;
 
   constructor(client: EtcdClient, observer?: Observer) {
     this.#observer = observer;
@@ -103,20 +103,20 @@ export class Follower {
 
   /** One past the last entry that the listener has received. */
   get position(): Position {
-    return this.#past.position;
+    return this.#seen.position;
   }
 
   get base(): KnownBase {
-    return this.#past.base;
+    return this.#seen.base;
   }
 
   /**
    * The comparisons that guard every change to the log. They fail if the log has been trimmed since the
    * follower last saw its base, or if etcd was restored to a different history.
    */
-  get holds(): Comparison[] {
+  get guards(): Comparison[] {
     const { base: key } = this.#client.keys;
-    const { base, batches, key: last, revision } = this.#past;
+    const { base, batches, key: last, revision } = this.#seen;
     const begins = { target: Target.MOD, key, modRevision: base.modRevision };
     if (last === undefined || batches <= base.batches) return [begins];
     return [begins, { target: Target.CREATE, key: last, createRevision: revision }];
@@ -125,15 +125,15 @@ export class Follower {
   /**
    * Reads the current end of the log. Rejects if the log is not a continuation of what has been delivered.
    */
-  async readMark(patience: Patience): Promise<Mark> {
-    const { batches, base } = this.#past;
+  async readMark(patience: RequestOptions): Promise<Mark> {
+    const { batches, base } = this.#seen;
     const mark = await readMark(this.#client, patience);
     if (mark.batches >= batches && mark.base >= base.modRevision) return mark;
-    await this.#checkPast();
+    await this.#checkHistory();
     return this.readMark(patience);
   }
 
-  anotherPast(): TangoError {
+  divergedError(): TangoError {
     const why = 'it was restored from a snapshot, or a different cluster is responding';
     const text = `etcd no longer has data that this process has read: ${why}. Open the log again`;
     return new TangoError('ERR_CLUSTER', `${text}: prefix=${this.#client.keys.prefix}`);
@@ -144,7 +144,7 @@ export class Follower {
     this.#listener = listener;
     this.#from = from;
     void this.#run();
-    void this.#lookWhenQuiet();
+    void this.#checkWhenQuiet();
   }
 
   /**
@@ -153,7 +153,7 @@ export class Follower {
    */
   async reach(mark: Mark, timeoutMs: number, isHeld = true): Promise<void> {
     const reached = this.#waiters.once(() => this.#has(mark), timeoutMs, isHeld);
-    if (!this.#looksForStall) void this.#lookForStall();
+    if (!this.#isCheckingStall) void this.#checkForStall();
     if (await reached) return;
     throw new EtcdFailure('unknown', 'etcd has the data, but did not deliver it in time');
   }
@@ -165,11 +165,11 @@ export class Follower {
    * deletion is delivered after the batch. If there is no watch, the follower is reading the keys, and that
    * read delivers the batch.
    */
-  appended(key: string, revision: number, number: number, bytes: Uint8Array): void {
+  appended(key: string, revision: number, number, bytes: Uint8Array): void {
     const batch = this.#client.keys.batchOf(key);
-    const isNext = number === this.#past.batches + 1;
+    const isNext = number === this.#seen.batches + 1;
     if (batch === undefined || this.#endWatch === undefined || !isNext) return;
-    this.#tell(batch, revision, bytes);
+    this.#deliver(batch, revision, bytes);
   }
 
   /** Stops delivering events. Waiting calls reject with `error`. */
@@ -189,62 +189,62 @@ export class Follower {
         if (signal.aborted) return;
         if (error instanceof TangoError) return this.#end(error);
         // Any other error is a bug in the follower or in the listener.
-        if (!(error instanceof Missed || error instanceof EtcdFailure)) throw error;
+        if (!(error instanceof MissedEvents || error instanceof EtcdFailure)) throw error;
       }
-      if (this.#heardMs > sinceMs) failures = 0;
-      await unheldDelay(Math.min(PAUSE_MS * 2 ** failures, PAUSE_MS_MAX), signal);
+      if (this.#lastEventMs > sinceMs) failures = 0;
+      await unrefDelay(Math.min(PAUSE_MS * 2 ** failures, PAUSE_MS_MAX), signal);
     }
   }
 
   /** Reads the log's keys, and delivers what the listener lacks. Returns the revision that was read. */
   async #catchUp(): Promise<number> {
     const isFirst = this.#alive === undefined;
-    const known = isFirst ? undefined : this.#past.batches;
+    const known = isFirst ? undefined : this.#seen.batches;
     const contents = await readContents(this.#client, known);
-    const { revision, base, batches, alive, raisedLimit, kept } = contents;
-    if (!isFirst) await this.#checkPast();
-    if (this.#stopping.signal.aborted) throw new Missed();
-    this.#tellProcesses(alive, revision);
+    const { revision, base, batches, alive, raisedLimit, stored } = contents;
+    if (!isFirst) await this.#checkHistory();
+    if (this.#stopping.signal.aborted) throw new MissedEvents();
+    this.#deliverProcesses(alive, revision);
     if (raisedLimit !== undefined) this.#listener.limitRaised(raisedLimit);
     this.#rebase(base, true);
     // The history has been checked above, so a lower count means that the response was stale.
-    if (batches < this.#past.batches) throw new Missed();
-    if (kept !== undefined) await this.#tellMissing(kept, batches);
+    if (batches < this.#seen.batches) throw new MissedEvents();
+    if (stored !== undefined) await this.#deliverMissing(stored, batches);
     return revision;
   }
 
-  async #tellMissing(kept: readonly KeptBatch[], batches: number): Promise<void> {
-    const missing = kept.filter(({ revision }) => revision > this.#past.revision);
-    this.#keepPlaces(kept.slice(0, kept.length - missing.length));
-    if (this.#past.batches + missing.length !== batches) {
-      const text = `batches=${batches - this.#past.batches} found=${missing.length}`;
+  async #deliverMissing(stored: readonly StoredBatch[], batches: number): Promise<void> {
+    const missing = stored.filter(({ revision }) => revision > this.#seen.revision);
+    this.#rebuildLocations(stored.slice(0, stored.length - missing.length));
+    if (this.#seen.batches + missing.length !== batches) {
+      const text = `batches=${batches - this.#seen.batches} found=${missing.length}`;
       throw new TangoError('ERR_CORRUPT', `batches of the log are missing in etcd: ${text}`);
     }
-    while (missing.length > 0 && this.#past.position + missing[0].entries <= this.#from) {
+    while (missing.length > 0 && this.#seen.position + missing[0].entries <= this.#from) {
       const next = missing.shift()!;
       this.#count(next, next.revision);
     }
     for await (const [batch, bytes] of readBatches(this.#client, missing)) {
-      if (bytes === undefined || this.#stopping.signal.aborted) throw new Missed();
-      this.#tell(batch, batch.revision, bytes);
+      if (bytes === undefined || this.#stopping.signal.aborted) throw new MissedEvents();
+      this.#deliver(batch, batch.revision, bytes);
       await this.#listener.ready?.();
     }
   }
 
-  async #checkPast(): Promise<void> {
-    if (!(await goesOnFrom(this.#client, this.#past))) throw this.anotherPast();
+  async #checkHistory(): Promise<void> {
+    if (!(await continuesFrom(this.#client, this.#seen))) throw this.divergedError();
   }
 
   /**
-   * Rebuilds `places` from the batches that are still in etcd and need no delivery. They include trimmed
+   * Rebuilds `locations` from the batches that are still in etcd and need no delivery. They include trimmed
    * batches that were left behind by a process that died in the middle of a trim.
    */
-  #keepPlaces(told: readonly KeptBatch[]): void {
-    const known = this.places;
-    this.places = new Map();
-    const { position: end, batches: number } = this.#past.base;
-    for (const { key, revision } of told) {
-      this.places.set(key, known.get(key) ?? { revision, end, number });
+  #rebuildLocations(delivered: readonly StoredBatch[]): void {
+    const known = this.locations;
+    this.locations = new Map();
+    const { position: end, batches: number } = this.#seen.base;
+    for (const { key, revision } of delivered) {
+      this.locations.set(key, known.get(key) ?? { revision, end, number });
     }
   }
 
@@ -267,14 +267,14 @@ export class Follower {
       };
       const message = (bytes: Buffer): void => {
         try {
-          if (!isOver) this.#hearAll(bytes, startRevision);
+          if (!isOver) this.#onWatchResponse(bytes, startRevision);
         } catch (error) {
           end(error);
         }
       };
       const ended = (failure = new EtcdFailure('unknown', 'the watch ended')) => end(failure);
       // Without `fragment`, etcd may send a thousand batches in one message.
-      const create = { ...this.#client.keys.followed, startRevision, fragment: true };
+      const create = { ...this.#client.keys.watched, startRevision, fragment: true };
       void this.#client.open(WATCH_KEYS, { create }, { message, ended }).then((opened) => {
         stream = opened;
         if (isOver) end();
@@ -282,7 +282,7 @@ export class Follower {
     });
   }
 
-  #hearAll(bytes: Buffer, startRevision: number): void {
+  #onWatchResponse(bytes: Buffer, startRevision: number): void {
     const { canceled, cancelReason, events } = decode(WATCH_KEYS.answer, bytes);
     if (canceled) {
       // The token may have expired: etcd reports that as a lack of permission.
@@ -291,12 +291,12 @@ export class Follower {
     }
     for (const { type, kv } of events) {
       // A lagging member may send events from before the start revision.
-      if (kv && kv.modRevision >= startRevision) this.#hear(kv, type === EventType.DELETE);
+      if (kv && kv.modRevision >= startRevision) this.#onEvent(kv, type === EventType.DELETE);
     }
   }
 
-  #hear(found: Found, isDeleted: boolean): void {
-    this.#heardMs = monotonicMs();
+  #onEvent(found: KeyValue, isDeleted: boolean): void {
+    this.#lastEventMs = monotonicMs();
     const { key, modRevision } = found;
     const { keys } = this.#client;
     const process = keys.processOf(key);
@@ -304,61 +304,62 @@ export class Follower {
       const alive = new Map(this.#alive);
       if (isDeleted) alive.delete(process);
       else alive.set(process, Buffer.from(found.value).toString());
-      this.#tellProcesses(alive, modRevision);
+      this.#deliverProcesses(alive, modRevision);
     } else if (key === keys.base) {
       this.#rebase(isDeleted ? undefined : baseOf(found), false);
     } else if (key === keys.head) {
       this.#announced = { revision: modRevision, number: found.version };
     } else if (isDeleted) {
-      this.places.delete(key);
+      this.locations.delete(key);
     } else if (key === keys.limit) {
       const meta = decodeMeta(found.value);
       if (meta !== undefined) this.#listener.limitRaised(meta.logBytes);
     } else {
       const batch = keys.batchOf(key);
-      if (batch === undefined || modRevision <= this.#past.revision) return;
+      if (batch === undefined || modRevision <= this.#seen.revision) return;
       const { revision, number } = this.#announced;
-      if (revision !== modRevision || number !== this.#past.batches + 1) throw new Missed();
-      this.#tell(batch, modRevision, found.value);
+      if (revision !== modRevision || number !== this.#seen.batches + 1) throw new MissedEvents();
+      this.#deliver(batch, modRevision, found.value);
     }
   }
 
-  #tell(batch: BatchName, revision: number, bytes: Uint8Array): void {
-    const position = this.#past.position;
+  #deliver(batch: BatchName, revision: number, bytes: Uint8Array): void {
+    const position = this.#seen.position;
     this.#count(batch, revision);
-    this.#heardMs = monotonicMs();
+    this.#lastEventMs = monotonicMs();
     const append = this.expected.get(batch.key);
     this.expected.delete(batch.key);
     this.#listener.batch(position, batch.entries, bytes, append?.own);
     append?.end(position);
-    this.#waiters.look();
+    this.#waiters.check();
   }
 
   #count({ key, entries }: BatchName, revision: number): void {
-    const { base, batches, position } = this.#past;
+    const { base, batches, position } = this.#seen;
     const [number, end] = [batches + 1, position + entries];
-    this.#past = { base, batches: number, position: end, key, revision };
-    this.places.set(key, { revision, end, number });
+    this.#seen = { base, batches: number, position: end, key, revision };
+    this.locations.set(key, { revision, end, number });
   }
 
-  #tellProcesses(alive: ReadonlyMap<number, string>, revision: number): void {
+  #deliverProcesses(alive: ReadonlyMap<number, string>, revision: number): void {
     const known = this.#alive;
     this.#alive = alive;
     const isSame =
-      known?.size === alive.size && [...alive].every(([one, said]) => known.get(one) === said);
+      known?.size === alive.size &&
+      [...alive].every(([one, published]) => known.get(one) === published);
     if (isSame) return;
     this.#listener.processes(alive);
-    this.#observer?.saw(alive, revision);
+    this.#observer?.onProcesses(alive, revision);
   }
 
   /**
    * Applies a new base, and reports the trim to the listener.
    *
-   * @param mayPass Whether the base may skip batches that have not been delivered. This is true only when
+   * @param maySkip Whether the base may skip batches that have not been delivered. This is true only when
    *   the keys have been read, which proves that those batches are gone.
    */
-  #rebase(base: KnownBase | undefined, mayPass: boolean): void {
-    const known = this.#past.base;
+  #rebase(base: KnownBase | undefined, maySkip: boolean): void {
+    const known = this.#seen.base;
     const isOther = known.createRevision > 0 && base?.createRevision !== known.createRevision;
     if (base === undefined || isOther) {
       const text = `the log was deleted from etcd: prefix=${this.#client.keys.prefix}`;
@@ -366,26 +367,26 @@ export class Follower {
     }
     if (base.modRevision <= known.modRevision) return;
     // A migrated log may start above position 0 although no batch has been trimmed.
-    const isUnseen = base.batches > this.#past.batches || base.position > this.#past.position;
-    if (isUnseen && !mayPass) throw new Missed();
+    const isUnseen = base.batches > this.#seen.batches || base.position > this.#seen.position;
+    if (isUnseen && !maySkip) throw new MissedEvents();
     for (const [key, append] of this.expected) {
-      append.mayBePassed ||= isUnseen;
+      append.mayBeSkipped ||= isUnseen;
       // A failed append was conditional on the old base, so its batch can no longer arrive.
-      if (append.isOver) this.expected.delete(key);
+      if (append.isSettled) this.expected.delete(key);
     }
     if (isUnseen) {
       const { position, batches, revision } = base;
-      this.#past = { base, batches, position, key: undefined, revision };
-      this.#listener.passed(base.position);
+      this.#seen = { base, batches, position, key: undefined, revision };
+      this.#listener.skippedTo(base.position);
     } else {
-      this.#past = { ...this.#past, base };
+      this.#seen = { ...this.#seen, base };
       if (base.batches > known.batches) this.#listener.trimmed(base.position);
     }
-    this.#waiters.look();
+    this.#waiters.check();
   }
 
   #has({ batches, base }: Mark): boolean {
-    return this.#past.batches >= batches && this.#past.base.modRevision >= base;
+    return this.#seen.batches >= batches && this.#seen.base.modRevision >= base;
   }
 
   #end(error: TangoError): void {
@@ -394,27 +395,27 @@ export class Follower {
     this.#listener.ended(error);
   }
 
-  async #lookForStall(): Promise<void> {
-    this.#looksForStall = true;
-    while (this.#waiters.isWaitedFor) {
-      await unheldDelay(STALL_MS, this.#stopping.signal);
-      const isSilent = monotonicMs() - this.#heardMs >= STALL_MS;
-      if (this.#waiters.isWaitedFor && isSilent) this.#endWatch?.(true);
+  async #checkForStall(): Promise<void> {
+    this.#isCheckingStall = true;
+    while (this.#waiters.hasWaiters) {
+      await unrefDelay(STALL_MS, this.#stopping.signal);
+      const isSilent = monotonicMs() - this.#lastEventMs >= STALL_MS;
+      if (this.#waiters.hasWaiters && isSilent) this.#endWatch?.(true);
     }
-    this.#looksForStall = false;
+    this.#isCheckingStall = false;
   }
 
   /**
    * Checks a silent watch periodically. Silence can mean that nothing has happened, but also that the
    * member has stalled or is partitioned from the others.
    */
-  async #lookWhenQuiet(): Promise<void> {
+  async #checkWhenQuiet(): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      await unheldDelay(QUIET_MS, signal);
-      if (this.#endWatch === undefined || monotonicMs() - this.#heardMs < QUIET_MS) continue;
-      const mark = await this.readMark({ isHeld: false }).catch(() => undefined);
-      await unheldDelay(STALL_MS, signal);
+      await unrefDelay(QUIET_MS, signal);
+      if (this.#endWatch === undefined || monotonicMs() - this.#lastEventMs < QUIET_MS) continue;
+      const mark = await this.readMark({ keepsAlive: false }).catch(() => undefined);
+      await unrefDelay(STALL_MS, signal);
       if (mark !== undefined && !this.#has(mark)) this.#endWatch?.(true);
     }
   }

@@ -7,7 +7,7 @@
  * and it stops before it reads a later batch.
  */
 import { TangoError } from '../../../common/tango-error.ts';
-import type { Found } from './catch-up.ts';
+import type { KeyValue } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { Target } from './etcd-messages.ts';
 import { type Base, encodeMeta, fromValue, type Meta, toValue } from './log-keys.ts';
@@ -29,13 +29,13 @@ export async function upgradeFormat(
     compare: [
       { target: Target.MOD, key: keys.meta, modRevision: metaRevision },
       { target: Target.MOD, key: keys.baseOfFormat1, modRevision: base?.modRevision ?? 0 },
-      { target: Target.CREATE, ...keys.living, createRevision: 0 },
+      { target: Target.CREATE, ...keys.liveKeys, createRevision: 0 },
     ],
     success: [
       { put: { key: keys.meta, value: encodeMeta(meta) } },
       ...(base === undefined ? [] : renaming(client, base)),
     ],
-    failure: [{ range: { key: keys.meta } }, { range: { ...keys.living, keysOnly: true } }],
+    failure: [{ range: { key: keys.meta } }, { range: { ...keys.liveKeys, keysOnly: true } }],
   });
   const [current, living] = found;
   if (succeeded || current?.modRevision !== metaRevision || living === undefined) return;
@@ -51,7 +51,7 @@ export async function upgradeFormat(
  * upgrade also counts as a trimmed batch. A follower that has missed it finds a gap before the next batch,
  * and reads the keys again.
  */
-function renaming({ keys }: EtcdClient, { value }: Found) {
+function renaming({ keys }: EtcdClient, { value }: KeyValue) {
   const base = fromValue<Base>(value);
   return [
     { delete: { key: keys.baseOfFormat1 } },

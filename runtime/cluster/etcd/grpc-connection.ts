@@ -23,7 +23,7 @@ const SILENCE_MS = 1000;
 
 export interface CallOptions {
   readonly token: string | undefined;
-  readonly isHeld: boolean;
+  readonly keepsAlive: boolean;
   readonly timeoutMs: number;
 }
 
@@ -89,7 +89,7 @@ export class GrpcConnection {
         stream?.cancel();
         this.#closeIfSilent();
       }, options.timeoutMs);
-      if (!options.isHeld) timer.unref();
+      if (!options.keepsAlive) timer.unref();
       const ended = (failure: EtcdFailure | undefined): void => {
         clearTimeout(timer);
         if (failure !== undefined) reject(failure);
@@ -145,10 +145,10 @@ export class GrpcConnection {
       head.writeUInt32BE(request.length, 1);
       stream.write(Buffer.concat([head, request]));
       if (isLast) stream.end();
-      const heard = (): void => {
+      const onData = (): void => {
         this.#silentSinceMs = undefined;
       };
-      stream.on('response', heard).on('data', heard);
+      stream.on('response', onData).on('data', onData);
       return { endpoint: this.endpoint, cancel: receive(stream, listener) };
     } catch (error) {
       throw this.#unsent('connection closed', error);
@@ -214,9 +214,9 @@ function failureOf(headers: Headers, resetCode: number, error?: Error): EtcdFail
   if (Number(status) === Status.OK) return undefined;
   // decodeURIComponent() would throw if the text contained a literal percent sign.
   if (status !== undefined)
-    return EtcdFailure.answered(Number(status), querystring.unescape(`${text}`));
+    return EtcdFailure.fromStatus(Number(status), querystring.unescape(`${text}`));
   if (http !== 200)
-    return EtcdFailure.answered(Status.UNKNOWN, `the response is not gRPC: status=${http}`);
+    return EtcdFailure.fromStatus(Status.UNKNOWN, `the response is not gRPC: status=${http}`);
   // The request was not processed if the member is shutting down, or has rejected the client's certificate.
   const isRefused = resetCode === http2.constants.NGHTTP2_REFUSED_STREAM;
   const outcome = isRefused || isCertificateRefused(error) ? 'unsent' : 'unknown';

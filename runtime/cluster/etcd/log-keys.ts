@@ -49,7 +49,7 @@ interface KeyRange {
 export class LogKeys {
   readonly prefix: string;
   readonly meta: string;
-  readonly lives: string;
+  readonly processCounter: string;
   readonly copy: string;
   readonly origin: string;
   readonly head: string;
@@ -59,16 +59,16 @@ export class LogKeys {
   /** The base key of format 1. Processes of that format stop following the log once the key is deleted. */
   readonly baseOfFormat1: string;
   readonly all: KeyRange;
-  readonly followed: KeyRange;
+  readonly watched: KeyRange;
   readonly batches: KeyRange;
-  readonly living: KeyRange;
+  readonly liveKeys: KeyRange;
   readonly #log: string;
 
   constructor(prefix: string) {
     this.prefix = prefix;
     this.#log = `${prefix}/log/`;
     this.meta = `${prefix}/meta`;
-    this.lives = `${prefix}/lives`;
+    this.processCounter = `${prefix}/lives`;
     this.copy = `${prefix}/copy`;
     this.origin = `${prefix}/origin`;
     this.head = `${this.#log}head`;
@@ -77,21 +77,21 @@ export class LogKeys {
     this.baseOfFormat1 = `${this.#log}base`;
     // Range ends are exclusive. In ASCII, '0' follows '/', and ':' follows '9'.
     this.all = { key: `${prefix}/`, rangeEnd: `${prefix}0` };
-    this.followed = { key: this.#log, rangeEnd: `${prefix}/log0` };
+    this.watched = { key: this.#log, rangeEnd: `${prefix}/log0` };
     this.batches = { key: `${this.#log}0`, rangeEnd: `${this.#log}:` };
-    this.living = { key: `${this.#log}live/`, rangeEnd: `${this.#log}live0` };
+    this.liveKeys = { key: `${this.#log}live/`, rangeEnd: `${this.#log}live0` };
   }
 
   /**
-   * Returns the key of a batch. It is unique because `life` identifies a gateway, and `number` counts its
+   * Returns the key of a batch. It is unique because `writerId` identifies a gateway, and `number` counts its
    * batches.
    */
-  batch(life: number, number: number, entries: number, bytes: number): string {
-    return `${this.#log}${life}.${number}.${entries}.${bytes}`;
+  batch(writerId: number, number, entries: number, bytes: number): string {
+    return `${this.#log}${writerId}.${number}.${entries}.${bytes}`;
   }
 
   live(process: number): string {
-    return `${this.living.key}${process}`;
+    return `${this.liveKeys.key}${process}`;
   }
 
   batchOf(key: string): BatchName | undefined {
@@ -103,8 +103,8 @@ export class LogKeys {
 
   /** Returns the process number in a `live` key, or undefined for any other key. */
   processOf(key: string): number | undefined {
-    if (!key.startsWith(this.living.key)) return undefined;
-    return Number(key.slice(this.living.key.length));
+    if (!key.startsWith(this.liveKeys.key)) return undefined;
+    return Number(key.slice(this.liveKeys.key.length));
   }
 }
 

@@ -8,24 +8,24 @@ import { randomInt } from 'node:crypto';
 import { Conditions } from '../../../actors/conditions.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
-import type { EtcdClient, Patience } from './etcd-client.ts';
-import { EtcdFailure, lapsedFailure, Status } from './etcd-failure.ts';
+import type { EtcdClient, RequestOptions } from './etcd-client.ts';
+import { EtcdFailure, leaseExpiredFailure, Status } from './etcd-failure.ts';
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, Target } from './etcd-messages.ts';
 
 /** The number of renewals per lease period. */
 const RENEWALS = 3;
 const LEAVE_MS = 500;
-const UNHELD = { isHeld: false };
+const BACKGROUND = { keepsAlive: false };
 
 interface MemberListener {
-  livesUntil(untilMs: number): void;
+  aliveUntil(untilMs: number): void;
   /**
    * Called once the expired incarnation can make no more changes. Resolves when all its changes have been
    * seen.
    */
   ending(): Promise<void>;
   /** Called after ending(). Everything that follows belongs to the next incarnation. */
-  lapsed(): void;
+  leaseExpired(): void;
 }
 
 export class Membership {
@@ -41,9 +41,9 @@ export class Membership {
   #lease: Lease;
   /** The revision at which the current or most recent incarnation began. */
   #since: number;
-  #hasLapsed = false;
+  #hasExpired = false;
   /** True between incarnations, once the listener has been notified that the last one has ended. */
-  #isBetween = false;
+  #isRejoining = false;
   #listener!: MemberListener;
 
   private constructor(
@@ -63,7 +63,7 @@ export class Membership {
   /**
    * Takes over the lease of a process number, or starts a new incarnation if that lease has expired.
    *
-   * @param process A number from takeNumber(), which may have run in another thread.
+   * @param process A number from reserveProcessNumber(), which may have run in another thread.
    */
   static async resume(client: EtcdClient, leaseMs: number, process: number): Promise<Membership> {
     const key = client.keys.live(process);
@@ -73,14 +73,14 @@ export class Membership {
       return new Membership(client, leaseMs, process, own, known!.createRevision);
     }
     const lease = await grantLease(client, leaseMs);
-    const since = await beginLife(client, process, lease.id);
+    const since = await beginIncarnation(client, process, lease.id);
     return new Membership(client, leaseMs, process, lease, since);
   }
 
   start(listener: MemberListener): void {
     this.#listener = listener;
-    listener.livesUntil(this.#lease.untilMs);
-    void this.#live();
+    listener.aliveUntil(this.#lease.untilMs);
+    void this.#keepAlive();
   }
 
   /**
@@ -88,35 +88,35 @@ export class Membership {
    * one.
    */
   async since(timeoutMs: number, isHeld = true): Promise<number> {
-    if (await this.#changes.once(() => !this.#isBetween, timeoutMs, isHeld)) return this.#since;
+    if (await this.#changes.once(() => !this.#isRejoining, timeoutMs, isHeld)) return this.#since;
     const text = 'the lease of this process expired, and the process has not rejoined yet';
     throw new EtcdFailure('unsent', text);
   }
 
   /** Stores `text` in this process's `live` key. Rejects if the process is considered dead. */
-  async say(text: string): Promise<void> {
+  async publish(text: string): Promise<void> {
     const since = await this.since(this.#client.timeoutMs, false);
     const key = this.#client.keys.live(this.process);
     const request = {
       compare: [{ target: Target.CREATE, key, createRevision: since }],
       success: [{ put: { key, value: Buffer.from(text), lease: this.#lease.id } }],
     };
-    if ((await this.#client.transact(request, UNHELD)).succeeded) return;
+    if ((await this.#client.transact(request, BACKGROUND)).succeeded) return;
     this.ended(since);
-    throw lapsedFailure(false);
+    throw leaseExpiredFailure(false);
   }
 
   /**
    * Reports the processes that were alive at `revision`. If this process is missing, its lease has expired.
    */
-  saw(alive: ReadonlyMap<number, string>, revision: number): void {
+  onProcesses(alive: ReadonlyMap<number, string>, revision: number): void {
     if (revision >= this.#since && !alive.has(this.process)) this.ended(this.#since);
   }
 
   ended(since: number): void {
     if (since !== this.#since) return;
-    this.#hasLapsed = true;
-    this.#changes.look();
+    this.#hasExpired = true;
+    this.#changes.check();
   }
 
   /**
@@ -126,15 +126,15 @@ export class Membership {
   async leave(error: Error): Promise<void> {
     this.#hasLeft = true;
     this.#changes.fail(error);
-    await endLease(this.#client, this.#lease.id, { timeoutMs: LEAVE_MS }).catch(() => {});
+    await revokeLease(this.#client, this.#lease.id, { timeoutMs: LEAVE_MS }).catch(() => {});
   }
 
-  async #live(): Promise<void> {
+  async #keepAlive(): Promise<void> {
     while (!this.#hasLeft) {
       try {
-        await this.#changes.once(() => this.#hasLapsed, this.#lease.ms / RENEWALS, false);
-        if (!this.#hasLapsed) await this.#renew();
-        if (this.#hasLapsed && !this.#hasLeft) await this.#liveAgain();
+        await this.#changes.once(() => this.#hasExpired, this.#lease.ms / RENEWALS, false);
+        if (!this.#hasExpired) await this.#renew();
+        if (this.#hasExpired && !this.#hasLeft) await this.#rejoin();
       } catch (error) {
         // The follower reports a failure of the log itself.
         if (this.#hasLeft || error instanceof TangoError) return;
@@ -146,42 +146,42 @@ export class Membership {
   }
 
   async #renew(): Promise<void> {
-    const patience = { timeoutMs: this.#lease.ms / RENEWALS, isHeld: false };
-    const lease = await renewLease(this.#client, this.#lease.id, patience);
-    this.#hasLapsed ||= lease === undefined;
-    if (lease === undefined || this.#hasLapsed) return;
+    const requestOptions = { timeoutMs: this.#lease.ms / RENEWALS, keepsAlive: false };
+    const lease = await renewLease(this.#client, this.#lease.id, requestOptions);
+    this.#hasExpired ||= lease === undefined;
+    if (lease === undefined || this.#hasExpired) return;
     this.#lease = lease;
-    this.#listener.livesUntil(lease.untilMs);
+    this.#listener.aliveUntil(lease.untilMs);
   }
 
-  async #liveAgain(): Promise<void> {
-    if (!this.#isBetween) {
+  async #rejoin(): Promise<void> {
+    if (!this.#isRejoining) {
       // The lease may still exist if only the key was deleted.
-      await endLease(this.#client, this.#lease.id, UNHELD);
+      await revokeLease(this.#client, this.#lease.id, BACKGROUND);
       await this.#listener.ending();
-      this.#isBetween = true;
-      this.#listener.lapsed();
+      this.#isRejoining = true;
+      this.#listener.leaseExpired();
     }
     // Reuse the lease across attempts: an earlier attempt may have created the key, and lost the response.
-    this.#lease = await keepLease(this.#client, this.#lease.id, this.#leaseMs, UNHELD);
+    this.#lease = await renewOrGrantLease(this.#client, this.#lease.id, this.#leaseMs, BACKGROUND);
     if (this.#hasLeft) return;
-    const since = await beginLife(this.#client, this.process, this.#lease.id, UNHELD);
+    const since = await beginIncarnation(this.#client, this.process, this.#lease.id, BACKGROUND);
     // leave() has revoked the lease in the meantime, which also deletes the key.
     if (this.#hasLeft) return;
     this.#since = since;
-    this.#hasLapsed = this.#isBetween = false;
-    this.#listener.livesUntil(this.#lease.untilMs);
-    this.#changes.look();
+    this.#hasExpired = this.#isRejoining = false;
+    this.#listener.aliveUntil(this.#lease.untilMs);
+    this.#changes.check();
   }
 }
 
-async function beginLife(
+async function beginIncarnation(
   client: EtcdClient,
   process: number,
   lease: number,
-  patience?: Patience,
+  requestOptions?: RequestOptions,
 ): Promise<number> {
-  const since = await claimNumber(client, process, lease, patience);
+  const since = await claimNumber(client, process, lease, requestOptions);
   if (since === undefined) throw new EtcdFailure('refused', `another process=${process} lives`);
   return since;
 }
@@ -210,42 +210,51 @@ export function randomNumber(): number {
 async function grantLease(
   client: EtcdClient,
   leaseMs: number,
-  patience?: Patience,
+  requestOptions?: RequestOptions,
 ): Promise<Lease> {
   const sentMs = monotonicMs();
   const id = randomNumber();
   const request = { ttl: Math.ceil(leaseMs / 1000), id };
-  const answer = await client.call(LEASE_GRANT, request, patience).catch((failure: EtcdFailure) => {
-    if (!failure.message.includes('lease already exists')) throw failure;
-  });
+  const answer = await client
+    .call(LEASE_GRANT, request, requestOptions)
+    .catch((failure: EtcdFailure) => {
+      if (!failure.message.includes('lease already exists')) throw failure;
+    });
   if (answer !== undefined) return leaseOf(id, sentMs, answer.ttl);
   // The id is random, so the lease comes from an earlier attempt whose response was lost.
-  return keepLease(client, id, leaseMs, patience);
+  return renewOrGrantLease(client, id, leaseMs, requestOptions);
 }
 
 /** Renews the lease, or obtains a new one if it has expired. */
-async function keepLease(
+async function renewOrGrantLease(
   client: EtcdClient,
   id: number,
   leaseMs: number,
-  patience?: Patience,
+  requestOptions?: RequestOptions,
 ): Promise<Lease> {
-  return (await renewLease(client, id, patience)) ?? (await grantLease(client, leaseMs, patience));
+  return (
+    (await renewLease(client, id, requestOptions)) ??
+    (await grantLease(client, leaseMs, requestOptions))
+  );
 }
 
 async function renewLease(
   client: EtcdClient,
   id: number,
-  patience?: Patience,
+  requestOptions?: RequestOptions,
 ): Promise<Lease | undefined> {
   const sentMs = monotonicMs();
-  const { ttl } = await client.call(LEASE_KEEP_ALIVE, { id }, patience);
+  const { ttl } = await client.call(LEASE_KEEP_ALIVE, { id }, requestOptions);
   return ttl > 0 ? leaseOf(id, sentMs, ttl) : undefined;
 }
 
 /** Revokes the lease, after which its process is considered dead. */
-async function endLease(client: EtcdClient, id: number, patience: Patience): Promise<void> {
-  await client.call(LEASE_REVOKE, { id }, patience).catch((failure: EtcdFailure) => {
+async function revokeLease(
+  client: EtcdClient,
+  id: number,
+  requestOptions: RequestOptions,
+): Promise<void> {
+  await client.call(LEASE_REVOKE, { id }, requestOptions).catch((failure: EtcdFailure) => {
     if (failure.status !== Status.NOT_FOUND) throw failure;
   });
 }
@@ -261,8 +270,8 @@ function leaseOf(id: number, sentMs: number, ttl: number): Lease {
 }
 
 /** Reserves a process number that no other live process has. The reservation lasts for one lease period. */
-export async function takeNumber(client: EtcdClient, leaseMs: number): Promise<number> {
-  const { lives: key } = client.keys;
+export async function reserveProcessNumber(client: EtcdClient, leaseMs: number): Promise<number> {
+  const { processCounter: key } = client.keys;
   const { id } = await grantLease(client, leaseMs);
   for (;;) {
     // Each put increments the key's version, so every process gets a different count.
@@ -280,7 +289,7 @@ async function claimNumber(
   client: EtcdClient,
   process: number,
   lease: number,
-  patience?: Patience,
+  requestOptions?: RequestOptions,
 ): Promise<number | undefined> {
   const key = client.keys.live(process);
   const request = {
@@ -288,7 +297,7 @@ async function claimNumber(
     success: [{ put: { key, lease } }],
     failure: [{ range: { key } }],
   };
-  const { succeeded, revision, found } = await client.transact(request, patience);
+  const { succeeded, revision, found } = await client.transact(request, requestOptions);
   if (succeeded) return revision;
   // If the key has this lease, an earlier attempt succeeded and its response was lost.
   return found[0]!.lease === lease ? found[0]!.createRevision : undefined;

@@ -24,7 +24,7 @@ const FRESH_PATCHES: Readonly<Record<number, number>> = { 4: 42, 5: 28, 6: 9 };
 
 /**
  * Throws ERR_UNSUPPORTED if etcd is too old. Call it BEFORE reading the log, because it also sets
- * `client.mayReadOld`.
+ * `client.mayReadStale`.
  */
 export async function checkVersion(client: EtcdClient): Promise<void> {
   const status = await client.call(STATUS, {}).catch((failure: EtcdFailure) => {
@@ -35,7 +35,7 @@ export async function checkVersion(client: EtcdClient): Promise<void> {
   if (status === undefined) return;
   const { version } = status;
   const [major, minor, patch] = version.split('.').map(Number);
-  client.mayReadOld = major === VERSION_MIN[0] && patch < (FRESH_PATCHES[minor] ?? 0);
+  client.mayReadStale = major === VERSION_MIN[0] && patch < (FRESH_PATCHES[minor] ?? 0);
   if (major > VERSION_MIN[0] || (major === VERSION_MIN[0] && minor >= VERSION_MIN[1])) return;
   const text = `etcd must be ${VERSION_MIN.join('.')} or newer: version=${version}`;
   throw new TangoError('ERR_UNSUPPORTED', text);
@@ -58,7 +58,7 @@ export type ShapeCheck = (shape: ClusterShape, willChange: boolean) => void;
  * raises the limit if `given` has a larger one. Throws, BEFORE it writes anything, if the prefix holds
  * other data, if the log's sizes conflict with `given`, or if `check` throws.
  */
-export async function enterPrefix(
+export async function openPrefix(
   client: EtcdClient,
   first: ClusterShape,
   given: GivenSizes,
@@ -83,7 +83,7 @@ export async function enterPrefix(
     const change = format < FORMAT ? upgradeFormat : raiseLimit;
     await change(client, modRevision, { format: FORMAT, ...wanted });
   }
-  throw foreign(client.keys);
+  throw foreignPrefixError(client.keys);
 }
 
 /** Stores the new limit. Does nothing if `meta` no longer has `modRevision`. */
@@ -120,7 +120,7 @@ export async function readMeta(
   if (found === undefined) return undefined;
   const { prefix } = keys;
   const meta = decodeMeta(found.value);
-  if (meta === undefined) throw foreign(keys);
+  if (meta === undefined) throw foreignPrefixError(keys);
   const { format, ...known } = meta;
   if (format > FORMAT) {
     const text = `the log in etcd is of a later version: prefix=${prefix} format=${format}`;
@@ -142,7 +142,10 @@ export async function readMeta(
   return { format, shape: known, modRevision: found.modRevision };
 }
 
-export function foreign({ prefix }: LogKeys, allowed = 'hold a log or have no keys'): TangoError {
+export function foreignPrefixError(
+  { prefix }: LogKeys,
+  allowed = 'hold a log or have no keys',
+): TangoError {
   const text = `etcd.prefix must ${allowed}: prefix=${prefix}`;
   return new TangoError('ERR_INVALID_ARGUMENT', text);
 }

@@ -6,14 +6,14 @@ import { SharedRead } from './shared-read.ts';
 const sharedRead = suite('shared read');
 
 sharedRead('callers that arrive during a read share the next read', async () => {
-  const goOn: ((value: number) => void)[] = [];
-  const shared = new SharedRead(() => new Promise<number>((done) => goOn.push(done)), 60_000);
+  const resolvers: ((value: number) => void)[] = [];
+  const shared = new SharedRead(() => new Promise<number>((done) => resolvers.push(done)), 60_000);
   const all = [shared.read(), shared.read(), shared.read()];
-  assert.is(goOn.length, 1);
-  goOn[0](1);
+  assert.is(resolvers.length, 1);
+  resolvers[0](1);
   assert.is(await all[0], 1);
-  assert.is(goOn.length, 2);
-  goOn[1](2);
+  assert.is(resolvers.length, 2);
+  resolvers[1](2);
   assert.equal(await Promise.all(all), [1, 2, 2]);
 });
 

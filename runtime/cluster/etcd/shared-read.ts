@@ -22,15 +22,15 @@ export class SharedRead<T> {
     if (this.#current === undefined) return this.#start();
     const start = (): Promise<T> => this.#start();
     this.#next ??= this.#current.then(start, start);
-    return this.#inTime(this.#next);
+    return this.#withTimeout(this.#next);
   }
 
   /** Applies the timeout to a queued read, since the read ahead of it may use up the whole time. */
-  async #inTime(read: Promise<T>): Promise<T> {
+  async #withTimeout(read: Promise<T>): Promise<T> {
     let isOver = false;
     const end = (): void => {
       isOver = true;
-      this.#waiters.look();
+      this.#waiters.check();
     };
     read.then(end, end);
     if (await this.#waiters.once(() => isOver, this.#timeoutMs)) return read;

@@ -7,7 +7,7 @@ import { inParts, OPERATIONS_MAX } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, Status } from './etcd-failure.ts';
 import { COMPACT } from './etcd-messages.ts';
-import type { Follower, Place } from './follower.ts';
+import type { BatchLocation, Follower } from './follower.ts';
 import { toValue } from './log-keys.ts';
 
 export class Trimmer {
@@ -34,16 +34,16 @@ export class Trimmer {
     while (!isOurs) {
       const last = this.#lastBelow(position);
       if (last === undefined) return;
-      isOurs = await this.#rebase(last);
+      isOurs = await this.#advanceBase(last);
     }
     await this.#deleteTrimmed();
     await this.#compact(before);
   }
 
   /** Returns the last untrimmed batch that lies entirely below `position`. */
-  #lastBelow(position: Position): Place | undefined {
-    let last: Place | undefined;
-    for (const place of this.#follower.places.values()) {
+  #lastBelow(position: Position): BatchLocation | undefined {
+    let last: BatchLocation | undefined;
+    for (const place of this.#follower.locations.values()) {
       if (place.end > position) break;
       last = place;
     }
@@ -54,12 +54,12 @@ export class Trimmer {
    * Advances the base past the batch. Returns false if another process has trimmed in the meantime, once
    * the follower has seen that trim.
    */
-  async #rebase({ revision, end, number }: Place): Promise<boolean> {
+  async #advanceBase({ revision, end, number }: BatchLocation): Promise<boolean> {
     const { base: key } = this.#client.keys;
     const value = toValue({ revision, position: end, batches: number });
     const { modRevision } = this.#follower.base;
     const answer = await this.#client.transact({
-      compare: this.#follower.holds,
+      compare: this.#follower.guards,
       success: [{ put: { key, value } }],
       failure: [{ range: { key } }],
     });
@@ -67,7 +67,8 @@ export class Trimmer {
     if (!answer.succeeded && found === undefined) {
       throw new EtcdFailure('refused', 'the log was deleted from etcd');
     }
-    if (!answer.succeeded && found!.modRevision <= modRevision) throw this.#follower.anotherPast();
+    if (!answer.succeeded && found!.modRevision <= modRevision)
+      throw this.#follower.divergedError();
     const base = answer.succeeded ? answer.revision : found!.modRevision;
     await this.#follower.reach({ batches: 0, base }, this.#client.timeoutMs);
     // If the value matches, an earlier attempt succeeded and its response was lost.
@@ -75,9 +76,9 @@ export class Trimmer {
   }
 
   async #deleteTrimmed(): Promise<void> {
-    const { places, base, holds: compare } = this.#follower;
+    const { locations, base, guards: compare } = this.#follower;
     const keys: string[] = [];
-    for (const [key, { number }] of places) if (number <= base.batches) keys.push(key);
+    for (const [key, { number }] of locations) if (number <= base.batches) keys.push(key);
     for (let i = 0; i < keys.length; i += OPERATIONS_MAX) {
       const some = keys.slice(i, i + OPERATIONS_MAX);
       const ends = await inParts(some, async (keys) => {
@@ -87,7 +88,7 @@ export class Trimmer {
       // Another process has trimmed further, and will delete these batches too.
       if (ends.includes(false)) return;
       // Remove them here, because the watch may miss the deletions.
-      for (const key of some) places.delete(key);
+      for (const key of some) locations.delete(key);
     }
   }
 

@@ -1,4 +1,4 @@
-/** A TCP proxy to a test's server that breaks at chosen requests and stays broken until mend() is called. */
+/** A TCP proxy to a test's server that breaks at chosen requests and stays broken until restore() is called. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
 export interface Break {
@@ -11,7 +11,7 @@ export interface Break {
 /** The bytes retained from the previous chunk, because a request may be split across two chunks. */
 const OVERLAP_BYTES = 100;
 
-export class BreakingLink {
+export class BreakingProxy {
   readonly #server: Server;
   readonly #port: number;
   readonly #sockets = new Set<Socket>();
@@ -39,8 +39,8 @@ export class BreakingLink {
     target: string,
     breaks: readonly Break[],
     served: () => Promise<void>,
-  ): Promise<BreakingLink> {
-    const link = new BreakingLink(target, breaks, served);
+  ): Promise<BreakingProxy> {
+    const link = new BreakingProxy(target, breaks, served);
     await new Promise<void>((resolve) => link.#server.listen(0, '127.0.0.1', resolve));
     const { port } = link.#server.address() as { port: number };
     link.url = target.replace(/:\d+$/, `:${port}`);
@@ -54,7 +54,7 @@ export class BreakingLink {
     });
   }
 
-  mend(): void {
+  restore(): void {
     this.#isBroken = false;
   }
 

@@ -9,7 +9,7 @@ import type { ClusterLog } from '../cluster-log.ts';
 import { Recorder } from './recorder.ts';
 
 /** A fixture that provides a separate log for each test. */
-export interface Bed {
+export interface Fixture {
   /** Opens the log as a new process. */
   open(): Promise<ClusterLog>;
 }
@@ -29,8 +29,8 @@ const ROUNDS = amount('CLUSTER_ROUNDS', { short: 40, long: 200 });
  * @param from The position up to which the process already has the log.
  * @param first The expected position of the first delivered batch.
  */
-export async function opened(bed: Bed, from = 0, first = 0): Promise<Opened> {
-  const log = await within(WAIT_MS, 'the log is open', bed.open());
+export async function opened(fixture: Fixture, from = 0, first = 0): Promise<Opened> {
+  const log = await within(WAIT_MS, 'the log is open', fixture.open());
   const seen = new Recorder(first);
   await within(WAIT_MS, 'what is there was told', log.follow(seen, from));
   return { log, seen };
@@ -54,15 +54,15 @@ async function rejection(promise: Promise<unknown>): Promise<unknown> {
   throw new Error('it should have been rejected');
 }
 
-export function testContract(test: Test, makeBed: () => Bed): void {
-  let bed: Bed;
+export function testContract(test: Test, makeFixture: () => Fixture): void {
+  let fixture: Fixture;
   test.before.each(() => {
-    bed = makeBed();
+    fixture = makeFixture();
   });
-  const open: Open = (from, first) => opened(bed, from, first);
+  const open: Open = (from, first) => opened(fixture, from, first);
   testBatches(test, open);
   testOthers(test, open);
-  testWords(test, open);
+  testStatusTexts(test, open);
   testTrimAndClose(test, open);
   testMany(test, open);
 }
@@ -79,7 +79,7 @@ function testBatches(test: Test, open: Open): void {
     assert.is(await log.sync(), 0);
     assert.equal([...seen.alive], [[log.process, '']]);
     assert.ok(seen.livesUntilMs > monotonicMs());
-    assert.equal([seen.batches, seen.passes, seen.offences], [[], 0, []]);
+    assert.equal([seen.batches, seen.passes, seen.violations], [[], 0, []]);
     await log.close();
   });
 
@@ -95,8 +95,8 @@ function testBatches(test: Test, open: Open): void {
     for (const [from, first, expected] of cases) {
       const other = await open(from, first);
       assert.is(await other.log.sync(), 6);
-      const { batches, offences } = other.seen;
-      assert.equal([batches.map(({ text }) => text).join(' '), offences], [expected, []]);
+      const { batches, violations } = other.seen;
+      assert.equal([batches.map(({ text }) => text).join(' '), violations], [expected, []]);
       await other.log.close();
     }
     await log.close();
@@ -178,21 +178,21 @@ function testOthers(test: Test, open: Open): void {
   });
 }
 
-function testWords(test: Test, open: Open): void {
+function testStatusTexts(test: Test, open: Open): void {
   test("publishes a process's latest status text until it closes", async () => {
     const [a, b] = await openAll(open, 2);
     const { process } = a.log;
     for (let i = 0; i < 10; i++) {
-      await within(WAIT_MS, 'it is said', a.log.say(`${i}: äöü`));
+      await within(WAIT_MS, 'it is said', a.log.publish(`${i}: äöü`));
       await until('the other process receives it', () => b.seen.alive.get(process) === `${i}: äöü`);
     }
     const late = await open();
     assert.equal([...late.seen.alive.values()].sort(), ['', '', '9: äöü']);
     await a.log.close();
     await until('it is gone', () => !b.seen.alive.has(process));
-    assert.is(codeOf(await rejection(a.log.say('more'))), 'ERR_CLOSED');
+    assert.is(codeOf(await rejection(a.log.publish('more'))), 'ERR_CLOSED');
     assert.equal(
-      [a, b, late].flatMap(({ seen }) => seen.offences),
+      [a, b, late].flatMap(({ seen }) => seen.violations),
       [],
     );
     await Promise.all([b.log.close(), late.log.close()]);
@@ -216,7 +216,7 @@ function testTrimAndClose(test: Test, open: Open): void {
     assert.is(late.seen.base, 11);
     assert.is(await appendText(a.log, 'four'), 11);
     assert.equal(
-      [a, b, late].flatMap(({ seen }) => seen.offences),
+      [a, b, late].flatMap(({ seen }) => seen.violations),
       [],
     );
     await Promise.all([a, b, late].map(({ log }) => log.close()));
@@ -262,7 +262,7 @@ function testMany(test: Test, open: Open): void {
     const ends = await Promise.all([...there].map(({ log }) => log.sync()));
     assert.is(new Set(ends).size, 1);
     for (const { seen } of all) {
-      assert.equal(seen.offences, []);
+      assert.equal(seen.violations, []);
       assert.equal(...Recorder.common(all[0].seen, seen));
       const texts = seen.batches.map(({ text }) => text);
       assert.is(new Set(texts).size, texts.length, 'no batch twice');

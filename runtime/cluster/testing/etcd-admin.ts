@@ -90,7 +90,7 @@ export class EtcdAdmin {
    * Recovers a single-member cluster that has reached its quota: compacts, defragments and clears the
    * alarm.
    */
-  async makeRoom(): Promise<void> {
+  async freeSpace(): Promise<void> {
     await this.compact();
     await this.#client.call(DEFRAGMENT, {});
     // Use the JSON API, because member ids do not fit in JavaScript numbers.

@@ -9,7 +9,7 @@ import { appendText, type Opened, opened } from './cluster-contract.ts';
 import { EtcdAdmin } from './etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster, type Member } from './etcd-cluster.ts';
 import { openIn } from './etcd-logs.ts';
-import { Link } from './link.ts';
+import { FaultyProxy } from './link.ts';
 import { Load } from './load.ts';
 import { Recorder } from './recorder.ts';
 
@@ -43,8 +43,8 @@ async function open(count: number): Promise<Opened[]> {
 }
 
 /** Opens another process that can reach etcd only through the returned proxy. */
-async function openOver(sessionTimeoutMs = LONG_MS): Promise<[Opened, Link]> {
-  const link = await Link.to(cluster.endpoints[0]);
+async function openOver(sessionTimeoutMs = LONG_MS): Promise<[Opened, FaultyProxy]> {
+  const link = await FaultyProxy.to(cluster.endpoints[0]);
   const etcd = { endpoints: [link.url], prefix: `faults${prefixes}` };
   const one = await opened({ open: () => openIn(etcd, sessionTimeoutMs) });
   all.push(one);
@@ -54,7 +54,7 @@ async function openOver(sessionTimeoutMs = LONG_MS): Promise<[Opened, Link]> {
 /** Starts an append whose first attempt stays in the proxy until the test delivers it. */
 async function strandAppend(
   { log }: Opened,
-  link: Link,
+  link: FaultyProxy,
   text: string,
   then = (): void => {},
 ): Promise<Promise<number>[]> {
@@ -191,7 +191,7 @@ inLongRun(test)('an attempt that arrives after its session expired changes nothi
   const { process } = one.log;
   await until('its session expires', () => !other.seen.alive.has(process));
   assert.ok(one.seen.livesUntilMs < monotonicMs(), 'not before the time that it was told');
-  link.mend();
+  link.restore();
   assert.is(await append.catch((error) => error.code), 'ERR_SESSION_EXPIRED');
   await until('it rejoins', () => one.seen.lapses === 1 && other.seen.alive.has(process));
   await link.deliver();
@@ -208,7 +208,7 @@ test("a disconnected process catches up after etcd's history is compacted", asyn
   link.cut();
   for (let i = 0; i < 30; i++) await appendText(other.log, `${i}`);
   await admin.compact();
-  link.mend();
+  link.restore();
   assert.is(await one.log.sync(), await other.log.sync());
   assert.equal(...Recorder.common(one.seen, other.seen));
   assert.equal([one.seen.batches.length, one.seen.passes, one.seen.lapses], [31, 0, 0]);
@@ -222,14 +222,14 @@ test('a process that was disconnected during a trim resumes after the trim', asy
   const lost = one.log.append(1, Buffer.from('lost'), {}).catch((error) => error.code);
   await appendText(other.log, 'unseen');
   await other.log.trim(6);
-  link.mend();
+  link.restore();
   // The process cannot know whether its append was among the trimmed batches.
   assert.is(await lost, 'ERR_TIMEOUT');
   assert.equal([one.seen.passes, one.seen.base, one.seen.lapses], [1, 6, 0]);
   assert.is(await appendText(one.log, 'again'), 6);
   assert.is(await other.log.sync(), 11);
   assert.equal(
-    [one, other].flatMap(({ seen }) => seen.offences),
+    [one, other].flatMap(({ seen }) => seen.violations),
     [],
   );
   await link.close();
@@ -237,7 +237,7 @@ test('a process that was disconnected during a trim resumes after the trim', asy
 
 test(`all processes see one log under random faults (SEED=${SEED})`, async () => {
   const random = new Random(SEED);
-  const links = await Promise.all(cluster.endpoints.map((url) => Link.to(url)));
+  const links = await Promise.all(cluster.endpoints.map((url) => FaultyProxy.to(url)));
   const prefix = `faults${++prefixes}`;
   all = await Promise.all(
     cluster.members.map((_, i) => {
@@ -249,7 +249,7 @@ test(`all processes see one log under random faults (SEED=${SEED})`, async () =>
   for (let i = 0; i < CHAOS; i++) {
     const [member, link, { log, seen }] = [cluster.members, links, all].map((one) =>
       random.pick<unknown>(one),
-    ) as [Member, Link, Opened];
+    ) as [Member, FaultyProxy, Opened];
     const ms = random.below(1500);
     const what = random.pick(['kill', 'pause', 'cut', 'break', 'trim', 'compact']);
     if (what === 'kill') await member.kill();
@@ -261,7 +261,7 @@ test(`all processes see one log under random faults (SEED=${SEED})`, async () =>
     await new Promise((resolve) => setTimeout(resolve, ms));
     if (what === 'kill') await member.start();
     if (what === 'pause') member.resume();
-    if (what === 'cut') link.mend();
+    if (what === 'cut') link.restore();
   }
   await appendsMore(load, 20);
   await load.end();

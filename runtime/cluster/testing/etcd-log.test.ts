@@ -31,11 +31,11 @@ if (ETCD_VERSION === undefined) {
       await opened({ open: () => openIn(etcd) }),
     ];
     const { process } = one.log;
-    await one.log.say('before');
+    await one.log.publish('before');
     for (let i = 1; i <= 5; i++) {
       await until('it is alive', () => one.seen.lapses === i - 1 && other.seen.alive.has(process));
       const deleted = admin.deleteAll('said/log/live/');
-      const code = await one.log.say(`${i}`).then(
+      const code = await one.log.publish(`${i}`).then(
         () => 'said',
         (error) => error.code,
       );
@@ -45,7 +45,7 @@ if (ETCD_VERSION === undefined) {
       // An append succeeds only in the current session, so this waits for the new session.
       await appendText(one.log, 'x');
     }
-    assert.equal([one.seen.lapses, ...one.seen.offences, ...other.seen.offences], [5]);
+    assert.equal([one.seen.lapses, ...one.seen.violations, ...other.seen.violations], [5]);
     admin.close();
     await Promise.all([one.log.close(), other.log.close()]);
   });
@@ -61,7 +61,7 @@ if (ETCD_VERSION === undefined) {
     assert.equal([await log.sync(), seen.base, seen.passes], [100, 100, 1]);
     assert.is(await appendText(log, 'abc'), 100);
     await log.trim(103);
-    assert.equal([seen.base, seen.offences], [103, []]);
+    assert.equal([seen.base, seen.violations], [103, []]);
     await log.close();
   });
 }

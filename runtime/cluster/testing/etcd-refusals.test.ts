@@ -22,7 +22,7 @@ import { appendText, opened } from './cluster-contract.ts';
 import { EtcdAdmin } from './etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from './etcd-cluster.ts';
 import { openIn, SHAPE } from './etcd-logs.ts';
-import { PlayedMember, replyTo } from './played-member.ts';
+import { FakeMember, replyTo } from './played-member.ts';
 
 const WAIT_MS = 30_000;
 const refusals = suite('refusals of etcd');
@@ -128,7 +128,7 @@ refusals('rejects an etcd that is too old', async () => {
     ['3.4.0', 'ERR_CLUSTER'],
     ['4.0.0', 'ERR_CLUSTER'],
   ]) {
-    const member = await PlayedMember.start((path) =>
+    const member = await FakeMember.start((path) =>
       path === STATUS.path ? replyTo(STATUS, { version }) : { status: Status.UNIMPLEMENTED },
     );
     const error = await refusal(join({ endpoints: [member.url], prefix: 'a' }));
@@ -143,10 +143,10 @@ refusals('rejects an etcd that is too old', async () => {
 refusals('knows which etcd versions may serve stale reads', async () => {
   const old = { '3.4.41': true, '3.4.42': false, '3.5.27': true, '3.5.28': false, '3.6.8': true };
   for (const [version, isOld] of Object.entries({ ...old, '3.6.9': false, '3.7.0': false })) {
-    const member = await PlayedMember.start(() => replyTo(STATUS, { version }));
+    const member = await FakeMember.start(() => replyTo(STATUS, { version }));
     const client = new EtcdClient(checkEtcdOptions({ endpoints: [member.url], prefix: 'a' }));
     await checkVersion(client);
-    assert.is(client.mayReadOld, isOld, version);
+    assert.is(client.mayReadStale, isOld, version);
     client.close();
     member.stop();
   }
@@ -186,7 +186,7 @@ test('a deleted log closes with an error', async () => {
   await until('it has closed', () => seen.end !== undefined);
   assert.is((seen.end as TangoError).code, 'ERR_CLUSTER');
   assert.is((await refusal(log.sync())).code, 'ERR_CLOSED');
-  assert.equal(seen.offences, []);
+  assert.equal(seen.violations, []);
 });
 
 test('an open log does not keep the process alive', async () => {
@@ -234,10 +234,10 @@ test('appends fail at the etcd quota and resume once space is freed', async () =
     assert.match(message, why);
   }
   assert.is(await log.sync(), 6);
-  await operator.makeRoom();
+  await operator.freeSpace();
   assert.is(await appendText(log, 'after'), 6);
   await log.trim(6);
-  assert.equal([seen.base, seen.lapses, seen.offences], [6, 0, []]);
+  assert.equal([seen.base, seen.lapses, seen.violations], [6, 0, []]);
   await log.close();
   operator.close();
   await small.stop();
@@ -260,7 +260,7 @@ inLongRun(test)('append results match the log when etcd reaches its quota', asyn
   });
   const ends = await Promise.allSettled(fills);
   for (const end of ends) assert.is(end.status === 'rejected' && end.reason.code, 'ERR_DISK_FULL');
-  await operator.makeRoom();
+  await operator.freeSpace();
   await log.sync();
   const inLog = seen.batches.map(({ text }) => text);
   assert.equal(
@@ -284,7 +284,7 @@ test('a connected process logs in and continues when authentication is enabled',
   operator.close();
   await appendText(log, 'b');
   await log.trim(1);
-  assert.equal([await log.sync(), seen.base, seen.lapses, seen.offences], [2, 1, 0, []]);
+  assert.equal([await log.sync(), seen.base, seen.lapses, seen.violations], [2, 1, 0, []]);
   await log.close();
   await open.stop();
 });

@@ -11,7 +11,7 @@ import { copyLog } from '../etcd/etcd-log.ts';
 import { appendText, type Opened, opened } from './cluster-contract.ts';
 import { ETCD_VERSION, EtcdCluster } from './etcd-cluster.ts';
 import { openIn, SHAPE } from './etcd-logs.ts';
-import { Link } from './link.ts';
+import { FaultyProxy } from './link.ts';
 
 const WAIT_MS = 60_000;
 /** Long enough that no session expires during a test. */
@@ -35,7 +35,7 @@ function textsOf({ seen }: Opened): string[] {
 
 async function endOf({ log, seen }: Opened): Promise<string> {
   await until('its log has closed', () => seen.end !== undefined);
-  assert.equal(seen.offences, []);
+  assert.equal(seen.violations, []);
   assert.is(await codeOf(log.sync()), 'ERR_CLOSED');
   const { code, message } = seen.end as TangoError;
   assert.match(message, /restored.*Open the log again/);
@@ -93,7 +93,7 @@ for (const count of [1, 3]) {
     `a disconnected process detects the restore after ${count} new batches`,
     async () => {
       await cluster.save();
-      const link = await Link.to(cluster.endpoints[0]);
+      const link = await FaultyProxy.to(cluster.endpoints[0]);
       // Both writes take the same steps, so that even etcd's revisions match.
       const write = async (text: string, count: number): Promise<Opened> => {
         const writer = await open();
@@ -106,7 +106,7 @@ for (const count of [1, 3]) {
       link.cut();
       await cluster.restore(() => {});
       const writer = await write('kept', count);
-      link.mend();
+      link.restore();
       assert.is(await endOf(one), 'ERR_CLUSTER');
       assert.is(writer.seen.end, undefined);
       await link.close();

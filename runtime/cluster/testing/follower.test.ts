@@ -35,8 +35,8 @@ async function missesSome(misses: (revision: number) => boolean): Promise<void> 
   const { log, seen } = await opened({ open: () => openIn(etcd) });
   const client = new LossyClient(checkEtcdOptions(etcd));
   const lossy = new Follower(client);
-  const told = new Recorder();
-  lossy.start(told);
+  const recorder = new Recorder();
+  lossy.start(recorder);
   await appendText(log, 'first');
   await lossy.reach(await readMark(client, {}), 10_000);
   client.misses = misses;
@@ -45,9 +45,9 @@ async function missesSome(misses: (revision: number) => boolean): Promise<void> 
     if (i % 7 === 6) await log.trim(await log.sync());
   }
   await lossy.reach(await readMark(client, {}), 10_000);
-  assert.equal(told.offences, []);
-  assert.equal(...Recorder.common(told, seen));
-  assert.equal([lossy.position, told.base], [await log.sync(), seen.base]);
+  assert.equal(recorder.violations, []);
+  assert.equal(...Recorder.common(recorder, seen));
+  assert.equal([lossy.position, recorder.base], [await log.sync(), seen.base]);
   lossy.stop(new Error('stopped'));
   client.close();
   await log.close();
@@ -61,15 +61,15 @@ async function waitsForListener(): Promise<void> {
   for (let i = 0; i < 5; i++) await appendText(log, 'x');
   const client = new EtcdClient(checkEtcdOptions(etcd));
   const reading = new Follower(client);
-  const goOn: (() => void)[] = [];
-  const told = Object.assign(new Recorder(), {
-    ready: () => new Promise<void>((resolve) => goOn.push(resolve)),
+  const resolvers: (() => void)[] = [];
+  const recorder = Object.assign(new Recorder(), {
+    ready: () => new Promise<void>((resolve) => resolvers.push(resolve)),
   });
-  reading.start(told);
+  reading.start(recorder);
   for (let i = 1; i <= 5; i++) {
-    await until('it waits', () => goOn.length === i);
-    assert.is(told.batches.length, i);
-    goOn[i - 1]();
+    await until('it waits', () => resolvers.length === i);
+    assert.is(recorder.batches.length, i);
+    resolvers[i - 1]();
   }
   await reading.reach(await readMark(client, {}), 10_000);
   reading.stop(new Error('stopped'));

@@ -95,7 +95,7 @@ if (ETCD_VERSION === undefined) {
       void warnings.push(`${warning.code}: ${warning.message}`);
     process.on('warning', hear);
     answered = (path) => {
-      if (path === COMPACT.path) throw EtcdFailure.answered(7, 'etcdserver: permission denied');
+      if (path === COMPACT.path) throw EtcdFailure.fromStatus(7, 'etcdserver: permission denied');
     };
     for (let i = 1; i <= 3; i++) {
       await log.append(1, Buffer.from('x'), {});
@@ -154,19 +154,19 @@ if (ETCD_VERSION === undefined) {
     const { process } = await joinCluster({ etcd: given, sessionTimeoutMs: SESSION_MS }, SHAPE);
     const client = new EtcdClient(etcd);
     const membership = await Membership.resume(client, SESSION_MS, process);
-    const told: string[] = [];
+    const events: string[] = [];
     membership.start({
-      livesUntil: () => {},
+      aliveUntil: () => {},
       ending: () => {
-        told.push('ending');
+        events.push('ending');
         return Promise.reject(new TangoError('ERR_CLUSTER', 'the log was deleted from etcd'));
       },
-      lapsed: () => told.push('lapsed'),
+      leaseExpired: () => events.push('lapsed'),
     });
     membership.ended(await membership.since(1000));
-    await until('its session has ended', () => told.length > 0);
+    await until('its session has ended', () => events.length > 0);
     await membership.leave(new Error('closed'));
-    assert.equal([told, await admin.keys(`${prefix}/log/live/`)], [['ending'], []]);
+    assert.equal([events, await admin.keys(`${prefix}/log/live/`)], [['ending'], []]);
     client.close();
   });
 }

@@ -6,7 +6,7 @@ interface Held {
   readonly bytes: Buffer;
 }
 
-export class Link {
+export class FaultyProxy {
   readonly #server: Server;
   readonly #port: number;
   readonly #sockets = new Set<Socket>();
@@ -22,8 +22,8 @@ export class Link {
   }
 
   /** Starts a proxy to `target`, a URL on this machine. */
-  static async to(target: string): Promise<Link> {
-    const link = new Link(target);
+  static async to(target: string): Promise<FaultyProxy> {
+    const link = new FaultyProxy(target);
     await new Promise<void>((resolve) => link.#server.listen(0, '127.0.0.1', resolve));
     const { port } = link.#server.address() as { port: number };
     link.url = target.replace(/:\d+$/, `:${port}`);
@@ -36,7 +36,7 @@ export class Link {
   }
 
   /** Closes the existing connections and forwards data on new ones. */
-  mend(): void {
+  restore(): void {
     this.#isCut = false;
     this.break();
   }

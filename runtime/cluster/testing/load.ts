@@ -42,7 +42,7 @@ export class Load {
   async check(): Promise<void> {
     await Promise.all(this.#all.map(({ log }) => log.sync()));
     for (const { seen } of this.#all) {
-      assert.equal(seen.offences, []);
+      assert.equal(seen.violations, []);
       assert.equal(...Recorder.common(this.#all[0].seen, seen));
       const places = new Map<string, number>();
       for (const { text, position } of seen.batches) {
@@ -51,8 +51,9 @@ export class Load {
       }
       for (const [text, outcome] of this.#outcomes) {
         if (outcome === 'absent') assert.not.ok(places.has(text), `${text} was refused`);
-        const isKept = typeof outcome === 'number' && seen.passes === 0;
-        if (isKept) assert.is(places.get(text), outcome, `${text} is where it was said to be`);
+        const mustBePresent = typeof outcome === 'number' && seen.passes === 0;
+        if (mustBePresent)
+          assert.is(places.get(text), outcome, `${text} is where it was said to be`);
       }
     }
   }

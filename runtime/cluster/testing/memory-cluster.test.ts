@@ -77,9 +77,9 @@ memoryCluster("a process's status text is cleared when its session expires", asy
   const cluster = new MemoryCluster({ random: new Random(SEED), delayMsMax: 10 });
   const [a, b] = await open(cluster, 2);
   const heard = (): string | undefined => b.seen.alive.get(a.log.process);
-  await a.log.say('before');
+  await a.log.publish('before');
   await until('the status arrives', () => heard() === 'before');
-  const late = a.log.say('late').catch(({ code }) => code);
+  const late = a.log.publish('late').catch(({ code }) => code);
   await a.log.lapse();
   await until(
     'the other process sees it alive',
@@ -87,7 +87,7 @@ memoryCluster("a process's status text is cleared when its session expires", asy
   );
   assert.is(await late, 'ERR_SESSION_EXPIRED');
   assert.is(heard(), '');
-  await a.log.say('after');
+  await a.log.publish('after');
   await until('the status arrives', () => heard() === 'after');
   await Promise.all([a.log.close(), b.log.close()]);
 });

@@ -56,7 +56,7 @@ export class MemoryCluster implements MemoryClusterState {
   /** Deletes the log, which ends it for every process. */
   destroy(): void {
     const error = new TangoError('ERR_CLUSTER', 'the log was deleted');
-    this.#happens({ kind: 'ended', error });
+    this.#publish({ kind: 'ended', error });
   }
 
   append(batch: Omit<Batch, 'position'>): Position {
@@ -64,16 +64,16 @@ export class MemoryCluster implements MemoryClusterState {
     this.#end += batch.entries;
     const placed = { ...batch, position };
     this.batches = [...this.batches, placed];
-    this.#happens({ kind: 'batch', batch: placed });
+    this.#publish({ kind: 'batch', batch: placed });
     return position;
   }
 
   trim(position: Position): void {
-    const kept = this.batches.filter((one) => one.position + one.entries > position);
-    if (kept.length === this.batches.length) return;
-    this.batches = kept;
-    this.base = kept[0]?.position ?? this.#end;
-    this.#happens({ kind: 'trimmed', position: this.base });
+    const retained = this.batches.filter((one) => one.position + one.entries > position);
+    if (retained.length === this.batches.length) return;
+    this.batches = retained;
+    this.base = retained[0]?.position ?? this.#end;
+    this.#publish({ kind: 'trimmed', position: this.base });
   }
 
   setAlive(process: number, isAlive: boolean): void {
@@ -81,11 +81,11 @@ export class MemoryCluster implements MemoryClusterState {
     const alive = new Map(this.alive);
     if (isAlive) alive.set(process, '');
     else alive.delete(process);
-    this.#tellAlive(alive);
+    this.#publishAlive(alive);
   }
 
   say(process: number, text: string): void {
-    this.#tellAlive(new Map(this.alive).set(process, text));
+    this.#publishAlive(new Map(this.alive).set(process, text));
   }
 
   delay(): Promise<void> {
@@ -93,12 +93,12 @@ export class MemoryCluster implements MemoryClusterState {
     return new Promise((resolve) => void later(resolve, random.next() * delayMsMax));
   }
 
-  #tellAlive(alive: ReadonlyMap<number, string>): void {
+  #publishAlive(alive: ReadonlyMap<number, string>): void {
     this.alive = alive;
-    this.#happens({ kind: 'processes', alive });
+    this.#publish({ kind: 'processes', alive });
   }
 
-  #happens(event: ClusterEvent): void {
+  #publish(event: ClusterEvent): void {
     this.events.push(event);
     for (const log of this.#logs) log.wake();
   }

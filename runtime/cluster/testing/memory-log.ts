@@ -20,23 +20,23 @@ export class MemoryLog implements ClusterLog {
   readonly #cluster: MemoryClusterState;
   #listener: ClusterListener | undefined;
   /** The number of cluster events delivered to this process. */
-  #told = 0;
+  #delivered = 0;
   #position: Position = 0;
   #state: 'open' | 'closing' | 'gone' = 'open';
   #isCutOff = false;
   #isAwake = false;
-  #isReviving = false;
+  #isRejoining = false;
   #leaseUntilMs = 0;
   #base: Position = 0;
   /** The session number. An append from an earlier session has no effect. */
-  #life = 1;
+  #session = 1;
   readonly #pending = new Set<Pending>();
   #end: Error | undefined;
 
   constructor(cluster: MemoryClusterState, process: number) {
     this.#cluster = cluster;
     this.process = process;
-    this.#beSeen();
+    this.#extendLease();
     this.#inBackground(() => this.#renew(), cluster.options.sessionTimeoutMs / RENEWALS);
   }
 
@@ -51,13 +51,13 @@ export class MemoryLog implements ClusterLog {
   follow(listener: ClusterListener, from: Position = 0): Promise<Position> {
     const { alive, batches, events } = this.#cluster;
     this.#listener = listener;
-    listener.livesUntil(this.#leaseUntilMs);
+    listener.aliveUntil(this.#leaseUntilMs);
     listener.processes(alive);
-    this.#pass();
-    this.#told = events.length;
+    this.#skipTrimmed();
+    this.#delivered = events.length;
     for (const batch of batches) {
       const end = batch.position + batch.entries;
-      if (end > from) this.#tell(batch);
+      if (end > from) this.#deliverBatch(batch);
       else this.#position = Math.max(this.#position, end);
     }
     return this.sync();
@@ -67,17 +67,19 @@ export class MemoryLog implements ClusterLog {
     this.#checkOpen();
     const { random, lossRate } = this.#cluster.options;
     const batch = { entries, bytes: Uint8Array.from(bytes), process: this.process, own };
-    const life = this.#life;
+    const session = this.#session;
     const isLost = random.chance(lossRate);
     const isLate = random.chance(0.5);
     let position: Position | undefined;
     const send = async (): Promise<void> => {
       await this.#cluster.delay();
       // An append from a new session also waits until the process is registered as alive again.
-      const getsThere = (): boolean => !this.#isCutOff && (this.#isAlive || life !== this.#life);
+      const canSend = (): boolean =>
+        !this.#isCutOff && (this.#isAlive || session !== this.#session);
       // Loop, because the condition may be false again by the time this code resumes.
-      while (!getsThere()) await this.#wait(getsThere, false);
-      if (life === this.#life && this.#state !== 'gone') position = this.#cluster.append(batch);
+      while (!canSend()) await this.#wait(canSend, false);
+      if (session === this.#session && this.#state !== 'gone')
+        position = this.#cluster.append(batch);
     };
     if (isLost) {
       await this.#cluster.delay();
@@ -96,11 +98,11 @@ export class MemoryLog implements ClusterLog {
     return this.#position;
   }
 
-  async say(text: string): Promise<void> {
+  async publish(text: string): Promise<void> {
     this.#checkOpen();
-    const life = this.#life;
+    const session = this.#session;
     await this.#reachCluster();
-    if (life !== this.#life || !this.#isAlive) {
+    if (session !== this.#session || !this.#isAlive) {
       throw new TangoError('ERR_SESSION_EXPIRED', 'the process was taken for dead');
     }
     this.#cluster.say(this.process, text);
@@ -144,15 +146,15 @@ export class MemoryLog implements ClusterLog {
   /** Reconnects the process. It skips batches that were trimmed in the meantime. */
   reconnect(): void {
     this.#isCutOff = false;
-    this.#pass();
-    this.#look();
+    this.#skipTrimmed();
+    this.#resolvePending();
     this.wake();
   }
 
   /** Expires the session of this running process. Resolves once the process has rejoined. */
   async lapse(): Promise<void> {
     this.#cluster.setAlive(this.process, false);
-    await this.#liveAgain();
+    await this.#rejoin();
   }
 
   /** Schedules the delivery of new cluster events. */
@@ -164,17 +166,18 @@ export class MemoryLog implements ClusterLog {
       if (this.#isCutOff || this.#state === 'gone' || this.#listener === undefined) return;
       const { events, options } = this.#cluster;
       // Deliver a random number of the pending events.
-      const end = this.#told + 1 + options.random.below(events.length - this.#told + 1);
-      while (this.#told < Math.min(end, events.length)) this.#hear(events[this.#told++]);
-      this.#look();
-      if (this.#told < events.length) this.wake();
+      const end = this.#delivered + 1 + options.random.below(events.length - this.#delivered + 1);
+      while (this.#delivered < Math.min(end, events.length))
+        this.#deliver(events[this.#delivered++]);
+      this.#resolvePending();
+      if (this.#delivered < events.length) this.wake();
     });
   }
 
-  #hear(event: ClusterEvent): void {
+  #deliver(event: ClusterEvent): void {
     const listener = this.#listener!;
     if (this.#end !== undefined) return;
-    if (event.kind === 'batch') this.#tell(event.batch);
+    if (event.kind === 'batch') this.#deliverBatch(event.batch);
     else if (event.kind === 'processes') listener.processes(event.alive);
     else if (event.kind === 'trimmed') this.#trimmed(event.position);
     else {
@@ -184,7 +187,7 @@ export class MemoryLog implements ClusterLog {
     }
   }
 
-  #tell(batch: Batch): void {
+  #deliverBatch(batch: Batch): void {
     // The process has already skipped this batch.
     if (batch.position < this.#position) return;
     const own = batch.process === this.process ? batch.own : undefined;
@@ -199,28 +202,28 @@ export class MemoryLog implements ClusterLog {
   }
 
   /** Skips the batches that were trimmed before this process received them. */
-  #pass(): void {
+  #skipTrimmed(): void {
     const { base } = this.#cluster;
     if (base <= this.#position) return;
     this.#position = this.#base = base;
-    this.#listener?.passed(base);
+    this.#listener?.skippedTo(base);
     this.#rejectAppends(new TangoError('ERR_TIMEOUT', 'trimmed while the process was cut off'));
   }
 
   #renew(): void {
     if (this.#state === 'gone') return;
     if (!this.#isCutOff) {
-      if (this.#isAlive) this.#beSeen();
-      else void this.#liveAgain().catch(() => {});
+      if (this.#isAlive) this.#extendLease();
+      else void this.#rejoin().catch(() => {});
     }
     this.#inBackground(() => this.#renew(), this.#cluster.options.sessionTimeoutMs / RENEWALS);
   }
 
   /** Renews the lease for one session timeout. */
-  #beSeen(): void {
+  #extendLease(): void {
     const { nowMs, sessionTimeoutMs } = this.#cluster.options;
     this.#leaseUntilMs = nowMs() + sessionTimeoutMs;
-    this.#listener?.livesUntil(this.#leaseUntilMs);
+    this.#listener?.aliveUntil(this.#leaseUntilMs);
     this.#inBackground(() => {
       if (nowMs() >= this.#leaseUntilMs) this.#cluster.setAlive(this.process, false);
     }, sessionTimeoutMs + 1);
@@ -230,20 +233,20 @@ export class MemoryLog implements ClusterLog {
     return this.#cluster.alive.has(this.process);
   }
 
-  async #liveAgain(): Promise<void> {
-    if (this.#isReviving) return;
-    this.#isReviving = true;
+  async #rejoin(): Promise<void> {
+    if (this.#isRejoining) return;
+    this.#isRejoining = true;
     try {
       await this.#catchUp();
-      this.#life++;
+      this.#session++;
       this.#rejectAppends(new TangoError('ERR_SESSION_EXPIRED', 'the process was taken for dead'));
-      this.#listener?.lapsed();
+      this.#listener?.leaseExpired();
       await this.#reachCluster();
       this.#cluster.setAlive(this.process, true);
-      this.#beSeen();
-      this.#look();
+      this.#extendLease();
+      this.#resolvePending();
     } finally {
-      this.#isReviving = false;
+      this.#isRejoining = false;
     }
   }
 
@@ -255,7 +258,7 @@ export class MemoryLog implements ClusterLog {
   /** Resolves once all events up to now have been delivered. */
   #catchUp(): Promise<void> {
     const { length } = this.#cluster.events;
-    return this.#wait(() => this.#told >= length, false);
+    return this.#wait(() => this.#delivered >= length, false);
   }
 
   #wait(isDone: () => boolean, isAppend: boolean): Promise<void> {
@@ -267,7 +270,7 @@ export class MemoryLog implements ClusterLog {
   }
 
   /** Resolves the pending operations whose condition now holds. */
-  #look(): void {
+  #resolvePending(): void {
     for (const one of this.#pending) {
       if (!one.isDone()) continue;
       this.#pending.delete(one);

@@ -18,7 +18,7 @@ export function replyTo<Answer extends Fields>(
   return { message: encode(answer, given) };
 }
 
-export class PlayedMember {
+export class FakeMember {
   readonly url: string;
   /** The method paths of the calls received so far. */
   readonly paths: string[];
@@ -33,7 +33,7 @@ export class PlayedMember {
   /** Starts the server. `reply` receives each call's path and its authentication token, if any. */
   static async start(
     reply: (path: string, token: string | undefined) => Reply,
-  ): Promise<PlayedMember> {
+  ): Promise<FakeMember> {
     const paths: string[] = [];
     const server = http2.createServer();
     server.on('stream', (stream, { ':path': path = '', token }) => {
@@ -51,7 +51,7 @@ export class PlayedMember {
       });
     });
     await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', () => resolve()));
-    return new PlayedMember(server, paths);
+    return new FakeMember(server, paths);
   }
 
   stop(): void {

@@ -19,7 +19,7 @@ export class Recorder implements ClusterListener {
   base: Position = 0;
   end: Error | undefined;
   /** The contract violations detected. A correct log leaves this empty. */
-  readonly offences: string[] = [];
+  readonly violations: string[] = [];
   readonly #passed: [Position, Position][] = [];
   #next: Position;
 
@@ -46,7 +46,7 @@ export class Recorder implements ClusterListener {
     this.base = position;
   }
 
-  passed(position: Position): void {
+  skippedTo(position: Position): void {
     this.#check(position > this.#next, `passed up to ${position}, seen up to ${this.#next}`);
     this.#passed.push([this.#next, position]);
     this.#next = this.base = position;
@@ -61,12 +61,12 @@ export class Recorder implements ClusterListener {
     this.raisedLimit = logBytes;
   }
 
-  livesUntil(untilMs: number): void {
+  aliveUntil(untilMs: number): void {
     this.#check(untilMs >= this.livesUntilMs, 'a life that becomes shorter');
     this.livesUntilMs = untilMs;
   }
 
-  lapsed(): void {
+  leaseExpired(): void {
     this.lapses++;
   }
 
@@ -91,7 +91,7 @@ export class Recorder implements ClusterListener {
     return this.#passed.some(([from, to]) => position >= from && position < to);
   }
 
-  #check(isRight: boolean, offence: string): void {
-    if (!isRight || this.end !== undefined) this.offences.push(offence);
+  #check(isRight: boolean, violation: string): void {
+    if (!isRight || this.end !== undefined) this.violations.push(violation);
   }
 }

@@ -9,10 +9,10 @@ import { STORE_NAME } from '../store-file.ts';
 import type { StoreShape } from '../store-shape.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import { smallShape } from './store-entries.ts';
-import { StoreLife } from './store-life.ts';
+import { StoreRun } from './store-life.ts';
 import { StoreModel } from './store-model.ts';
 
-const LIVES = 6;
+const RUNS = 6;
 const WRITES_MAX = 12;
 /** If a call has more possible images than this, a random sample of this size is checked. */
 const IMAGES_PER_CALL = 16;
@@ -38,25 +38,25 @@ export class CrashHistory {
 
   run(): void {
     const random = this.#random;
-    for (let lives = LIVES; lives > 0; lives--) {
-      this.#live();
+    for (let runs = RUNS; runs > 0; runs--) {
+      this.#runOnce();
       this.#disk = random.chance(0.5) ? this.#disk.restarted() : this.#disk.crashed(random);
     }
   }
 
-  #live(): void {
+  #runOnce(): void {
     const random = this.#random;
     const { calls } = this.#disk;
     if (random.chance(0.3)) calls.shortWrites = random.fork('short writes');
     killAt(this.#disk, random.chance(0.5) ? 1 + random.below(40) : 0, () => this.#losePower());
-    const life = new StoreLife(this.#disk, this.#model, this.#shape);
-    untilItEnds(() => {
-      life.open();
+    const run = new StoreRun(this.#disk, this.#model, this.#shape);
+    untilKilledOrFailed(() => {
+      run.open();
       this.#isCreated = true;
       for (let writes = random.below(WRITES_MAX); writes > 0; writes--) {
         const faulty = random.pick(['write', 'write', 'sync'] as const);
         if (random.chance(0.2)) calls.fail({ code: 'EIO', call: 1, calls: [faulty] });
-        writeAgain(life, random);
+        writeAgain(run, random);
       }
     });
   }
@@ -78,35 +78,35 @@ export class CrashHistory {
     if (!isThere) return;
     const before = random.chance(0.2) ? image.restarted() : undefined;
     const model = this.#model.copy();
-    const life = new StoreLife(image, model, this.#shape);
-    const { cutBytes } = life.open();
+    const run = new StoreRun(image, model, this.#shape);
+    const { cutBytes } = run.open();
     if (cutBytes > 0) this.found.cut++;
     if (model.synced !== this.#model.synced) this.found.unsynced++;
     if (before !== undefined) this.#openTwice(before, model.copy());
-    if (random.chance(0.2)) this.#goOn(image, life, model);
+    if (random.chance(0.2)) this.#writeAndCrash(image, run, model);
   }
 
   /** Kills the first recovery partway through, then recovers again. */
   #openTwice(image: SimulatedDisk, model: StoreModel): void {
     const random = this.#random;
     killAt(image, 1 + random.below(12));
-    untilItEnds(() => new StoreLife(image, model, this.#shape).open());
+    untilKilledOrFailed(() => new StoreRun(image, model, this.#shape).open());
     this.#openAfterCrash(image, model);
   }
 
   /** Writes a few more batches, then simulates another power loss. */
-  #goOn(image: SimulatedDisk, life: StoreLife, model: StoreModel): void {
+  #writeAndCrash(image: SimulatedDisk, run: StoreRun, model: StoreModel): void {
     const random = this.#random;
     killAt(image, 1 + random.below(8));
-    untilItEnds(() => {
-      for (;;) life.writeAny(random);
+    untilKilledOrFailed(() => {
+      for (;;) run.writeAny(random);
     });
     this.#openAfterCrash(image, model);
   }
 
   #openAfterCrash(image: SimulatedDisk, model: StoreModel): void {
     this.images++;
-    new StoreLife(image.crashed(this.#random), model, this.#shape).open();
+    new StoreRun(image.crashed(this.#random), model, this.#shape).open();
   }
 }
 
@@ -121,16 +121,16 @@ function killAt(disk: SimulatedDisk, call: number, before = (): void => {}): voi
 }
 
 /** Writes a random batch. If a write call fails, retries once with another batch. */
-function writeAgain(life: StoreLife, random: Random): void {
+function writeAgain(run: StoreRun, random: Random): void {
   try {
-    life.writeAny(random);
+    run.writeAny(random);
   } catch (error) {
     if (syscallOf(error) !== 'write') throw error;
-    life.writeAny(random);
+    run.writeAny(random);
   }
 }
 
-function untilItEnds(live: () => void): void {
+function untilKilledOrFailed(live: () => void): void {
   try {
     live();
   } catch (error) {

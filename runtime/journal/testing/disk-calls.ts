@@ -36,7 +36,7 @@ export interface DiskFault {
   /** Which of the eligible calls fails, counting from now. 1 is the next call. */
   readonly call: number;
   /** Whether all later eligible calls fail too. */
-  readonly isLasting?: boolean;
+  readonly isPermanent?: boolean;
   /** The eligible calls. Defaults to the list in CALLS_BY_CODE. */
   readonly calls?: readonly DiskCall[];
 }
@@ -65,9 +65,9 @@ export class DiskCalls {
     this.before?.(call);
     this.counts[call]++;
     if (this.#fault === undefined) return;
-    const { code, isLasting = false, calls = CALLS_BY_CODE[code] ?? CALLS } = this.#fault;
+    const { code, isPermanent = false, calls = CALLS_BY_CODE[code] ?? CALLS } = this.#fault;
     if (!calls.includes(call) || --this.#callsToFault > 0) return;
-    if (!isLasting) this.#fault = undefined;
+    if (!isPermanent) this.#fault = undefined;
     this.failures++;
     spoil?.();
     const syscall = call === 'sync' ? 'fdatasync' : call;

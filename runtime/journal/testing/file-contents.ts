@@ -37,7 +37,7 @@ export class FileContents {
   }
 
   read(bytes: Uint8Array, at: number): number {
-    assertPlace(at);
+    assertOffset(at);
     const length = Math.max(0, Math.min(bytes.length, this.size - at));
     for (let done = 0; done < length; ) {
       const from = (at + done) % this.#sectorBytes;
@@ -51,7 +51,7 @@ export class FileContents {
 
   /** Writes one sector at a time, so a crash can leave the file at any intermediate size. */
   write(bytes: Uint8Array, at: number): void {
-    assertPlace(at);
+    assertOffset(at);
     for (let done = 0; done < bytes.length; ) {
       const from = (at + done) % this.#sectorBytes;
       const count = Math.min(this.#sectorBytes - from, bytes.length - done);
@@ -175,6 +175,6 @@ export class FileContents {
   }
 }
 
-function assertPlace(at: number): void {
+function assertOffset(at: number): void {
   assert(Number.isSafeInteger(at) && at >= 0, 'a place in a file is a safe integer, not negative');
 }

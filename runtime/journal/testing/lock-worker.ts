@@ -7,7 +7,7 @@ import { setTimeout } from '../../../shared-memory/real-time.ts';
 import { block } from '../../../shared-memory/testing/block.ts';
 import { type DirectoryLock, lockDirectory } from '../directory-lock.ts';
 
-export type LockOrder =
+export type LockCommand =
   /** Releases the lock and takes it again. */
   | 'release'
   /** Blocks its event loop forever. */
@@ -30,7 +30,7 @@ async function lock(directory: string): Promise<DirectoryLock> {
 
 async function run(directory: string): Promise<void> {
   let held = await lock(directory);
-  process.on('message', async (order: LockOrder) => {
+  process.on('message', async (order: LockCommand) => {
     if (order === 'end') return process.disconnect();
     if (order === 'start') {
       const { pid } = spawn(process.execPath, ['-e', 'setTimeout(() => {}, 60_000)']);

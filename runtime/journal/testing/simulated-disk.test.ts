@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import { DiskFolder } from '../disk-folder.ts';
-import { type JournalFile, type JournalFolder, writeWhole } from '../journal-folder.ts';
+import { type JournalFile, type JournalFolder, writeFully } from '../journal-folder.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 
 const SECTOR = 512;
@@ -96,7 +96,7 @@ simulated('behaves like a real folder', () => {
       create: (folder) => folder.create(name).close(),
       rename: (folder) => folder.rename(name, to),
       remove: (folder) => folder.remove(name),
-      write: inFile(name, (file) => writeWhole(file, bytes, at)),
+      write: inFile(name, (file) => writeFully(file, bytes, at)),
       size: inFile(name, (file) => file.size()),
       read: inFile(name, (file) => [file.read(bytes, at), bytes.slice()]),
     };
@@ -238,20 +238,20 @@ simulated('is independent of its copies', () => {
 });
 
 simulated('fails the chosen call, once or permanently', () => {
-  for (const isLasting of [false, true]) {
+  for (const isPermanent of [false, true]) {
     const { disk, file } = diskWith('a');
-    disk.calls.fail({ code: 'EIO', call: 3, isLasting });
+    disk.calls.fail({ code: 'EIO', call: 3, isPermanent: isPermanent });
     const codes = Array.from({ length: 5 }, () => codeOf(() => file.write(sectors('X'), 0)));
-    const later = isLasting ? 'EIO' : undefined;
+    const later = isPermanent ? 'EIO' : undefined;
     assert.equal(codes, [undefined, undefined, 'EIO', later, later]);
-    assert.is(disk.calls.failures, isLasting ? 3 : 1);
+    assert.is(disk.calls.failures, isPermanent ? 3 : 1);
     assert.is(disk.calls.counts.write, 5);
   }
 });
 
 simulated('reads from a full disk, and writes nothing to it', () => {
   const { disk, file } = diskWith('a');
-  disk.calls.fail({ code: 'ENOSPC', call: 1, isLasting: true });
+  disk.calls.fail({ code: 'ENOSPC', call: 1, isPermanent: true });
   assert.is(file.read(new Uint8Array(SECTOR), 0), SECTOR);
   assert.is(
     codeOf(() => file.write(sectors('X'), 0)),
@@ -296,7 +296,7 @@ simulated('writes at least one byte in a short write', () => {
   disk.calls.shortWrites = new Random(1);
   const counts = Array.from({ length: 100 }, () => file.write(new Uint8Array(5), 0));
   assert.equal([...new Set(counts)].sort(), [1, 2, 3, 4, 5]);
-  writeWhole(file, sectors('XYZ'), 0);
+  writeFully(file, sectors('XYZ'), 0);
   assert.is(listing(disk), 'log=XYZ');
   assert.is(file.write(new Uint8Array(0), 0), 0);
 });
@@ -305,7 +305,7 @@ simulated('lets a test fail every call in turn, and check for files left open', 
   const replace = (disk: SimulatedDisk): void => {
     const file = disk.create('log.new');
     try {
-      writeWhole(file, sectors('X'), 0);
+      writeFully(file, sectors('X'), 0);
       file.sync();
     } finally {
       file.close();

@@ -87,12 +87,12 @@ export class SimulatedDisk implements JournalFolder {
   /** Yields every disk that crashed() can return. There are crashCount() of them, and some may be equal. */
   everyCrash(): Generator<SimulatedDisk> {
     const still = this.restarted();
-    return everyWay((choose) => still.#crashed(choose));
+    return everyChoice((choose) => still.#crashed(choose));
   }
 
   crashCount(): number {
     let sum = 0;
-    for (const names of everyWay((choose) => this.#crashedNames(choose))) {
+    for (const names of everyChoice((choose) => this.#crashedNames(choose))) {
       let ways = 1;
       for (const contents of names.values()) ways *= contents.crashCount();
       sum += ways;
@@ -248,7 +248,7 @@ function apply(names: Names, { name, created, to }: NameChange): void {
 }
 
 /** Yields the result of `make` for every possible sequence of choices, once each. */
-function* everyWay<T>(make: (choose: Choose) => T): Generator<T> {
+function* everyChoice<T>(make: (choose: Choose) => T): Generator<T> {
   const chosen: number[] = [];
   const counts: number[] = [];
   do {

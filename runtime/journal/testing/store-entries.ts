@@ -9,7 +9,12 @@ import {
   streamHeaderWords,
 } from '../../../shared-memory/entry-layout.ts';
 import type { JournalFolder } from '../journal-folder.ts';
-import { beginStore, nameStore, removeUnnamed, type StoreFile } from '../store-file.ts';
+import {
+  createTemporaryStore,
+  installStore,
+  removeTemporaryStore,
+  type StoreFile,
+} from '../store-file.ts';
 import type { StoreShape } from '../store-shape.ts';
 
 const BACKPOINTERS = 4;
@@ -60,11 +65,11 @@ function randomPayload(random: Random, length: number, file: Uint8Array): Uint8A
 
 /** Creates an empty store under its final name. */
 export function createStore(folder: JournalFolder, shape: StoreShape): StoreFile {
-  const store = beginStore(folder, shape);
+  const store = createTemporaryStore(folder, shape);
   try {
-    nameStore(folder);
+    installStore(folder);
   } catch (error) {
-    for (const clean of [() => store.file.close(), () => removeUnnamed(folder)]) {
+    for (const clean of [() => store.file.close(), () => removeTemporaryStore(folder)]) {
       try {
         clean();
       } catch {

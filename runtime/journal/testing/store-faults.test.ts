@@ -8,14 +8,14 @@ import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { Absent, BATCH_HEADER_BYTES } from '../batch.ts';
 import { JournalReader } from '../journal-reader.ts';
 import { EMPTY } from '../journal-writer.ts';
-import { placeOf } from '../segments.ts';
+import { segmentOffset } from '../segments.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../store-file.ts';
 import { StoreRewriter } from '../store-rewriter.ts';
 import { SHAPE_BYTES } from '../store-shape.ts';
 import type { DiskFault } from './disk-calls.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import { createStore, entryWith, payloadFor, smallShape } from './store-entries.ts';
-import { StoreLife } from './store-life.ts';
+import { StoreRun } from './store-life.ts';
 import { Collected, type Step, StoreModel } from './store-model.ts';
 
 const SHAPE = smallShape(512);
@@ -31,29 +31,29 @@ const CODES = IS_LONG
 const faults = suite('store faults');
 
 /** Runs the store three times, each until its first error. Returns the names of the failed calls. */
-function liveThrice(disk: SimulatedDisk, model: StoreModel): string[] {
+function runThreeTimes(disk: SimulatedDisk, model: StoreModel): string[] {
   const random = new Random(3);
   const failed: string[] = [];
-  for (let lives = 3; lives > 0; lives--) {
-    const life = new StoreLife(disk, model, SHAPE);
+  for (let runs = 3; runs > 0; runs--) {
+    const run = new StoreRun(disk, model, SHAPE);
     try {
-      life.open();
-      for (let writes = 6; writes > 0; writes--) life.writeAny(random);
+      run.open();
+      for (let writes = 6; writes > 0; writes--) run.writeAny(random);
     } catch (error) {
       const { syscall } = error as NodeJS.ErrnoException;
       if (syscall === undefined) throw error;
       failed.push(syscall);
     }
-    close(life);
+    close(run);
     assert.is(disk.calls.openFiles, 0, 'no file is left open');
   }
   return failed;
 }
 
 /** Closes the store, tolerating an injected failure of the close call. */
-function close(life: StoreLife): void {
+function close(run: StoreRun): void {
   try {
-    life.close();
+    run.close();
   } catch (error) {
     assert.is((error as NodeJS.ErrnoException).syscall, 'close');
   }
@@ -66,9 +66,9 @@ function failInTurn(fault: Omit<DiskFault, 'call'>, shortWrites?: Random): Set<s
     const model = new StoreModel();
     disk.calls.shortWrites = shortWrites;
     disk.calls.fail({ ...fault, call });
-    for (const syscall of liveThrice(disk, model)) failed.add(syscall);
+    for (const syscall of runThreeTimes(disk, model)) failed.add(syscall);
     for (const later of [disk.crashed(new Random(call)), disk.restarted()]) {
-      liveThrice(later, model.copy());
+      runThreeTimes(later, model.copy());
     }
     if (disk.calls.failures === 0) return failed;
   }
@@ -78,7 +78,7 @@ for (const code of CODES) {
   faults(`every call fails in turn with ${code}, and nothing is lost`, () => {
     const failed = failInTurn({ code });
     assert.ok(failed.size > 0);
-    assert.equal(failInTurn({ code, isLasting: true }), failed);
+    assert.equal(failInTurn({ code, isPermanent: true }), failed);
   });
 }
 
@@ -95,12 +95,12 @@ faults('a store that cannot be created for lack of space is removed', () => {
 
 faults('the spare segment is used for a batch that frees another segment', () => {
   const disk = new SimulatedDisk();
-  const life = new StoreLife(disk, new StoreModel(), SHAPE);
-  life.open();
+  const run = new StoreRun(disk, new StoreModel(), SHAPE);
+  run.open();
   const largest = new Uint8Array(payloadFor(SHAPE.segmentBytes - BATCH_HEADER_BYTES));
-  life.write([entryWith(0, largest)]);
-  disk.calls.fail({ code: 'ENOSPC', calls: ['write'], call: 2, isLasting: true });
-  life.write([entryWith(1, largest)], { trimMark: 1 });
+  run.write([entryWith(0, largest)]);
+  disk.calls.fail({ code: 'ENOSPC', calls: ['write'], call: 2, isPermanent: true });
+  run.write([entryWith(1, largest)], { trimMark: 1 });
   assert.is(disk.calls.failures, 0);
 });
 
@@ -135,12 +135,12 @@ function usedStore(
 ): { disk: SimulatedDisk; model: StoreModel } {
   const disk = new SimulatedDisk();
   const model = new StoreModel();
-  const life = new StoreLife(disk, model, shape);
-  life.open();
+  const run = new StoreRun(disk, model, shape);
+  run.open();
   for (let batches = 0; batches < 14; batches++) {
-    const { mark } = life.writer;
+    const { mark } = run.writer;
     const entry = entryWith(mark, new Uint8Array(payloadBytes(batches)).fill(batches));
-    life.write([entry, Absent.JUNK, Absent.JUNK], { trimMark: Math.max(0, mark - 14) });
+    run.write([entry, Absent.JUNK, Absent.JUNK], { trimMark: Math.max(0, mark - 14) });
   }
   return { disk, model };
 }
@@ -155,7 +155,7 @@ function outcomeOf(disk: SimulatedDisk, model: StoreModel): Outcome {
   const either = new StoreModel(last.before as Step);
   either.allow(last);
   try {
-    const { cutBytes } = new StoreLife(disk, either, SHAPE).open();
+    const { cutBytes } = new StoreRun(disk, either, SHAPE).open();
     if (either.synced === last) return 'right';
     return cutBytes >= BATCH_HEADER_BYTES ? 'cut' : 'gone';
   } catch (error) {
@@ -234,7 +234,7 @@ faults('extra bytes at the end of the file are harmless', () => {
     longer.put(STORE_NAME, copy);
     assert.is(outcomeOf(longer, model), 'right');
   }
-  assert.ok(bytes.length > placeOf(2, SHAPE.segmentBytes), 'it has grown');
+  assert.ok(bytes.length > segmentOffset(2, SHAPE.segmentBytes), 'it has grown');
 });
 
 faults.run();

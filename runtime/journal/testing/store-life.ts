@@ -27,7 +27,7 @@ export interface WriteOptions {
 /** The size of a record for a run of positions without entries. */
 const RUN_BYTES = 8;
 
-export class StoreLife {
+export class StoreRun {
   readonly #disk: SimulatedDisk;
   readonly #model: StoreModel;
   readonly #shape: StoreShape;
@@ -58,7 +58,7 @@ export class StoreLife {
     const { trimMark = this.#model.synced.trimMark, window = 0, trimmed = [] } = options;
     const writer = this.writer;
     const wanted = options.wanted ?? bytesOf(contents[0]);
-    const written = contents.slice(0, this.#fill(contents, writer.roomFor(wanted)));
+    const written = contents.slice(0, this.#fill(contents, writer.capacityFor(wanted)));
     const added = trimmed.filter((position) => this.#batch.addTrimmed(writer.mark - position));
     const step = this.#model.begin({ contents: written, trimmed: added, trimMark, window });
     writer.write(this.#batch, { trimMark, threads: step.serial, window });
@@ -98,9 +98,9 @@ export class StoreLife {
   }
 
   /** Fills the batch and returns how many contents fit. */
-  #fill(contents: readonly Content[], room: number): number {
+  #fill(contents: readonly Content[], capacity: number): number {
     const batch = this.#batch;
-    batch.begin(room);
+    batch.begin(capacity);
     for (const content of contents) {
       const isAdded =
         typeof content === 'number'

@@ -4,7 +4,7 @@
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import { Absent } from '../batch.ts';
-import type { JournalContents, JournalTaker } from '../journal-reader.ts';
+import type { JournalContents, JournalVisitor } from '../journal-reader.ts';
 
 /** The content of a position: an entry's bytes, or the reason why it has no entry. */
 export type Content = Uint8Array | Absent;
@@ -34,7 +34,7 @@ const NOTHING: Step = {
 };
 
 /** Collects the records that a JournalReader delivers. */
-export class Collected implements JournalTaker {
+export class Collected implements JournalVisitor {
   trimMark = -1;
   first = -1;
   readonly contents: Content[] = [];

@@ -53,7 +53,7 @@ const SHAPED_HEAD = Uint8Array.of(SHAPED);
  * Encodes the index as a value, one section at a time. There may be a section for every object, so the
  * caller can yield to the event loop between pieces.
  */
-export function* encodingIndex(index: CheckpointIndex): Iterable<Uint8Array> {
+export function* encodeIndexPieces(index: CheckpointIndex): Iterable<Uint8Array> {
   const { covered, limit, limitBefore, aborted, relocated, sections } = index;
   const values = relocated !== undefined && { relocated };
   const before = encodeValue(

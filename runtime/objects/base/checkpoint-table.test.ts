@@ -9,9 +9,9 @@ import type { EntryLoader } from '../records/entry-loader.ts';
 import type { LogClient } from '../records/log.ts';
 import { RecordKind } from '../records/record.ts';
 import { encodeValue } from '../values/value-codec.ts';
-import { type CheckpointIndex, decodeVerdicts, encodingIndex } from './checkpoint-index.ts';
-import { CheckpointTable, type PlacedVerdicts } from './checkpoint-table.ts';
-import { joinedPieces } from './object-state.ts';
+import { type CheckpointIndex, decodeVerdicts, encodeIndexPieces } from './checkpoint-index.ts';
+import { CheckpointTable, type PositionedVerdicts } from './checkpoint-table.ts';
+import { concatPieces } from './object-state.ts';
 
 const table = suite('checkpoint-table');
 const SPAN = 400;
@@ -26,8 +26,8 @@ interface Written {
 }
 
 /** Builds realistic records. Each knows the limits below its mark, and may be written after a later one. */
-function recordsOf(written: readonly Written[]): PlacedVerdicts[] {
-  const records: PlacedVerdicts[] = [];
+function recordsOf(written: readonly Written[]): PositionedVerdicts[] {
+  const records: PositionedVerdicts[] = [];
   const taken = new Set<number>();
   const free = (from: number): number => {
     let position = from;
@@ -74,10 +74,11 @@ table('agrees with a linear scan, in whatever order the records were added', () 
         const judges = records.filter(
           ({ limit, limitBefore, covered }) => at >= Math.max(limit, limitBefore) && at < covered,
         );
-        const told = learnt.verdictOf(at, 0);
-        assert.is(told === undefined, judges.length === 0);
-        const says = ({ aborted }: PlacedVerdicts): boolean => !aborted.some(([one]) => one === at);
-        if (told !== undefined) assert.ok(judges.some((one) => says(one) === told));
+        const verdict = learnt.verdictOf(at, 0);
+        assert.is(verdict === undefined, judges.length === 0);
+        const says = ({ aborted }: PositionedVerdicts): boolean =>
+          !aborted.some(([one]) => one === at);
+        if (verdict !== undefined) assert.ok(judges.some((one) => says(one) === verdict));
       }
     }),
   );
@@ -132,7 +133,7 @@ table('a thread that starts after a trim knows the limits that applied before it
 });
 
 table('inspects only a few of many records', () => {
-  let looks = 0;
+  let reads = 0;
   const learnt = new CheckpointTable();
   const COUNT = 2000;
   for (let i = 1; i <= COUNT; i++) {
@@ -140,16 +141,16 @@ table('inspects only a few of many records', () => {
     const one = { position, limit: covered, limitBefore: covered - 10, aborted: [] };
     const counted = {
       get covered() {
-        looks++;
+        reads++;
         return covered;
       },
     };
     learnt.add(Object.defineProperties(one, Object.getOwnPropertyDescriptors(counted)) as never);
   }
-  looks = 0;
+  reads = 0;
   assert.is(learnt.furthest(10 * COUNT - 5)?.position, 10 * (COUNT - 1) + 1);
   assert.is(learnt.verdictOf(COUNT, 0), undefined);
-  assert.ok(looks > 0 && looks < 50, `looked at ${looks} of ${COUNT}`);
+  assert.ok(reads > 0 && reads < 50, `looked at ${reads} of ${COUNT}`);
 });
 
 table('a judge that has passed several checkpoints knows the limits below each', () => {
@@ -196,7 +197,7 @@ const anyIndex: fc.Arbitrary<CheckpointIndex> = fc.record({
 table('an index encoded in pieces equals the index encoded as one value', () => {
   fc.assert(
     fc.property(anyIndex, (index) => {
-      const bytes = joinedPieces(encodingIndex(index));
+      const bytes = concatPieces(encodeIndexPieces(index));
       assert.equal(Buffer.from(bytes), Buffer.from(encodeValue(index, 'it')));
       const { sections: _, ...verdicts } = index;
       assert.equal(decodeVerdicts(bytes, 0), verdicts);

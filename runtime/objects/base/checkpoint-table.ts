@@ -17,7 +17,7 @@ export interface KnownVerdicts {
   readonly aborted: readonly (readonly [Position, number])[];
 }
 
-export interface PlacedVerdicts extends KnownVerdicts {
+export interface PositionedVerdicts extends KnownVerdicts {
   /** The position of the checkpoint record. */
   readonly position: Position;
 }
@@ -27,10 +27,10 @@ export class CheckpointTable {
   /** The highest limit among the records that were trimmed. */
   #limitBefore: Position = 0;
   /** The records in position order. `#limits[i]` is the highest limit among records 0 to i. */
-  readonly #records: PlacedVerdicts[] = [];
+  readonly #records: PositionedVerdicts[] = [];
   readonly #limits: Position[] = [];
   /** The records ordered by `covered`. The orders differ if a slow thread writes its record late. */
-  readonly #byCovered: PlacedVerdicts[] = [];
+  readonly #byCovered: PositionedVerdicts[] = [];
   /** An upper bound for the limit at any position. Most commits can be checked against this alone. */
   highestLimit: Position = 0;
 
@@ -42,17 +42,17 @@ export class CheckpointTable {
     return this.#records[this.#countBelow(position)]?.position === position;
   }
 
-  add(one: PlacedVerdicts): void {
+  add(record: PositionedVerdicts): void {
     const records = this.#records;
-    const at = this.#countBelow(one.position);
-    if (records[at]?.position === one.position) return;
-    records.splice(at, 0, one);
+    const at = this.#countBelow(record.position);
+    if (records[at]?.position === record.position) return;
+    records.splice(at, 0, record);
     this.#limits.length = at;
     for (let i = at; i < records.length; i++) {
       this.#limits.push(Math.max(records[i].limit, this.#limits[i - 1] ?? 0));
     }
-    this.#byCovered.splice(this.#countCovering(one.covered), 0, one);
-    this.highestLimit = Math.max(this.highestLimit, one.limit, one.limitBefore);
+    this.#byCovered.splice(this.#countCovering(record.covered), 0, record);
+    this.highestLimit = Math.max(this.highestLimit, record.limit, record.limitBefore);
   }
 
   /**
@@ -61,9 +61,9 @@ export class CheckpointTable {
    */
   limitAt(position: Position): Position {
     const first = this.#records[0]?.limitBefore ?? 0;
-    const told = this.#byCovered[this.#countCovering(position) - 1]?.limitBefore ?? 0;
+    const fromLater = this.#byCovered[this.#countCovering(position) - 1]?.limitBefore ?? 0;
     const below = this.#limits[this.#countBelow(position) - 1] ?? 0;
-    return Math.max(this.#limitBefore, first, told, below);
+    return Math.max(this.#limitBefore, first, fromLater, below);
   }
 
   /** Returns whether the commit at `position` took effect, or undefined if no checkpoint records it. */
@@ -77,9 +77,9 @@ export class CheckpointTable {
     return undefined;
   }
 
-  /** Returns the checkpoint with the highest `covered` that does not exceed `most`. */
-  furthest(most: Position): PlacedVerdicts | undefined {
-    return this.#byCovered[this.#countCovering(most) - 1];
+  /** Returns the checkpoint with the highest `covered` that does not exceed `coveredMax`. */
+  furthest(coveredMax: Position): PositionedVerdicts | undefined {
+    return this.#byCovered[this.#countCovering(coveredMax) - 1];
   }
 
   /** Returns the union of this table and `others`. This table is not modified. */
@@ -87,7 +87,7 @@ export class CheckpointTable {
     if (this.size === 0 && this.#limitBefore === 0) return others;
     const all = new CheckpointTable();
     all.#limitBefore = all.highestLimit = this.#limitBefore;
-    for (const one of [...this.#records, ...others.#records]) all.add(one);
+    for (const record of [...this.#records, ...others.#records]) all.add(record);
     return all;
   }
 
@@ -96,7 +96,7 @@ export class CheckpointTable {
     if (this.size === 0 || this.#records[0].position >= trimmed) return this;
     const rest = new CheckpointTable();
     rest.#limitBefore = rest.highestLimit = this.limitAt(trimmed);
-    for (const one of this.#records) if (one.position >= trimmed) rest.add(one);
+    for (const record of this.#records) if (record.position >= trimmed) rest.add(record);
     return rest;
   }
 
@@ -106,7 +106,7 @@ export class CheckpointTable {
   }
 
   #countBelow(position: Position): number {
-    return countOf(this.#records, (one) => one.position < position);
+    return countOf(this.#records, (record) => record.position < position);
   }
 }
 

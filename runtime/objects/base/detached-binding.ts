@@ -15,7 +15,7 @@ export function detachedObject<O>(
   options?: unknown,
   updateAt: (at: LogReference) => Update | undefined = () => undefined,
 ): NewObject<O> {
-  const refuse = (): never => {
+  const throwReadOnly = (): never => {
     const text = `this view is read-only: object=${name}`;
     throw new TangoError('ERR_UNSUPPORTED', text, { object: name });
   };
@@ -29,11 +29,11 @@ export function detachedObject<O>(
     read: () => {},
     isInBody: () => false,
     learnDrops: () => {},
-    change: async () => refuse(),
-    changeSync: refuse,
-    transact: async () => refuse(),
-    transactSync: refuse,
-    until: async () => refuse(),
+    change: async () => throwReadOnly(),
+    changeSync: throwReadOnly,
+    transact: async () => throwReadOnly(),
+    transactSync: throwReadOnly,
+    until: async () => throwReadOnly(),
     writer: 0,
     updateAt,
     told: undefined,

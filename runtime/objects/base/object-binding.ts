@@ -110,6 +110,6 @@ export interface ObjectBinding {
 }
 
 /** Returns the error for a call that must wait and is therefore not allowed inside a transaction. */
-export function inBody(what: string): TangoError {
+export function inTransactionError(what: string): TangoError {
   return new TangoError('ERR_UNSUPPORTED', `${what} before a transaction, not inside it`);
 }

@@ -28,7 +28,7 @@ const REFERS = 2;
 const LOWEST_BYTES = 8;
 const LENGTH_BYTES = 4;
 /** How many references encodeFrozen() scans before it emits an empty piece, so the caller can yield. */
-const REFERENCES_AT_ONCE = 1024;
+const REFERENCES_PER_STEP = 1024;
 const NOTHING = new Uint8Array(0);
 
 /** An encoded operation and the fields of its LogReference. */
@@ -91,7 +91,7 @@ type References = Iterable<Pick<LogReference, 'from'> | undefined>;
 
 /** Encodes a state as a single slice. */
 export function encodeState(state: unknown, what: string, references: References = []): Uint8Array {
-  return joinedPieces(encodeFrozen({ slices: [state], references }, what));
+  return concatPieces(encodeFrozen({ slices: [state], references }, what));
 }
 
 /** Encodes the header and then each slice. Throws ERR_INVALID_ARGUMENT if a slice cannot be encoded. */
@@ -104,13 +104,13 @@ export function* encodeFrozen(
   let seen = 0;
   for (const at of references) {
     if (at !== undefined && at.from < lowest) lowest = at.from;
-    if (++seen % REFERENCES_AT_ONCE === 0) yield NOTHING;
+    if (++seen % REFERENCES_PER_STEP === 0) yield NOTHING;
   }
-  yield headOf(STATE, lowest);
+  yield encodeHeader(STATE, lowest);
   for (const slice of slices) yield sliceOf(encodeValue(slice, what, role));
 }
 
-export function joinedPieces(pieces: Iterable<Uint8Array>): Uint8Array {
+export function concatPieces(pieces: Iterable<Uint8Array>): Uint8Array {
   const all = [...pieces];
   const whole = new Uint8Array(all.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
@@ -167,8 +167,8 @@ function slicesIn(state: Uint8Array): unknown[] {
 export class StateReader {
   #tag: number | undefined;
   /** The chunks of an incomplete slice. They are joined only once, because a slice may be very large. */
-  #rest: Uint8Array[] = [];
-  #restBytes = 0;
+  #buffered: Uint8Array[] = [];
+  #bufferedBytes = 0;
   /** How many bytes must be buffered before parsing can continue. */
   #needed = 0;
 
@@ -176,10 +176,10 @@ export class StateReader {
    * Consumes `bytes` and yields each completed slice, still encoded. A slice may share memory with `bytes`.
    */
   *read(bytes: Uint8Array): Iterable<Uint8Array> {
-    this.#rest.push(bytes);
-    this.#restBytes += bytes.length;
-    if (this.#restBytes < this.#needed) return;
-    let rest = this.#rest.length === 1 ? bytes : joinedPieces(this.#rest);
+    this.#buffered.push(bytes);
+    this.#bufferedBytes += bytes.length;
+    if (this.#bufferedBytes < this.#needed) return;
+    let rest = this.#buffered.length === 1 ? bytes : concatPieces(this.#buffered);
     for (;;) {
       const end = this.#endOfNext(rest);
       this.#needed = end;
@@ -188,8 +188,8 @@ export class StateReader {
       else yield rest.subarray(LENGTH_BYTES, end);
       rest = rest.subarray(end);
     }
-    this.#rest = rest.length === 0 ? [] : [rest];
-    this.#restBytes = rest.length;
+    this.#buffered = rest.length === 0 ? [] : [rest];
+    this.#bufferedBytes = rest.length;
   }
 
   /**
@@ -203,7 +203,7 @@ export class StateReader {
 
   /** Throws ERR_CORRUPT if the bytes were not a complete state. */
   checkEnd(): void {
-    if (this.#restBytes === 0 && this.#tag !== undefined) return;
+    if (this.#bufferedBytes === 0 && this.#tag !== undefined) return;
     throw new TangoError('ERR_CORRUPT', 'a state is not intact');
   }
 }
@@ -237,7 +237,7 @@ export class RecordedHistory {
     let lowest = Number.POSITIVE_INFINITY;
     if (this.#before !== undefined) lowest = lowestOfState(this.#before);
     if (this.#refers) for (const [, , , , from] of this.#changes) lowest = Math.min(lowest, from);
-    return joinedPieces([headOf(HISTORY, lowest), sliceOf(content)]);
+    return concatPieces([encodeHeader(HISTORY, lowest), sliceOf(content)]);
   }
 
   /** Loads a stored state. A HISTORY state is extended, not nested, so that the depth stays bounded. */
@@ -280,7 +280,7 @@ function checkTag(tag: number): number {
   throw unknownFormat('state', `tag=${tag}`);
 }
 
-function headOf(kind: number, lowest: Position): Uint8Array {
+function encodeHeader(kind: number, lowest: Position): Uint8Array {
   if (lowest === Number.POSITIVE_INFINITY) return Uint8Array.of(kind);
   const head = new Uint8Array(1 + LOWEST_BYTES);
   head[0] = kind | REFERS;

@@ -2,7 +2,7 @@
 import type { ObjectId } from '../records/record.ts';
 
 /** An object whose expired entries are deleted in the background. */
-export interface Swept {
+export interface Sweepable {
   readonly id: ObjectId;
   readonly object: unknown;
   /** Returns false if the object needs no more sweeps until it calls watch() again. */
@@ -12,7 +12,7 @@ export interface Swept {
 }
 
 /** One attempt of a transaction function. */
-export interface RunningBody {
+export interface RunningTransaction {
   /** True while a nested transaction function runs. Its changes may be rolled back separately. */
   readonly isInPart: boolean;
   /** Runs `task` as the last step of the outermost transaction function, unless that function throws. */
@@ -23,7 +23,7 @@ export interface RunningBody {
 
 export interface ObjectTime {
   /** The running transaction of this log, or undefined if there is none. */
-  readonly body: RunningBody | undefined;
+  readonly body: RunningTransaction | undefined;
   /** True if the running transaction is read-only. */
   readonly isReadOnly: boolean;
   /**
@@ -35,5 +35,5 @@ export interface ObjectTime {
   learnDeadlines(): void;
   /** See Transactions.inBackground. */
   inBackground(body: () => void, ended: (error?: unknown) => void): void;
-  watch(swept: Swept): void;
+  watch(swept: Sweepable): void;
 }

@@ -35,19 +35,19 @@ export interface ObjectType<O> {
    * @internal The container class. One container object stores all objects of this class by name, so they
    *   have no streams of their own.
    */
-  readonly keeper?: ObjectType<ObjectKeeper>;
+  readonly keeper?: ObjectType<ObjectContainer>;
   /** @internal For a container class: lists the objects that an operation changes, each with its change. */
   parts?(operation: unknown): [name: string, operation: unknown][];
 }
 
 /** A container for other objects. A contained object takes up space only while it is not empty. */
-export interface ObjectKeeper {
+export interface ObjectContainer {
   /** Returns the contained object `name`. The instance is reused for as long as it is referenced. */
   part<O extends object>(type: ObjectType<O>, name: string): O;
 }
 
 /** Returns the reserved name of a container object. */
-export function keeperName(keeper: ObjectType<unknown>): string {
+export function containerName(keeper: ObjectType<unknown>): string {
   return `\0${typeNameOf(keeper)}`;
 }
 
@@ -58,7 +58,7 @@ export function typeNameOf(type: ObjectType<unknown>): string {
 }
 
 /** Returns true if the class defines references(), which means that its views store log locations. */
-export function keepsReferences(type: ObjectType<unknown>): boolean {
+export function storesReferences(type: ObjectType<unknown>): boolean {
   return 'references' in type.prototype;
 }
 
@@ -138,14 +138,14 @@ export function newObject<O>(
 
 /** Compares options deeply. Functions are compared by source text, since each call creates new closures. */
 export function sameOptions(one: unknown, other: unknown): boolean {
-  return isDeepStrictEqual(withTexts(one ?? {}), withTexts(other ?? {}));
+  return isDeepStrictEqual(withFunctionSources(one ?? {}), withFunctionSources(other ?? {}));
 }
 
 /**
  * Copies a value, replacing each function with its source text. `copies` handles cycles, which a codec with
  * a recursive schema may contain.
  */
-function withTexts(value: unknown, copies = new Map<object, object>()): unknown {
+function withFunctionSources(value: unknown, copies = new Map<object, object>()): unknown {
   if (typeof value === 'function') return { text: String(value) };
   if (typeof value !== 'object' || value === null) return value;
   const known = copies.get(value);
@@ -153,14 +153,14 @@ function withTexts(value: unknown, copies = new Map<object, object>()): unknown 
   const copy: Record<string, unknown> = Object.create(null);
   copies.set(value, copy);
   for (const [name, one] of Object.entries(value)) {
-    if (one !== undefined) copy[name] = withTexts(one, copies);
+    if (one !== undefined) copy[name] = withFunctionSources(one, copies);
   }
   return copy;
 }
 
 /** Throws ERR_TYPE_MISMATCH if the requested type name differs from the stored one. */
-export function checkType(name: string, asked: string, type: string): void {
-  if (asked === type) return;
+export function checkType(name: string, requested: string, type: string): void {
+  if (requested === type) return;
   const text = `the object is of another type: name=${name}, type=${type}`;
   throw new TangoError('ERR_TYPE_MISMATCH', text, { object: name });
 }

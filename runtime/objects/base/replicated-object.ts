@@ -3,21 +3,21 @@
 import { types } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
 import { trimmedError } from '../records/entry-loader.ts';
-import { inTurns } from '../records/log.ts';
-import { isSamePlace, type LogReference } from '../records/log-reference.ts';
+import { timeSliced } from '../records/log.ts';
+import { isSameLocation, type LogReference } from '../records/log-reference.ts';
 import { RELOCATION_KEYS, type Update } from '../records/record.ts';
 import { updateOf } from '../records/record-writer.ts';
 import { encodeKey } from '../values/object-key.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
-import { inBody, type ObjectBinding } from './object-binding.ts';
+import { inTransactionError, type ObjectBinding } from './object-binding.ts';
 import {
+  concatPieces,
   encodeFrozen,
   encodeState,
   type FrozenBytes,
   type FrozenReferences,
   type FrozenState,
-  joinedPieces,
   type Restoring,
   restoreState,
   restoringWhole,
@@ -26,8 +26,8 @@ import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import { dueUpdates, estimateGrowth } from './size-hooks.ts';
 import { ELEMENT_COUNT, NEXT_DEADLINE, type SizeHooks } from './state-growth.ts';
-import { type Encoded, nestable, TrialContext, type Undo } from './trials.ts';
-import { notApplied, notRestored } from './view-failures.ts';
+import { type EncodedOperation, nestable, SpeculativeContext, type Undo } from './trials.ts';
+import { applyFailedError, restoreFailedError } from './view-failures.ts';
 
 /** @internal See ObjectPlayer.mayLackEffect. A symbol cannot collide with the members of a subclass. */
 export const MAY_LACK_EFFECT = Symbol();
@@ -44,7 +44,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   /** True until the first change or restore. */
   #isFresh = true;
   /** The encoded state before the first change. Undefined if encoding it failed. */
-  #first: Uint8Array | undefined;
+  #initialState: Uint8Array | undefined;
 
   /** @internal Use `tango.object`. */
   constructor(binding: ObjectBinding) {
@@ -53,7 +53,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     const hooks = this as SizeHooks;
     binding.bind({
       writer: undefined,
-      apply: this.#play,
+      apply: this.#applyEncoded,
       state: () => this.#state(),
       restore: (state) => this.#restoreAll(state),
       freeze: () => this.#frozen(),
@@ -72,12 +72,12 @@ export abstract class ReplicatedObject<Operation = unknown> {
       },
       drop: (error) => {
         // Restore the initial state to free the view's memory.
-        if (this.#first !== undefined) this.#restoreAll(this.#first);
+        if (this.#initialState !== undefined) this.#restoreAll(this.#initialState);
         this.#failure = error;
       },
       id: binding.id,
       begin: () => this.#begin(),
-      make: (update) => this.#play(update, new TrialContext(update), true),
+      make: (update) => this.#applyEncoded(update, new SpeculativeContext(update), true),
       hasEffect: this.#hasEffect,
       mayLackEffect: (operation) =>
         this[MAY_LACK_EFFECT]?.(operation as Operation) ?? !!this.hasEffect,
@@ -181,7 +181,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       const operation = this.tryOperationAt(at);
       if (operation !== undefined) return operation;
       // A value is relocated before it is trimmed, so a view that has caught up has its new location.
-      if (before !== undefined && isSamePlace(before, at)) throw trimmedError(at.from);
+      if (before !== undefined && isSameLocation(before, at)) throw trimmedError(at.from);
       before = at;
     }
   }
@@ -189,7 +189,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   /** Reads the operation at a log location from the view. Returns undefined if it has been trimmed. */
   protected tryOperationAt(at: ApplyContext): Operation | undefined {
     if (this.#isApplying) throw new TangoError('ERR_UNSUPPORTED', 'apply() must not read the log');
-    const update = at instanceof TrialContext ? at.change : this.#binding.updateAt(at);
+    const update = at instanceof SpeculativeContext ? at.change : this.#binding.updateAt(at);
     if (update === undefined) return undefined;
     return decodeValue(update.bytes, update.start, update.end) as Operation;
   }
@@ -216,7 +216,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   ): Promise<R> {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.#binding.isInBody()) return Promise.resolve(this.changeSync<R>(operation, keys));
-    return inTurns(this.#changed<R>(operation, keys, term));
+    return timeSliced(this.#changed<R>(operation, keys, term));
   }
 
   /** The blocking variant of change(). Returns what apply() returns. */
@@ -233,7 +233,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       // Return the binding's promise directly. A second promise per change is costly in large batches.
       return this.#binding.change(update, false, undefined, operation) as Promise<undefined>;
     } catch (error) {
-      return inTurns(Promise.reject(error));
+      return timeSliced(Promise.reject(error));
     }
   }
 
@@ -263,7 +263,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   /** Throws ERR_UNSUPPORTED in a transaction. `what` describes the call, which may have to wait. */
   protected outsideBody(what: string): void {
-    if (this.#binding.isInBody()) throw inBody(what);
+    if (this.#binding.isInBody()) throw inTransactionError(what);
   }
 
   async #changed<R>(operation: Operation, keys: readonly unknown[], term?: number): Promise<R> {
@@ -291,10 +291,14 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /** Calls apply(). An error is rethrown if the change is speculative, and otherwise fails this view. */
-  readonly #play = (update: Encoded, at: ApplyContext, isTrial = false): unknown => {
-    if (!isTrial) {
+  readonly #applyEncoded = (
+    update: EncodedOperation,
+    at: ApplyContext,
+    isSpeculative = false,
+  ): unknown => {
+    if (!isSpeculative) {
       if (this.#failure !== undefined) return undefined;
-      if (this.#isFresh) this.#keepFirst();
+      if (this.#isFresh) this.#saveInitialState();
     }
     this.#isApplying = true;
     try {
@@ -304,8 +308,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
         throw new TypeError('apply() has returned a promise');
       return result;
     } catch (cause) {
-      if (isTrial) throw cause;
-      this.#failure = notApplied(this.name, at.position, cause);
+      if (isSpeculative) throw cause;
+      this.#failure = applyFailedError(this.name, at.position, cause);
       return undefined;
     } finally {
       this.#isApplying = false;
@@ -337,11 +341,11 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /** Saves the initial state, BEFORE the first change or restore. A recorded history starts from it. */
-  #keepFirst(): void {
+  #saveInitialState(): void {
     if (!this.#isFresh) return;
     this.#isFresh = false;
     try {
-      this.#first = this.#state();
+      this.#initialState = this.#state();
     } catch {
       // The next read of the object reports the failure.
     }
@@ -350,7 +354,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   #state(): Uint8Array {
     const { pieces, thaw } = this.#frozen();
     try {
-      return joinedPieces(pieces);
+      return concatPieces(pieces);
     } finally {
       for (const _step of thaw?.() ?? []);
     }
@@ -392,13 +396,13 @@ export abstract class ReplicatedObject<Operation = unknown> {
       try {
         if (failure === undefined) step();
       } catch (cause) {
-        failure = notRestored(this.name, cause);
+        failure = restoreFailedError(this.name, cause);
       }
     };
     return {
       take: (slice) => tried(() => restoring.take(decodeValue(slice))),
       end: () => {
-        this.#keepFirst();
+        this.#saveInitialState();
         tried(() => restoring.end());
         this.#failure = failure;
       },
@@ -412,26 +416,26 @@ export abstract class ReplicatedObject<Operation = unknown> {
       restoreState(state, {
         reset: () => {
           if (this.#isFresh) return;
-          if (this.#first === undefined)
+          if (this.#initialState === undefined)
             throw new Error('the state before the first change is unknown');
-          this.#restoreAll(this.#first);
+          this.#restoreAll(this.#initialState);
         },
         restoring: () => {
-          this.#keepFirst();
+          this.#saveInitialState();
           return this.restoring();
         },
         apply: (bytes, at) => {
-          this.#play({ bytes, start: 0, end: bytes.length, operation: undefined }, at);
+          this.#applyEncoded({ bytes, start: 0, end: bytes.length, operation: undefined }, at);
         },
       });
     } catch (cause) {
-      this.#failure = notRestored(this.name, cause);
+      this.#failure = restoreFailedError(this.name, cause);
     }
   }
 }
 
 /** Returns a new copy of the operation, so that one call of an object's code cannot affect the next. */
-function operationOf({ operation, bytes, start, end }: Encoded): unknown {
+function operationOf({ operation, bytes, start, end }: EncodedOperation): unknown {
   if (operation === undefined) return decodeValue(bytes, start, end);
   return Array.isArray(operation) ? operation.slice() : operation;
 }

@@ -2,7 +2,7 @@
  * Estimates how a change alters the encoded size of an object's state, without applying the change. The cost
  * depends on the operation and the element it touches, never on the size of the object.
  */
-import { encoded } from '../values/value-codec.ts';
+import { encodeToRange } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
 
 /** What an object costs in a checkpoint in addition to its state. */
@@ -64,7 +64,7 @@ export function dataBytesOf(states: Iterable<number>, logValueBytes = 0): number
 
 /** Returns the size of a value that is encoded on its own. */
 export function encodedSize(value: unknown, role: Role = Role.VALUE): number {
-  const { start, end } = encoded(value, 'a value', role, 0);
+  const { start, end } = encodeToRange(value, 'a value', role, 0);
   return end - start;
 }
 

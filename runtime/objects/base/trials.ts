@@ -6,12 +6,12 @@
  *   part 0   outermost function   ──▶ trial of a   trial of b
  *   part 1   nested function      ──▶              trial of b
  */
-import { ON_TRIAL } from '../records/log-reference.ts';
+import { SPECULATIVE_POSITION } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import type { ApplyContext } from './player.ts';
 
 /** An encoded operation. */
-export type Encoded = Pick<Update, 'bytes' | 'start' | 'end' | 'operation'>;
+export type EncodedOperation = Pick<Update, 'bytes' | 'start' | 'end' | 'operation'>;
 
 /** A function that rolls back the speculative changes of one scope and closes the scope. */
 export interface Undo {
@@ -40,23 +40,23 @@ export interface Participant {
   hasEffect(update: Update, operation?: unknown): boolean;
 }
 
-interface Trial {
+interface UndoScope {
   readonly participant: Participant;
   readonly undo: Undo;
   part: number;
-  readonly below: Trial | undefined;
+  readonly below: UndoScope | undefined;
 }
 
-export class Trials {
+export class UndoScopes {
   /** The innermost scope of each changed object. */
-  #tops: Trial[] = [];
+  #tops: UndoScope[] = [];
 
   has(participant: Participant): boolean {
     return this.#indexOf(participant) >= 0;
   }
 
   /** Applies a change at nesting level `part`, opening a scope if needed, and returns the result. */
-  make(participant: Participant, update: Update, part: number): unknown {
+  applySpeculatively(participant: Participant, update: Update, part: number): unknown {
     const i = this.#indexOf(participant);
     if (i < 0) {
       const undo = participant.begin();
@@ -71,7 +71,7 @@ export class Trials {
   }
 
   /** Ends the innermost nesting level and merges its changes into the enclosing level. */
-  keep(part: number): void {
+  merge(part: number): void {
     for (let i = 0; i < this.#tops.length; i++) {
       const top = this.#tops[i];
       if (top.part < part) continue;
@@ -98,18 +98,18 @@ export class Trials {
   }
 
   /** Rolls back all speculative changes of one object. */
-  takeBack(participant: Participant): void {
+  rollBack(participant: Participant): void {
     while (this.has(participant)) this.#end(this.#tops[this.#indexOf(participant)]);
   }
 
-  takeAllBack(): void {
+  rollBackAll(): void {
     for (const top of this.#tops) {
-      for (let trial: Trial | undefined = top; trial !== undefined; trial = trial.below)
-        trial.undo();
+      for (let scope: UndoScope | undefined = top; scope !== undefined; scope = scope.below)
+        scope.undo();
     }
   }
 
-  #end(top: Trial): void {
+  #end(top: UndoScope): void {
     top.undo();
     const i = this.#tops.indexOf(top);
     if (top.below === undefined) this.#tops.splice(i, 1);
@@ -125,14 +125,14 @@ export class Trials {
  * The ApplyContext of a speculative change, which has no location in the log yet. Its position is above all
  * real positions, and it carries the change so that operationAt() can still read it.
  */
-export class TrialContext implements ApplyContext {
-  readonly position = ON_TRIAL;
+export class SpeculativeContext implements ApplyContext {
+  readonly position = SPECULATIVE_POSITION;
   readonly index = 0;
   readonly update = 0;
-  readonly from = ON_TRIAL;
-  readonly change: Encoded;
+  readonly from = SPECULATIVE_POSITION;
+  readonly change: EncodedOperation;
 
-  constructor(change: Encoded) {
+  constructor(change: EncodedOperation) {
     this.change = change;
   }
 }

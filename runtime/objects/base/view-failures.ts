@@ -3,7 +3,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { UnknownFormatError } from '../../../common/unknown-format.ts';
 import type { Position } from '../records/log.ts';
 
-export function notApplied(object: string, position: Position, cause: unknown): TangoError {
+export function applyFailedError(object: string, position: Position, cause: unknown): TangoError {
   const details = { object, position, cause };
   if (cause instanceof UnknownFormatError) {
     const text = `${cause.message}, object=${object}, position=${position}`;
@@ -13,7 +13,7 @@ export function notApplied(object: string, position: Position, cause: unknown): 
   return new TangoError('ERR_CORRUPT', text, details);
 }
 
-export function notRestored(object: string, cause: unknown): TangoError {
+export function restoreFailedError(object: string, cause: unknown): TangoError {
   if (cause instanceof UnknownFormatError) {
     return new UnknownFormatError(`${cause.message}, object=${object}`, { object, cause });
   }

@@ -7,7 +7,7 @@
 
 import type { CallSteps } from '../playback/call-steps.ts';
 import type { ViewsLink } from '../playback/thread-context.ts';
-import { type Completion, Line, pause, Settled, Turns } from '../records/log.ts';
+import { type Completion, pause, Queue, Settled, TimeSlice } from '../records/log.ts';
 import type { Change } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
 
@@ -18,13 +18,13 @@ interface Item {
   readonly caller: Completion<never>;
 }
 
-export class CallLine extends Line<Item> {
+export class CallQueue extends Queue<Item> {
   readonly #link: ViewsLink;
   readonly #outbox: Outbox;
   /** What the first item is waiting for. */
   #waitsFor: Settled<unknown> | undefined;
-  #isGoingOn = false;
-  #isSettling = false;
+  #isResuming = false;
+  #isDraining = false;
   /** The reason why the thread has left the log, or undefined if it has not. No call starts afterwards. */
   #leftBecause: unknown;
 
@@ -47,32 +47,32 @@ export class CallLine extends Line<Item> {
   /** Runs a call after all earlier calls, or immediately if there are none. */
   call<T>(steps: CallSteps<T>, caller: Completion<T>): void {
     this.add({ steps, caller });
-    this.#goOn();
+    this.#resume();
   }
 
   /**
    * Blocks until all earlier calls have taken effect. Does nothing if it is called from an object's own
    * code, such as checkpoint(), which sees the view as it is.
    */
-  settle(): void {
-    if (this.#isSettling || this.#isGoingOn || this.#link.client.flight.isOnStack) return;
-    this.#isSettling = true;
+  drain(): void {
+    if (this.#isDraining || this.#isResuming || this.#link.client.flight.isOnStack) return;
+    this.#isDraining = true;
     try {
       for (;;) {
-        this.#goOn();
+        this.#resume();
         if (this.#waitsFor === undefined) break;
         this.#link.drive(this.#waitsFor.isSettled);
       }
       if (!this.#outbox.isIdle) this.#link.drive(() => this.#outbox.isIdle);
     } finally {
-      this.#isSettling = false;
+      this.#isDraining = false;
     }
   }
 
   /** Fails every pending call with `error`. Call it BEFORE the thread leaves the log. */
   leave(error: unknown): void {
     this.#leftBecause = error;
-    if (!this.#isGoingOn) this.#failAll();
+    if (!this.#isResuming) this.#failAll();
   }
 
   #failAll(): void {
@@ -89,32 +89,32 @@ export class CallLine extends Line<Item> {
   }
 
   /** Processes the queue. Never runs inside an actor's step, so transaction functions are free to block. */
-  #goOn(): void {
-    if (this.#isGoingOn || this.#waitsFor?.isSettled() === false) return;
-    this.#isGoingOn = true;
+  #resume(): void {
+    if (this.#isResuming || this.#waitsFor?.isSettled() === false) return;
+    this.#isResuming = true;
     this.#waitsFor = undefined;
     try {
-      this.#takeTurns();
+      this.#processQueue();
     } finally {
-      this.#isGoingOn = false;
+      this.#isResuming = false;
     }
     if (this.#leftBecause !== undefined) this.#failAll();
   }
 
-  #takeTurns(): void {
-    let turns: Turns | undefined;
+  #processQueue(): void {
+    let turns: TimeSlice | undefined;
     for (let item = this.first; item !== undefined; item = this.first) {
       if (this.#leftBecause !== undefined) return;
       if (item.change !== undefined) this.#outbox.enqueue(item.change);
       else {
         this.#outbox.send();
-        const waitsFor = this.#outbox.isIdle ? goOn(item) : this.#outbox.whenIdle();
+        const waitsFor = this.#outbox.isIdle ? advance(item) : this.#outbox.whenIdle();
         if (waitsFor !== undefined) return this.#wait(waitsFor);
       }
       this.take();
       if (this.first === undefined) break;
-      turns ??= new Turns(this.#link.client.context);
-      if (!this.#isSettling && turns.isOver()) {
+      turns ??= new TimeSlice(this.#link.client.context);
+      if (!this.#isDraining && turns.isOver()) {
         const turn = new Settled<void>();
         this.#link.client.run(pause(0), turn);
         return this.#wait(turn);
@@ -127,13 +127,13 @@ export class CallLine extends Line<Item> {
   /** Resumes once `waitsFor` is settled. That may happen inside an actor's step, so resuming is deferred. */
   #wait(waitsFor: Settled<unknown>): void {
     this.#waitsFor = waitsFor;
-    waitsFor.whenSettled(() => this.#link.atTurnEnd(() => this.#goOn()));
+    waitsFor.whenSettled(() => this.#link.atTickEnd(() => this.#resume()));
     this.#link.kick();
   }
 }
 
 /** Runs a call until it has to wait. Returns what it waits for, or undefined if the call has completed. */
-function goOn({ steps, caller }: Item): Settled<unknown> | undefined {
+function advance({ steps, caller }: Item): Settled<unknown> | undefined {
   let step: IteratorResult<Settled<unknown>, unknown> | undefined;
   try {
     step = steps?.next();

@@ -1,7 +1,7 @@
 /** The queue of changes that wait to be sent. It packs them, in order, into batches of one entry each. */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
-import { Line, type StreamId } from '../records/log.ts';
+import { Queue, type StreamId } from '../records/log.ts';
 import {
   BATCH_HEADER_BYTES,
   BATCH_RECORDS_MAX,
@@ -48,7 +48,7 @@ export interface ChangeBatch {
   term: number;
 }
 
-export class ChangeQueue extends Line<ChangeBatch> {
+export class ChangeQueue extends Queue<ChangeBatch> {
   readonly #entryBytesMax: number;
 
   constructor(entryBytesMax: number) {

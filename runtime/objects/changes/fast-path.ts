@@ -69,7 +69,7 @@ export class FastPath {
   tryOpen(): boolean {
     if (this.isOpen) return true;
     const { client, playback } = this.#context;
-    return client.isStraight && !playback.isBusy && this.#revalidate();
+    return client.usesFastPath && !playback.isBusy && this.#revalidate();
   }
 
   /** Closes the fast path until tryOpen() has checked its conditions again. */
@@ -82,7 +82,7 @@ export class FastPath {
    * @param onlyAt If given, the entry is appended at this position or not at all.
    * @returns The entry's position, or DECLINED if nothing was appended.
    */
-  append(batch: ChangeBatch, number: number, onlyAt?: Position): Position {
+  append(batch: ChangeBatch, number, onlyAt?: Position): Position {
     const { records, streams, bytes } = batch;
     if (batch.isLarge || bytes > this.#bytesMax) return DECLINED;
     const { client, precedence } = this.#context;
@@ -100,7 +100,7 @@ export class FastPath {
     const notices = client.memory.threads.notices();
     this.invalidate();
     // Calls on the fast path skip this housekeeping, and the thread may make no other calls.
-    link.restLater();
+    link.startIdleTimer();
     this.#context.compactSoon();
     const mayOpen =
       gate.isOpen &&

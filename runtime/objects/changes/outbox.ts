@@ -16,11 +16,17 @@ import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
 import type { DataLimit } from '../checkpoints/data-limit.ts';
 import { RecordAppender } from '../checkpoints/record-appender.ts';
-import { type CallSteps, ran } from '../playback/call-steps.ts';
+import { type CallSteps, runProcedure } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
-import { isExit, isFull, lost, outcomeUnknown, passed } from '../records/change-errors.ts';
+import {
+  isExit,
+  isFull,
+  notAppendedError,
+  outcomeTrimmedError,
+  outcomeUnknownError,
+} from '../records/change-errors.ts';
 import type { LoadedBatch } from '../records/entry-loader.ts';
-import { isRefusedByDisk, type Position, Settled } from '../records/log.ts';
+import { isDiskFullError, type Position, Settled } from '../records/log.ts';
 import { type Large, type ObjectRecord, type RecordBatch, recordBytes } from '../records/record.ts';
 import { encodeBatch } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
@@ -235,11 +241,11 @@ export class Outbox {
     for (const { asksOutcome, completion, index } of changes) {
       if (!asksOutcome) completion.done(undefined, index);
     }
-    let failure: unknown = passed(position);
+    let failure: unknown = outcomeTrimmedError(position);
     try {
-      yield* ran(client, playback.playTo(position + 1));
+      yield* runProcedure(client, playback.playTo(position + 1));
     } catch (error) {
-      failure = isExit(error) ? error : outcomeUnknown(position, error);
+      failure = isExit(error) ? error : outcomeUnknownError(position, error);
     }
     this.#end(entry);
     for (const [i, { asksOutcome, completion, index }] of changes.entries()) {
@@ -263,8 +269,8 @@ export class Outbox {
     try {
       // Restore the views from a checkpoint now. After the append, that could skip the entry and its outcome.
       if (this.#isBehindTrim() && this.#queue.first?.asksOutcome)
-        yield* ran(client, playback.playTo(client.tail()));
-      else if (precedence.mustYield) yield* ran(client, precedence.makeWay());
+        yield* runProcedure(client, playback.playTo(client.tail()));
+      else if (precedence.mustYield) yield* runProcedure(client, precedence.waitForPriority());
     } catch {
       // The append reports a log that is closed or broken.
     }
@@ -280,7 +286,7 @@ export class Outbox {
     if (batch !== undefined && limit.isNear(batch.bytes)) {
       const { changes } = batch;
       try {
-        const refusals = yield* ran(client, limit.refusalsOf(changes));
+        const refusals = yield* runProcedure(client, limit.refusalsOf(changes));
         for (const [change, error] of refusals) fail([change], error);
         batch = this.#queue.repack(changes.filter((change) => !refusals.has(change)));
       } catch {
@@ -322,9 +328,11 @@ export class Outbox {
   /** Appends the parts of a large change. If that fails, the change is certain to have no effect. */
   *#appendParts(record: ObjectRecord): CallSteps<Large> {
     try {
-      return yield* ran(this.#context.client, this.#appender.inParts(record, false));
+      return yield* runProcedure(this.#context.client, this.#appender.inParts(record, false));
     } catch (error) {
-      throw isFull(error) || isExit(error) || isRefusedByDisk(error) ? error : lost(error);
+      throw isFull(error) || isExit(error) || isDiskFullError(error)
+        ? error
+        : notAppendedError(error);
     }
   }
 
@@ -339,13 +347,13 @@ export class Outbox {
     if (position === undefined || !client.memory.capabilities.appendsLocally) throw error;
     let batch: LoadedBatch;
     try {
-      batch = yield* ran(client, this.#context.playback.loader.load(position));
+      batch = yield* runProcedure(client, this.#context.playback.loader.load(position));
     } catch {
       throw error;
     }
     const isOwn =
       typeof batch === 'object' && batch.writer === client.incarnation && batch.number === number;
-    if (!isOwn) throw lost(error);
+    if (!isOwn) throw notAppendedError(error);
     return position;
   }
 }

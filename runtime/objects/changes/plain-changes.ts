@@ -10,19 +10,19 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { resultOf } from '../base/playback-listener.ts';
-import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
+import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
-import { type KeptResults, Settled, type StreamId } from '../records/log.ts';
+import { type DurableResults, Settled, type StreamId } from '../records/log.ts';
 import { recordBytes, streamOf, type Update } from '../records/record.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
-import type { CallLine } from './call-queue.ts';
+import type { CallQueue } from './call-queue.ts';
 import type { ChangeCompletion, Outcome } from './change-queue.ts';
 import type { FastPath } from './fast-path.ts';
 import type { Outbox } from './outbox.ts';
-import { TurnPromises } from './turn-promises.ts';
+import { TickPromises } from './turn-promises.ts';
 
 export interface ChangeContext extends ThreadContext {
-  readonly line: CallLine;
+  readonly calls: CallQueue;
   readonly outbox: Outbox;
   readonly fastPath: Pick<FastPath, 'isOpen' | 'tryOpen'>;
   readonly session: Pick<OwnSession, 'term' | 'isOver'>;
@@ -30,7 +30,7 @@ export interface ChangeContext extends ThreadContext {
   /** Plays the log to its tail if another thread has dropped an object. */
   learnDrops(): void;
   /** Does the housekeeping that follows a change, such as starting a checkpoint that is due. */
-  called(isBlocking: boolean): void;
+  afterChange(isBlocking: boolean): void;
 }
 
 export interface PlainChange {
@@ -42,7 +42,7 @@ export interface PlainChange {
   /** The operation before encoding, if it is available. */
   readonly operation: unknown;
   /** Delays the result until it is durable. Undefined if the caller does not wait for the disk. */
-  readonly kept: KeptResults | undefined;
+  readonly durableResults: DurableResults | undefined;
 }
 
 /** A larger change does not share its promise with other changes. */
@@ -55,7 +55,7 @@ export class PlainChanges {
   readonly #context: ChangeContext;
   #isFlushScheduled = false;
   /** The promises of the changes that the next flush() sends. */
-  #promises: TurnPromises | undefined;
+  #promises: TickPromises | undefined;
 
   constructor(context: ChangeContext) {
     this.#context = context;
@@ -63,23 +63,25 @@ export class PlainChanges {
 
   /** Queues a change. It is sent at the end of this event-loop tick, together with other changes. */
   change(change: PlainChange): Promise<Outcome> {
-    const { link, gate, line, outbox, fastPath, session } = this.#context;
-    const { update: record, asksResult: asksOutcome, kept } = change;
+    const { link, gate, calls, outbox, fastPath, session } = this.#context;
+    const { update: record, asksResult: asksOutcome, durableResults } = change;
     let bytes: number;
     try {
       if (!fastPath.isOpen) this.#check(change.participant);
       this.mayBePending = true;
       if (!this.#sharesEntry && this.#seemsNoOp(change)) {
-        return this.#promiseOf(kept, this.#sendUnlessNoOp(change));
+        return this.#promiseOf(durableResults, this.#sendUnlessNoOp(change));
       }
       bytes = outbox.checkSize(record);
     } catch (error) {
-      return this.#promiseOf(kept, undefined, error);
+      return this.#promiseOf(durableResults, undefined, error);
     }
     // A change that waits in the call queue, or may wait for space, must not delay the callers of others.
-    const isAlone = line.first !== undefined || record.end - record.start > SHARED_BYTES_MAX;
+    const isAlone = calls.first !== undefined || record.end - record.start > SHARED_BYTES_MAX;
     const promises =
-      !isAlone && this.#promises?.takes(kept) ? this.#promises : new TurnPromises(gate, kept);
+      !isAlone && this.#promises?.accepts(durableResults)
+        ? this.#promises
+        : new TickPromises(gate, durableResults);
     // The promises are shared only until flush(): they belong to the async context of their first caller.
     this.#promises = isAlone ? undefined : promises;
     const term = change.term ?? session.term;
@@ -91,10 +93,10 @@ export class PlainChanges {
       index: promises.count,
       term,
     };
-    if (line.first !== undefined) line.addChange(queued);
+    if (calls.first !== undefined) calls.addChange(queued);
     else {
       outbox.enqueue(queued);
-      if (!this.#isFlushScheduled) link.atTurnEnd(this.flush);
+      if (!this.#isFlushScheduled) link.atTickEnd(this.flush);
       this.#isFlushScheduled = true;
     }
     return promises.add();
@@ -102,12 +104,12 @@ export class PlainChanges {
 
   /** Makes a change, blocks until it has taken effect, and returns its result. */
   changeSync(change: PlainChange): unknown {
-    const { link, gate, line, outbox, fastPath, session } = this.#context;
+    const { link, gate, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome } = change;
-    const isFast = !line.isPending && fastPath.tryOpen();
+    const isFast = !calls.isPending && fastPath.tryOpen();
     if (!isFast) {
       this.#check(change.participant);
-      if (line.first !== undefined) this.settle();
+      if (calls.first !== undefined) this.drain();
     }
     if (this.#seemsNoOp(change)) return this.#changeUnlessNoOpSync(change);
     const bytes = recordBytes(record);
@@ -118,13 +120,13 @@ export class PlainChanges {
     const isSent =
       isFast && outbox.trySend({ record, bytes, asksOutcome, completion, index: 0, term });
     if (isSent && (asked === undefined || asked.isSettled())) {
-      if (change.kept !== undefined) gate.runSync(link.awaitKept);
+      if (change.durableResults !== undefined) gate.runSync(link.blockUntilDurable);
       return asked && resultOf(asked.take());
     }
     const outcome = asked ?? new Settled<Outcome>();
     if (!isSent) outbox.submit(record, asksOutcome, outcome, term);
     if (!outcome.isSettled()) link.drive(outcome.isSettled);
-    return this.#finishSync(outcome, change.kept);
+    return this.#finishSync(outcome, change.durableResults);
   }
 
   /** Sends the changes that have been queued in this event-loop tick. */
@@ -133,51 +135,51 @@ export class PlainChanges {
     this.#isFlushScheduled = false;
     this.#promises = undefined;
     this.#context.outbox.send();
-    this.#context.called(false);
+    this.#context.afterChange(false);
     this.#context.link.kick();
   };
 
   /** Blocks until all earlier calls of this thread have taken effect. */
-  settle(): void {
-    const { line } = this.#context;
+  drain(): void {
+    const { calls } = this.#context;
     this.flush();
-    line.settle();
-    this.mayBePending = line.isPending;
+    calls.drain();
+    this.mayBePending = calls.isPending;
   }
 
   /** Whether the next change would join a queued batch. Sending it is then cheap even if it is a no-op. */
   get #sharesEntry(): boolean {
-    const { line, outbox } = this.#context;
-    return line.first === undefined && outbox.queuedBatches > 0;
+    const { calls, outbox } = this.#context;
+    return calls.first === undefined && outbox.queuedBatches > 0;
   }
 
   /** Returns an unshared promise for a change. It runs `steps` or, without steps, rejects with `error`. */
   #promiseOf(
-    kept: KeptResults | undefined,
+    durableResults: DurableResults | undefined,
     steps?: CallSteps<Outcome>,
     error?: unknown,
   ): Promise<Outcome> {
-    const caller = new TurnPromises(this.#context.gate, kept);
+    const caller = new TickPromises(this.#context.gate, durableResults);
     const result = caller.add();
     if (steps === undefined) caller.failed(error);
-    else this.#context.line.call(steps, caller);
-    return this.#context.link.inTurns(result);
+    else this.#context.calls.call(steps, caller);
+    return this.#context.link.timeSliced(result);
   }
 
   /** Runs #sendUnlessNoOp() in the call queue, and blocks until it has ended. */
   #changeUnlessNoOpSync(change: PlainChange): unknown {
-    const { line } = this.#context;
+    const { calls } = this.#context;
     const outcome = new Settled<Outcome>();
-    line.call(this.#sendUnlessNoOp(change), outcome);
-    if (!outcome.isSettled()) line.settle();
-    return this.#finishSync(outcome, change.kept);
+    calls.call(this.#sendUnlessNoOp(change), outcome);
+    if (!outcome.isSettled()) calls.drain();
+    return this.#finishSync(outcome, change.durableResults);
   }
 
   /** Ends a blocking change that the fast path did not complete. Returns its result or throws its error. */
-  #finishSync(outcome: Settled<Outcome>, kept: KeptResults | undefined): unknown {
-    const { link, gate, called } = this.#context;
-    called(true);
-    return resultOf(gate.runSync(() => link.takeKept(outcome, kept)));
+  #finishSync(outcome: Settled<Outcome>, durableResults: DurableResults | undefined): unknown {
+    const { link, gate, afterChange } = this.#context;
+    afterChange(true);
+    return resultOf(gate.runSync(() => link.takeWhenDurable(outcome, durableResults)));
   }
 
   /** Throws if the object cannot be changed now. An open fast path implies that these checks pass. */
@@ -224,7 +226,7 @@ export class PlainChanges {
     ownTerm = term ?? this.#context.session.term,
   ): CallSteps<Outcome> {
     const { client, outbox, playback, session } = this.#context;
-    if (client.gateway !== undefined) yield* ran(client, client.gateway.sync());
+    if (client.gateway !== undefined) yield* runProcedure(client, client.gateway.sync());
     yield* caughtUp(client, playback);
     if (!participant.hasEffect(update) && !session.isOver(ownTerm)) {
       return asksResult ? { committed: true, results: [participant.make(update)] } : undefined;

@@ -5,13 +5,13 @@
  */
 
 import { performance, setTimeout } from '../../../shared-memory/real-time.ts';
-import type { ObjectTime, RunningBody, Swept } from '../base/object-time.ts';
+import type { ObjectTime, RunningTransaction, Sweepable } from '../base/object-time.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Transactions } from './transactions.ts';
 
 /** The polling interval. A thread takes over from another at its second poll, which must be within 100 ms. */
-const LOOK_MS = 40;
+const POLL_MS = 40;
 /** A backlog is swept in slices for at most this long, followed by a pause for other work. */
 const SWEEP_MS_MAX = 2;
 const BACKLOG_PAUSE_MS = 1;
@@ -28,17 +28,17 @@ export interface TimeContext extends ThreadContext {
 export class Timekeeper implements ObjectTime {
   readonly #context: TimeContext;
   /** The watched objects, each with the time at which it may be swept again after a failure. */
-  readonly #watched = new Map<Swept, number>();
+  readonly #watched = new Map<Sweepable, number>();
   /** The value of ViewTable.watches() at the last call of tend(). */
   #watches = 0;
   /** Whether the timer is set or a poll is in progress. */
-  #isLooking = false;
+  #isPolling = false;
 
   constructor(context: TimeContext) {
     this.#context = context;
   }
 
-  get body(): RunningBody | undefined {
+  get body(): RunningTransaction | undefined {
     return this.#context.transactions.current;
   }
 
@@ -65,11 +65,11 @@ export class Timekeeper implements ObjectTime {
     this.#context.transactions.inBackground(body, ended);
   }
 
-  watch(swept: Swept): void {
+  watch(swept: Sweepable): void {
     this.#context.transactions.clock ??= () => Date.now();
     this.#watched.set(swept, 0);
     this.#context.client.memory.views.addWatch();
-    this.#lookIn(LOOK_MS);
+    this.#schedulePoll(POLL_MS);
   }
 
   /**
@@ -77,23 +77,23 @@ export class Timekeeper implements ObjectTime {
    */
   tend(): void {
     const watches = this.#context.client.memory.views.watches();
-    if (watches !== this.#watches) this.#lookIn(0);
+    if (watches !== this.#watches) this.#schedulePoll(0);
     this.#watches = watches;
   }
 
-  #lookIn(ms: number): void {
-    if (this.#isLooking || !this.#context.gate.isOpen) return;
-    this.#isLooking = true;
+  #schedulePoll(ms: number): void {
+    if (this.#isPolling || !this.#context.gate.isOpen) return;
+    this.#isPolling = true;
     setTimeout(async () => {
       // If the views cannot catch up, the next read reports the error.
-      const pauseMs = await this.#look().catch(() => FAILURE_PAUSE_MS);
-      this.#isLooking = false;
-      if (this.#watched.size > 0) this.#lookIn(pauseMs);
+      const pauseMs = await this.#poll().catch(() => FAILURE_PAUSE_MS);
+      this.#isPolling = false;
+      if (this.#watched.size > 0) this.#schedulePoll(pauseMs);
     }, ms).unref();
   }
 
   /** Sweeps the watched objects. Resolves to the delay before the next poll, in milliseconds. */
-  async #look(): Promise<number> {
+  async #poll(): Promise<number> {
     const { hosted, follow } = this.#context;
     await follow();
     let endMs: number | undefined;
@@ -103,17 +103,17 @@ export class Timekeeper implements ObjectTime {
       if (isHosted ? !swept.keepsWatch() : !hosted.isOpening) this.#watched.delete(swept);
       else if (isHosted && fromMs <= performance.now()) {
         endMs ??= performance.now() + SWEEP_MS_MAX;
-        if (await this.#hasBacklog(swept, endMs)) return BACKLOG_PAUSE_MS;
+        if (await this.#sweepUntil(swept, endMs)) return BACKLOG_PAUSE_MS;
       }
     }
-    return LOOK_MS;
+    return POLL_MS;
   }
 
   /**
    * Sweeps an object until nothing is due. If `endMs` is reached first, moves the object to the end of the
    * queue and returns true.
    */
-  async #hasBacklog(swept: Swept, endMs: number): Promise<boolean> {
+  async #sweepUntil(swept: Sweepable, endMs: number): Promise<boolean> {
     try {
       while (await swept.sweep()) {
         if (performance.now() < endMs) continue;

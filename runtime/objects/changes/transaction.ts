@@ -8,9 +8,9 @@
  */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { type Participant, Trials } from '../base/trials.ts';
+import { type Participant, UndoScopes } from '../base/trials.ts';
 import type { Durability, Position } from '../records/log.ts';
-import { ReadKeys, WALKED_MAX } from '../records/read-set.ts';
+import { LINEAR_SEARCH_MAX, ReadKeys } from '../records/read-set.ts';
 import {
   type Commit,
   type ObjectId,
@@ -50,14 +50,14 @@ export class Transaction {
   /** The index of each object's first change. */
   #firsts: readonly number[] = NO_ELEMENTS;
   /** The speculative changes in the views, or undefined if there are none. */
-  trials: Trials | undefined;
+  trials: UndoScopes | undefined;
   /** For each part in progress, outermost first, the number of changes when it began. */
   #parts: number[] = NO_ELEMENTS;
   /** Set if something that the function reads was trimmed. The attempt cannot succeed then. */
   isLost = false;
   /** The start time according to Date.now(), or undefined if no object has needed the time. */
   beganAt: number | undefined;
-  /** See RunningBody.atEnd. */
+  /** See RunningTransaction.atEnd. */
   #lastSteps: (() => void)[] | undefined;
   /**
    * Whether any object that was read, or changed, waits for the disk. Undefined if there is no such object.
@@ -98,7 +98,7 @@ export class Transaction {
     if (this.#reads.length === 0) this.#reads = [read];
     else if (!this.#isRead(read.object, key)) this.#reads.push(read);
     if (key === undefined) this.#readsWhole = true;
-    if (this.#changes.length > 0) this.#try(participant);
+    if (this.#changes.length > 0) this.#applyAll(participant);
   }
 
   /**
@@ -107,7 +107,7 @@ export class Transaction {
    */
   change(participant: Participant, update: Update, operation: unknown): void {
     this.#add(participant, update, this.#isStale || participant.hasEffect(update, operation));
-    if (this.trials?.has(participant)) this.#make(participant, update);
+    if (this.trials?.has(participant)) this.#applyLast(participant, update);
   }
 
   /**
@@ -120,9 +120,9 @@ export class Transaction {
     if (!this.#isStale && !participant.hasEffect(update, operation))
       return participant.make(update);
     this.#add(participant, update, true);
-    const result = this.#make(participant, update);
+    const result = this.#applyLast(participant, update);
     // The object has rejected the operation and changed nothing.
-    if (result instanceof TangoError) this.#forget(this.#changes.length - 1);
+    if (result instanceof TangoError) this.#discardFrom(this.#changes.length - 1);
     return result;
   }
 
@@ -132,11 +132,11 @@ export class Transaction {
   }
 
   /** Ends the innermost part, and retains or rolls back its changes. Its reads remain in either case. */
-  endPart(isKept: boolean): void {
+  endPart(shouldRetain: boolean): void {
     const part = this.#parts.length;
     const first = this.#parts.pop() ?? 0;
-    if (isKept) return this.trials?.keep(part);
-    const changed = this.#forget(first);
+    if (shouldRetain) return this.trials?.merge(part);
+    const changed = this.#discardFrom(first);
     this.trials?.undo(part, changed);
   }
 
@@ -175,7 +175,7 @@ export class Transaction {
 
   #isRead(object: ObjectId, key: ObjectKey | undefined): boolean {
     const reads = this.#reads;
-    if (reads.length >= WALKED_MAX)
+    if (reads.length >= LINEAR_SEARCH_MAX)
       return !(this.#byObject ??= new ReadKeys(reads)).add(object, key);
     return reads.some((one) => one.object === object && one.key === key);
   }
@@ -209,7 +209,7 @@ export class Transaction {
   }
 
   /** Discards the changes from index `first` on. Returns the objects that they belong to. */
-  #forget(first: number): Set<Participant> {
+  #discardFrom(first: number): Set<Participant> {
     for (const update of this.#changes.splice(first)) this.#bytes -= recordBytes(update);
     this.#firsts = this.#firsts.filter((one) => one < first);
     if (this.#firstEffect >= first) this.#firstEffect = NO_EFFECT;
@@ -221,26 +221,26 @@ export class Transaction {
   }
 
   /** Applies the last change speculatively. If it throws, it is discarded: it would fail in every thread. */
-  #make(participant: Participant, update: Update): unknown {
+  #applyLast(participant: Participant, update: Update): unknown {
     try {
-      this.trials ??= new Trials();
-      return this.trials.make(participant, update, this.#parts.length);
+      this.trials ??= new UndoScopes();
+      return this.trials.applySpeculatively(participant, update, this.#parts.length);
     } catch (error) {
-      this.#forget(this.#changes.length - 1);
+      this.#discardFrom(this.#changes.length - 1);
       // The change may have been partly applied.
-      this.trials?.takeBack(participant);
+      this.trials?.rollBack(participant);
       throw error;
     }
   }
 
   /** Applies all changes of an object to its view speculatively, unless that has been done already. */
-  #try(participant: Participant): void {
+  #applyAll(participant: Participant): void {
     if (!this.#isChanged(participant) || this.trials?.has(participant)) return;
-    const trials = (this.trials ??= new Trials());
+    const trials = (this.trials ??= new UndoScopes());
     let part = 0;
     for (const [index, one] of this.#changes.entries()) {
       while (this.#parts[part] <= index) part++;
-      if (this.#owners[index] === participant) trials.make(participant, one, part);
+      if (this.#owners[index] === participant) trials.applySpeculatively(participant, one, part);
     }
   }
 }

@@ -10,15 +10,15 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import { TangoError } from '../../../common/tango-error.ts';
-import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
+import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import { ANY_STREAM } from '../playback/precedence.ts';
 import { running } from '../playback/running.ts';
 import {
   abortedError,
   type Completion,
   type Durability,
+  type DurableResults,
   invalid,
-  type KeptResults,
   publish,
   Settled,
   type StreamId,
@@ -49,7 +49,7 @@ export class Transactions {
    * Delays the result of the last attempt until it is durable; undefined if that result does not wait for the
    * disk. It is read before the next transaction starts.
    */
-  #kept: KeptResults | undefined;
+  #durableResults: DurableResults | undefined;
 
   constructor(context: ChangeContext) {
     this.#context = context;
@@ -69,23 +69,24 @@ export class Transactions {
   /** See Tango.transact. Inside a transaction it runs synchronously, so that errors reach the outer one. */
   transact<T>(body: () => T, options?: TransactOptions): Promise<T> {
     if (this.isInBody) return Promise.resolve(this.transactSync(body, options));
-    const { gate, line, link, called } = this.#context;
+    const { gate, calls, link, afterChange } = this.#context;
     const result = new Promise<T>((done) => {
       gate.check();
       const checked = checkTransact(body, options);
       const first = this.#tryFastPath(body, checked);
-      if (first?.status === 'succeeded' && this.#kept === undefined) return done(first.result);
+      if (first?.status === 'succeeded' && this.#durableResults === undefined)
+        return done(first.result);
       const caller = this.#whenDurable<T>({ done, failed: (error) => done(gate.failed(error)) });
       if (first?.status === 'succeeded') return caller.done(first.result);
       if (first === undefined) this.#checkCall();
       let scope: AsyncResource | undefined;
       const inScope = (): T => (scope ? scope.runInAsyncScope<undefined, T>(body) : body());
-      line.call(this.#slowPath(inScope, checked, first), caller);
+      calls.call(this.#slowPath(inScope, checked, first), caller);
       // If the call is still queued, its function runs later from some other call. Save the async context.
-      if (line.first !== undefined) scope = new AsyncResource('TangoTransaction');
-      called(false);
+      if (calls.first !== undefined) scope = new AsyncResource('TangoTransaction');
+      afterChange(false);
     });
-    return link.inTurns(result);
+    return link.timeSliced(result);
   }
 
   /** See Tango.transactSync. */
@@ -94,7 +95,8 @@ export class Transactions {
     if (this.current !== undefined) return this.#runNested(body, checked);
     const first = this.#tryFastPath(body, checked);
     if (first?.status !== 'succeeded') return this.#slowPathSync(body, checked, first);
-    if (this.#kept !== undefined) this.#context.gate.runSync(this.#context.link.awaitKept);
+    if (this.#durableResults !== undefined)
+      this.#context.gate.runSync(this.#context.link.blockUntilDurable);
     return first.result;
   }
 
@@ -110,15 +112,15 @@ export class Transactions {
       return ended(error);
     }
     const steps = this.#slowPath(body, checkTransact(body), undefined, ANY_TERM);
-    this.#context.line.call(steps, { done: () => ended(), failed: ended });
-    this.#context.called(false);
+    this.#context.calls.call(steps, { done: () => ended(), failed: ended });
+    this.#context.afterChange(false);
   }
 
   /**
    * Buffers a change that the running transaction function makes, and returns its result if that is asked
    * for. Throws ERR_UNSUPPORTED inside a transaction of another log, which could not roll the change back.
    */
-  buffer({ participant, update, asksResult, operation, kept }: PlainChange): unknown {
+  buffer({ participant, update, asksResult, operation, durableResults }: PlainChange): unknown {
     const isAlone = this.current !== undefined && running.length === 1;
     if (!isAlone && this.#isInForeignBody) {
       const text =
@@ -129,7 +131,7 @@ export class Transactions {
     if (this.current !== undefined) {
       this.current.changesWait ||= this.#durability
         ? this.#durability === 'commit'
-        : kept !== undefined;
+        : durableResults !== undefined;
     }
     if (asksResult) return this.current?.changeAndRead(participant, update, operation);
     this.current?.change(participant, update, operation);
@@ -141,21 +143,21 @@ export class Transactions {
    * running `body`, if that is not possible.
    */
   #tryFastPath<T>(body: () => T, checked: CheckedTransact): Attempt<T> | undefined {
-    const { client, fastPath, gate, line, link, outbox, playback, session } = this.#context;
+    const { client, fastPath, gate, calls, link, outbox, playback, session } = this.#context;
     if (checked.stale || checked.signal?.aborted) return undefined;
     // Catch up FIRST: an entry that is played here may close the fast path.
     if (!client.isTail(playback.position)) {
       this.#checkCall();
       if (!playback.tryPlayTo(client.tail())) return undefined;
     }
-    if (line.isPending || client.flight.isOnStack || !fastPath.tryOpen()) return undefined;
+    if (calls.isPending || client.flight.isOnStack || !fastPath.tryOpen()) return undefined;
     const attempt = this.#runBody(body, checked, false);
     if (attempt.record === undefined) return attempt;
     const isAtTail = client.memory.sequencer.isTail(attempt.record.snapshot);
     if (isAtTail && attempt.tryCommitAtSnapshot(outbox, session.term)) return attempt;
     if (!gate.isOpen) {
       // The log was closed while the function ran.
-      attempt.failed(gate.closed());
+      attempt.failed(gate.closedError());
       throw attempt.error;
     }
     attempt.commit(outbox, session.term);
@@ -177,7 +179,7 @@ export class Transactions {
   ): CallSteps<T> {
     const { outbox, precedence } = this.#context;
     try {
-      precedence.hasPlayed();
+      precedence.onPlayed();
       let wasLost = false;
       for (let count = 1; ; count++) {
         let attempt: Attempt<T> | undefined = count === 1 ? first : undefined;
@@ -190,11 +192,11 @@ export class Transactions {
         const { status, record }: Attempt<T> = attempt;
         if (status === 'failed') throw attempt.error;
         if (status === 'succeeded') {
-          if (record !== undefined) precedence.hasWon();
+          if (record !== undefined) precedence.onCommit();
           return attempt.result;
         }
         wasLost = status === 'lost';
-        precedence.hasLost(count, record === undefined ? ANY_STREAM : contestedStream(record));
+        precedence.onConflict(count, record === undefined ? ANY_STREAM : contestedStream(record));
         if (record !== undefined) this.#publishConflict(record, count);
       }
     } finally {
@@ -204,15 +206,15 @@ export class Transactions {
 
   /** Blocks until the slow path has ended. Returns the transaction's result or throws its error. */
   #slowPathSync<T>(body: () => T, checked: CheckedTransact, first: Attempt<T> | undefined): T {
-    const { gate, line, link, called } = this.#context;
+    const { gate, calls, link, afterChange } = this.#context;
     const settled = new Settled<T>();
     if (first === undefined) this.#checkCall();
-    line.settle();
-    line.call(this.#slowPath(body, checked, first), settled);
-    if (!settled.isSettled()) line.settle();
-    const kept = this.#kept;
-    called(true);
-    return gate.runSync(() => link.takeKept(settled, kept));
+    calls.drain();
+    calls.call(this.#slowPath(body, checked, first), settled);
+    if (!settled.isSettled()) calls.drain();
+    const durableResults = this.#durableResults;
+    afterChange(true);
+    return gate.runSync(() => link.takeWhenDurable(settled, durableResults));
   }
 
   /** Runs the transaction function once no other thread has priority and this thread has caught up. */
@@ -222,13 +224,13 @@ export class Transactions {
     wasLost: boolean,
   ): CallSteps<Attempt<T>> {
     const { client, playback, precedence } = this.#context;
-    if (precedence.mustYield) yield* ran(client, precedence.makeWay());
+    if (precedence.mustYield) yield* runProcedure(client, precedence.waitForPriority());
     // caughtUp() checks this too, but even an empty generator costs as much as the rest of the call.
     const isBehind = !client.isTail(playback.position);
     if (isBehind && (!checked.stale || wasLost)) {
       const { behind, hasBacklog } = precedence;
       if (hasBacklog) yield* caughtUp(client, playback);
-      if (hasBacklog || !playback.tryPlayTo(client.tail())) precedence.hasPlayed(behind);
+      if (hasBacklog || !playback.tryPlayTo(client.tail())) precedence.onPlayed(behind);
       yield* caughtUp(client, playback);
     }
     // Even a stale transaction cannot use views that are behind the trim mark.
@@ -257,7 +259,7 @@ export class Transactions {
     if (attempt.status === 'lost' || attempt.record !== undefined) return false;
     // Read BEFORE waiting: other calls of this thread may advance the views in the meantime.
     const snapshot = playback.position;
-    yield* ran(client, gateway.sync());
+    yield* runProcedure(client, gateway.sync());
     if (client.isTail(snapshot)) return false;
     yield* caughtUp(client, playback);
     return true;
@@ -297,12 +299,12 @@ export class Transactions {
       this.current = undefined;
       running.pop();
       this.isReadOnly = false;
-      transaction.trials?.takeAllBack();
+      transaction.trials?.rollBackAll();
       playback.isFrozen = false;
       if (lowest !== undefined) holds.release(lowest);
     }
     if (client.memory.capabilities.hasDurableMark) {
-      this.#kept = this.#context.link.keptFor(
+      this.#durableResults = this.#context.link.durableResultsFor(
         transaction.durability(durability, attempt.record !== undefined),
       );
     }
@@ -332,7 +334,7 @@ export class Transactions {
 
   /** Wraps `caller` so that it is completed only when the last attempt is as durable as it has to be. */
   #whenDurable<T>(caller: Completion<T>): Completion<T> {
-    const delayed = (): Completion<T> => this.#kept?.after(caller) ?? caller;
+    const delayed = (): Completion<T> => this.#durableResults?.wrap(caller) ?? caller;
     return { done: (value) => delayed().done(value), failed: (error) => delayed().failed(error) };
   }
 

@@ -4,24 +4,24 @@
  * would cost more than the change itself.
  */
 
-import { isRefusedByDisk, type KeptResults, type OpenGate } from '../records/log.ts';
+import { type DurableResults, isDiskFullError, type OpenGate } from '../records/log.ts';
 import type { Outcome } from './change-queue.ts';
 
 /** Limits the group so that it rarely spans entries, since a later entry may have to wait for space. */
 const CHANGES_MAX = 128;
 
-export class TurnPromises {
+export class TickPromises {
   readonly #gate: OpenGate;
-  readonly #kept: KeptResults | undefined;
+  readonly #durableResults: DurableResults | undefined;
   /** The number of changes so far, which is also the index of the next change. */
   count = 0;
-  #left = 0;
+  #pending = 0;
   #taken = 0;
   /** Outcomes and errors by index. Most changes have neither. */
   #outcomes: Outcome[] | undefined;
   #errors: Map<number, unknown> | undefined;
   /** The error that waiting for the disk has produced. It applies to all the changes. */
-  #refusal: unknown;
+  #diskError: unknown;
   /**
    * Set if the disk has rejected a change. That is reported at once; the other changes then wait
    * separately.
@@ -32,47 +32,49 @@ export class TurnPromises {
     this.#end = end;
   });
 
-  /** @param kept Delays results until they are durable. Undefined if the callers do not wait for the disk. */
-  constructor(gate: OpenGate, kept: KeptResults | undefined) {
+  /** @param durableResults Delays results until they are durable. Undefined if the callers do not wait for the disk. */
+  constructor(gate: OpenGate, durableResults: DurableResults | undefined) {
     this.#gate = gate;
-    this.#kept = kept;
+    this.#durableResults = durableResults;
   }
 
   /** Whether another change may join: the group is pending, is not full, and has the same durability. */
-  takes(kept: KeptResults | undefined): boolean {
-    return this.#left > 0 && this.count < CHANGES_MAX && kept === this.#kept;
+  accepts(durableResults: DurableResults | undefined): boolean {
+    return this.#pending > 0 && this.count < CHANGES_MAX && durableResults === this.#durableResults;
   }
 
   /** Adds a change and returns its promise. */
   add(): Promise<Outcome> {
     this.count++;
-    this.#left++;
-    return this.#ended.then(this.#take);
+    this.#pending++;
+    return this.#ended.then(this.#nextResult);
   }
 
   failed(error: unknown, index = 0): void {
-    if (this.#left <= 0) return;
+    if (this.#pending <= 0) return;
     (this.#errors ??= new Map()).set(index, error);
-    this.#isEarly ||= isRefusedByDisk(error);
+    this.#isEarly ||= isDiskFullError(error);
     this.done(undefined);
   }
 
   done(outcome: Outcome, index = 0): void {
     if (outcome !== undefined) (this.#outcomes ??= [])[index] = outcome;
-    if (--this.#left !== 0) return;
-    if (this.#kept === undefined || this.#isEarly) return this.#end();
-    this.#kept.when((refusal) => {
-      this.#refusal = refusal;
+    if (--this.#pending !== 0) return;
+    if (this.#durableResults === undefined || this.#isEarly) return this.#end();
+    this.#durableResults.onDurable((refusal) => {
+      this.#diskError = refusal;
       this.#end();
     });
   }
 
   /** Returns the result of the next change. Promise reactions run in order, so a counter identifies it. */
-  readonly #take = (): Outcome | Promise<Outcome> => {
+  readonly #nextResult = (): Outcome | Promise<Outcome> => {
     const index = this.#taken++;
     const value = this.#outcomes?.[index];
     if (this.#errors?.has(index)) return this.#gate.failed(this.#errors.get(index));
-    if (this.#refusal !== undefined) return this.#gate.failed(this.#refusal);
-    return this.#isEarly && this.#kept ? this.#kept.told(Promise.resolve(value)) : value;
+    if (this.#diskError !== undefined) return this.#gate.failed(this.#diskError);
+    return this.#isEarly && this.#durableResults
+      ? this.#durableResults.whenDurable(Promise.resolve(value))
+      : value;
   };
 }

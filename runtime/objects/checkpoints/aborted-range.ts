@@ -2,7 +2,7 @@
 import type { KnownVerdicts } from '../base/checkpoint-table.ts';
 import type { Playback } from '../playback/playback.ts';
 import { lowestOf } from '../records/large-record.ts';
-import { type LogClient, type Position, type Procedure, Turns } from '../records/log.ts';
+import { type LogClient, type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { RecordKind } from '../records/record.ts';
 
 /**
@@ -16,14 +16,14 @@ export function* abortedFrom(
 ): Procedure<KnownVerdicts> {
   const { loader, judge } = playback;
   const aborted: [Position, number][] = [];
-  const turns = new Turns(client.context, Turns.SHORT_STEPS);
+  const turns = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
   let limit = from;
   // Entries below the previous limit need no verdict, and were judged under other limits.
   for (let position = Math.max(from, limitBefore); position < covered; position++) {
     if (turns.isOver()) yield* turns.next();
     const batch = yield* loader.load(position);
     if (typeof batch === 'string') continue;
-    const records = yield* judge.whole(position, batch.records);
+    const records = yield* judge.reassemble(position, batch.records);
     const without = yield* judge.decide(position, records);
     for (const index of without) aborted.push([position, index]);
     // Threads that judge commits with this checkpoint need the parts of a large record.

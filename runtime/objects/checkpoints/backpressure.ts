@@ -54,7 +54,7 @@ export class Backpressure {
     const { sequencer } = client.memory;
     let endMs = client.context.now() + WAIT_MS_MAX;
     // Stop waiting if the disk rejects writes. The append reports that error.
-    for (; this.lacksSpace(bytes) && sequencer.refused() === 0; yield* pause(POLL_MS)) {
+    for (; this.lacksSpace(bytes) && sequencer.rejectReason() === 0; yield* pause(POLL_MS)) {
       if (!compaction.isOn) return false;
       const trimMark = sequencer.trimMark();
       yield* compaction.runForSpace();

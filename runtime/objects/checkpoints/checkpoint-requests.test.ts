@@ -10,7 +10,7 @@ const requests = suite('requests for checkpoints');
 function requestsOf(tail: number): [CheckpointRequests, ask: (position: number) => void] {
   const client = clientOfLog(tail);
   const one = new CheckpointRequests(client, new EntryLoader(client), true);
-  return [one, (position) => client.memory.views.ask(position)];
+  return [one, (position) => client.memory.views.requestCheckpoint(position)];
 }
 
 requests('a request is due only once, even if it cannot be met', () => {

@@ -8,7 +8,7 @@
  * This is only an optimization: without an answer, the thread plays the whole log itself.
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
-import { Right } from '../../../shared-memory/view-table.ts';
+import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { newestCheckpoint } from '../playback/checkpoints-in-log.ts';
 import { isWorthStates } from '../playback/stream-positions.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
@@ -19,8 +19,8 @@ const ENTRIES_MIN = 8192;
 /** How many entries a new thread plays per millisecond. It waits no longer than playing would take. */
 const PLAYED_PER_MS = 500;
 /** How long a busy thread needs to respond, and how long an idle thread does, which polls every 100 ms. */
-const [BUSY_MS, RESTING_MS] = [3, 120];
-const LOOK_MS = 0.5;
+const [BUSY_MS, IDLE_MS] = [3, 120];
+const POLL_MS = 0.5;
 
 export class CheckpointRequests {
   readonly #client: LogClient;
@@ -40,13 +40,13 @@ export class CheckpointRequests {
 
   /** Whether another thread is waiting for a checkpoint. */
   get isDue(): boolean {
-    return this.#client.memory.views.asked() > this.#settled && this.#waiting === 0;
+    return this.#client.memory.views.requestedCheckpoint() > this.#settled && this.#waiting === 0;
   }
 
   /** Returns the position that another thread wants covered, if any. Returns each request only once. */
   take(): Position | undefined {
     if (!this.isDue) return undefined;
-    this.checkpointed(this.#client.memory.views.asked());
+    this.checkpointed(this.#client.memory.views.requestedCheckpoint());
     return this.#settled;
   }
 
@@ -66,22 +66,22 @@ export class CheckpointRequests {
     const covered = yield* this.#newest();
     const tail = this.#client.tail();
     const entries = tail - Math.max(from, covered);
-    if (entries < ENTRIES_MIN || !isWorthStates(memory.views.states(), entries)) return;
+    if (entries < ENTRIES_MIN || !isWorthStates(memory.views.stateBytes(), entries)) return;
     // No request is needed if a checkpoint is already in progress.
-    if (this.#waiting === 0 && memory.views.owner(Right.CHECKPOINT) === 0) {
+    if (this.#waiting === 0 && memory.views.owner(AdvisoryLock.CHECKPOINT) === 0) {
       this.#settled = tail;
-      memory.views.ask(tail);
+      memory.views.requestCheckpoint(tail);
     }
     const begin = context.now();
     const playingMs = entries / PLAYED_PER_MS;
-    const answerMs = playingMs > RESTING_MS ? RESTING_MS : BUSY_MS;
+    const answerMs = playingMs > IDLE_MS ? IDLE_MS : BUSY_MS;
     const isOver = (): boolean => {
-      const isBegun = memory.views.owner(Right.CHECKPOINT) !== 0;
+      const isBegun = memory.views.owner(AdvisoryLock.CHECKPOINT) !== 0;
       return context.now() - begin >= (isBegun ? playingMs : answerMs);
     };
     this.#waiting++;
     try {
-      while (!isOver() && (yield* this.#newest()) <= covered) yield* pause(LOOK_MS);
+      while (!isOver() && (yield* this.#newest()) <= covered) yield* pause(POLL_MS);
     } finally {
       this.#waiting--;
     }

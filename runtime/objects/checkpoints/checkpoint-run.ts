@@ -8,19 +8,19 @@
  * (companions.ts). If this thread dies, it leaves only parts that no record refers to, which have no effect.
  */
 import { TangoError } from '../../../common/tango-error.ts';
-import type { UsageMoment } from '../../../shared-memory/log-usage.ts';
-import { Right } from '../../../shared-memory/view-table.ts';
+import type { UsageSnapshot } from '../../../shared-memory/log-usage.ts';
+import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import {
   CHECKPOINTS_ID,
   type CheckpointIndex,
-  encodingIndex,
+  encodeIndexPieces,
   type Section,
 } from '../base/checkpoint-index.ts';
-import { joinedPieces } from '../base/object-state.ts';
+import { concatPieces } from '../base/object-state.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
 import { lowestIn } from '../playback/checkpoints-in-log.ts';
 import type { Playback } from '../playback/playback.ts';
-import { type Position, type Procedure, Turns } from '../records/log.ts';
+import { type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { type BatchRecord, type Mark, type ObjectId, RecordKind } from '../records/record.ts';
 import { abortedFrom } from './aborted-range.ts';
 import { type CheckpointTurns, overtakenError } from './checkpoint-turns.ts';
@@ -51,7 +51,7 @@ interface OwnMark {
   readonly number: number;
   /** The lowest hold of any thread, and the log's usage, just before the mark was appended. */
   readonly held: Position;
-  readonly usage: UsageMoment;
+  readonly usage: UsageSnapshot;
   /** All objects that exist at the mark. Undefined until the mark has been played. */
   objects?: readonly ObjectId[];
 }
@@ -91,7 +91,7 @@ export class CheckpointRun {
     this.#publishSize([...encoder.sizes, ...offeredSizes], mark.usage);
     this.#checkSpace(appender.footprintOf(encoder.sizes));
     // Give up if another thread has taken over, since it writes the same states.
-    const writer = client.memory.views.owner(Right.CHECKPOINT);
+    const writer = client.memory.views.owner(AdvisoryLock.CHECKPOINT);
     if (writer !== client.incarnation) throw overtakenError(covered);
     const sections = yield* appender.states(encoder.states);
     for (const [object, section] of offered) {
@@ -109,7 +109,7 @@ export class CheckpointRun {
   marked({ number }: Mark): void {
     if (this.#mark?.number !== number) return;
     this.#mark.objects = this.#context.hosted.all();
-    this.#tools.encoder.takeHosted();
+    this.#tools.encoder.captureHosted();
   }
 
   /** Ends the run, whether or not it has succeeded. This stops its heartbeats to other processes. */
@@ -143,12 +143,12 @@ export class CheckpointRun {
     const mark = {
       number: nextMarkNumber(),
       held: lowestHold(),
-      usage: client.memory.usage.moment(),
+      usage: client.memory.usage.snapshot(),
     };
     this.#mark = mark;
     const record: Mark = { kind: RecordKind.MARK, number: mark.number };
     const position = yield* appender.append([record], [CHECKPOINTS_ID]);
-    const heartbeats = turns.say(() => this.#mark !== mark);
+    const heartbeats = turns.sendHeartbeats(() => this.#mark !== mark);
     client.run(heartbeats, { done: () => {}, failed: () => {} });
     const covered = position + 1;
     yield* playback.playTo(covered);
@@ -156,7 +156,7 @@ export class CheckpointRun {
     const offered = yield* offers.collect(position);
     const late = yield* companions.open(companions.missing(early.players, offered), covered);
     if (early.players.size > 0) yield* early.playTo(covered);
-    for (const { players } of [early, late]) encoder.take(players);
+    for (const { players } of [early, late]) encoder.capture(players);
     yield* encoder.encode();
     return { mark, covered, offered };
   }
@@ -180,19 +180,19 @@ export class CheckpointRun {
   *#appendRecord(index: CheckpointIndex): Procedure<Position> {
     const { client } = this.#context;
     const pieces: Uint8Array[] = [];
-    const turns = new Turns(client.context);
-    for (const piece of encodingIndex(index)) {
+    const turns = new TimeSlice(client.context);
+    for (const piece of encodeIndexPieces(index)) {
       pieces.push(piece);
       if (turns.isOver()) yield* turns.next();
     }
     // A newer checkpoint has led to a trim, which may have removed the parts of this one.
     if (client.memory.sequencer.trimMark() > index.covered) throw overtakenError(index.covered);
-    const record: BatchRecord = { kind: RecordKind.CHECKPOINT, index: joinedPieces(pieces) };
+    const record: BatchRecord = { kind: RecordKind.CHECKPOINT, index: concatPieces(pieces) };
     return yield* this.#tools.appender.record(record, [CHECKPOINTS_ID]);
   }
 
   /** Publishes the size of the data at the mark to all threads, for the size limit. */
-  #publishSize(stateSizes: readonly number[], moment: UsageMoment): void {
+  #publishSize(stateSizes: readonly number[], moment: UsageSnapshot): void {
     // Without relocation, the size of the values that stay in the log is unknown.
     if (this.#relocated === undefined) return;
     const dataBytes = dataBytesOf(stateSizes, this.#relocated);

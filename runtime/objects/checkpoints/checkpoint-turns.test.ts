@@ -1,7 +1,7 @@
 /** Tests which process may write a checkpoint, based on the log's marks and the cluster's membership. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Survivors } from '../../../shared-memory/process-table.ts';
+import type { LivenessReport } from '../../../shared-memory/process-table.ts';
 import {
   allocateProcessTable,
   firstIncarnation,
@@ -16,16 +16,16 @@ const turns = suite('turns of checkpoints');
 const SESSION_MS = 1000;
 const [OWN, OTHER, THIRD] = [1, 2, 3].map((process) => firstIncarnation(process) + 1);
 
-interface World {
+interface Fixture {
   readonly turns: CheckpointTurns;
   /** Sets the live processes, each with the surviving threads that it reports. */
-  readonly live: (processes: ReadonlyMap<number, Survivors | undefined>) => void;
+  readonly live: (processes: ReadonlyMap<number, LivenessReport | undefined>) => void;
   ms: number;
 }
 
-function world(): World {
+function fixture(): Fixture {
   const processes = new ProcessTable(allocateProcessTable());
-  processes.setLiving(new Map([1, 2, 3].map((process) => [process, undefined])));
+  processes.setLiveProcesses(new Map([1, 2, 3].map((process) => [process, undefined])));
   const state = { ms: 0 };
   const client = {
     incarnation: OWN,
@@ -33,13 +33,14 @@ function world(): World {
     context: { now: () => state.ms },
     memory: { processes },
   } as unknown as LogClient;
-  const live = (all: ReadonlyMap<number, Survivors | undefined>): void => processes.setLiving(all);
+  const live = (all: ReadonlyMap<number, LivenessReport | undefined>): void =>
+    processes.setLiveProcesses(all);
   const made = new CheckpointTurns(client, new RecordAppender(client));
   return Object.assign(state, { turns: made, live });
 }
 
 turns('the first mark wins the turn, and later marks do not extend it', () => {
-  const all = world();
+  const all = fixture();
   all.turns.marked(OTHER, 10);
   all.ms = SESSION_MS - 1;
   all.turns.marked(THIRD, 11);
@@ -49,7 +50,7 @@ turns('the first mark wins the turn, and later marks do not extend it', () => {
 });
 
 turns('a turn lasts while its writer reports progress', () => {
-  const all = world();
+  const all = fixture();
   all.turns.marked(OTHER, 10);
   for (let i = 1; i < 100; i++) {
     all.ms = i * (SESSION_MS / 2);
@@ -63,7 +64,7 @@ turns('a turn lasts while its writer reports progress', () => {
 });
 
 turns('a turn ends when its thread or its process exits', () => {
-  const all = world();
+  const all = fixture();
   all.turns.marked(OTHER, 10);
   all.live(new Map([[2, { upTo: OTHER, living: [[OTHER, 0]] }]]));
   assert.ok(all.turns.isElsewhere);
@@ -74,7 +75,7 @@ turns('a turn ends when its thread or its process exits', () => {
 });
 
 turns('a turn ends when its checkpoint is written', () => {
-  const all = world();
+  const all = fixture();
   all.turns.marked(OTHER, 10);
   all.turns.checkpointed(5);
   assert.ok(all.turns.isElsewhere);

@@ -12,9 +12,9 @@ import { OtherMark, RecordKind } from '../records/record.ts';
 import type { RecordAppender } from './record-appender.ts';
 
 /** Heartbeats per session timeout. A writer that is silent for a whole timeout loses its turn. */
-const SAID_PER_SESSION = 10;
+const HEARTBEATS_PER_SESSION = 10;
 /** How often the heartbeat procedure checks whether the checkpoint has ended. */
-const LOOK_MS = 40;
+const POLL_MS = 40;
 
 export class CheckpointTurns {
   readonly #client: LogClient;
@@ -54,16 +54,16 @@ export class CheckpointTurns {
   }
 
   /** Appends heartbeats for the other processes while this thread writes a checkpoint, until `isOver()`. */
-  *say(isOver: () => boolean): Procedure<void> {
+  *sendHeartbeats(isOver: () => boolean): Procedure<void> {
     const { context, memory, times } = this.#client;
     if (memory.processes === undefined) return;
     // Register the thread, so that its process announces if it exits. That ends its turn.
     memory.views.raiseUsers(this.#client.incarnation);
-    for (let saidMs = context.now(); !isOver(); yield* pause(LOOK_MS)) {
-      if (context.now() - saidMs < times.sessionTimeoutMs / SAID_PER_SESSION) continue;
+    for (let sentMs = context.now(); !isOver(); yield* pause(POLL_MS)) {
+      if (context.now() - sentMs < times.sessionTimeoutMs / HEARTBEATS_PER_SESSION) continue;
       const mark = { kind: RecordKind.MARK, number: OtherMark.STILL_WRITING };
       yield* this.#appender.append([mark], [CHECKPOINTS_ID]);
-      saidMs = context.now();
+      sentMs = context.now();
     }
   }
 
@@ -73,7 +73,7 @@ export class CheckpointTurns {
     if (memory.processes === undefined || this.#turn === undefined) return false;
     const { writer, endMs } = this.#turn;
     if (context.now() >= endMs || isSameProcess(writer, incarnation)) return false;
-    return memory.processes.lifeOf(writer, 0) !== 'dead';
+    return memory.processes.sessionState(writer, 0) !== 'dead';
   }
 }
 

@@ -7,7 +7,7 @@
  * encoder, and a checkpoint cancels a measurement.
  */
 import { isSameProcess } from '../../../shared-memory/process-table.ts';
-import { Right } from '../../../shared-memory/view-table.ts';
+import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import { NO_DIGEST } from '../base/object-state.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
@@ -80,7 +80,7 @@ export class Checkpointer {
     this.#covered = Math.max(this.#covered, covered);
     this.#lastSizes = new Map(sections.map(({ object, bytes }) => [object, bytes]));
     this.#stateBytes = dataBytesOf(this.#lastSizes.values());
-    this.#context.client.memory.views.learnStates(this.#stateBytes);
+    this.#context.client.memory.views.setStateBytes(this.#stateBytes);
   }
 
   /** Called when playback has played everything up to the mark at `position`, and nothing after it. */
@@ -185,11 +185,11 @@ export class Checkpointer {
     yield* playback.playTo(client.tail());
     const companion = yield* companions.open(companions.missing(), playback.position);
     if (now !== undefined) yield* expireDue(client, companion, now);
-    const moment = client.memory.usage.moment();
+    const moment = client.memory.usage.snapshot();
     yield* companions.catchUp(companion);
     encoder.clear();
-    encoder.takeHosted();
-    encoder.take(companion.players);
+    encoder.captureHosted();
+    encoder.capture(companion.players);
     yield* encoder.encode();
     const states = new Map(
       Array.from(encoder.states, ([object, { length, digest }]) => {
@@ -223,7 +223,7 @@ export class Checkpointer {
     if (this.#isEncoding || this.turns.isElsewhere) return false;
     const { incarnation, membership, memory } = this.#context.client;
     const keepsRight = (owner: number): boolean => !takesOver && membership.lives(owner);
-    this.#isEncoding = memory.views.tryTake(Right.CHECKPOINT, incarnation, keepsRight);
+    this.#isEncoding = memory.views.tryLock(AdvisoryLock.CHECKPOINT, incarnation, keepsRight);
     return this.#isEncoding;
   }
 
@@ -234,6 +234,6 @@ export class Checkpointer {
     this.#run = undefined;
     this.#tools.encoder.clear();
     this.#isEncoding = false;
-    client.memory.views.give(Right.CHECKPOINT, client.incarnation);
+    client.memory.views.unlock(AdvisoryLock.CHECKPOINT, client.incarnation);
   }
 }

@@ -10,7 +10,7 @@
  * checkpoint only if they have outrun it (backpressure.ts).
  */
 import { nominalBytes } from '../../../actors/log-memory.ts';
-import type { UsageMoment } from '../../../shared-memory/log-usage.ts';
+import type { UsageSnapshot } from '../../../shared-memory/log-usage.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import {
   type Position,
@@ -18,7 +18,7 @@ import {
   pause,
   Settled,
   untilRefused,
-  untilTrimsKept,
+  untilTrimsDurable,
 } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { Backpressure, OVERSHOOT } from './backpressure.ts';
@@ -62,7 +62,7 @@ export class Compaction {
   #trimAt = 0;
   #retryAt = 0;
   /** The counters at the start of the last checkpoint that failed, until deletions have allowed a retry. */
-  #failedAt: UsageMoment | undefined;
+  #failedAt: UsageSnapshot | undefined;
   /** The tail at the end of the last runForSpace(). */
   #retriedAt: Position = -1;
   /** The playback position and the lowest pin at the last call of tend(). */
@@ -211,7 +211,7 @@ export class Compaction {
   #mayFitAfterDeletions(): boolean {
     if (this.#failedAt === undefined) return false;
     const { memory, space } = this.#context.client;
-    const { growth, removals } = memory.usage.moment();
+    const { growth, removals } = memory.usage.snapshot();
     if (removals > this.#failedAt.removals) return true;
     return growth < this.#failedAt.growth && this.#garbage.costMax() <= space.free();
   }
@@ -252,7 +252,7 @@ export class Compaction {
   *#tryCheckpoint(isForced: boolean): Procedure<void> {
     const { checkpointer, client } = this.#context;
     const takesOver = this.#writer.isBlocked(this.#garbage.costMax());
-    const moment = client.memory.usage.moment();
+    const moment = client.memory.usage.snapshot();
     try {
       yield* checkpointer.tryWrite(() => isForced || this.#isCheckpointDue(), { takesOver });
     } catch (error) {
@@ -277,6 +277,6 @@ export class Compaction {
     yield* this.history.trim(this.#isTooLong);
     // Disk space is freed only when the trim has been persisted.
     if (sequencer.trimMark() !== trimMark && client.space.isBoundByDisk())
-      yield* untilTrimsKept(client);
+      yield* untilTrimsDurable(client);
   }
 }

@@ -5,7 +5,7 @@
  */
 import type { Player } from '../base/player.ts';
 import { Playback } from '../playback/playback.ts';
-import { type Position, type Procedure, Turns } from '../records/log.ts';
+import { type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { CheckpointContext, StateEncoder } from './state-encoder.ts';
 
@@ -29,10 +29,10 @@ export class Companions {
   *open(objects: readonly ObjectId[], position: Position): Procedure<Playback> {
     const { client, hosted } = this.#context;
     const companion = new Playback(client);
-    const turns = new Turns(client.context, Turns.SHORT_STEPS);
+    const turns = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
     for (const object of objects) {
       if (turns.isOver()) yield* turns.next();
-      const hasFailed = this.#encoder.mute.has(object);
+      const hasFailed = this.#encoder.unencodable.has(object);
       companion.host(object, hasFailed ? hosted.recorded(object) : hosted.detached(object));
     }
     if (companion.players.size === 0) return companion;

@@ -125,8 +125,8 @@ export class DataLimit {
     const { client, hosted, playback } = this.#context;
     yield* playback.playTo(client.tail());
     const find = (object: ObjectId): ObjectPlayer | undefined => hosted.healthy(object);
-    return client.outside(() =>
-      playback.onTrial(() =>
+    return client.outsideFlight(() =>
+      playback.speculatively(() =>
         growthsOf(
           changes.map(({ record }) => record),
           find,

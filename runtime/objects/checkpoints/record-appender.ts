@@ -5,14 +5,14 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT, EntryKind, entryFootprint } from '../../../shared-memory/entry-layout.ts';
 import type { Section } from '../base/checkpoint-index.ts';
 import type { EncodedState } from '../base/object-state.ts';
-import { dependsOn, recut } from '../records/large-record.ts';
+import { dependsOn, rechunk } from '../records/large-record.ts';
 import {
   EntryAppends,
   type LogClient,
   type Position,
   type Procedure,
   type StreamId,
-  Turns,
+  TimeSlice,
 } from '../records/log.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -91,7 +91,7 @@ export class RecordAppender {
   *parts(pieces: Iterable<Uint8Array>, urgent = true): Procedure<Position[]> {
     const parts: Position[] = [];
     const appends = new EntryAppends(this.#client, urgent);
-    const turns = new Turns(this.#client.context);
+    const turns = new TimeSlice(this.#client.context);
     for (const part of this.#cut(pieces)) {
       yield* this.#add(appends, [part], [], parts);
       if (parts.length === 1) yield* appends.end();
@@ -106,7 +106,7 @@ export class RecordAppender {
    */
   *states(states: ReadonlyMap<ObjectId, EncodedState>): Procedure<Section[]> {
     const appends = new EntryAppends(this.#client);
-    const turns = new Turns(this.#client.context);
+    const turns = new TimeSlice(this.#client.context);
     const sections: Section[] = [];
     for (const [object, { length: bytes, digest, lowest, pieces }] of states) {
       const parts: Position[] = [];
@@ -146,7 +146,7 @@ export class RecordAppender {
   *#cut(pieces: Iterable<Uint8Array>): Iterable<BatchRecord> {
     const most = this.bytesMax - PART_OVERHEAD_BYTES;
     if (this.#part.length !== most) this.#part = new Uint8Array(most);
-    for (const bytes of recut(pieces, this.#part)) yield { kind: RecordKind.PART, bytes };
+    for (const bytes of rechunk(pieces, this.#part)) yield { kind: RecordKind.PART, bytes };
   }
 
   /** Starts an append, and adds -1 to `positions`. The real position replaces it before `appends` ends. */

@@ -14,7 +14,7 @@
 
 import type { Player } from '../base/player.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
-import { type LogClient, type Position, type Procedure, pause, Turns } from '../records/log.ts';
+import { type LogClient, type Position, type Procedure, pause, TimeSlice } from '../records/log.ts';
 import { type LogReference, ReferenceReader } from '../records/log-reference.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -37,7 +37,7 @@ const STEPS = 16;
 const STEP_REFERENCES_MAX = 8192;
 const PARTS = 4096;
 /** The number of objects and references between two checks of the clock. */
-const LOOKED_AT_ONCE = 64;
+const CLOCK_CHECK_INTERVAL = 64;
 
 export class Relocation {
   readonly #client: LogClient;
@@ -74,7 +74,7 @@ export class Relocation {
 
   /** Returns the total size of the updates that the views refer to. */
   *bytesOf(players: Players): Procedure<number> {
-    const turns = new Turns(this.#client.context);
+    const turns = new TimeSlice(this.#client.context);
     let bytes = 0;
     for (const step of yield* this.#stepsBelow(this.#client.tail(), players)) {
       for (const { references } of step.values()) {
@@ -91,7 +91,7 @@ export class Relocation {
   *#relocate(object: ObjectId, player: Player, references: LogReference[]): Procedure<boolean> {
     // Sort, so that references to the same entry are read together.
     references.sort((one, other) => one.position - other.position);
-    const turns = new Turns(this.#client.context);
+    const turns = new TimeSlice(this.#client.context);
     let batch: Update[] = [];
     let bytes = BATCH_HEADER_BYTES;
     for (const at of references) {
@@ -133,7 +133,7 @@ export class Relocation {
     const perPart = Math.max(1, (limit - first) / PARTS);
     const parts: Step[] = Array.from({ length: PARTS }, () => new Map());
     let count = 0;
-    const turns = new Turns(this.#client.context, LOOKED_AT_ONCE);
+    const turns = new TimeSlice(this.#client.context, CLOCK_CHECK_INTERVAL);
     for (const [object, player] of players) {
       if (turns.isOver()) yield* turns.next();
       const frozen = player.frozenReferences?.();
@@ -157,7 +157,7 @@ export class Relocation {
 }
 
 /** Merges adjacent sections, so that each step except the last has at least `enough` references. */
-function* joined(turns: Turns, parts: readonly Step[], enough: number): Procedure<Step[]> {
+function* joined(turns: TimeSlice, parts: readonly Step[], enough: number): Procedure<Step[]> {
   const steps: Step[] = [];
   let taken = enough;
   for (const part of parts) {

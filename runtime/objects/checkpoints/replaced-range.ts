@@ -1,9 +1,9 @@
 /** Determines which prefix of the log a checkpoint replaces. */
-import type { PlacedVerdicts } from '../base/checkpoint-table.ts';
+import type { PositionedVerdicts } from '../base/checkpoint-table.ts';
 import { lowestIn, newestCheckpoint, sectionsOf } from '../playback/checkpoints-in-log.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { dependsOn } from '../records/large-record.ts';
-import { type LogClient, type Position, type Procedure, Turns } from '../records/log.ts';
+import { type LogClient, type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 
 /** Matches every stream. This skips the parts of states, which have no stream and depend on nothing. */
@@ -30,9 +30,9 @@ function* replacedByNewest(client: LogClient, loader: EntryLoader): Procedure<Po
 export function* replacedBy(
   client: LogClient,
   loader: EntryLoader,
-  { covered, limit, position: end }: PlacedVerdicts,
+  { covered, limit, position: end }: PositionedVerdicts,
 ): Procedure<Position> {
-  const turns = new Turns(client.context, Turns.SHORT_STEPS);
+  const turns = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
   for (let position = covered; position < end; position++) {
     if (turns.isOver()) yield* turns.next();
     const batch = yield* loader.load(position, ANY_STREAM);

@@ -2,9 +2,9 @@
 
 import { EncodedState, type FrozenBytes } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
-import type { StandingViews } from '../base/standing-views.ts';
+import type { ViewScan } from '../base/standing-views.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
-import { type Procedure, Turns } from '../records/log.ts';
+import { type Procedure, TimeSlice } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 
 export interface CheckpointContext extends ThreadContext {
@@ -25,12 +25,12 @@ export interface CheckpointContext extends ThreadContext {
 
 export class StateEncoder {
   readonly #context: CheckpointContext;
-  readonly #standing: StandingViews;
+  readonly #standing: ViewScan;
   readonly #frozen = new Map<ObjectId, FrozenBytes>();
   /** The encoded states. Complete once encode() has returned. */
   readonly states = new Map<ObjectId, EncodedState>();
   /** The objects whose state could not be encoded in this thread. They are not tried again. */
-  readonly mute = new Set<ObjectId>();
+  readonly unencodable = new Set<ObjectId>();
 
   constructor(context: CheckpointContext) {
     this.#context = context;
@@ -44,7 +44,7 @@ export class StateEncoder {
 
   /** Returns this thread's view of an object, unless the view has failed or could not be encoded. */
   hosted(object: ObjectId): Player | undefined {
-    return this.mute.has(object) ? undefined : this.#context.hosted.healthy(object);
+    return this.unencodable.has(object) ? undefined : this.#context.hosted.healthy(object);
   }
 
   /** Discards all states and thaws all views. Call it BEFORE taking views, and when done with the states. */
@@ -56,12 +56,12 @@ export class StateEncoder {
   }
 
   /** Captures every view that hosted() returns. Later changes are not part of the captured states. */
-  takeHosted(): void {
+  captureHosted(): void {
     this.#standing.begin(this.#context.playback.players);
   }
 
-  /** Captures the views of further objects. Call it AFTER takeHosted(). */
-  take(players: ReadonlyMap<ObjectId, Player>): void {
+  /** Captures the views of further objects. Call it AFTER captureHosted(). */
+  capture(players: ReadonlyMap<ObjectId, Player>): void {
     for (const [object, player] of players) {
       // An object that was opened meanwhile is passed twice, at the same position.
       if (!this.#frozen.has(object)) this.#standing.add(object, player);
@@ -69,13 +69,13 @@ export class StateEncoder {
   }
 
   *encode(): Procedure<void> {
-    const turns = new Turns(this.#context.client.context);
+    const turns = new TimeSlice(this.#context.client.context);
     do {
-      // Encode the view that look() has just frozen, and the views that were frozen before a change.
+      // Encode the view that visit() has just frozen, and the views that were frozen before a change.
       for (const [object, frozen] of this.#frozen) {
         for (const _step of this.#steps(object, frozen)) if (turns.isOver()) yield* turns.next();
       }
-    } while (yield* this.#standing.look());
+    } while (yield* this.#standing.visit());
   }
 
   #freeze(object: ObjectId, player: Player): void {
@@ -84,7 +84,7 @@ export class StateEncoder {
     try {
       this.#frozen.set(object, player.freeze?.() ?? { pieces: [player.state()] });
     } catch {
-      this.mute.add(object);
+      this.unencodable.add(object);
     }
   }
 
@@ -95,7 +95,7 @@ export class StateEncoder {
       for (const piece of pieces) yield state.add(piece);
       this.states.set(object, state);
     } catch {
-      this.mute.add(object);
+      this.unencodable.add(object);
     }
     this.#frozen.delete(object);
     yield* thaw?.() ?? [];

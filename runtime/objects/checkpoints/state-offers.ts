@@ -10,7 +10,7 @@
  * have no effect.
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
-import { NO_STATES, Right, STATES_COMING } from '../../../shared-memory/view-table.ts';
+import { AdvisoryLock, NO_STATES, STATES_COMING } from '../../../shared-memory/view-table.ts';
 import type { Section } from '../base/checkpoint-index.ts';
 import type { Player } from '../base/player.ts';
 import { type Position, type Procedure, pause } from '../records/log.ts';
@@ -49,7 +49,7 @@ export class StateOffers {
     const isAsking = isSpacious && objects.length > 0 && objects.length <= WANTED_MAX;
     const list = isAsking ? yield* this.#appender.parts([encodeValue(objects, WHAT)]) : [];
     const isAsked = list.length === 1;
-    views.want(isAsked ? list[0] : -1);
+    views.requestStates(isAsked ? list[0] : -1);
     this.#asked = isAsked ? objects.length : 0;
   }
 
@@ -82,9 +82,9 @@ export class StateOffers {
   marked(mark: Position, writer: number): void {
     const { views } = this.#context.client.memory;
     // A checkpoint that has already ended needs no states.
-    const isWanted = views.owner(Right.CHECKPOINT) === writer && !this.isOffering;
+    const isWanted = views.owner(AdvisoryLock.CHECKPOINT) === writer && !this.isOffering;
     const players = new Map<ObjectId, Player>();
-    for (const object of this.#listAt<ObjectId>(isWanted ? views.wanted() : -1)) {
+    for (const object of this.#listAt<ObjectId>(isWanted ? views.requestedStates() : -1)) {
       const player = this.#encoder.hosted(object);
       if (player?.writer === this.#context.client.incarnation) players.set(object, player);
     }
@@ -92,7 +92,7 @@ export class StateOffers {
     if (players.size === 0) return;
     this.isOffering = true;
     this.#encoder.clear();
-    this.#encoder.take(players);
+    this.#encoder.capture(players);
     const ended = (): void => {
       this.#encoder.clear();
       this.isOffering = false;

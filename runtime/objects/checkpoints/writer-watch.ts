@@ -1,7 +1,7 @@
 /**
  * Detects that the thread writing a checkpoint has stalled, for example because its event loop is blocked.
  */
-import { Right } from '../../../shared-memory/view-table.ts';
+import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { LogClient } from '../records/log.ts';
 
 /** How long the writer may miss heartbeats. A large state adds time, since it may be encoded in one step. */
@@ -21,7 +21,7 @@ export class WriterWatch {
   /** The live thread of this process that is writing a checkpoint, or 0 if there is none. */
   get incarnation(): number {
     const { memory, membership } = this.#client;
-    const writer = memory.views.owner(Right.CHECKPOINT);
+    const writer = memory.views.owner(AdvisoryLock.CHECKPOINT);
     return writer !== 0 && membership.lives(writer) ? writer : 0;
   }
 

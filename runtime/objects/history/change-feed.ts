@@ -4,10 +4,10 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { decodeVerdicts } from '../base/checkpoint-index.ts';
 import type { DirectoryEntry } from '../hosting/directory.ts';
-import type { HostedObjects, HostingWorld } from '../hosting/hosted-objects.ts';
+import type { HostedObjects, HostingContext } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Judge } from '../playback/judge.ts';
-import { bytesKept } from '../playback/recent-entries.ts';
+import { retainedBytes } from '../playback/recent-entries.ts';
 import { EntryLoader, isTrimmedError } from '../records/entry-loader.ts';
 import {
   checkInteger,
@@ -18,14 +18,14 @@ import {
   type FeedSource,
   feedIterable,
   invalid,
-  isTurnOver,
+  isSliceOver,
   type LogClient,
-  nextTurn,
   type Position,
   type Procedure,
-  type Reach,
+  type ReadLimit,
   type StreamId,
-  Turns,
+  TimeSlice,
+  yieldToEventLoop,
 } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
 import {
@@ -118,7 +118,7 @@ export interface ChangesOptions {
 }
 
 /** The dependencies of snapshots and change feeds. */
-export interface PastWorld extends HostingWorld {
+export interface HistoryContext extends HostingContext {
   readonly hosted: HostedObjects;
   /** Reads the update at a location in the log. Returns undefined if it was trimmed. */
   readonly updateAt: (at: LogReference) => Update | undefined;
@@ -129,18 +129,26 @@ const KEYS = ['objects', 'from', 'to', 'signal'];
 /**
  * Creates a change feed. It validates the options immediately and reads lazily. Each iterator starts anew.
  */
-export function readChanges(world: PastWorld, options: ChangesOptions): FeedIterable<Change> {
-  world.gate.check();
+export function readChanges(
+  context: HistoryContext,
+  options: ChangesOptions,
+): FeedIterable<Change> {
+  context.gate.check();
   checkKeys('changes', options, KEYS);
-  const { client, gate } = world;
+  const { client, gate } = context;
   const { from = client.tail(), to, objects } = options;
   if (to !== undefined) checkPosition(to, 'to');
   if (objects !== undefined) checkNames(objects);
   const names = objects && new Set(objects);
   const signal = checkSignal(options.signal);
   const place = checkPlace(from);
-  const bounds = { to, isKept: true, signal, checkOpen: () => gate.check() };
-  return feedIterable(client, bounds, place.position, () => new ChangeSource(world, place, names));
+  const bounds = { to, isDurableOnly: true, signal, checkOpen: () => gate.check() };
+  return feedIterable(
+    client,
+    bounds,
+    place.position,
+    () => new ChangeSource(context, place, names),
+  );
 }
 
 /** The committed records of one entry. */
@@ -155,7 +163,7 @@ interface ChosenObject extends Pick<DirectoryEntry, 'id' | 'since'> {
 
 /** Converts committed records into `Change` objects, filtered by object name. */
 class ChangeSource implements FeedSource<Change>, StreamSet {
-  readonly #world: PastWorld;
+  readonly #context: HistoryContext;
   readonly #from: ChangePlace;
   readonly #names: ReadonlySet<string> | undefined;
   readonly #entries: CommittedEntries;
@@ -163,11 +171,11 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   /** The index of the next record to deliver from `#entry`. */
   #next = 0;
 
-  constructor(world: PastWorld, from: ChangePlace, names: ReadonlySet<string> | undefined) {
-    this.#world = world;
+  constructor(context: HistoryContext, from: ChangePlace, names: ReadonlySet<string> | undefined) {
+    this.#context = context;
     this.#from = from;
     this.#names = names;
-    this.#entries = new CommittedEntries(world.client, from.position, names && this);
+    this.#entries = new CommittedEntries(context.client, from.position, names && this);
     this.#entry = { position: from.position, records: [] };
   }
 
@@ -175,15 +183,15 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     return this.#entries.position;
   }
 
-  async next(reach: Reach): Promise<Change | undefined> {
+  async next(reach: ReadLimit): Promise<Change | undefined> {
     for (;;) {
       const { position, records } = this.#entry;
       while (this.#next < records.length) {
         const { index, updates } = records[this.#next++];
         if (position === this.#from.position && index < this.#from.index) continue;
-        const told = updates.flatMap((update) => this.#told(update));
-        if (told.length > 0) return { position, index, updates: told };
-        if (isTurnOver()) await nextTurn();
+        const changes = updates.flatMap((update) => this.#describe(update));
+        if (changes.length > 0) return { position, index, updates: changes };
+        if (isSliceOver()) await yieldToEventLoop();
       }
       if (this.#entries.position >= reach.limit) return undefined;
       const entry = await this.#nextEntry(reach);
@@ -195,35 +203,35 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   }
 
   /** Returns the next entry within `reach`. Skips a trimmed range if it held none of this feed's changes. */
-  async #nextEntry(reach: Reach): Promise<EntryChanges | undefined> {
-    const { client, run } = this.#world;
+  async #nextEntry(reach: ReadLimit): Promise<EntryChanges | undefined> {
+    const { client, run } = this.#context;
     const entries = this.#entries;
     // Catch up first, so that the directory knows the current names before their entries are read.
-    if (!entries.isBegun) await this.#learnNames(entries.position);
-    for (let passed: Position = -1; ; ) {
+    if (!entries.isInitialized) await this.#learnNames(entries.position);
+    for (let skippedTo: Position = -1; ; ) {
       try {
         return await run(entries.next(reach));
       } catch (error) {
         const trimmed = client.memory.sequencer.trimMark();
-        if (!isTrimmedError(error) || trimmed === passed) throw error;
-        passed = trimmed;
+        if (!isTrimmedError(error) || trimmed === skippedTo) throw error;
+        skippedTo = trimmed;
         // Any object changed in the trimmed range was named there, so play the directory that far.
         await this.#learnNames(trimmed);
         // The directory has forgotten objects dropped in that range, so their changes cannot be ruled out.
-        if (this.#world.directory.forgotten >= entries.position) throw error;
-        await run(entries.passTrimmed(trimmed, this.#chosen()));
+        if (this.#context.directory.forgotten >= entries.position) throw error;
+        await run(entries.skipTrimmed(trimmed, this.#chosen()));
       }
     }
   }
 
   /** Catches up until the directory names every object that was changed below `position`. */
   async #learnNames(position: Position): Promise<void> {
-    if (this.#world.playback.position < position) await this.#world.sync();
+    if (this.#context.playback.position < position) await this.#context.sync();
   }
 
   /** Returns all objects whose changes the feed may report, including dropped objects. */
   #chosen(): ChosenObject[] {
-    const { entries, dropped } = this.#world.directory;
+    const { entries, dropped } = this.#context.directory;
     const names = this.#names;
     const all: ChosenObject[] = [];
     for (const [name, { id, since }] of entries) all.push({ name, id, since });
@@ -236,20 +244,20 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
 
   /** Returns true if the feed must read the stream. A stream whose name is not known yet is read too. */
   has(stream: StreamId): boolean {
-    const name = this.#world.directory.nameIn(stream);
+    const name = this.#context.directory.nameIn(stream);
     return name === undefined || this.#names?.has(name) !== false || this.#hasParts(stream);
   }
 
   #hasParts(object: ObjectId): boolean {
-    return this.#world.hosted.typeOf(object)?.parts !== undefined;
+    return this.#context.hosted.typeOf(object)?.parts !== undefined;
   }
 
-  #told(update: Update): ObjectChange[] {
+  #describe(update: Update): ObjectChange[] {
     const { object, keys, bytes, start, end } = update;
-    const name = this.#world.directory.objectOf(object)?.name;
+    const name = this.#context.directory.objectOf(object)?.name;
     // The only object without a name is the directory.
     if (isRelocation(update) || isDrop(update) || name === undefined) return [];
-    const type = this.#world.hosted.typeOf(object);
+    const type = this.#context.hosted.typeOf(object);
     if (type?.parts === undefined && this.#names?.has(name) === false) return [];
     const operation = decodeValue(bytes, start, end);
     if (type?.parts !== undefined) {
@@ -269,7 +277,7 @@ class CommittedEntries {
   /** The streams to read, or undefined to read the streams of all objects. */
   readonly #streams: StreamSet | undefined;
   #position: Position;
-  isBegun = false;
+  isInitialized = false;
 
   constructor(client: LogClient, from: Position, streams: StreamSet | undefined) {
     this.#client = client;
@@ -284,13 +292,13 @@ class CommittedEntries {
   }
 
   /** Returns the next entry within `reach` that has committed changes, or undefined if there is none yet. */
-  *next(reach: Reach): Procedure<EntryChanges | undefined> {
-    if (!this.isBegun) {
+  *next(reach: ReadLimit): Procedure<EntryChanges | undefined> {
+    if (!this.isInitialized) {
       // The judge needs the limits and verdicts of existing checkpoints to decide later commits.
       this.#judge.learnAll(yield* checkpointsInLog(this.#client, this.#loader, this.#position));
-      this.isBegun = true;
+      this.isInitialized = true;
     }
-    const turns = new Turns(this.#client.context, Turns.SHORT_STEPS);
+    const turns = new TimeSlice(this.#client.context, TimeSlice.SHORT_STEPS);
     for (;;) {
       const { limit } = reach;
       if (this.#streams !== undefined) {
@@ -311,7 +319,7 @@ class CommittedEntries {
    * Skips ahead to `trimmed` if none of the objects has an entry in the skipped range. Backpointers reveal
    * this even for trimmed entries. Throws ERR_TRIMMED if an object has, or may have, such an entry.
    */
-  *passTrimmed(trimmed: Position, objects: Iterable<ChosenObject>): Procedure<void> {
+  *skipTrimmed(trimmed: Position, objects: Iterable<ChosenObject>): Procedure<void> {
     for (const { name, id, since } of objects) {
       const from = Math.max(this.#position, since);
       const stream = streamOf(id);
@@ -322,15 +330,19 @@ class CommittedEntries {
     }
     this.#position = Math.max(this.#position, trimmed);
     // Entries needed to decide commits may be trimmed too, so reload the checkpoints.
-    this.isBegun = false;
+    this.isInitialized = false;
   }
 
   *#committed(batch: RecordBatch): Procedure<EntryChanges['records']> {
     const position = this.#position;
-    const records = yield* this.#judge.whole(position, batch.records);
+    const records = yield* this.#judge.reassemble(position, batch.records);
     const aborted =
       this.#judge.tryDecide(position, records) ?? (yield* this.#judge.decide(position, records));
-    this.#judge.recent.put(position, { records, aborted, bytes: bytesKept(records, batch.bytes) });
+    this.#judge.recent.put(position, {
+      records,
+      aborted,
+      bytes: retainedBytes(records, batch.bytes),
+    });
     return records.flatMap((record, index) => {
       if (record.kind === RecordKind.CHECKPOINT) {
         this.#judge.passCheckpoint(position, decodeVerdicts(record.index, position));

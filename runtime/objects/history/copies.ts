@@ -8,16 +8,16 @@ import type { Player } from '../base/player.ts';
 import type { DirectoryEntry, NamedObject } from '../hosting/directory.ts';
 import { Playback } from '../playback/playback.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
-import { type Position, type Procedure, Turns } from '../records/log.ts';
+import { type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { type LogReference, ReferenceReader } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
-import { type PastWorld, recordingPlayer } from './history.ts';
+import { type HistoryContext, recordingPlayer } from './history.ts';
 
 /** Attempts made without a hold on the log. A hold prevents trims, but can make writers wait for space. */
 const UNHELD_ATTEMPTS = 2;
 const ATTEMPTS_MAX = 8;
 /** How many objects or values are copied between checks of whether to yield to the event loop. */
-const COPIED_AT_ONCE = 16;
+const COPIES_PER_STEP = 16;
 
 export type ListedObject = NamedObject & DirectoryEntry;
 
@@ -29,21 +29,21 @@ export interface CopiesOptions {
 }
 
 /** Lists the objects in this thread's directory in creation order, without catching up. */
-export function listObjects({ directory }: PastWorld): ListedObject[] {
+export function listObjects({ directory }: HistoryContext): ListedObject[] {
   return Array.from(directory.entries, ([name, entry]) => ({ name, ...entry }));
 }
 
 export class Copies {
-  readonly #world: PastWorld;
+  readonly #context: HistoryContext;
   readonly #options: CopiesOptions;
   readonly #views = new Map<ObjectId, NewObject<unknown>>();
   readonly #values = new Map<string, Update>();
   #playback: Playback;
 
-  constructor(world: PastWorld, options: CopiesOptions) {
-    this.#world = world;
+  constructor(context: HistoryContext, options: CopiesOptions) {
+    this.#context = context;
     this.#options = options;
-    this.#playback = new Playback(world.client);
+    this.#playback = new Playback(context.client);
   }
 
   view(object: ObjectId): NewObject<unknown> | undefined {
@@ -59,9 +59,9 @@ export class Copies {
    * selection. Calls must not overlap. Rejects with ERR_TRIMMED or ERR_CLOSED.
    */
   follow(choose: (all: ListedObject[]) => ListedObject[]): Promise<ListedObject[]> {
-    this.#world.gate.check();
+    this.#context.gate.check();
     // Run as one procedure, which continues even while this thread blocks waiting for the hold to end.
-    return this.#world.run(this.#follow(choose));
+    return this.#context.run(this.#follow(choose));
   }
 
   forget(object: ObjectId): void {
@@ -70,13 +70,13 @@ export class Copies {
   }
 
   *#follow(choose: (all: ListedObject[]) => ListedObject[]): Procedure<ListedObject[]> {
-    const { client, playback, holds } = this.#world;
+    const { client, playback, holds } = this.#context;
     for (let attempt = 1; ; attempt++) {
       yield* playback.catchUp();
       const held = attempt > UNHELD_ATTEMPTS ? client.memory.sequencer.trimMark() : undefined;
       if (held !== undefined) holds.hold(held);
       try {
-        const chosen = choose(listObjects(this.#world));
+        const chosen = choose(listObjects(this.#context));
         yield* this.#playTo(playback.position, chosen);
         if (this.#options.hasValues) yield* this.#copyValues();
         return chosen;
@@ -92,7 +92,7 @@ export class Copies {
   }
 
   *#playTo(position: Position, chosen: readonly ListedObject[]): Procedure<void> {
-    const { client } = this.#world;
+    const { client } = this.#context;
     const known = this.#playback;
     const wanted = new Set(chosen.map(({ id }) => id));
     for (const id of known.players.keys()) if (!wanted.has(id)) this.forget(id);
@@ -103,7 +103,7 @@ export class Copies {
     const missing = chosen.filter(({ id }) => !known.players.has(id));
     if (missing.length === 0) return;
     const next = new Playback(client);
-    const turns = new Turns(client.context, COPIED_AT_ONCE);
+    const turns = new TimeSlice(client.context, COPIES_PER_STEP);
     let since = position;
     for (const object of missing) {
       next.host(object.id, this.#newPlayer(object));
@@ -120,7 +120,7 @@ export class Copies {
     const type = this.#options.typeOf(object);
     if (type === undefined) return recordingPlayer(object.refers);
     const updateAt = (at: LogReference) =>
-      this.#values.get(placeOf(at)) ?? this.#world.updateAt(at);
+      this.#values.get(locationKey(at)) ?? this.#context.updateAt(at);
     const view = detachedObject(type, object.id, object.name, undefined, updateAt);
     this.#views.set(object.id, view);
     return view.player;
@@ -128,16 +128,16 @@ export class Copies {
 
   *#copyValues(): Procedure<void> {
     const reader = new ReferenceReader(this.#playback.loader);
-    const turns = new Turns(this.#world.client.context, COPIED_AT_ONCE);
+    const turns = new TimeSlice(this.#context.client.context, COPIES_PER_STEP);
     for (const { player } of this.#views.values()) {
       for (const at of player.references?.() ?? []) {
-        this.#values.set(placeOf(at), yield* reader.read(at));
+        this.#values.set(locationKey(at), yield* reader.read(at));
         if (turns.isOver()) yield* turns.next();
       }
     }
   }
 }
 
-function placeOf({ position, index, update }: LogReference): string {
+function locationKey({ position, index, update }: LogReference): string {
   return `${position}:${index}:${update}`;
 }

@@ -1,13 +1,13 @@
 /** Snapshots: read-only objects as they were at an earlier log position (protocol.md#history). */
 
-import { apart } from '../../../shared-memory/real-time.ts';
+import { inRootContext } from '../../../shared-memory/real-time.ts';
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import { detachedObject } from '../base/detached-binding.ts';
 import { RecordedHistory } from '../base/object-state.ts';
 import {
   checkObject,
   checkType,
-  keeperName,
+  containerName,
   type NewObject,
   type ObjectType,
   typeNameOf,
@@ -25,13 +25,13 @@ import {
   type Position,
   type Procedure,
   pinLog,
-  runInTurns,
-  unwritten,
+  runTimeSliced,
+  unwrittenError,
 } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
-import type { PastWorld } from './change-feed.ts';
+import type { HistoryContext } from './change-feed.ts';
 
-export type { PastWorld };
+export type { HistoryContext };
 
 /** Access to the objects at one log position. */
 export interface ObjectsAt {
@@ -54,31 +54,31 @@ export interface ObjectsAt {
 export class Snapshot implements ObjectsAt {
   /** The snapshot contains the changes below this position. */
   readonly position: Position;
-  readonly #world: PastWorld;
+  readonly #context: HistoryContext;
   readonly #directory: Directory;
   readonly #pin: Pin;
   readonly #views = new Map<string, Promise<unknown>>();
 
-  private constructor(world: PastWorld, position: Position, directory: Directory) {
-    this.#world = world;
+  private constructor(context: HistoryContext, position: Position, directory: Directory) {
+    this.#context = context;
     this.position = position;
     this.#directory = directory;
-    const { client } = world;
+    const { client } = context;
     const pinned = pinsCopy(client) ? client.memory.sequencer.trimMark() : position;
     this.#pin = pinLog(client, this, pinned);
   }
 
   /** @internal Use `tango.at`. Rejects with ERR_TRIMMED if the state at `position` cannot be rebuilt. */
-  static async at(world: PastWorld, position: Position): Promise<Snapshot> {
-    world.gate.check();
+  static async at(context: HistoryContext, position: Position): Promise<Snapshot> {
+    context.gate.check();
     checkPosition(position);
-    if (position > world.client.tail()) throw unwritten(position);
+    if (position > context.client.tail()) throw unwrittenError(position);
     const { object, player } = detachedObject(Directory, DIRECTORY_ID, 'the directory');
-    const snapshot = new Snapshot(world, position, object);
+    const snapshot = new Snapshot(context, position, object);
     try {
       await snapshot.#play({ id: DIRECTORY_ID, since: 0 }, player);
-      if (pinsCopy(world.client))
-        snapshot.#pin.advance(await world.run(lowestNeeded(world.client, position)));
+      if (pinsCopy(context.client))
+        snapshot.#pin.advance(await context.run(lowestNeeded(context.client, position)));
     } catch (error) {
       snapshot.close();
       throw error;
@@ -100,11 +100,11 @@ export class Snapshot implements ObjectsAt {
    * ERR_TRIMMED or ERR_CLOSED.
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
-    return runInTurns(async () => {
+    return runTimeSliced(async () => {
       checkObject(type, name);
       const { keeper } = type;
       if (keeper === undefined) return this.#object(type, name, options);
-      const whole = await this.#object(keeper, keeperName(keeper), undefined);
+      const whole = await this.#object(keeper, containerName(keeper), undefined);
       return whole.part(type as ObjectType<O & object>, name);
     });
   }
@@ -124,7 +124,7 @@ export class Snapshot implements ObjectsAt {
     const entry = this.#directory.find(name);
     const id = entry?.id ?? DIRECTORY_ID;
     // The closure references the snapshot, so the pin lasts as long as the object can read the log.
-    const updateAt = (at: LogReference) => this.#world.updateAt(at);
+    const updateAt = (at: LogReference) => this.#context.updateAt(at);
     const detached = detachedObject(type, id, name, options, updateAt);
     if (entry !== undefined) await this.#play(entry, detached.player);
     return detached;
@@ -143,7 +143,9 @@ export class Snapshot implements ObjectsAt {
     if (entry !== undefined) checkType(name, typeNameOf(type), entry.type);
     const known = this.#views.get(name);
     if (known !== undefined) return (await known) as O;
-    const view = apart(() => this.replayed(type, name, options).then(({ object }) => object));
+    const view = inRootContext(() =>
+      this.replayed(type, name, options).then(({ object }) => object),
+    );
     this.#views.set(name, view);
     try {
       return await view;
@@ -154,7 +156,7 @@ export class Snapshot implements ObjectsAt {
   }
 
   async #play({ id, since }: Pick<DirectoryEntry, 'id' | 'since'>, player: Player): Promise<void> {
-    const { client, run } = this.#world;
+    const { client, run } = this.#context;
     const past = new Playback(client);
     past.host(id, player);
     await run(past.begin(this.position, since));

@@ -20,9 +20,9 @@ import {
   OBJECT_BYTES,
   TYPICAL_POSITION,
 } from '../base/state-growth.ts';
-import { type Durability, Line, type Position, type StreamId } from '../records/log.ts';
-import { ON_TRIAL } from '../records/log-reference.ts';
-import { nextIn, type ObjectId } from '../records/record.ts';
+import { type Durability, type Position, Queue, type StreamId } from '../records/log.ts';
+import { SPECULATIVE_POSITION } from '../records/log-reference.ts';
+import { nextGeneration, type ObjectId } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
 
 /** The approximate size of a new object's state. */
@@ -70,13 +70,13 @@ export const DIRECTORY_FIELDS = {
 /** The public fields reflect what has been played so far. Only this class assigns them. */
 export class Directory extends ReplicatedObject<NamedObject | Drop> {
   readonly #binding: ObjectBinding;
-  readonly #ended: (object: ObjectId, name: string) => void;
+  readonly #onDropped: (object: ObjectId, name: string) => void;
   entries = new Map<string, DirectoryEntry>();
   readonly #objects = new Map<ObjectId, NamedObject>();
   /** Dropped objects whose changes may still be in the log. */
   dropped = new Map<ObjectId, Dropped>();
   /** The ids in `dropped`, oldest first. Finding the first key of a Map is slow after many deletions. */
-  readonly #dropOrder = new Line<ObjectId>();
+  readonly #dropOrder = new Queue<ObjectId>();
   /** The highest drop position of an object that was removed from `dropped`, or -1. */
   forgotten: Position = -1;
   /** The total number of objects dropped. */
@@ -84,13 +84,16 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
   /** The total number of streams allocated. */
   #streams = 0;
   /** Object ids that reuse the streams of dropped objects. */
-  readonly #free = new Line<ObjectId>();
+  readonly #free = new Queue<ObjectId>();
 
-  /** @param ended Called for each object that is dropped in this view. */
-  constructor(binding: ObjectBinding, ended: (object: ObjectId, name: string) => void = () => {}) {
+  /** @param onDropped Called for each object that is dropped in this view. */
+  constructor(
+    binding: ObjectBinding,
+    onDropped: (object: ObjectId, name: string) => void = () => {},
+  ) {
     super(binding);
     this.#binding = binding;
-    this.#ended = ended;
+    this.#onDropped = onDropped;
   }
 
   /** Catches up and returns the entry for a name, or undefined if there is no such object. */
@@ -179,7 +182,8 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     for (const id of free) this.#free.add(id);
     this.#objects.clear();
     for (const [name, entry] of entries) this.#objects.set(entry.id, { name, ...entry });
-    for (const [name, { id }] of before) if (entries.get(name)?.id !== id) this.#ended(id, name);
+    for (const [name, { id }] of before)
+      if (entries.get(name)?.id !== id) this.#onDropped(id, name);
   }
 
   #drop({ drop: name, trimmed }: Drop, position: Position): DirectoryEntry | undefined {
@@ -192,10 +196,10 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     this.dropped.set(id, { name, type, at: position });
     this.#dropOrder.add(id);
     this.drops++;
-    const next = nextIn(id);
+    const next = nextGeneration(id);
     if (next !== undefined) this.#free.add(next);
     // A speculative drop will be rolled back, so do not report it.
-    if (position !== ON_TRIAL) this.#ended(id, name);
+    if (position !== SPECULATIVE_POSITION) this.#onDropped(id, name);
     return entry;
   }
 

@@ -11,12 +11,12 @@ import { RecordedHistory } from '../base/object-state.ts';
 import {
   checkObject,
   checkType,
-  keeperName,
-  keepsReferences,
+  containerName,
   type NewObject,
   newObject,
   type ObjectType,
   sameOptions,
+  storesReferences,
   typeNameOf,
 } from '../base/object-type.ts';
 import type { Player } from '../base/player.ts';
@@ -43,7 +43,7 @@ export interface HostedObject extends NewObject<unknown> {
 }
 
 /** The dependencies of HostedObjects. */
-export interface HostingWorld extends ThreadContext {
+export interface HostingContext extends ThreadContext {
   readonly directory: Directory;
   readonly requests: CheckpointRequests;
   readonly sessions: Sessions;
@@ -56,14 +56,14 @@ export interface HostingWorld extends ThreadContext {
 export type ObjectEntry = Pick<ObjectBinding, 'id' | 'name' | 'options'>;
 
 export class HostedObjects {
-  readonly #world: HostingWorld;
+  readonly #context: HostingContext;
   /** The classes known to this thread, by type name. */
   readonly #types: Map<string, ObjectType<unknown>>;
   readonly byId = new Map<ObjectId, HostedObject>();
   readonly #opening = new Map<string, Promise<unknown>>();
 
-  constructor(world: HostingWorld, types: readonly ObjectType<unknown>[]) {
-    this.#world = world;
+  constructor(context: HostingContext, types: readonly ObjectType<unknown>[]) {
+    this.#context = context;
     this.#types = new Map(types.map((type) => [typeNameOf(type), type]));
   }
 
@@ -75,13 +75,13 @@ export class HostedObjects {
    * Returns the ids of all objects, open or not. Throws if the directory has failed and may be incomplete.
    */
   all(): ObjectId[] {
-    const failure = (this.#world.playback.players.get(DIRECTORY_ID) as ObjectPlayer).failure();
+    const failure = (this.#context.playback.players.get(DIRECTORY_ID) as ObjectPlayer).failure();
     if (failure !== undefined) throw failure;
-    return [DIRECTORY_ID, ...Array.from(this.#world.directory.entries.values(), ({ id }) => id)];
+    return [DIRECTORY_ID, ...Array.from(this.#context.directory.entries.values(), ({ id }) => id)];
   }
 
   typeOf(object: ObjectId): ObjectType<unknown> | undefined {
-    const named = this.#world.directory.objectOf(object);
+    const named = this.#context.directory.objectOf(object);
     return named === undefined ? undefined : this.#types.get(named.type);
   }
 
@@ -90,22 +90,22 @@ export class HostedObjects {
     const hosted = this.byId.get(object);
     if (hosted === undefined) return;
     this.byId.delete(object);
-    this.#world.playback.unhost(object);
+    this.#context.playback.unhost(object);
     hosted.player.drop(droppedError(name));
-    this.#world.sessions.unwatch(hosted.object);
+    this.#context.sessions.unwatch(hosted.object);
   }
 
   /** Opens an object, creating it if needed. Every call for a name returns the same instance. */
   async open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
-    this.#world.gate.check();
+    this.#context.gate.check();
     checkObject(type, name);
     const { keeper } = type;
-    if (keeper === undefined) return this.#openInLine(type, name, options);
-    const whole = await this.#openInLine(keeper, keeperName(keeper), undefined);
+    if (keeper === undefined) return this.#openSerialized(type, name, options);
+    const whole = await this.#openSerialized(keeper, containerName(keeper), undefined);
     return whole.part(type as ObjectType<O & object>, name);
   }
 
-  async #openInLine<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
+  async #openSerialized<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
     // Serialize the calls for one name, so that a later call finds the instance of the first.
     const before = this.#opening.get(name) ?? Promise.resolve();
     const opening = before.catch(() => {}).then(() => this.#open(type, name, options));
@@ -113,14 +113,14 @@ export class HostedObjects {
     try {
       return (await opening) as O;
     } finally {
-      this.#world.precedence.end();
+      this.#context.precedence.end();
       if (this.#opening.get(name) === opening) this.#opening.delete(name);
     }
   }
 
   /** Returns the view of an open object, or undefined if the object is not open or has failed. */
   healthy(object: ObjectId): ObjectPlayer | undefined {
-    const player = this.#world.playback.players.get(object) as ObjectPlayer | undefined;
+    const player = this.#context.playback.players.get(object) as ObjectPlayer | undefined;
     const hosted = this.byId.get(object)?.player;
     return hosted?.failure() === undefined ? player : undefined;
   }
@@ -131,7 +131,7 @@ export class HostedObjects {
     // A class whose apply() has failed would fail again, so only record the changes.
     if (known === undefined || this.byId.has(object)) return this.recorded(object);
     try {
-      const name = this.#world.directory.objectOf(object)?.name ?? '';
+      const name = this.#context.directory.objectOf(object)?.name ?? '';
       return detachedObject(known, object, name).player;
     } catch {
       // The class cannot be instantiated without its options.
@@ -141,33 +141,33 @@ export class HostedObjects {
 
   /** Creates a temporary view that records the object's changes without applying them. */
   recorded(object: ObjectId): Player {
-    return new RecordedHistory(this.#world.directory.objectOf(object)?.refers);
+    return new RecordedHistory(this.#context.directory.objectOf(object)?.refers);
   }
 
   async #open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
-    const directory = this.#world.directory;
+    const directory = this.#context.directory;
     const typeName = typeNameOf(type);
     let entry = directory.find(name);
     if (entry === undefined) {
       // Try the constructor BEFORE registering the name, so that a broken class cannot claim it.
       detachedObject(type, DIRECTORY_ID, name, options);
-      entry = await directory.create(name, typeName, keepsReferences(type), commitIn(options));
-      this.#world.limit.objectCreated();
+      entry = await directory.create(name, typeName, storesReferences(type), commitIn(options));
+      this.#context.limit.objectCreated();
     }
     checkType(name, typeName, entry.type);
     const known = this.byId.get(entry.id);
     if (known !== undefined) return sameObject(known, type, options);
     const { id, since } = entry;
-    const { object, player, count } = await this.#replayed(type, { id, name, options }, since);
+    const { object, player, count } = await this.#replay(type, { id, name, options }, since);
     // If the object was dropped during the replay, start again.
     if (directory.entries.get(name)?.id !== id) {
-      this.#world.playback.unhost(id);
-      this.#world.sessions.unwatch(object);
+      this.#context.playback.unhost(id);
+      this.#context.sessions.unwatch(object);
       return this.#open(type, name, options);
     }
     this.byId.set(id, { type, options, name, object, player });
     this.#types.set(typeName, type);
-    this.#world.compaction.opened(id, count);
+    this.#context.compaction.opened(id, count);
     // Play recent entries now, with yields, so the first read does not block. That read reports errors.
     await this.#catchUp().catch(() => {});
     return object;
@@ -177,12 +177,12 @@ export class HostedObjects {
    * Instantiates the object and replays it up to the other views. `count` is its number of elements in the
    * checkpoint that it has started from, or its current number if that is higher.
    */
-  async #replayed<O>(
+  async #replay<O>(
     type: ObjectType<O>,
     entry: ObjectEntry,
     since: Position,
   ): Promise<NewObject<O> & { count: number }> {
-    const { client, playback, run, sync, bind } = this.#world;
+    const { client, playback, run, sync, bind } = this.#context;
     for (;;) {
       const past = new Playback(client);
       const { position } = playback;
@@ -191,7 +191,7 @@ export class HostedObjects {
       let restoredCount = 0;
       try {
         await run(past.begin(position, since));
-        await run(this.#ask(past));
+        await run(this.#requestCheckpoint(past));
         restoredCount = player.count?.() ?? 0;
         // Wait for a running pass to finish, because it would skip the entries of the new object.
         while (past.position < playback.position || playback.isOccupied) {
@@ -199,7 +199,7 @@ export class HostedObjects {
           await run(past.playTo(playback.position));
         }
       } catch (error) {
-        this.#world.sessions.unwatch(object);
+        this.#context.sessions.unwatch(object);
         if (!isTrimmedError(error)) throw error;
         // The history was trimmed. Retry if catching up moves this thread's views past it.
         await sync();
@@ -212,8 +212,8 @@ export class HostedObjects {
   }
 
   /** If the replay would be long, requests a checkpoint from another thread and starts `past` there. */
-  *#ask(past: Playback): Procedure<void> {
-    const { client, playback, precedence, requests } = this.#world;
+  *#requestCheckpoint(past: Playback): Procedure<void> {
+    const { client, playback, precedence, requests } = this.#context;
     if (!(yield* past.isFarBehind())) return;
     yield* requests.wait(past.position);
     precedence.askToCatchUp();
@@ -222,7 +222,7 @@ export class HostedObjects {
   }
 
   async #catchUp(): Promise<void> {
-    const { client, playback, precedence, sync } = this.#world;
+    const { client, playback, precedence, sync } = this.#context;
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       await sync();
       if (!playback.isFarFrom(client.tail())) return;

@@ -8,7 +8,7 @@ import type { Playback } from './playback.ts';
 export type CallSteps<T> = Generator<Settled<unknown>, T, void>;
 
 /** Runs a log procedure as a step of a call, and returns its result. */
-export function* ran<T>(client: LogClient, procedure: Procedure<T>): CallSteps<T> {
+export function* runProcedure<T>(client: LogClient, procedure: Procedure<T>): CallSteps<T> {
   const settled = new Settled<T>();
   client.run(procedure, settled);
   if (!settled.isSettled()) yield settled;
@@ -18,5 +18,5 @@ export function* ran<T>(client: LogClient, procedure: Procedure<T>): CallSteps<T
 /** Brings the views up to date with every call that has completed in any thread of this process. */
 export function* caughtUp(client: LogClient, playback: Playback): CallSteps<void> {
   if (client.isTail(playback.position)) return;
-  if (!playback.tryPlayTo(client.tail())) yield* ran(client, playback.catchUp());
+  if (!playback.tryPlayTo(client.tail())) yield* runProcedure(client, playback.catchUp());
 }

@@ -8,20 +8,20 @@ import {
   decodeVerdicts,
   type Section,
 } from '../base/checkpoint-index.ts';
-import { CheckpointTable, type PlacedVerdicts } from '../base/checkpoint-table.ts';
+import { CheckpointTable, type PositionedVerdicts } from '../base/checkpoint-table.ts';
 import {
   damagedPosition,
   type EntryLoader,
   isTrimmedError,
   trimmedError,
 } from '../records/entry-loader.ts';
-import { wholeRecords } from '../records/large-record.ts';
+import { reassembleRecords } from '../records/large-record.ts';
 import {
   type LogClient,
   type Position,
   type Procedure,
   StreamReader,
-  Turns,
+  TimeSlice,
 } from '../records/log.ts';
 import { type ObjectId, RecordKind } from '../records/record.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
@@ -125,7 +125,7 @@ function* scanForCheckpoints(
   end: Position,
 ): Procedure<CheckpointTable> {
   const table = new CheckpointTable();
-  const turns = new Turns(client.context, Turns.SHORT_STEPS);
+  const turns = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
   let lowest: Position = 0;
   for (let position = Math.min(end, client.tail()) - 1; position >= lowest; position--) {
     if (turns.isOver()) yield* turns.next();
@@ -142,7 +142,7 @@ function* scanForCheckpoints(
 export function* newestCheckpoint(
   client: LogClient,
   loader: EntryLoader,
-): Procedure<PlacedVerdicts | undefined> {
+): Procedure<PositionedVerdicts | undefined> {
   const all = yield* checkpointsInLog(client, loader);
   return all.furthest(Number.POSITIVE_INFINITY);
 }
@@ -151,7 +151,7 @@ export function* newestCheckpoint(
 function* indexAt(loader: EntryLoader, position: Position): Procedure<Uint8Array | undefined> {
   const batch = yield* loader.load(position, CHECKPOINT_STREAM);
   if (typeof batch === 'string') return undefined;
-  const records = yield* wholeRecords(loader, batch.records, 0);
+  const records = yield* reassembleRecords(loader, batch.records, 0);
   return records.find((record) => record.kind === RecordKind.CHECKPOINT)?.index;
 }
 

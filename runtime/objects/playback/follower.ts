@@ -5,11 +5,11 @@
 import { clearInterval, setInterval, type Timer } from '../../../shared-memory/real-time.ts';
 import type { LogClient, Position } from '../records/log.ts';
 
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** How many positions the views may lag. It is large, so that an idle thread uses almost no CPU. */
 const LAG_MAX = 2 ** 17;
 /** The number of polls to skip after catching up has failed. The next read reports the error. */
-const LOOKS_AFTER_FAILURE = 10;
+const POLLS_AFTER_FAILURE = 10;
 
 interface FollowedViews {
   readonly position: Position;
@@ -26,7 +26,7 @@ export class Follower {
   readonly #views: FollowedViews;
   #timer: Timer | undefined;
   #isFollowing = false;
-  #looksToSkip = 0;
+  #pollsToSkip = 0;
   #hasEnded = false;
 
   constructor(client: Pick<LogClient, 'tail'>, views: FollowedViews) {
@@ -37,7 +37,7 @@ export class Follower {
   /** Starts polling. Call it when the first object is opened. The timer does not keep the thread alive. */
   begin(): void {
     if (this.#timer !== undefined || this.#hasEnded) return;
-    this.#timer = setInterval(() => void this.#look(), LOOK_MS).unref();
+    this.#timer = setInterval(() => void this.#poll(), POLL_MS).unref();
   }
 
   end(): void {
@@ -45,15 +45,15 @@ export class Follower {
     clearInterval(this.#timer);
   }
 
-  async #look(): Promise<void> {
-    if (this.#isFollowing || this.#views.isOpening || --this.#looksToSkip > 0) return;
+  async #poll(): Promise<void> {
+    if (this.#isFollowing || this.#views.isOpening || --this.#pollsToSkip > 0) return;
     this.#views.tend();
     if (this.#client.tail() - this.#views.position < LAG_MAX) return;
     this.#isFollowing = true;
     try {
       await this.#views.sync();
     } catch {
-      this.#looksToSkip = LOOKS_AFTER_FAILURE;
+      this.#pollsToSkip = POLLS_AFTER_FAILURE;
     }
     this.#isFollowing = false;
   }

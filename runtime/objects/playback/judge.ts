@@ -18,7 +18,7 @@
  */
 import { CheckpointTable, type KnownVerdicts } from '../base/checkpoint-table.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
-import { wholeRecords } from '../records/large-record.ts';
+import { reassembleRecords } from '../records/large-record.ts';
 import type { LogClient, Position, Procedure } from '../records/log.ts';
 import { ReadSet } from '../records/read-set.ts';
 import { type BatchRecord, type Commit, RecordKind } from '../records/record.ts';
@@ -36,7 +36,7 @@ export const CONFLICT_WINDOW = 2 ** 16;
 type Records = readonly BatchRecord[];
 
 /** The progress of judging one entry. */
-class Case {
+class PendingEntry {
   readonly position: Position;
   readonly records: Records;
   readonly aborted = new Set<number>();
@@ -106,7 +106,7 @@ export class Judge {
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
       // An own commit reads only hosted objects, so it is valid if none has changed since its snapshot.
       const isQuiet = index === 0 && record.snapshot >= (isOwn ? this.recent.quietFrom : position);
-      if (isQuiet && !this.#isBeyond(record, position)) continue;
+      if (isQuiet && !this.#isOutOfBounds(record, position)) continue;
       const isValid = this.#tryCompare(position, records, index, aborted ?? NONE_ABORTED);
       if (isValid === undefined) return undefined;
       isCompared ||= record.snapshot < position;
@@ -114,19 +114,19 @@ export class Judge {
     }
     // Only the writer caches its verdict. Other threads would just contend for the same cache line.
     if (isCompared && isOwn && !isOfOneObject(records)) {
-      this.#client.memory.verdicts.put(position, told(records, aborted));
+      this.#client.memory.verdicts.put(position, verdictsOf(records, aborted));
     }
     return aborted ?? NONE_ABORTED;
   }
 
   /**
-   * Returns the records of an entry that abort, reading the log as necessary. Pass the result of whole(): a
+   * Returns the records of an entry that abort, reading the log as necessary. Pass the result of reassemble(): a
    * record that is still in parts aborts (large-record.ts). Throws ERR_TRIMMED if needed entries are
    * trimmed.
    */
   *decide(position: Position, records: Records): Procedure<Aborted> {
     const found = new Map<Position, JudgedEntry>();
-    const cases = [new Case(position, records)];
+    const cases = [new PendingEntry(position, records)];
     for (let top = cases.at(-1); top !== undefined; top = cases.at(-1)) {
       const depends = yield* this.#proceed(top, found);
       if (depends !== undefined) {
@@ -135,7 +135,7 @@ export class Judge {
       }
       cases.pop();
       found.set(top.position, { records: top.records, aborted: top.aborted, bytes: 0 });
-      this.#client.memory.verdicts.put(top.position, told(top.records, top.aborted));
+      this.#client.memory.verdicts.put(top.position, verdictsOf(top.records, top.aborted));
     }
     return found.get(position)?.aborted ?? NONE_ABORTED;
   }
@@ -144,12 +144,12 @@ export class Judge {
    * Returns the records of the entry at `position`, with large records reassembled. Aborted large records
    * are left as they are, because their parts may be trimmed. Throws ERR_TRIMMED or ERR_CORRUPT.
    */
-  *whole(position: Position, records: Records): Procedure<Records> {
+  *reassemble(position: Position, records: Records): Procedure<Records> {
     const hasAborted = (index: number): boolean => this.#known(position, index) === false;
-    return yield* wholeRecords(this.#loader, records, this.limitAt(position), hasAborted);
+    return yield* reassembleRecords(this.#loader, records, this.limitAt(position), hasAborted);
   }
 
-  #isBeyond({ snapshot }: Commit, position: Position): boolean {
+  #isOutOfBounds({ snapshot }: Commit, position: Position): boolean {
     if (position - snapshot >= CONFLICT_WINDOW) return true;
     return snapshot < this.#checkpoints.highestLimit && snapshot < this.limitAt(position);
   }
@@ -162,7 +162,7 @@ export class Judge {
     aborted: Aborted,
   ): boolean | undefined {
     const commit = records[index] as Commit;
-    if (this.#isBeyond(commit, position)) return false;
+    if (this.#isOutOfBounds(commit, position)) return false;
     const reads = new ReadSet(commit.reads);
     if (isTouched(reads, records, index, aborted)) return false;
     for (let at = commit.snapshot; at < position; at++) {
@@ -180,7 +180,10 @@ export class Judge {
   /**
    * Continues judging an entry. Returns an earlier entry that has to be judged first, or undefined if done.
    */
-  *#proceed(one: Case, found: Map<Position, JudgedEntry>): Procedure<Case | undefined> {
+  *#proceed(
+    one: PendingEntry,
+    found: Map<Position, JudgedEntry>,
+  ): Procedure<PendingEntry | undefined> {
     const { position, records, aborted } = one;
     for (; one.index < records.length; one.index++) {
       const record = records[one.index];
@@ -188,7 +191,7 @@ export class Judge {
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
       if (one.reads === undefined) {
         const known = this.#known(position, one.index);
-        const isDecided = known !== undefined || this.#isBeyond(record, position);
+        const isDecided = known !== undefined || this.#isOutOfBounds(record, position);
         if (isDecided && !known) aborted.add(one.index);
         if (isDecided) continue;
         one.reads = new ReadSet(record.reads);
@@ -201,7 +204,7 @@ export class Judge {
         const entry = yield* this.#entryAt(one.next, found);
         const isHit = isTouched(one.reads, entry.records, entry.records.length, entry.aborted);
         // An earlier entry needs a verdict only if its changes would conflict.
-        if (isHit && entry instanceof Case) return entry;
+        if (isHit && entry instanceof PendingEntry) return entry;
         one.isTouched = isHit;
       }
       if (one.isTouched) aborted.add(one.index);
@@ -211,18 +214,21 @@ export class Judge {
   }
 
   /** Returns the entry at `position` with its verdicts, or a Case if the verdicts are not known yet. */
-  *#entryAt(position: Position, found: Map<Position, JudgedEntry>): Procedure<JudgedEntry | Case> {
+  *#entryAt(
+    position: Position,
+    found: Map<Position, JudgedEntry>,
+  ): Procedure<JudgedEntry | PendingEntry> {
     const recent = this.recent.get(position) ?? found.get(position);
     if (recent !== undefined) return recent;
     const batch = yield* this.#loader.load(position);
     if (typeof batch === 'string') return NOTHING;
-    const records = yield* this.whole(position, batch.records);
+    const records = yield* this.reassemble(position, batch.records);
     const aborted = new Set<number>();
     for (const [index, record] of records.entries()) {
       if (record.kind === RecordKind.LARGE) aborted.add(index);
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
       const isCommitted = this.#known(position, index);
-      if (isCommitted === undefined) return new Case(position, records);
+      if (isCommitted === undefined) return new PendingEntry(position, records);
       if (!isCommitted) aborted.add(index);
     }
     return { records, aborted, bytes: batch.bytes };
@@ -236,7 +242,7 @@ export class Judge {
 
 function isTouched(reads: ReadSet, records: Records, end: number, aborted: Aborted): boolean {
   for (let i = 0; i < end; i++) {
-    if (reads.isTouchedBy(records[i]) && !aborted.has(i)) return true;
+    if (reads.conflictsWith(records[i]) && !aborted.has(i)) return true;
   }
   return false;
 }
@@ -250,6 +256,6 @@ function isOfOneObject(records: Records): boolean {
   return record.reads.every(isOfIt) && record.updates.every(isOfIt);
 }
 
-function told(records: Records, aborted: Aborted | undefined): boolean[] {
+function verdictsOf(records: Records, aborted: Aborted | undefined): boolean[] {
   return records.map((_, index) => !(aborted?.has(index) ?? false));
 }

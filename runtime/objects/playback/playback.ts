@@ -9,7 +9,7 @@
  * A pass is one call that plays entries. Only one pass runs at a time.
  */
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
-import { NEWS_STREAMS } from '../../../shared-memory/view-table.ts';
+import { WAKE_STREAM_BITS } from '../../../shared-memory/view-table.ts';
 import { CHECKPOINTS_ID, decodeIndex, decodeVerdicts } from '../base/checkpoint-index.ts';
 import {
   ABORTED,
@@ -20,14 +20,14 @@ import {
   type RecordOutcome,
 } from '../base/playback-listener.ts';
 import type { ApplyContext, Player } from '../base/player.ts';
-import { StandingViews } from '../base/standing-views.ts';
+import { ViewScan } from '../base/standing-views.ts';
 import {
   EntryLoader,
   isTrimmedError,
   type LoadedBatch,
   recordsOf,
 } from '../records/entry-loader.ts';
-import { type LogClient, type Position, type Procedure, pause, Turns } from '../records/log.ts';
+import { type LogClient, type Position, type Procedure, pause, TimeSlice } from '../records/log.ts';
 import {
   type ObjectId,
   type RecordBatch,
@@ -38,12 +38,12 @@ import {
 import { isUnchanged } from '../records/trimmed-range.ts';
 import { checkpointsInLog, forgetSections, sectionsOf } from './checkpoints-in-log.ts';
 import { Judge } from './judge.ts';
-import { type Aborted, bytesKept, NONE_ABORTED, NOTHING } from './recent-entries.ts';
+import { type Aborted, NONE_ABORTED, NOTHING, retainedBytes } from './recent-entries.ts';
 import { readStates } from './state-restorer.ts';
 import { hasMany, isLong, isWorthStates, ObjectStreams, positionsOf } from './stream-positions.ts';
 
 /** The polling interval while waiting for another pass to finish. */
-const TURN_PAUSE_MS = 0.05;
+const PASS_POLL_MS = 0.05;
 /** The number of records between two checks of the clock. A position without records counts as one. */
 const PLAYED_AT_ONCE = 16;
 /** Playback is far behind at this many positions, or at this many per hosted stream if that is more. */
@@ -56,13 +56,13 @@ export class Playback {
   readonly players = new Map<ObjectId, Player>();
   readonly #streams = new ObjectStreams();
   readonly #listener: PlaybackListener;
-  readonly #standing = new Set<StandingViews>();
+  readonly #standing = new Set<ViewScan>();
   /** Every entry below this position has been played, and no other entry. Read-only outside this class. */
   position: Position = 0;
   /** A bit mask of the streams that are or were hosted, for ViewTable.prepareToWait(). */
-  news = 1 << (CHECKPOINTS_ID % NEWS_STREAMS);
+  news = 1 << (CHECKPOINTS_ID % WAKE_STREAM_BITS);
   /** This playback ignores checkpoints that cover more than this position. */
-  #most: Position = Number.POSITIVE_INFINITY;
+  #coveredMax: Position = Number.POSITIVE_INFINITY;
   /** Whether a pass is running. A pass knows only the streams hosted at its start. Read-only outside. */
   isOccupied = false;
   /** Suspends playback while a transaction function reads the views and changes them speculatively. */
@@ -84,7 +84,7 @@ export class Playback {
   }
 
   /** Suspends playback while `body` changes views speculatively and rolls them back. */
-  onTrial<T>(body: () => T): T {
+  speculatively<T>(body: () => T): T {
     const wasFrozen = this.isFrozen;
     this.isFrozen = true;
     try {
@@ -95,22 +95,22 @@ export class Playback {
   }
 
   /**
-   * Returns a set of views to capture. `look` is called for each view in it, at the latest BEFORE it
+   * Returns a set of views to capture. `capture` is called for each view in it, at the latest BEFORE it
    * changes.
    */
-  standing(look: (object: ObjectId, player: Player) => void): StandingViews {
-    const tryLook = (body: () => void): boolean => {
+  standing(capture: (object: ObjectId, player: Player) => void): ViewScan {
+    const tryCapture = (body: () => void): boolean => {
       if (this.isFrozen || this.isApplying) return false;
-      this.#foreign(body);
+      this.#runObjectCode(body);
       return true;
     };
-    return new StandingViews(this.#standing, tryLook, look);
+    return new ViewScan(this.#standing, tryCapture, capture);
   }
 
   host(object: ObjectId, player: Player): void {
     if (!this.players.has(object)) this.#streams.add(streamOf(object));
     this.players.set(object, player);
-    this.news |= 1 << (streamOf(object) % NEWS_STREAMS);
+    this.news |= 1 << (streamOf(object) % WAKE_STREAM_BITS);
   }
 
   unhost(object: ObjectId): void {
@@ -125,7 +125,7 @@ export class Playback {
    * a trimmed part of the log. Entries played before an error remain played.
    */
   *playTo(limit: Position): Procedure<void> {
-    while (this.isOccupied || this.isFrozen) yield* pause(TURN_PAUSE_MS);
+    while (this.isOccupied || this.isFrozen) yield* pause(PASS_POLL_MS);
     const { gateway, memory } = this.#client;
     let caughtUpAt = -1;
     this.isOccupied = true;
@@ -135,7 +135,7 @@ export class Playback {
           yield* this.#play(limit);
         } catch (error) {
           if (!isTrimmedError(error)) throw error;
-          if ((yield* this.#jump(this.#most)) || (yield* this.#passTrimmed(limit))) continue;
+          if ((yield* this.#jump(this.#coveredMax)) || (yield* this.#skipTrimmed(limit))) continue;
           // Retry once: the checkpoints that were just read may show that the trimmed record has aborted.
           // Also, a process that was disconnected learns of a trim before it receives the checkpoint above
           // the trim.
@@ -164,11 +164,11 @@ export class Playback {
   /** Plays towards `limit` as far as possible without waiting. Returns true if it has reached `limit`. */
   tryPlayTo(limit: Position): boolean {
     if (this.isOccupied || this.isFrozen) return false;
-    if (this.position < limit) this.#pass(limit);
+    if (this.position < limit) this.#skipUnhosted(limit);
     if (this.position === limit) return true;
     if (limit - this.position >= FAR || this.#client.isEvicted(this.position)) return false;
     this.isOccupied = true;
-    const turns = new Turns(this.#client.context, PLAYED_AT_ONCE);
+    const turns = new TimeSlice(this.#client.context, PLAYED_AT_ONCE);
     try {
       for (let isOver = false; this.position < limit && !isOver; ) {
         const records = this.#trySome(limit);
@@ -197,7 +197,7 @@ export class Playback {
       const aborted = isCertain ? NONE_ABORTED : this.judge.tryDecide(position, records, true);
       // Block other passes: an object's code may start one, which would play this entry again.
       this.isOccupied = true;
-      return aborted && this.#take(batch, aborted);
+      return aborted && this.#applyEntry(batch, aborted);
     } catch {
       // The entry is in the log regardless. A later pass runs into the same error.
       return undefined;
@@ -211,7 +211,7 @@ export class Playback {
    * `most`, or from `from` if that is higher. No entry below `from` may affect the hosted views.
    */
   *begin(most: Position, from: Position = 0): Procedure<void> {
-    this.#most = most;
+    this.#coveredMax = most;
     this.position = from;
     yield* this.#jump(most);
   }
@@ -222,13 +222,13 @@ export class Playback {
   }
 
   /** Skips the entries of other streams, as far as the sequencer's memory identifies them. */
-  #pass(limit: Position): void {
+  #skipUnhosted(limit: Position): void {
     const { sequencer } = this.#client.memory;
     this.position = sequencer.nextOf(this.#streams, this.position, limit);
   }
 
   *#play(limit: Position): Procedure<void> {
-    this.#pass(limit);
+    this.#skipUnhosted(limit);
     const { map, memory } = this.#client;
     const entries = limit - this.position;
     const far = Math.max(FAR, FAR_PER_STREAM * this.#streams.size);
@@ -237,18 +237,18 @@ export class Playback {
     if ((entries < far && !isInFile) || map.sequencer === NO_SEQUENCER)
       return yield* this.#scan(limit);
     const isStatesCheaper = isInFile
-      ? memory.views.states() <= memory.usage.bytesSince(this.position) / 2
-      : isWorthStates(memory.views.states(), entries);
+      ? memory.views.stateBytes() <= memory.usage.bytesSince(this.position) / 2
+      : isWorthStates(memory.views.stateBytes(), entries);
     const mayJump = this.#listener.mayJump() && isStatesCheaper;
-    if (mayJump && (yield* this.#jump(Math.min(limit, this.#most)))) return;
-    // Backpointers are unnecessary where #pass() can skip entries.
-    if (memory.sequencer.knowsGrants(this.position)) return yield* this.#scan(limit);
+    if (mayJump && (yield* this.#jump(Math.min(limit, this.#coveredMax)))) return;
+    // Backpointers are unnecessary where #skipUnhosted() can skip entries.
+    if (memory.sequencer.grantRingCovers(this.position)) return yield* this.#scan(limit);
     const positions = yield* positionsOf(this.#client, this.#streams, {
       from: this.position,
       limit,
     });
     if (positions === undefined) return yield* this.#scan(limit);
-    const turns = new Turns(this.#client.context, PLAYED_AT_ONCE);
+    const turns = new TimeSlice(this.#client.context, PLAYED_AT_ONCE);
     for (const position of positions) {
       this.position = position;
       if (turns.isOver(yield* this.#playNext())) yield* turns.next();
@@ -257,8 +257,8 @@ export class Playback {
   }
 
   *#scan(limit: Position): Procedure<void> {
-    const turns = new Turns(this.#client.context, PLAYED_AT_ONCE);
-    for (this.#pass(limit); this.position < limit; this.#pass(limit)) {
+    const turns = new TimeSlice(this.#client.context, PLAYED_AT_ONCE);
+    for (this.#skipUnhosted(limit); this.position < limit; this.#skipUnhosted(limit)) {
       const records = this.#trySome(limit) || (yield* this.#playNext());
       if (turns.isOver(records)) yield* turns.next();
     }
@@ -266,16 +266,17 @@ export class Playback {
 
   /** Plays the next entries that need no further reads. Returns the number of their records. */
   #trySome(limit: Position): number {
-    // Leave the flight once for all entries, instead of in each #take().
-    if (this.#client.flight.depth > 0) return this.#client.outside(() => this.#trySome(limit));
+    // Leave the flight once for all entries, instead of in each #applyEntry().
+    if (this.#client.flight.depth > 0)
+      return this.#client.outsideFlight(() => this.#trySome(limit));
     let records = 0;
     const loaded = this.loader.tryLoadSome(this.position, limit, this.#streams);
     for (const { position, batch } of loaded) {
       this.position = position;
-      if (!this.#tryTake(batch)) return records;
+      if (!this.#tryApplyEntry(batch)) return records;
       records += recordsOf(batch);
     }
-    if (records > 0) this.#pass(limit);
+    if (records > 0) this.#skipUnhosted(limit);
     return records;
   }
 
@@ -283,19 +284,19 @@ export class Playback {
   *#playNext(): Procedure<number> {
     const { position } = this;
     const batch = yield* this.loader.load(position, this.#streams);
-    if (this.#tryTake(batch) || typeof batch === 'string') return recordsOf(batch);
+    if (this.#tryApplyEntry(batch) || typeof batch === 'string') return recordsOf(batch);
     // Do not reassemble a checkpoint record whose verdicts are known: it may have a section for every
     // object.
     const isKnown = this.#listener === NO_LISTENER && this.judge.hasLearnt(position);
-    const records = isKnown ? [] : yield* this.judge.whole(position, batch.records);
+    const records = isKnown ? [] : yield* this.judge.reassemble(position, batch.records);
     const aborted = yield* this.judge.decide(position, records);
-    const bytes = bytesKept(records, batch.bytes);
-    this.#listener.played(batch, this.#take({ ...batch, records, bytes }, aborted));
+    const bytes = retainedBytes(records, batch.bytes);
+    this.#listener.played(batch, this.#applyEntry({ ...batch, records, bytes }, aborted));
     return recordsOf(batch);
   }
 
   /** Plays a loaded entry. Returns false if judging it requires reading the log. */
-  #tryTake(batch: LoadedBatch): boolean {
+  #tryApplyEntry(batch: LoadedBatch): boolean {
     const { position } = this;
     if (typeof batch === 'string') {
       if (batch === 'nothing') this.judge.recent.put(position, NOTHING);
@@ -304,21 +305,21 @@ export class Playback {
     }
     const aborted = this.judge.tryDecide(position, batch.records);
     if (aborted === undefined) return false;
-    this.#listener.played(batch, this.#take(batch, aborted));
+    this.#listener.played(batch, this.#applyEntry(batch, aborted));
     return true;
   }
 
-  #take(batch: RecordBatch, aborted: Aborted): readonly RecordOutcome[] {
+  #applyEntry(batch: RecordBatch, aborted: Aborted): readonly RecordOutcome[] {
     // Leave the flight: an object's code may run for any length of time, and a seal must not wait for it.
-    if (this.#client.flight.depth > 0) return this.#takeOutside(batch, aborted);
+    if (this.#client.flight.depth > 0) return this.#applyOutsideFlight(batch, aborted);
     const { position } = this;
     const { records, bytes } = batch;
     this.judge.recent.put(position, { records, aborted, bytes });
     this.isApplying = true;
     try {
       // There is usually one record, and push() on an empty array would allocate space for 17 elements.
-      const outcomes = records.length === 0 ? [] : [this.#effect(batch, 0, aborted)];
-      for (let i = 1; i < records.length; i++) outcomes.push(this.#effect(batch, i, aborted));
+      const outcomes = records.length === 0 ? [] : [this.#applyRecord(batch, 0, aborted)];
+      for (let i = 1; i < records.length; i++) outcomes.push(this.#applyRecord(batch, i, aborted));
       this.position = position + 1;
       return outcomes;
     } finally {
@@ -326,21 +327,21 @@ export class Playback {
     }
   }
 
-  #takeOutside(batch: RecordBatch, aborted: Aborted): readonly RecordOutcome[] {
-    return this.#client.outside(() => this.#take(batch, aborted));
+  #applyOutsideFlight(batch: RecordBatch, aborted: Aborted): readonly RecordOutcome[] {
+    return this.#client.outsideFlight(() => this.#applyEntry(batch, aborted));
   }
 
   /** Runs code of objects outside the flight, with `isApplying` set. */
-  #foreign<T>(body: () => T): T {
+  #runObjectCode<T>(body: () => T): T {
     this.isApplying = true;
     try {
-      return this.#client.outside(body);
+      return this.#client.outsideFlight(body);
     } finally {
       this.isApplying = false;
     }
   }
 
-  #effect({ records, writer }: RecordBatch, index: number, aborted: Aborted): RecordOutcome {
+  #applyRecord({ records, writer }: RecordBatch, index: number, aborted: Aborted): RecordOutcome {
     if (aborted.size > 0 && aborted.has(index)) return ABORTED;
     const { position } = this;
     const record = records[index];
@@ -400,14 +401,18 @@ export class Playback {
       }
       try {
         const sections = yield* sectionsOf(this.#client, this.loader, found.position);
-        const foreign = (body: () => void) => this.#foreign(body);
-        const reading = { loader: this.loader, turns: new Turns(this.#client.context), foreign };
+        const foreign = (body: () => void) => this.#runObjectCode(body);
+        const reading = {
+          loader: this.loader,
+          turns: new TimeSlice(this.#client.context),
+          runObjectCode: foreign,
+        };
         const restore = yield* readStates(reading, this.players, sections);
         // Only AFTER the read has succeeded: these checkpoints may lack verdicts for the skipped positions.
         this.judge.learnAll(all);
         // Restore all views or none. That is why every state was read first: a trim can interrupt the
         // reading.
-        this.#foreign(() => restore((object) => this.#changing(object)));
+        this.#runObjectCode(() => restore((object) => this.#changing(object)));
         this.position = found.covered;
         return true;
       } catch (error) {
@@ -419,7 +424,7 @@ export class Playback {
   }
 
   /** Skips the trimmed positions. Returns false if they may have contained changes to the hosted views. */
-  *#passTrimmed(limit: Position): Procedure<boolean> {
+  *#skipTrimmed(limit: Position): Procedure<boolean> {
     const trimmed = Math.min(limit, this.#client.memory.sequencer.trimMark());
     if (trimmed <= this.position) return false;
     for (const stream of this.#streams.keys()) {
@@ -431,6 +436,6 @@ export class Playback {
 
   /** Call BEFORE a view changes or is removed, so that checkpoints in progress can capture it. */
   #changing(object: ObjectId): void {
-    for (const views of this.#standing) views.changing(object);
+    for (const views of this.#standing) views.beforeChange(object);
   }
 }

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Right, type ViewTable } from '../../../shared-memory/view-table.ts';
+import { AdvisoryLock, type ViewTable } from '../../../shared-memory/view-table.ts';
 import { AFTER_PAUSE } from '../../log/procedure.ts';
 import { clientOfLog } from '../../testing/client-of-log.ts';
 import type { LogClient } from '../records/log.ts';
@@ -8,7 +8,7 @@ import { ANY_STREAM, Precedence } from './precedence.ts';
 
 const precedence = suite('precedence');
 
-interface Two {
+interface TwoThreads {
   readonly loser: Precedence;
   readonly other: Precedence;
   readonly views: ViewTable;
@@ -21,7 +21,7 @@ interface Two {
 /**
  * Creates two threads that have both changed the object of stream 7, and a clock that only pauses advance.
  */
-function two(): Two {
+function twoThreads(): TwoThreads {
   const client = clientOfLog(0);
   let now = 0;
   let tail = 0;
@@ -51,7 +51,7 @@ function two(): Two {
     },
     looks: (each = () => {}) => {
       let looks = 0;
-      const waiting = other.makeWay();
+      const waiting = other.waitForPriority();
       for (let step = waiting.next(AFTER_PAUSE); !step.done; step = waiting.next(AFTER_PAUSE)) {
         if (!('pauseMs' in step.value)) throw new Error('it only waits');
         now += step.value.pauseMs;
@@ -66,16 +66,16 @@ function two(): Two {
 precedence(
   'a transaction that loses twice gets priority, which lasts briefly after it commits',
   () => {
-    const { loser, other, looks, append } = two();
-    loser.hasLost(1, 7);
+    const { loser, other, looks, append } = twoThreads();
+    loser.onConflict(1, 7);
     assert.not(other.mustYield, 'most succeed the second time');
-    loser.hasLost(2, 7);
+    loser.onConflict(2, 7);
     assert.ok(other.mustYield);
     assert.not(loser.mustYield);
     let waited = 0;
     const all = looks(() => {
       append();
-      if (++waited === 30) loser.hasWon();
+      if (++waited === 30) loser.onCommit();
     });
     assert.ok(all > 30 && all < 60, `looks: ${all}`);
     assert.not(other.mustYield, 'the thread that has waited ends the turn');
@@ -83,16 +83,16 @@ precedence(
 );
 
 precedence('priority ends as soon as its thread is idle', () => {
-  const { loser, looks } = two();
-  loser.hasLost(2, 7);
-  loser.hasWon();
+  const { loser, looks } = twoThreads();
+  loser.onConflict(2, 7);
+  loser.onCommit();
   assert.is(looks(), 0);
-  loser.hasLost(2, 7);
+  loser.onConflict(2, 7);
   assert.is(
-    looks(() => loser.hasWon()),
+    looks(() => loser.onCommit()),
     1,
   );
-  loser.hasLost(2, 7);
+  loser.onConflict(2, 7);
   assert.is(
     looks(() => loser.end()),
     1,
@@ -101,54 +101,54 @@ precedence('priority ends as soon as its thread is idle', () => {
 });
 
 precedence('a lagging thread gets priority after one loss, or if it cannot catch up', () => {
-  const { loser, other, append } = two();
+  const { loser, other, append } = twoThreads();
   append(1000);
-  loser.hasPlayed(1001);
+  loser.onPlayed(1001);
   assert.not(other.mustYield, 'it catches up');
-  loser.hasPlayed(1000);
+  loser.onPlayed(1000);
   assert.ok(other.mustYield);
   loser.end();
-  loser.hasLost(1, 7);
+  loser.onConflict(1, 7);
   assert.ok(other.mustYield);
   loser.end();
-  loser.hasPlayed(1001);
+  loser.onPlayed(1001);
   assert.ok(other.mustYield, 'it has just had a conflict');
 });
 
 precedence(
   'only writers of the same object yield, until the transaction has lost repeatedly',
   () => {
-    const { loser, other } = two();
-    loser.hasLost(2, 8);
+    const { loser, other } = twoThreads();
+    loser.onConflict(2, 8);
     assert.not(other.mustYield);
-    loser.hasLost(4, 8);
+    loser.onConflict(4, 8);
     assert.ok(other.mustYield);
     loser.end();
-    loser.hasLost(2, ANY_STREAM);
+    loser.onConflict(2, ANY_STREAM);
     assert.ok(other.mustYield);
   },
 );
 
 precedence('no thread waits forever, or for a dead thread', () => {
-  const { loser, other, looks, views } = two();
+  const { loser, other, looks, views } = twoThreads();
   for (const [conflicts, most] of [
     [2, 1000],
     [4, 10_000],
   ]) {
-    loser.hasLost(conflicts, 7);
+    loser.onConflict(conflicts, 7);
     const all = looks();
     assert.ok(all > most / 10 && all < most, `looks: ${all}`);
     assert.not(other.mustYield, 'the next change does not wait again');
   }
-  views.goFirst(9, ANY_STREAM, () => true);
+  views.takePriority(9, ANY_STREAM, () => true);
   assert.ok(other.mustYield);
   assert.is(looks(), 0);
-  other.hasLost(2, 7);
-  assert.is(views.owner(Right.PRECEDENCE), 2, 'another thread takes its place');
+  other.onConflict(2, 7);
+  assert.is(views.owner(AdvisoryLock.PRECEDENCE), 2, 'another thread takes its place');
 });
 
 precedence('a thread that catches up delays each change briefly, a limited number of times', () => {
-  const { loser, looks } = two();
+  const { loser, looks } = twoThreads();
   loser.askToCatchUp();
   const all = Array.from({ length: 21 }, () => looks());
   const isShort = all.slice(0, 20).every((each) => each > 1 && each < 100);
@@ -157,9 +157,9 @@ precedence('a thread that catches up delays each change briefly, a limited numbe
 });
 
 precedence('a thread with a long backlog slows other threads but does not stop them', () => {
-  const { loser, looks, append } = two();
+  const { loser, looks, append } = twoThreads();
   append(20_000);
-  for (const ask of [() => loser.hasPlayed(20_000), () => loser.hasLost(1, ANY_STREAM)]) {
+  for (const ask of [() => loser.onPlayed(20_000), () => loser.onConflict(1, ANY_STREAM)]) {
     ask();
     const waited = looks();
     assert.ok(waited > 1 && waited < 100, `looks: ${waited}`);
@@ -168,11 +168,11 @@ precedence('a thread with a long backlog slows other threads but does not stop t
 });
 
 precedence('a repeatedly losing transaction gets priority once it has caught up', () => {
-  const { loser, looks, append } = two();
+  const { loser, looks, append } = twoThreads();
   append(20_000);
-  loser.hasLost(2, 7);
+  loser.onConflict(2, 7);
   assert.ok(looks() < 100, 'not during the backlog');
-  loser.hasPlayed(20_000);
+  loser.onPlayed(20_000);
   assert.ok(looks() > 100, 'afterwards the others wait for it');
 });
 

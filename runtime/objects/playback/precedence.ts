@@ -13,7 +13,7 @@
  * Right.PRECEDENCE stores the incarnation of the thread that has priority. The value is negated once the
  * transaction has succeeded; from then on, any waiting thread may revoke the priority.
  */
-import { Right } from '../../../shared-memory/view-table.ts';
+import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { type LogClient, type Procedure, pause, type StreamId } from '../records/log.ts';
 import type { Playback } from './playback.ts';
 import { running } from './running.ts';
@@ -31,12 +31,12 @@ const CONTESTED_MS = 200;
 const TRIES_MS_MAX = 100;
 const TRIES_ALONE_MS_MAX = 1000;
 /** How long a thread keeps its priority after succeeding. */
-const TURN_MS = 2;
+const GRACE_MS = 2;
 /** How long each change waits for a thread that is catching up, and how many changes wait. */
 const CATCH_UP_MS_MAX = 5;
 const CATCH_UP_CHANGES_MAX = 20;
 /** The polling interval while waiting. Following every change would slow the thread that has priority. */
-const LOOK_MS = 0.2;
+const POLL_MS = 0.2;
 /** Used in place of a stream ID: the thread has priority over all threads, or is catching up. */
 export const ANY_STREAM = -1;
 const CATCHING_UP = -2;
@@ -49,7 +49,7 @@ export class Precedence {
   /** The stream for which a retried transaction gets priority once its thread has played its backlog. */
   #postponed: StreamId | undefined;
   /** The number of consecutive changes that have waited for a thread that is catching up. */
-  #inVain = 0;
+  #waitedChanges = 0;
   /** The streams that this thread changed last. */
   streams: readonly StreamId[] = [];
 
@@ -68,7 +68,7 @@ export class Precedence {
   }
 
   /** Reports that a transaction has had its `conflicts`-th conflict, caused by a change in `stream`. */
-  hasLost(conflicts: number, stream: StreamId): void {
+  onConflict(conflicts: number, stream: StreamId): void {
     this.#contestedMs = this.#client.context.now() + CONTESTED_MS;
     if (conflicts < CONFLICTS_MAX && this.behind < FAR_BEHIND) return;
     const wanted = conflicts < CONFLICTS_ALONE_MAX ? stream : ANY_STREAM;
@@ -82,7 +82,7 @@ export class Precedence {
    * up.
    * @param before How far behind the thread was before playing.
    */
-  hasPlayed(before = Number.POSITIVE_INFINITY): void {
+  onPlayed(before = Number.POSITIVE_INFINITY): void {
     if (this.#postponed !== undefined) return this.#ask(this.#postponed);
     const isContested = this.#client.context.now() < this.#contestedMs;
     if (this.behind < Math.max(isContested ? 0 : before, FAR_BEHIND)) return;
@@ -91,9 +91,9 @@ export class Precedence {
   }
 
   /** Reports that the transaction has succeeded. Its thread keeps any priority briefly. */
-  hasWon(): void {
+  onCommit(): void {
     const { incarnation, memory } = this.#client;
-    if (this.#hasAsked) memory.views.pass(Right.PRECEDENCE, incarnation, -incarnation);
+    if (this.#hasAsked) memory.views.transfer(AdvisoryLock.PRECEDENCE, incarnation, -incarnation);
     this.#hasAsked = false;
   }
 
@@ -104,7 +104,7 @@ export class Precedence {
   /** Gives up priority, because this thread has caught up or its transaction has failed. */
   end(): void {
     const { incarnation, memory } = this.#client;
-    if (this.#hasAsked) memory.views.give(Right.PRECEDENCE, incarnation);
+    if (this.#hasAsked) memory.views.unlock(AdvisoryLock.PRECEDENCE, incarnation);
     this.#postponed = undefined;
     this.#hasAsked = false;
   }
@@ -112,7 +112,7 @@ export class Precedence {
   /** Whether another thread has priority for the streams that this thread changes. Usually costs one load. */
   get mustYield(): boolean {
     const { incarnation, memory } = this.#client;
-    const owner = memory.views.owner(Right.PRECEDENCE);
+    const owner = memory.views.owner(AdvisoryLock.PRECEDENCE);
     if (owner === 0 || Math.abs(owner) === incarnation) return false;
     const stream = memory.views.contested();
     return stream < 0 || this.streams.includes(stream);
@@ -122,15 +122,15 @@ export class Precedence {
    * Waits while another thread has priority, and plays what it appends. Revokes priority that lasts too
    * long.
    */
-  *makeWay(): Procedure<void> {
+  *waitForPriority(): Procedure<void> {
     // Do not wait inside a transaction function: another client of this thread may have the priority.
     if (running.length > 0) return;
     const { context, memory } = this.#client;
     const { views } = memory;
     let since = context.now();
     let tail = this.#playback.position;
-    for (let hasSucceeded = false; this.mustYield; yield* pause(LOOK_MS)) {
-      const owner = views.owner(Right.PRECEDENCE);
+    for (let hasSucceeded = false; this.mustYield; yield* pause(POLL_MS)) {
+      const owner = views.owner(AdvisoryLock.PRECEDENCE);
       const now = context.now();
       if (owner < 0 && !hasSucceeded) {
         hasSucceeded = true;
@@ -139,24 +139,24 @@ export class Precedence {
       const last = tail;
       tail = this.#client.tail();
       const isIdle = owner < 0 && tail === last;
-      const isLate = now - since >= this.#patience(owner);
+      const isLate = now - since >= this.#waitMsMax(owner);
       // This change has waited long enough. The next change waits again.
-      if (isLate && this.#isCatchingUp && ++this.#inVain < CATCH_UP_CHANGES_MAX) return;
+      if (isLate && this.#isCatchingUp && ++this.#waitedChanges < CATCH_UP_CHANGES_MAX) return;
       if (isIdle || isLate || !this.#lives(owner)) {
-        views.give(Right.PRECEDENCE, owner);
+        views.unlock(AdvisoryLock.PRECEDENCE, owner);
         break;
       }
       this.#playback.tryPlayTo(tail);
     }
-    this.#inVain = 0;
+    this.#waitedChanges = 0;
   }
 
   get #isCatchingUp(): boolean {
     return this.#client.memory.views.contested() === CATCHING_UP;
   }
 
-  #patience(owner: number): number {
-    if (owner < 0) return TURN_MS;
+  #waitMsMax(owner: number): number {
+    if (owner < 0) return GRACE_MS;
     if (this.#isCatchingUp) return CATCH_UP_MS_MAX;
     const isAlone = this.#client.memory.views.contested() === ANY_STREAM;
     return isAlone ? TRIES_ALONE_MS_MAX : TRIES_MS_MAX;
@@ -167,7 +167,7 @@ export class Precedence {
     this.#hasAsked = true;
     if (stream !== CATCHING_UP) this.#postponed = undefined;
     // Take over from a thread that has already succeeded, or has died.
-    memory.views.goFirst(incarnation, stream, (one) => one > 0 && this.#lives(one));
+    memory.views.takePriority(incarnation, stream, (one) => one > 0 && this.#lives(one));
   }
 
   #lives(owner: number): boolean {

@@ -10,7 +10,7 @@ export interface JudgedEntry {
   /** The records, with large records reassembled. */
   readonly records: readonly BatchRecord[];
   readonly aborted: Aborted;
-  /** The memory that the records retain. See bytesKept(). */
+  /** The memory that the records retain. See retainedBytes(). */
   readonly bytes: number;
 }
 
@@ -59,7 +59,7 @@ export class RecentEntries {
 }
 
 /** Returns the memory that records retain: `bytes` of payload, plus the buffers of reassembled records. */
-export function bytesKept(records: readonly BatchRecord[], bytes: number): number {
+export function retainedBytes(records: readonly BatchRecord[], bytes: number): number {
   let sum = bytes;
   for (const record of records) {
     if (record.kind === RecordKind.UPDATE && record.from !== undefined) sum += record.bytes.length;

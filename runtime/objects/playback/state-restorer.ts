@@ -3,16 +3,16 @@ import type { Section } from '../base/checkpoint-index.ts';
 import { isInSlices, StateReader } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
-import { joined, partAt } from '../records/large-record.ts';
-import type { Procedure, Turns } from '../records/log.ts';
+import { partAt, readParts } from '../records/large-record.ts';
+import type { Procedure, TimeSlice } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Sections } from './checkpoints-in-log.ts';
 
 interface Reading {
   readonly loader: EntryLoader;
-  readonly turns: Turns;
+  readonly turns: TimeSlice;
   /** Runs the code of objects. */
-  foreign(body: () => void): void;
+  runObjectCode(body: () => void): void;
 }
 
 /**
@@ -41,21 +41,21 @@ export function* readStates(
 
 /** Reads one state, and returns a function that restores it. For a sliced state, most work is done here. */
 function* read(
-  { loader, turns, foreign }: Reading,
+  { loader, turns, runObjectCode }: Reading,
   player: Player,
   { bytes, parts }: Section,
 ): Procedure<() => void> {
   if (turns.isOver()) yield* turns.next();
   const first = yield* partAt(loader, parts[0]);
   if (player.restoring === undefined || !isInSlices(first)) {
-    const state = yield* joined(loader, parts, bytes);
+    const state = yield* readParts(loader, parts, bytes);
     return () => player.restore(state);
   }
   const restoring = player.restoring();
   const reader = new StateReader();
   for (const position of parts) {
     for (const slice of reader.read(yield* partAt(loader, position))) {
-      foreign(() => restoring.take(slice));
+      runObjectCode(() => restoring.take(slice));
       if (turns.isOver()) yield* turns.next();
     }
   }

@@ -78,7 +78,7 @@ export function* hasMany(
   // Counting would read the history, which a checkpoint replaces.
   if (from < usage.stateStart() && client.isEvicted(from)) return true;
   if (tail - from < MANY) return false;
-  if (sequencer.knowsGrants(from) && from >= sequencer.trimMark()) {
+  if (sequencer.grantRingCovers(from) && from >= sequencer.trimMark()) {
     return isLong(client, streams, { from, limit: tail }, MANY);
   }
   return (

@@ -20,5 +20,5 @@ export interface ThreadContext {
 
 export type ViewsLink = Omit<
   MailboxLink,
-  'holding' | 'called' | 'drained' | 'leave' | 'pollOwner' | 'acknowledgesEarly'
+  'keepAliveUntil' | 'noteBlockingCall' | 'drained' | 'leave' | 'pollOwner' | 'acknowledgesEarly'
 >;

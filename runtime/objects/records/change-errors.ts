@@ -26,19 +26,19 @@ export function isCorrupt(error: unknown): boolean {
 }
 
 /** The error for a change whose position now holds something else, so it is definitely not in the log. */
-export function lost(cause: unknown): TangoError {
+export function notAppendedError(cause: unknown): TangoError {
   const text = 'the log did not respond in time, and the change was not appended';
   return new TangoError('ERR_TIMEOUT', text, { cause });
 }
 
 /** The error for a change that was appended, but whose result could not be determined in time. */
-export function outcomeUnknown(position: Position, cause: unknown): TangoError {
+export function outcomeUnknownError(position: Position, cause: unknown): TangoError {
   const text = `the change is in the log, but its outcome is not known: position=${position}`;
   return new TangoError('ERR_TIMEOUT', text, { position, cause });
 }
 
 /** The error for a change that was appended, but trimmed before this thread played it. */
-export function passed(position: Position): TangoError {
+export function outcomeTrimmedError(position: Position): TangoError {
   const text = `the change is in the log, but its outcome has been trimmed: position=${position}`;
   return new TangoError('ERR_TRIMMED', text, { position });
 }

@@ -5,7 +5,13 @@ import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { PayloadCopy } from '../../../shared-memory/payload-copy.ts';
 import { type TailReplica, TailReplicas } from '../../../shared-memory/tail-replicas.ts';
-import { type LogClient, Look, type Position, type Procedure, readPosition } from './log.ts';
+import {
+  type LogClient,
+  type Position,
+  PositionReader,
+  type Procedure,
+  readPosition,
+} from './log.ts';
 import { NO_BYTES, type RecordBatch, readBatch } from './record.ts';
 import { RecordReader } from './record-bytes.ts';
 
@@ -27,20 +33,20 @@ export interface LoadedEntry {
 /**
  * Records per call of tryLoadSome(). Seals wait for the load, and the thread is busy until they are played.
  */
-const LOADED_AT_ONCE = 16;
+const RECORDS_PER_LOAD = 16;
 
 export class EntryLoader {
   readonly #client: LogClient;
-  readonly #look: Look;
-  readonly #place: PayloadCopy;
+  readonly #lookup: PositionReader;
+  readonly #payloadCopy: PayloadCopy;
   /** The projection map that `#tails` was built from. */
   #map: ProjectionMap | undefined;
   #tails = new TailReplicas(0, []);
 
   constructor(client: LogClient) {
     this.#client = client;
-    this.#look = new Look(client);
-    this.#place = new PayloadCopy(client.memory.sizes.entryBytesMax);
+    this.#lookup = new PositionReader(client);
+    this.#payloadCopy = new PayloadCopy(client.memory.sizes.entryBytesMax);
   }
 
   /**
@@ -50,7 +56,8 @@ export class EntryLoader {
    */
   tryLoad(position: Position, streams?: StreamSet): LoadedBatch | undefined {
     const loaded = this.#load(position, streams);
-    if (loaded === 'records') return readBatch(new RecordReader(this.#place.keep(), position));
+    if (loaded === 'records')
+      return readBatch(new RecordReader(this.#payloadCopy.retain(), position));
     return loaded === 'undecided' ? undefined : loaded;
   }
 
@@ -66,10 +73,10 @@ export class EntryLoader {
     client.enter();
     try {
       if (client.map !== this.#map) this.#tails = this.#tailsOf(client.map);
-      this.#tails.look();
+      this.#tails.loadLimits();
       // Read the trim mark AFTER the replicas. Positions below it are gone even if a unit has them.
       const trimmed = sequencer.trimMark();
-      for (let position = from; position < limit && records < LOADED_AT_ONCE; ) {
+      for (let position = from; position < limit && records < RECORDS_PER_LOAD; ) {
         const replica = position < trimmed ? undefined : this.#tails.find(position);
         const batch =
           replica === undefined
@@ -100,13 +107,13 @@ export class EntryLoader {
   #read({ unit, bytes, fields }: TailReplica, position: Position, streams: StreamSet): LoadedBatch {
     const { reader } = unit;
     if (reader.kind !== EntryKind.OBJECTS) return 'nothing';
-    if (!reader.isOfAny(streams)) return 'foreign';
+    if (!reader.belongsToAny(streams)) return 'foreign';
     const { payloadOffset: start, payloadBytes } = reader;
     const payload = { bytes, fields, start, end: start + payloadBytes };
     const copy = () => {
-      if (!this.#place.load(reader))
+      if (!this.#payloadCopy.load(reader))
         throw new Error('an entry in the log exceeds the maximum size');
-      return this.#place.keep();
+      return this.#payloadCopy.retain();
     };
     return readBatch(new RecordReader(payload, position, copy));
   }
@@ -118,7 +125,7 @@ export class EntryLoader {
   tryLoadBytes(position: Position, start?: number, end?: number): Uint8Array | undefined {
     const loaded = this.#load(position, undefined, start, end);
     if (loaded === 'undecided') return undefined;
-    return loaded === 'records' ? this.#place.payload : NO_BYTES;
+    return loaded === 'records' ? this.#payloadCopy.payload : NO_BYTES;
   }
 
   /** Waits up to `holeFillMs` for the writer of `position`, then fills the position. */
@@ -136,19 +143,19 @@ export class EntryLoader {
   }
 
   #load(position: Position, streams: StreamSet | undefined, start?: number, end?: number): Loaded {
-    const look = this.#look;
+    const lookup = this.#lookup;
     for (;;) {
-      const found = look.at(position);
+      const found = lookup.at(position);
       // Read the trim mark AFTER the lookup: a prefix trim advances the mark BEFORE it removes entries. An
       // entry that was trimmed individually never belongs to objects.
       const isMissing = found === 'trimmed' && position < this.#client.memory.sequencer.trimMark();
       if (isMissing) throw trimmedError(position);
       if (found !== 'entry') return found === 'undecided' ? found : 'nothing';
-      const { reader, address } = look;
+      const { reader, address } = lookup;
       const isObjects = reader.kind === EntryKind.OBJECTS;
-      const isWanted = isObjects && (streams === undefined || reader.isOfAny(streams));
-      const isLoaded = !isWanted || this.#place.load(reader, start, end);
-      if (!isLoaded || !reader.confirm(address) || !look.isValid()) continue;
+      const isWanted = isObjects && (streams === undefined || reader.belongsToAny(streams));
+      const isLoaded = !isWanted || this.#payloadCopy.load(reader, start, end);
+      if (!isLoaded || !reader.confirm(address) || !lookup.isValid()) continue;
       if (isWanted) return 'records';
       return isObjects ? 'foreign' : 'nothing';
     }

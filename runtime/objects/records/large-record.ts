@@ -8,7 +8,7 @@ import { type BatchRecord, decodeRecord, type Large, RecordKind } from './record
  * Regroups `pieces` into chunks of `full.length` bytes; the last chunk may be shorter. Every chunk uses
  * `full` as its buffer and is valid only until the next chunk is requested.
  */
-export function* recut(pieces: Iterable<Uint8Array>, full: Uint8Array): Iterable<Uint8Array> {
+export function* rechunk(pieces: Iterable<Uint8Array>, full: Uint8Array): Iterable<Uint8Array> {
   let filled = 0;
   for (const piece of pieces) {
     for (let at = 0; at < piece.length; ) {
@@ -28,7 +28,7 @@ export function* recut(pieces: Iterable<Uint8Array>, full: Uint8Array): Iterable
  * Reads the parts at the given positions and concatenates them. Throws ERR_TRIMMED or ERR_CORRUPT.
  * @param starts Receives the byte offset of each part.
  */
-export function* joined(
+export function* readParts(
   loader: EntryLoader,
   parts: readonly Position[],
   bytes: number,
@@ -59,7 +59,7 @@ export function* partAt(loader: EntryLoader, position: Position): Procedure<Uint
  * Replaces each LARGE record with the reassembled record. Records that depend on a position below `limit`,
  * or are known to have aborted, are left as they are: they have no effect, and their parts may be trimmed.
  */
-export function* wholeRecords(
+export function* reassembleRecords(
   loader: EntryLoader,
   records: readonly BatchRecord[],
   limit: Position,
@@ -68,18 +68,18 @@ export function* wholeRecords(
   if (!records.some(({ kind }) => kind === RecordKind.LARGE)) return records;
   const whole: BatchRecord[] = [];
   for (const [index, record] of records.entries()) {
-    const isKept = record.kind === RecordKind.LARGE && lowestOf(record) >= limit;
-    if (!isKept || hasAborted(index)) whole.push(record);
-    else whole.push(yield* wholeRecord(loader, record));
+    const isRetained = record.kind === RecordKind.LARGE && lowestOf(record) >= limit;
+    if (!isRetained || hasAborted(index)) whole.push(record);
+    else whole.push(yield* reassembleRecord(loader, record));
   }
   return whole;
 }
 
-function* wholeRecord(loader: EntryLoader, { parts, bytes }: Large): Procedure<BatchRecord> {
+function* reassembleRecord(loader: EntryLoader, { parts, bytes }: Large): Procedure<BatchRecord> {
   const [from] = parts;
-  const found = decodeRecord(yield* joined(loader, parts, bytes), from);
+  const found = decodeRecord(yield* readParts(loader, parts, bytes), from);
   // If the list of parts was too long for one entry, it was itself split into parts.
-  if (found.kind === RecordKind.LARGE) return yield* wholeRecord(loader, found);
+  if (found.kind === RecordKind.LARGE) return yield* reassembleRecord(loader, found);
   const isChange = found.kind === RecordKind.UPDATE || found.kind === RecordKind.COMMIT;
   return isChange ? { ...found, from } : found;
 }

@@ -8,7 +8,12 @@ import type { EntryLoader } from './entry-loader.ts';
 import type { Position, Procedure } from './log.ts';
 import type { Update } from './record.ts';
 import { changeAt, recordsIn } from './record-scan.ts';
-import { APART_BYTES, type Signposts, signpostsInEntry, signpostsInParts } from './signposts.ts';
+import {
+  INDEX_SPACING_BYTES,
+  indexEntry,
+  indexSplitRecord,
+  type OffsetIndex,
+} from './signposts.ts';
 
 /** The location of a change in the log. */
 export interface LogReference {
@@ -30,14 +35,14 @@ export interface LogReference {
 /**
  * The position given to speculative changes, which are not in the log yet. It is above all real positions.
  */
-export const ON_TRIAL: Position = Number.MAX_SAFE_INTEGER;
+export const SPECULATIVE_POSITION: Position = Number.MAX_SAFE_INTEGER;
 
-export function isSamePlace(a: LogReference, b: LogReference): boolean {
+export function isSameLocation(a: LogReference, b: LogReference): boolean {
   return a.position === b.position && a.index === b.index && a.update === b.update;
 }
 
 /** The capacity of the offset cache, counted in stored numbers. This covers several GB of log. */
-const KNOWN_MAX = 2 ** 21;
+const CACHE_SIZE_MAX = 2 ** 21;
 /** The fixed cost of one cache entry, in the same unit. */
 const ENTRY_SIZE = 64;
 
@@ -45,10 +50,10 @@ const ENTRY_SIZE = 64;
 export class ReferenceReader {
   readonly #loader: EntryLoader;
   /** Cached offset indexes: for long entries by position, and for split records by position and index. */
-  readonly #known = new Map<Position | string, Signposts>();
-  #knownSize = 0;
+  readonly #cache = new Map<Position | string, OffsetIndex>();
+  #cacheSize = 0;
   /** The undecided position that made the last tryRead() fail. */
-  #open: Position = 0;
+  #undecided: Position = 0;
 
   constructor(loader: EntryLoader) {
     this.#loader = loader;
@@ -60,42 +65,45 @@ export class ReferenceReader {
    */
   tryRead(at: LogReference): Update | undefined {
     const { position, index, update } = at;
-    const known = this.#known.get(keyOf(at));
+    const known = this.#cache.get(keyOf(at));
     if (known !== undefined) {
-      const read = found(known.tryRead(this.#loader, isInParts(at) ? 0 : index, update), at);
+      const read = required(known.tryRead(this.#loader, isInParts(at) ? 0 : index, update), at);
       if (typeof read !== 'number') return read;
-      this.#open = read;
+      this.#undecided = read;
       return undefined;
     }
     const payload = isInParts(at) ? undefined : this.#loader.tryLoadBytes(position);
-    this.#open = position;
+    this.#undecided = position;
     if (payload === undefined) return undefined;
-    if (payload.length > APART_BYTES) this.#know(at, signpostsInEntry(payload, position));
-    return found(changeAt(recordsIn(payload, position), index, update), at);
+    if (payload.length > INDEX_SPACING_BYTES) this.#addToCache(at, indexEntry(payload, position));
+    return required(changeAt(recordsIn(payload, position), index, update), at);
   }
 
   /** Like tryRead(), but waits if necessary. */
   *read(at: LogReference): Procedure<Update> {
     for (;;) {
-      if (isInParts(at) && !this.#known.has(keyOf(at))) {
-        this.#know(at, found(yield* signpostsInParts(this.#loader, at.position, at.index), at));
+      if (isInParts(at) && !this.#cache.has(keyOf(at))) {
+        this.#addToCache(
+          at,
+          required(yield* indexSplitRecord(this.#loader, at.position, at.index), at),
+        );
       }
       const update = this.tryRead(at);
       if (update !== undefined) return update;
-      yield* this.#loader.wait(this.#open);
+      yield* this.#loader.wait(this.#undecided);
     }
   }
 
   /** Caches an offset index, and evicts the oldest ones if the cache is full. */
-  #know(at: LogReference, signposts: Signposts): void {
+  #addToCache(at: LogReference, offsets: OffsetIndex): void {
     // A concurrent read may have cached it already.
-    if (this.#known.has(keyOf(at))) return;
-    this.#known.set(keyOf(at), signposts);
-    this.#knownSize += signposts.size + ENTRY_SIZE;
-    for (const [key, { size }] of this.#known) {
-      if (this.#knownSize <= KNOWN_MAX || this.#known.size === 1) return;
-      this.#known.delete(key);
-      this.#knownSize -= size + ENTRY_SIZE;
+    if (this.#cache.has(keyOf(at))) return;
+    this.#cache.set(keyOf(at), offsets);
+    this.#cacheSize += offsets.size + ENTRY_SIZE;
+    for (const [key, { size }] of this.#cache) {
+      if (this.#cacheSize <= CACHE_SIZE_MAX || this.#cache.size === 1) return;
+      this.#cache.delete(key);
+      this.#cacheSize -= size + ENTRY_SIZE;
     }
   }
 }
@@ -108,7 +116,7 @@ function keyOf(at: LogReference): Position | string {
   return isInParts(at) ? `${at.position}:${at.index}` : at.position;
 }
 
-function found<T>(one: T | undefined, { position, index, update }: LogReference): T {
+function required<T>(one: T | undefined, { position, index, update }: LogReference): T {
   if (one !== undefined) return one;
   const text = `the log has no such change: position=${position}, index=${index}, update=${update}`;
   throw new TangoError('ERR_CORRUPT', text, { position });

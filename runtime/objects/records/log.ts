@@ -8,25 +8,30 @@ export {
   checkSignal,
   invalid,
 } from '../../../common/arguments.ts';
-export { nextTurn, unlessAborted } from '../../log/abort.ts';
+export { unlessAborted, yieldToEventLoop } from '../../log/abort.ts';
 export { EntryAppends } from '../../log/append-entry.ts';
 export { trimPrefix } from '../../log/chain.ts';
-export { isRefusedByDisk } from '../../log/disk-error.ts';
+export { isDiskFullError } from '../../log/disk-error.ts';
 export { checkDurability, commitIn, type Durability, durabilityIn } from '../../log/durability.ts';
-export { type KeptResults, untilRefused, untilTrimsKept } from '../../log/durable-results.ts';
+export { type DurableResults, untilRefused, untilTrimsDurable } from '../../log/durable-results.ts';
 export { beginWait } from '../../log/endless-waits.ts';
 export { publish } from '../../log/events.ts';
-export { type FeedIterable, type FeedSource, feedIterable, type Reach } from '../../log/feed.ts';
+export {
+  type FeedIterable,
+  type FeedSource,
+  feedIterable,
+  type ReadLimit,
+} from '../../log/feed.ts';
 export type { LogClient } from '../../log/log-client.ts';
 export type { Position, StreamId } from '../../log/log-entry.ts';
 export { describeSizes } from '../../log/log-space.ts';
-export { Look } from '../../log/look.ts';
+export { PositionReader } from '../../log/look.ts';
 export type { MailboxLink } from '../../log/mailbox-link.ts';
 export type { OpenGate } from '../../log/open-gate.ts';
 export { type Pin, pinLog } from '../../log/pins.ts';
 export { type Procedure, pause, unlessCancelled } from '../../log/procedure.ts';
-export { Line } from '../../log/queue.ts';
-export { readPosition, unwritten } from '../../log/read.ts';
+export { Queue } from '../../log/queue.ts';
+export { readPosition, unwrittenError } from '../../log/read.ts';
 export { type Completion, Settled } from '../../log/settled.ts';
 export { StreamReader } from '../../log/stream-reader.ts';
-export { inTurns, isTurnOver, runInTurns, Turns } from '../../log/turns.ts';
+export { isSliceOver, runTimeSliced, TimeSlice, timeSliced } from '../../log/turns.ts';

@@ -13,7 +13,7 @@ import {
 } from './record.ts';
 
 /** Up to this many reads, a linear search is faster than a lookup. */
-export const WALKED_MAX = 8;
+export const LINEAR_SEARCH_MAX = 8;
 
 export class ReadSet {
   readonly #reads: readonly Read[];
@@ -25,7 +25,7 @@ export class ReadSet {
   }
 
   has(stream: StreamId): boolean {
-    if (this.#reads.length > WALKED_MAX) {
+    if (this.#reads.length > LINEAR_SEARCH_MAX) {
       this.#streams ??= new Set(this.#reads.map(({ object }) => streamOf(object)));
       return this.#streams.has(stream);
     }
@@ -37,7 +37,7 @@ export class ReadSet {
    * Returns true if the record changes something that was read. Inserting a key conflicts with a read that
    * found the key absent. A change of the whole object conflicts with a read of any key, and vice versa.
    */
-  isTouchedBy(record: BatchRecord): boolean {
+  conflictsWith(record: BatchRecord): boolean {
     if (record.kind === RecordKind.UPDATE) return this.#isChangedBy(record);
     if (record.kind !== RecordKind.COMMIT) return false;
     for (const update of record.updates) if (this.#isChangedBy(update)) return true;
@@ -46,7 +46,7 @@ export class ReadSet {
 
   #isChangedBy(update: Update): boolean {
     if (isRelocation(update)) return false;
-    if (this.#reads.length > WALKED_MAX) return this.#isListed(update);
+    if (this.#reads.length > LINEAR_SEARCH_MAX) return this.#isListed(update);
     for (const { object, key } of this.#reads) {
       if (object !== update.object) continue;
       if (key === undefined || update.keys.length === 0 || update.keys.includes(key)) return true;

@@ -47,7 +47,7 @@ export class RecordReader {
    * Switches to a private copy of the payload, and returns the amount by which offsets have shifted. Must
    * be called BEFORE a record keeps a reference to the bytes.
    */
-  keep(): number {
+  detach(): number {
     if (this.copy === undefined) return 0;
     const { bytes, fields, end } = this.copy();
     const shift = end - this.end;

@@ -6,7 +6,7 @@
 import { TWO_TO_32 } from '../../../shared-memory/words.ts';
 import { encodeFlat, FLAT_BYTES_MAX } from '../values/flat-value.ts';
 import type { ObjectKey } from '../values/object-key.ts';
-import { encoded, flatCopy } from '../values/value-codec.ts';
+import { encodeToRange, flatCopy } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
 import type { EncodedBytes } from '../values/value-format.ts';
 import {
@@ -14,7 +14,7 @@ import {
   type BatchRecord,
   type Commit,
   GENERATION,
-  IS_LATER,
+  HAS_GENERATION,
   type ObjectId,
   RECORD_VERSION,
   RecordKind,
@@ -25,7 +25,7 @@ import { WHOLE_OBJECT, WIDE } from './record-bytes.ts';
 
 const BYTES = 16 * 1024;
 /** A larger entry buffer is not reused for small entries. */
-const KEPT_BYTES_MAX = 256 * 1024;
+const RETAINED_BYTES_MAX = 256 * 1024;
 /** The maximum number of bytes written between two capacity checks. */
 const FIXED_BYTES = 64;
 /** Above this many bytes, TypedArray.set() copies faster than a loop. */
@@ -46,7 +46,7 @@ class Output {
   views: Uint8Array[] = [];
 
   /** Switches to a new buffer that holds the first `kept` bytes and has space for `more` bytes. */
-  renew(more: number, kept = this.at): void {
+  reallocate(more: number, kept = this.at): void {
     const before = this.bytes;
     this.limit = Math.max(BYTES, kept + more, 2 * kept);
     this.bytes = Buffer.allocUnsafeSlow(this.limit + FIXED_BYTES);
@@ -69,7 +69,7 @@ class Output {
   /** Writes an object id at `at` and returns the end offset. */
   object(object: ObjectId, at: number): number {
     const isFirst = object < GENERATION;
-    this.fields.setUint32(at, isFirst ? object : (object % GENERATION) + IS_LATER, true);
+    this.fields.setUint32(at, isFirst ? object : (object % GENERATION) + HAS_GENERATION, true);
     if (isFirst) return at + 4;
     this.fields.setUint32(at + 4, object / GENERATION, true);
     return at + 8;
@@ -88,7 +88,7 @@ class Output {
 
   copy(from: Uint8Array, start: number, end: number): void {
     const length = end - start;
-    if (this.at + length > this.limit) this.renew(length);
+    if (this.at + length > this.limit) this.reallocate(length);
     const { fields, at } = this;
     this.at = at + length;
     if (length > SHORT || from !== updates.bytes) {
@@ -118,10 +118,10 @@ export function updateOf(
 ): Update {
   // Copy FIRST, so that the log and the view get the same data even if the caller changes the array.
   const copy = isOwn ? operation : flatCopy(operation);
-  const flat = Array.isArray(copy) ? written(object, keys, copy, undefined) : undefined;
+  const flat = Array.isArray(copy) ? writeUpdate(object, keys, copy, undefined) : undefined;
   if (flat !== undefined) return flat;
-  const value = encoded(copy ?? operation, 'the change', Role.OPERATION, framesOf(operation));
-  return written(object, keys, isOwn ? flatCopy(copy) : copy, value)!;
+  const value = encodeToRange(copy ?? operation, 'the change', Role.OPERATION, framesOf(operation));
+  return writeUpdate(object, keys, isOwn ? flatCopy(copy) : copy, value)!;
 }
 
 /** Creates an update from an encoded operation. An update with zero bytes drops the object. */
@@ -130,24 +130,24 @@ export function updateWith(
   keys: readonly ObjectKey[],
   bytes: Uint8Array,
 ): Update {
-  return written(object, keys, undefined, { bytes, start: 0, end: bytes.length })!;
+  return writeUpdate(object, keys, undefined, { bytes, start: 0, end: bytes.length })!;
 }
 
 /**
  * Writes an update with the encoded `value`, or else with `operation` as a flat array. Returns undefined if
  * the operation is not flat. Runs no application code.
  */
-function written(
+function writeUpdate(
   object: ObjectId,
   keys: readonly ObjectKey[],
   operation: unknown,
   value: EncodedBytes | undefined,
 ): Update | undefined {
   const to = updates;
-  let most = value === undefined ? FLAT_BYTES_MAX : FIXED_BYTES + value.end - value.start;
+  let bytesMax = value === undefined ? FLAT_BYTES_MAX : FIXED_BYTES + value.end - value.start;
   const count = keys.length;
-  for (let i = 0; i < count; i++) most += 4 + 2 * keys[i].length;
-  if (to.at + most > to.limit) to.renew(most, 0);
+  for (let i = 0; i < count; i++) bytesMax += 4 + 2 * keys[i].length;
+  if (to.at + bytesMax > to.limit) to.reallocate(bytesMax, 0);
   const { bytes, fields, at: first } = to;
   bytes[first] = UPDATE;
   let start = to.object(object, first + 1) + 4;
@@ -160,20 +160,20 @@ function written(
   if (end < 0) return undefined;
   fields.setUint32(start - 4, end - start, true);
   // Switch buffers, so that later small updates do not keep this large buffer alive.
-  if (most > BYTES) to.renew(0, 0);
+  if (bytesMax > BYTES) to.reallocate(0, 0);
   return { kind: UPDATE, object, keys, bytes, head: first + 1, start, end, operation };
 }
 
 /** Encodes the payload of an entry. The next call overwrites it. `size` is its length, if known. */
 export function encodeBatch(
   writer: number,
-  number: number,
+  number,
   records: readonly BatchRecord[],
   size = 0,
 ): Uint8Array {
   const to = entry;
-  if (size > to.limit || (to.limit > KEPT_BYTES_MAX && 2 * size <= KEPT_BYTES_MAX))
-    to.renew(size, 0);
+  if (size > to.limit || (to.limit > RETAINED_BYTES_MAX && 2 * size <= RETAINED_BYTES_MAX))
+    to.reallocate(size, 0);
   const { fields } = to;
   to.bytes[0] = RECORD_VERSION;
   fields.setUint32(1, writer, true);
@@ -205,7 +205,7 @@ export function encodeBatch(
 /** Encodes a single record, to be split into parts. The caller owns the returned bytes. */
 export function encodeRecord(record: BatchRecord): Uint8Array {
   const batch = encodeBatch(0, 0, [record], BATCH_HEADER_BYTES + recordBytes(record));
-  entry.renew(0, 0);
+  entry.reallocate(0, 0);
   return batch.subarray(BATCH_HEADER_BYTES);
 }
 
@@ -214,8 +214,8 @@ function putCommit({ snapshot, reads, updates: all }: Commit): void {
   entry.word(reads.length);
   for (let i = 0; i < reads.length; i++) {
     const { object, key } = reads[i];
-    const most = key === undefined ? 0 : 2 * key.length;
-    if (entry.at + most > entry.limit) entry.renew(most);
+    const bytesMax = key === undefined ? 0 : 2 * key.length;
+    if (entry.at + bytesMax > entry.limit) entry.reallocate(bytesMax);
     entry.at = entry.object(object, entry.at);
     if (key === undefined) entry.word(WHOLE_OBJECT);
     else entry.at = entry.key(key, entry.at);
@@ -225,7 +225,7 @@ function putCommit({ snapshot, reads, updates: all }: Commit): void {
 }
 
 function putOther(record: Exclude<BatchRecord, Update>): void {
-  if (entry.at > entry.limit) entry.renew(0);
+  if (entry.at > entry.limit) entry.reallocate(0);
   entry.bytes[entry.at++] = record.kind;
   if (record.kind === RecordKind.COMMIT) return putCommit(record);
   if (record.kind === RecordKind.MARK) return entry.long(record.number);
@@ -234,7 +234,7 @@ function putOther(record: Exclude<BatchRecord, Update>): void {
     entry.word(bytes.length);
     return entry.copy(bytes, 0, bytes.length);
   }
-  entry.renew(8 * record.parts.length);
+  entry.reallocate(8 * record.parts.length);
   entry.long(record.snapshot);
   entry.word(record.bytes);
   entry.word(record.parts.length);

@@ -31,14 +31,14 @@ export type ObjectId = number;
 export const GENERATION = 2 ** 31;
 const GENERATIONS_MAX = 2 ** 21;
 /** A flag in the first word of an encoded object id, set if a word with the generation follows. */
-export const IS_LATER = 0x8000_0000;
+export const HAS_GENERATION = 0x8000_0000;
 
 export function streamOf(object: ObjectId): StreamId {
   return object < GENERATION ? object : object % GENERATION;
 }
 
 /** Returns the id for the next object in the same stream, or undefined if the generations are used up. */
-export function nextIn(object: ObjectId): ObjectId | undefined {
+export function nextGeneration(object: ObjectId): ObjectId | undefined {
   return object < GENERATION * GENERATIONS_MAX ? object + GENERATION : undefined;
 }
 
@@ -266,7 +266,7 @@ export function readUpdate(from: RecordReader): Update {
   let start = from.skipCounted();
   const operation = from.copy && decodeFlat(from.bytes, start, from.at);
   if (operation === undefined) {
-    const shift = from.keep();
+    const shift = from.detach();
     head += shift;
     start += shift;
   }
@@ -275,7 +275,7 @@ export function readUpdate(from: RecordReader): Update {
 }
 
 function readBytes(from: RecordReader): Uint8Array {
-  from.keep();
+  from.detach();
   const start = from.skipCounted();
   return from.bytes.subarray(start, from.at);
 }
@@ -286,5 +286,5 @@ export function readObject(from: RecordReader): ObjectId {
   from.at = at + 4;
   if (from.at > from.end) throw from.corrupt('length');
   const word = from.fields.getUint32(at, true);
-  return word < IS_LATER ? word : from.word() * GENERATION + word - IS_LATER;
+  return word < HAS_GENERATION ? word : from.word() * GENERATION + word - HAS_GENERATION;
 }

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { decodeBatch } from '../../testing/decode-batch.ts';
-import { bytesKept, NONE_ABORTED, RecentEntries } from '../playback/recent-entries.ts';
+import { NONE_ABORTED, RecentEntries, retainedBytes } from '../playback/recent-entries.ts';
 import { decodeFlat } from '../values/flat-value.ts';
 import { decodeKey, encodeKey } from '../values/object-key.ts';
 import type { EntryLoader } from './entry-loader.ts';
@@ -22,7 +22,7 @@ import {
 import { RecordReader } from './record-bytes.ts';
 import { changeAt, recordsIn } from './record-scan.ts';
 import { encodeBatch, updateOf, updateWith } from './record-writer.ts';
-import { APART_BYTES, signpostsInEntry } from './signposts.ts';
+import { INDEX_SPACING_BYTES, indexEntry } from './signposts.ts';
 
 const records = suite('records');
 
@@ -137,9 +137,9 @@ records('an entry round-trips, and has the size that recordBytes() predicts', ()
       const inside = batch.records.reduce((sum, one) => sum + recordBytes(one), 0);
       assert.is(bytes.length, encoded({ ...batch, records: [] }).length + inside);
       const back = decodeBatch(bytes, 3);
-      const told = { ...back, records: back.records.map(plain) };
+      const actual = { ...back, records: back.records.map(plain) };
       const expected = { ...batch, bytes: bytes.length, records: batch.records.map(plain) };
-      assert.ok(isDeepStrictEqual(told, expected), inspect(back));
+      assert.ok(isDeepStrictEqual(actual, expected), inspect(back));
     }),
   );
 });
@@ -196,7 +196,7 @@ records('reading one change loads only the bytes between two index points', () =
   fc.assert(
     fc.property(anyLongBatch, (all) => {
       const payload = encoded({ writer: 1, number: 2, records: all });
-      const signposts = signpostsInEntry(payload, 3);
+      const offsets = indexEntry(payload, 3);
       let loaded = 0;
       const tryLoadBytes = (_position: number, start: number, end: number): Uint8Array => {
         if (start > BATCH_HEADER_BYTES) stretches++;
@@ -212,14 +212,17 @@ records('reading one change loads only the bytes between two index points', () =
             ? [record]
             : [];
         for (const [update, one] of updates.entries()) {
-          const found = signposts.tryRead(loader, index, update);
+          const found = offsets.tryRead(loader, index, update);
           assert.ok(typeof found === 'object' && isDeepStrictEqual(plain(found), plain(one)));
-          assert.ok(loaded <= Math.max(APART_BYTES, recordBytes(one)), 'no more than has to be');
+          assert.ok(
+            loaded <= Math.max(INDEX_SPACING_BYTES, recordBytes(one)),
+            'no more than has to be',
+          );
           assert.ok(isDeepStrictEqual(changeIn(payload, index, update), found));
         }
         const { length } = updates;
         assert.is(changeIn(payload, index, length), undefined);
-        const code = codeOf(() => assert.is(signposts.tryRead(loader, index, length), undefined));
+        const code = codeOf(() => assert.is(offsets.tryRead(loader, index, length), undefined));
         assert.ok(['none', 'ERR_CORRUPT'].includes(code));
       }
     }),
@@ -255,7 +258,7 @@ records('the cache of recent entries is bounded by size, and retains one long en
       operation: undefined,
       ...(position % 3 === 0 && { from: 0 }),
     };
-    const bytesInAll = bytesKept([record], 80);
+    const bytesInAll = retainedBytes([record], 80);
     recent.put(position, { records: [record], aborted: NONE_ABORTED, bytes: bytesInAll });
   }
   const kept = Array.from({ length: 300 }, (_, i) => i).filter((i) => recent.get(i) !== undefined);
@@ -301,10 +304,10 @@ for (const [title, reads, changed, isTouched] of [
       const others = Array.from({ length: filler }, (_, i) => ({ object: 9, key: `${i}` }));
       const set = new ReadSet([...reads.map((key) => ({ object: 1, key })), ...others]);
       const update = updateWith(1, changed, new Uint8Array(0));
-      assert.is(set.isTouchedBy(update), isTouched);
+      assert.is(set.conflictsWith(update), isTouched);
       const kind = RecordKind.COMMIT;
-      assert.is(set.isTouchedBy({ kind, snapshot: 0, reads: [], updates: [update] }), isTouched);
-      assert.not(set.isTouchedBy({ ...update, object: 2 }), 'of another object');
+      assert.is(set.conflictsWith({ kind, snapshot: 0, reads: [], updates: [update] }), isTouched);
+      assert.not(set.conflictsWith({ ...update, object: 2 }), 'of another object');
     });
   }
 }

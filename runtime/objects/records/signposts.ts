@@ -9,17 +9,17 @@
  */
 import { countOf } from '../values/count-of.ts';
 import type { EntryLoader } from './entry-loader.ts';
-import { corruptPart, joined } from './large-record.ts';
+import { corruptPart, readParts } from './large-record.ts';
 import type { Position, Procedure } from './log.ts';
 import { decodeRecord, PART_OVERHEAD_BYTES, RecordKind, type Update } from './record.ts';
 import { RecordReader } from './record-bytes.ts';
 import * as scan from './record-scan.ts';
 
 /** The maximum distance between two index points, unless a single change is larger. */
-export const APART_BYTES = 4096;
+export const INDEX_SPACING_BYTES = 4096;
 
 /** The index points for a sequence of records, or for the updates of one record. */
-class Row {
+class IndexPoints {
   /** The zero-based number of the record or update at each index point. */
   readonly items: number[] = [];
   /** The byte offset of each index point, followed by the end offset of the last item. */
@@ -30,7 +30,7 @@ class Row {
     for (let item = 0; item < count; item++) {
       const { at } = from;
       skip(from);
-      if (from.at - last <= APART_BYTES) continue;
+      if (from.at - last <= INDEX_SPACING_BYTES) continue;
       this.items.push(item);
       this.bytes.push(at);
       last = at;
@@ -39,10 +39,10 @@ class Row {
   }
 }
 
-export class Signposts {
-  readonly #records: Row;
-  /** Index points for the updates of each record larger than APART_BYTES, by record index. */
-  readonly #updates = new Map<number, Row>();
+export class OffsetIndex {
+  readonly #records: IndexPoints;
+  /** Index points for the updates of each record larger than INDEX_SPACING_BYTES, by record index. */
+  readonly #updates = new Map<number, IndexPoints>();
   /** The entries that hold the bytes, the offset at which each entry starts, and each entry's header size. */
   readonly #entries: readonly Position[];
   readonly #starts: readonly number[];
@@ -58,16 +58,16 @@ export class Signposts {
     starts: readonly number[] = [0],
     overhead = 0,
   ) {
-    this.#records = new Row(from, count, scan.skipRecord);
+    this.#records = new IndexPoints(from, count, scan.skipRecord);
     this.#entries = entries;
     this.#starts = starts;
     this.#overhead = overhead;
     const { items, bytes } = this.#records;
     let size = 2 * (items.length + entries.length);
     for (let i = 0; i < items.length; i++) {
-      if (bytes[i + 1] - bytes[i] <= APART_BYTES) continue;
+      if (bytes[i + 1] - bytes[i] <= INDEX_SPACING_BYTES) continue;
       from.at = bytes[i];
-      const updates = new Row(from, scan.skipToUpdates(from), scan.skipUpdate);
+      const updates = new IndexPoints(from, scan.skipToUpdates(from), scan.skipUpdate);
       if (updates.items.length > 0) this.#updates.set(items[i], updates);
       size += 2 * updates.items.length;
     }
@@ -108,30 +108,30 @@ export class Signposts {
 }
 
 /** Indexes all records in an entry's payload. Throws ERR_CORRUPT. */
-export function signpostsInEntry(payload: Uint8Array, position: Position): Signposts {
+export function indexEntry(payload: Uint8Array, position: Position): OffsetIndex {
   const from = scan.recordsIn(payload, position);
   const count = from.fields.getUint16(from.at - 2, true);
-  return new Signposts(from, count, [position]);
+  return new OffsetIndex(from, count, [position]);
 }
 
 /**
  * Indexes the split record whose LARGE record is at `index` in the entry at `position`. The reassembled
  * record has index 0. Returns undefined if no LARGE record is there. Throws ERR_TRIMMED or ERR_CORRUPT.
  */
-export function* signpostsInParts(
+export function* indexSplitRecord(
   loader: EntryLoader,
   position: Position,
   index: number,
-): Procedure<Signposts | undefined> {
+): Procedure<OffsetIndex | undefined> {
   const batch = yield* loader.load(position);
   let record = typeof batch === 'string' ? undefined : batch.records[index];
   while (record?.kind === RecordKind.LARGE) {
     const { parts, bytes } = record;
     const starts: number[] = [];
-    const whole = yield* joined(loader, parts, bytes, starts);
+    const whole = yield* readParts(loader, parts, bytes, starts);
     if (whole[0] !== RecordKind.LARGE) {
       const from = RecordReader.over(whole, parts[0]);
-      return new Signposts(from, 1, parts, starts, PART_OVERHEAD_BYTES);
+      return new OffsetIndex(from, 1, parts, starts, PART_OVERHEAD_BYTES);
     }
     // The list of parts was too long for one entry, and was itself split into parts.
     record = decodeRecord(whole, parts[0]);

@@ -43,7 +43,7 @@ export class OwnSession {
   /** The number of holds granted under the current session and not yet released. */
   #held = 0;
   /** The number of lost holds that the application has not been notified of. */
-  #unheard = 0;
+  #unreported = 0;
   /** The number of sessions lost while they had holds. A change with a lower term is rejected. */
   losses = 0;
   /** The term of new changes: the number of losses that the application has been notified of. */
@@ -99,7 +99,7 @@ export class OwnSession {
   }
 
   isLive(session: SessionId): boolean {
-    this.#look();
+    this.#checkLiveness();
     return session === this.#id && !this.#isCutOff;
   }
 
@@ -117,14 +117,14 @@ export class OwnSession {
   givenBack(hold: SessionHold): void {
     this.signalled.delete(hold);
     if (hold.session === this.#id) this.#held--;
-    else if (this.#unheard > 0 && --this.#unheard === 0) this.term = this.losses;
+    else if (this.#unreported > 0 && --this.#unreported === 0) this.term = this.losses;
   }
 
   /**
    * Returns true if a change made in `term` predates a loss and must be rejected. Call it BEFORE appending.
    */
   isOver(term: number): boolean {
-    this.#look();
+    this.#checkLiveness();
     return term < this.losses;
   }
 
@@ -137,7 +137,7 @@ export class OwnSession {
   /** Counts all losses as reported to the application, so that new changes are accepted. */
   hear(): void {
     this.term = this.losses;
-    this.#unheard = 0;
+    this.#unreported = 0;
   }
 
   get #id(): SessionId {
@@ -150,7 +150,7 @@ export class OwnSession {
     this.#lose();
   }
 
-  #look(): void {
+  #checkLiveness(): void {
     if (this.#processes !== undefined) {
       const isCutOff = this.isUsed && this.#processes.isCutOff();
       if (isCutOff && !this.#isCutOff) this.#end();
@@ -163,7 +163,7 @@ export class OwnSession {
     this.#number++;
     if (!this.#hasLeft) publish('session-expired', () => ({ writer: this.incarnation }));
     if (this.#held > 0) this.losses++;
-    this.#unheard += this.#held;
+    this.#unreported += this.#held;
     this.#held = 0;
     const holds = [...this.signalled].filter((hold) => !hold.isGone);
     this.signalled.clear();
@@ -181,7 +181,7 @@ export class SessionHold {
   readonly session: SessionId;
   /** See OwnSession.hold. */
   readonly #isGone: () => boolean;
-  #isGivenBack = false;
+  #isReleased = false;
   #controller: AbortController | undefined;
   /** The async context that first accessed `signal`. Abort listeners run in this context. */
   #context: AsyncResource | undefined;
@@ -203,21 +203,21 @@ export class SessionHold {
 
   /** Aborted with ERR_SESSION_EXPIRED if the hold is lost with the session. A release does not abort it. */
   get signal(): AbortSignal {
-    const isAsked = this.#controller !== undefined;
+    const hadSignal = this.#controller !== undefined;
     this.#controller ??= new AbortController();
     this.#context ??= new AsyncResource('LockHold.signal');
     // Check on every access, because no timer runs during a long computation.
-    if (!this.#isGivenBack && !this.isLive) this.lost();
-    else if (!this.#isGivenBack && !isAsked) this.#own.signalled.add(this);
+    if (!this.#isReleased && !this.isLive) this.lost();
+    else if (!this.#isReleased && !hadSignal) this.#own.signalled.add(this);
     return this.#controller.signal;
   }
 
   /** Releases the hold. Calling it again has no effect. */
   giveBack(): void {
-    if (this.#isGivenBack) return;
+    if (this.#isReleased) return;
     // If the hold is already lost, abort the signal now, so that a later access shows the loss.
     if (!this.isLive) void this.signal;
-    this.#isGivenBack = true;
+    this.#isReleased = true;
     this.#own.givenBack(this);
   }
 

@@ -14,10 +14,14 @@
  * (runtime/cluster/ended-threads.ts). Only the gateway knows when all of a thread's appends are in the log.
  */
 
-import type { SessionLife } from '../../../shared-memory/process-table.ts';
+import type { SessionState } from '../../../shared-memory/process-table.ts';
 import { firstIncarnation, processOf } from '../../../shared-memory/process-table.ts';
 import { clearInterval, setInterval, type Timer } from '../../../shared-memory/real-time.ts';
-import { type Stalls, sessionLookMs, sessionStalls } from '../../../shared-memory/stalls.ts';
+import {
+  type StallDetector,
+  sessionPollMs,
+  sessionStallDetector,
+} from '../../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { isCorrupt } from '../records/change-errors.ts';
@@ -41,7 +45,7 @@ export interface SessionHolder {
 }
 
 /** 'ended' means ended in the view table, but perhaps not in all objects. 'stalled' means no heartbeats. */
-type Life = SessionLife | 'stalled';
+type SessionStatus = SessionState | 'stalled';
 
 export class Sessions {
   readonly own: OwnSession;
@@ -51,8 +55,8 @@ export class Sessions {
   readonly #holders = new Set<SessionHolder>();
   /** The session ends that are being appended, by holder. */
   readonly #ending = new WeakMap<SessionHolder, Map<SessionId, Promise<void>>>();
-  readonly #stalls: Stalls;
-  readonly #lookMs: number;
+  readonly #stalls: StallDetector;
+  readonly #pollMs: number;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -61,8 +65,8 @@ export class Sessions {
     this.follow = follow;
     this.#memory = memory;
     this.own = new OwnSession(memory.views, thread, incarnation, memory.processes);
-    this.#lookMs = sessionLookMs(times.sessionTimeoutMs);
-    this.#stalls = sessionStalls(memory.views, times.sessionTimeoutMs);
+    this.#pollMs = sessionPollMs(times.sessionTimeoutMs);
+    this.#stalls = sessionStallDetector(memory.views, times.sessionTimeoutMs);
   }
 
   /** True if this thread or the owner has closed the log. Unlike a read, this is never stale. */
@@ -121,8 +125,8 @@ export class Sessions {
 
   /** Returns true if the session's thread has exited or closed the log, and so will append nothing more. */
   isDead(session: SessionId): boolean {
-    const told = this.#toldOf(session);
-    if (told !== undefined) return told === 'dead';
+    const published = this.#publishedStatusOf(session);
+    if (published !== undefined) return published === 'dead';
     return this.#threadOf(incarnationOf(session)) === undefined;
   }
 
@@ -143,7 +147,7 @@ export class Sessions {
 
   /** Returns the range of incarnations of all threads that this process has had so far. */
   ofProcess(): readonly [first: number, last: number] {
-    const last = this.#memory.threads.numbered();
+    const last = this.#memory.threads.lastIncarnation();
     return [
       this.#memory.capabilities.hasOtherProcesses ? firstIncarnation(processOf(last)) : 0,
       last,
@@ -154,10 +158,10 @@ export class Sessions {
     // After close(), playback may still register holders, but this thread's slot must not be written.
     if (this.#timer !== undefined || this.#isClosed) return;
     this.own.beat();
-    this.#timer = setInterval(() => this.#look(), this.#lookMs).unref();
+    this.#timer = setInterval(() => this.#poll(), this.#pollMs).unref();
   }
 
-  #look(): void {
+  #poll(): void {
     this.own.beat();
     this.#endAll();
     if (this.own.isUsed || this.#holders.size > 0) return;
@@ -172,11 +176,11 @@ export class Sessions {
       holder.giveBack?.();
       for (const session of holder.sessions()) {
         isEmpty = false;
-        if (this.#lifeOf(session, threads) !== 'alive') void this.#end(holder, session);
+        if (this.#statusOf(session, threads) !== 'alive') void this.#end(holder, session);
       }
       for (const session of holder.endedSessions()) {
         isEmpty = false;
-        if (this.#lifeOf(session, threads) === 'dead') void this.#end(holder, session);
+        if (this.#statusOf(session, threads) === 'dead') void this.#end(holder, session);
       }
       if (isEmpty) this.#holders.delete(holder);
     }
@@ -207,8 +211,8 @@ export class Sessions {
 
   /** Returns true if the session has ended. Ends it in the view table first if its thread has stalled. */
   #hasEnded(session: SessionId): boolean {
-    const told = this.#toldOf(session);
-    if (told !== undefined) return told !== 'alive';
+    const published = this.#publishedStatusOf(session);
+    if (published !== undefined) return published !== 'alive';
     const thread = this.#threadOf(incarnationOf(session));
     if (thread === undefined) return true;
     const beats = this.#stalls.stalledAt(thread, incarnationOf(session));
@@ -224,13 +228,13 @@ export class Sessions {
    * Returns the session's status. `threads` caches lookups within a poll: stalls are detected by counting
    * checks, so each thread must be checked only once per poll.
    */
-  #lifeOf(session: SessionId, threads: Map<number, ThreadIndex | undefined>): Life {
-    const told = this.#toldOf(session);
-    if (told !== undefined) return told;
+  #statusOf(session: SessionId, threads: Map<number, ThreadIndex | undefined>): SessionStatus {
+    const published = this.#publishedStatusOf(session);
+    if (published !== undefined) return published;
     const incarnation = incarnationOf(session);
     if (!threads.has(incarnation)) {
       const found = this.#threadOf(incarnation);
-      if (found !== undefined) this.#stalls.look(found, incarnation);
+      if (found !== undefined) this.#stalls.poll(found, incarnation);
       threads.set(incarnation, found);
     }
     const thread = threads.get(incarnation);
@@ -244,8 +248,8 @@ export class Sessions {
   }
 
   /** Returns the session's status as published by the gateways, or undefined outside a cluster. */
-  #toldOf(session: SessionId): SessionLife | undefined {
-    return this.#memory.processes?.lifeOf(incarnationOf(session), numberOf(session));
+  #publishedStatusOf(session: SessionId): SessionState | undefined {
+    return this.#memory.processes?.sessionState(incarnationOf(session), numberOf(session));
   }
 
   #threadOf(incarnation: number): ThreadIndex | undefined {

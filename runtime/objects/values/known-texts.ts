@@ -2,18 +2,18 @@
 
 /** Longer strings bypass the cache. */
 const LENGTH_MAX = 24;
-const KNOWN_MAX = 2048;
-const known: string[] = new Array(KNOWN_MAX).fill('');
+const CACHE_SLOTS = 2048;
+const cache: string[] = new Array(CACHE_SLOTS).fill('');
 
 /** Decodes bytes [from, from + length) as a Latin-1 string. */
 export function textOf(bytes: Buffer, from: number, length: number): string {
   if (length > LENGTH_MAX) return bytes.toString('latin1', from, from + length);
   let hash = length;
   for (let i = 0; i < length; i++) hash = (Math.imul(hash, 31) + bytes[from + i]) | 0;
-  const place = (hash ^ (hash >>> 11)) & (KNOWN_MAX - 1);
-  const text = known[place];
+  const slot = (hash ^ (hash >>> 11)) & (CACHE_SLOTS - 1);
+  const text = cache[slot];
   let same = text.length === length ? 0 : length + 1;
   while (same < length && text.charCodeAt(same) === bytes[from + same]) same++;
   if (same === length) return text;
-  return (known[place] = bytes.toString('latin1', from, from + length));
+  return (cache[slot] = bytes.toString('latin1', from, from + length));
 }

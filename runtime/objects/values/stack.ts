@@ -9,11 +9,11 @@ export class Stack<T> {
   }
 
   /** Truncates the stack to `length` items. */
-  cut(length: number): void {
+  truncate(length: number): void {
     while (this.length > length) this.items[--this.length] = undefined;
     // Release the capacity that an unusually large value needed.
-    if (length === 0 && this.items.length > KEPT_MAX) this.items.length = 0;
+    if (length === 0 && this.items.length > RETAINED_MAX) this.items.length = 0;
   }
 }
 
-const KEPT_MAX = 1024;
+const RETAINED_MAX = 1024;

@@ -9,7 +9,7 @@ export type ValueClass = (typeof CLASSES)[number];
 /** Caches the class for each prototype. null marks an unsupported class. */
 const known = new WeakMap<object, ValueClass | null>([
   [Buffer.prototype, 'Buffer'],
-  // Next.js replaces Date.prototype.constructor, so nativeClass() would not recognize dates.
+  // JobSpec.js replaces Date.prototype.constructor, so nativeClass() would not recognize dates.
   [Date.prototype, 'Date'],
 ]);
 
@@ -27,19 +27,19 @@ export function classOf(value: object): ValueClass | undefined {
 
 /** Returns the class name to show in the error for an unsupported object. */
 export function classNameOf(value: object): string {
-  const maker: unknown = Object.getPrototypeOf(value)?.constructor;
-  return typeof maker === 'function' && maker.name !== '' ? maker.name : 'a class';
+  const ctor: unknown = Object.getPrototypeOf(value)?.constructor;
+  return typeof ctor === 'function' && ctor.name !== '' ? ctor.name : 'a class';
 }
 
-function nativeClass(maker: unknown, prototype: object): ValueClass | undefined {
-  if (typeof maker !== 'function' || maker.prototype !== prototype) return undefined;
-  const isNative = /\{\s*\[native code\]\s*\}$/.test(Function.prototype.toString.call(maker));
-  return isNative ? CLASSES.find((name) => name === maker.name) : undefined;
+function nativeClass(ctor: unknown, prototype: object): ValueClass | undefined {
+  if (typeof ctor !== 'function' || ctor.prototype !== prototype) return undefined;
+  const isNative = /\{\s*\[native code\]\s*\}$/.test(Function.prototype.toString.call(ctor));
+  return isNative ? CLASSES.find((name) => name === ctor.name) : undefined;
 }
 
 /** Recognizes the dates of fake timers, which subclass Date but keep the real Date as `constructor`. */
 function fakeDate(value: object): 'Date' | undefined {
   if (!types.isDate(value)) return undefined;
-  const maker = value.constructor;
-  return nativeClass(maker, maker?.prototype) === 'Date' ? 'Date' : undefined;
+  const ctor = value.constructor;
+  return nativeClass(ctor, ctor?.prototype) === 'Date' ? 'Date' : undefined;
 }

@@ -21,7 +21,7 @@ function expectSame(value: unknown, expected: unknown, what = inspect(expected))
   assert.ok(isDeepStrictEqual(value, expected), `${what}: ${inspect(value)}`);
 }
 
-function refusalOf(value: unknown, role: Role = Role.VALUE, frames = 0): TangoError {
+function errorOf(value: unknown, role: Role = Role.VALUE, frames = 0): TangoError {
   try {
     encodeValue(value, 'it', role, frames);
   } catch (error) {
@@ -179,7 +179,7 @@ codec('a date from fake timers is accepted, but another subclass of Date is reje
     }
   }
   expectSame(copyOf(new Fake(7)), new Date(7));
-  assert.match(refusalOf(new (class Own extends Date {})()).message, 'is an instance of Own');
+  assert.match(errorOf(new (class Own extends Date {})()).message, 'is an instance of Own');
 });
 
 codec('a read-only property of Object.prototype does not affect decoding', () => {
@@ -227,7 +227,7 @@ const throwing = {
   },
 };
 
-const REFUSED: readonly (readonly [value: unknown, message: string])[] = [
+const REJECTED: readonly (readonly [value: unknown, message: string])[] = [
   [() => {}, 'it is a function'],
   [Symbol('s'), 'it is a symbol'],
   [new Point(), 'it is an instance of Point'],
@@ -248,14 +248,14 @@ const REFUSED: readonly (readonly [value: unknown, message: string])[] = [
 
 codec('an unsupported value is rejected with its path, and does not affect later calls', () => {
   const before = encodeValue([{ a: 1 }, { a: 2 }], 'it');
-  for (const [value, message] of REFUSED) {
-    const told = refusalOf(value).message;
-    assert.ok(told.startsWith('it cannot be encoded: ') && told.endsWith(message), told);
+  for (const [value, message] of REJECTED) {
+    const actual = errorOf(value).message;
+    assert.ok(actual.startsWith('it cannot be encoded: ') && actual.endsWith(message), actual);
     assert.equal(encodeValue([{ a: 1 }, { a: 2 }], 'it'), before);
   }
-  assert.instance(refusalOf([throwing]).cause, RangeError);
+  assert.instance(errorOf([throwing]).cause, RangeError);
   assert.match(
-    refusalOf([0, 'key', { a: Symbol('s') }], Role.OPERATION, 1).message,
+    errorOf([0, 'key', { a: Symbol('s') }], Role.OPERATION, 1).message,
     ': .a is a symbol',
   );
 });
@@ -278,15 +278,15 @@ codec('an application value may be nested 100 levels deep, also within a state',
   for (const [name, around] of Object.entries(CONTAINERS)) {
     const [deepest, deeper] = [nested(100, around), nested(101, around)];
     encodeValue(deepest, name, Role.KEY);
-    assert.match(refusalOf(deeper, Role.KEY).message, /is nested deeper than 100$/);
+    assert.match(errorOf(deeper, Role.KEY).message, /is nested deeper than 100$/);
     encodeValue(['set', deepest], name, Role.OPERATION, 1);
     assert.match(
-      refusalOf(['set', deeper], Role.OPERATION, 1).message,
+      errorOf(['set', deeper], Role.OPERATION, 1).message,
       /is nested deeper than 100$/,
     );
     for (const role of [Role.VALUE, Role.SLICE]) {
       expectSame(decodeValue(encodeValue([[1, deepest]], name, role)), [[1, deepest]]);
-      assert.match(refusalOf(nested(201, around), role).message, /is nested deeper than 200$/);
+      assert.match(errorOf(nested(201, around), role).message, /is nested deeper than 200$/);
     }
   }
 });

@@ -29,12 +29,17 @@ export function encodeValue(
   role: Role = Role.VALUE,
   frames = 0,
 ): Uint8Array {
-  const { bytes, start, end } = encoded(value, what, role, frames);
+  const { bytes, start, end } = encodeToRange(value, what, role, frames);
   return bytes.subarray(start, end);
 }
 
 /** Like encodeValue(), but returns a range of a buffer, for callers that copy the bytes elsewhere. */
-export function encoded(value: unknown, what: string, role: Role, frames: number): EncodedBytes {
+export function encodeToRange(
+  value: unknown,
+  what: string,
+  role: Role,
+  frames: number,
+): EncodedBytes {
   const own = encoder ?? new ValueEncoder();
   encoder = undefined;
   try {

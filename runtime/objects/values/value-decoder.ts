@@ -44,8 +44,8 @@ export class ValueDecoder {
       // Any other error means that the bytes describe an invalid bigint, string or regular expression.
       throw error instanceof TangoError ? error : this.#corrupt(error);
     } finally {
-      this.#objects.cut(0);
-      this.#shapes.cut(0);
+      this.#objects.truncate(0);
+      this.#shapes.truncate(0);
     }
   }
 
@@ -93,9 +93,9 @@ export class ValueDecoder {
       case format.OBJECT:
         return this.#object(this.#shape());
       case format.SHAPED:
-        return this.#object(this.#known(this.#shapes, this.#count()));
+        return this.#object(this.#resolve(this.#shapes, this.#count()));
       case format.REFERENCE:
-        return this.#known(this.#objects, this.#count());
+        return this.#resolve(this.#objects, this.#count());
       case format.LONG_ARRAY:
         return this.#array(this.#length());
       case format.MAP:
@@ -115,23 +115,23 @@ export class ValueDecoder {
       case format.NEGATIVE_LARGE_BIGINT:
         return -BigInt(`0x${this.#read()}`);
       case format.DATE:
-        return this.#begun(new RealDate(this.#bytes.readDoubleLE(this.#skip(8))));
+        return this.#register(new RealDate(this.#bytes.readDoubleLE(this.#skip(8))));
       case format.REG_EXP:
-        return this.#begun(new RegExp(String(this.#read()), String(this.#read())));
+        return this.#register(new RegExp(String(this.#read()), String(this.#read())));
       case format.BYTES:
-        return this.#begun(this.#binary());
+        return this.#register(this.#binary());
       default:
         if (head <= format.WITH_REFERENCES || this.#at > this.#end) throw this.#corrupt();
         throw unknownFormat('value', `tag=${head}, offset=${this.#at}`);
     }
   }
 
-  #begun<T extends object>(object: T): T {
+  #register<T extends object>(object: T): T {
     if (this.#hasReferences) this.#objects.push(object);
     return object;
   }
 
-  #known<T>({ items, length }: Stack<T>, number: number): T {
+  #resolve<T>({ items, length }: Stack<T>, number: number): T {
     if (number >= length) throw this.#corrupt();
     return items[number] as T;
   }
@@ -173,7 +173,7 @@ export class ValueDecoder {
 
   #array(length: number): unknown[] {
     if (length > this.#end - this.#at) throw this.#corrupt();
-    const array = this.#begun(new Array<unknown>(length));
+    const array = this.#register(new Array<unknown>(length));
     for (let i = 0; i < length; i++) {
       const head = this.#bytes[this.#at++];
       if (head >= format.SMALL_INTEGER) array[i] = head & format.SMALL_INTEGER_MAX;
@@ -197,7 +197,7 @@ export class ValueDecoder {
   }
 
   #object({ names, isPlain }: Shape): object {
-    const object: Record<string, unknown> = this.#begun({});
+    const object: Record<string, unknown> = this.#register({});
     for (let i = 0; i < names.length; i++) {
       if (isPlain) object[names[i]] = this.#read();
       // Assignment would set the prototype, or fail if Object.prototype is frozen.
@@ -208,14 +208,14 @@ export class ValueDecoder {
 
   #map(): Map<unknown, unknown> {
     const length = this.#length();
-    const map = this.#begun(new Map());
+    const map = this.#register(new Map());
     for (let i = 0; i < length; i++) map.set(this.#read(), this.#read());
     return map;
   }
 
   #set(): Set<unknown> {
     const length = this.#length();
-    const set = this.#begun(new Set());
+    const set = this.#register(new Set());
     for (let i = 0; i < length; i++) set.add(this.#read());
     return set;
   }

@@ -3,7 +3,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { Stack } from './stack.ts';
 import { classNameOf, classOf } from './value-class.ts';
 import * as format from './value-format.ts';
-import { CHANGE, COMPOSED, KEY, type Limits, Refusal, refusedAt } from './value-limits.ts';
+import { CHANGE, COMPOSED, EncodeFailure, failureAt, KEY, type Limits } from './value-limits.ts';
 
 /** Consecutive values share a buffer of this size. */
 const CHUNK_BYTES = 8192;
@@ -12,7 +12,7 @@ const HEAD_BYTES = 16;
 /** An array with more holes is rejected as a likely mistake, such as an id used as an index. */
 const HOLES_MAX = 1 << 20;
 /** Up to this many objects, a linear search is faster than a Map. */
-const WALKED_MAX = 16;
+const LINEAR_SEARCH_MAX = 16;
 
 /** The purpose of an encoding. It determines the size limit and how repeated objects are written. */
 export const Role = {
@@ -42,7 +42,7 @@ const LIMITS: readonly Limits[] = [COMPOSED, CHANGE, COMPOSED, KEY];
 /** The canonical bytes of NaN. The hardware may produce other bit patterns. */
 const NAN = Uint8Array.of(0, 0, 0, 0, 0, 0, 0xf8, 0x7f);
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;
-const HALF_PAIR = /\p{Surrogate}/u;
+const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** Encodes one value at a time. It is not re-entrant, so a getter that encodes needs another encoder. */
 export class ValueEncoder {
@@ -65,7 +65,7 @@ export class ValueEncoder {
 
   /** See encodeValue(). The `frames` wrapping arrays count neither toward the depth nor in error paths. */
   encode(value: unknown, what: string, role: Role, frames: number): format.EncodedBytes {
-    if (this.#bytes.length - this.#at < CHUNK_BYTES / 4) this.#renew();
+    if (this.#bytes.length - this.#at < CHUNK_BYTES / 4) this.#newChunk();
     this.#start = this.#at++;
     this.#role = role;
     this.#limits = LIMITS[role];
@@ -78,22 +78,22 @@ export class ValueEncoder {
       return { bytes: this.#bytes, start, end: this.#at };
     } catch (error) {
       this.#at = this.#start;
-      const { place, because, cause, code } = refusedAt('', error);
-      const told = frames > 0 ? place.replace(/^\[\d+\]/, '') : place;
-      const text = `${what} cannot be encoded: ${told || 'it'} ${because}`;
+      const { path, reason, cause, code } = failureAt('', error);
+      const shownPath = frames > 0 ? path.replace(/^\[\d+\]/, '') : path;
+      const text = `${what} cannot be encoded: ${shownPath || 'it'} ${reason}`;
       throw new TangoError(code, text, { cause });
     } finally {
-      if (this.#bytes.length > CHUNK_BYTES) this.#renew();
+      if (this.#bytes.length > CHUNK_BYTES) this.#newChunk();
       if (this.#count > 0) {
         this.#count = 0;
         this.#forgetFrom(0);
-        this.#shapes.cut(0);
+        this.#shapes.truncate(0);
       }
     }
   }
 
   /** Starts a new chunk. This also keeps later small values from retaining an enlarged buffer. */
-  #renew(): void {
+  #newChunk(): void {
     this.#bytes = Buffer.allocUnsafeSlow(CHUNK_BYTES);
     this.#at = 0;
   }
@@ -113,12 +113,12 @@ export class ValueEncoder {
       case 'bigint':
         return this.#bigint(value);
       default:
-        throw new Refusal(`is a ${typeof value}`);
+        throw new EncodeFailure(`is a ${typeof value}`);
     }
   }
 
   /** Ensures capacity for `bytes` bytes plus a tag and length. */
-  #room(bytes: number): void {
+  #reserve(bytes: number): void {
     const needed = this.#at + bytes + HEAD_BYTES;
     if (needed <= this.#bytes.length) return;
     this.#checkBytes(bytes);
@@ -134,16 +134,20 @@ export class ValueEncoder {
     const { bytes, name, code } = this.#limits;
     // Do not count the byte reserved in front of the value.
     if (this.#at - this.#start - 1 + more <= bytes) return;
-    throw new Refusal(`goes beyond ${bytes} bytes, more than a ${name} may have`, undefined, code);
+    throw new EncodeFailure(
+      `goes beyond ${bytes} bytes, more than a ${name} may have`,
+      undefined,
+      code,
+    );
   }
 
   #byte(byte: number): void {
-    this.#room(0);
+    this.#reserve(0);
     this.#bytes[this.#at++] = byte;
   }
 
-  /** Writes a variable-length count. The caller must have called #room(). */
-  #counted(count: number): void {
+  /** Writes a variable-length count. The caller must have called #reserve(). */
+  #varint(count: number): void {
     while (count > 0x7f) {
       this.#bytes[this.#at++] = 0x80 | (count % 0x80);
       count = Math.floor(count / 0x80);
@@ -152,7 +156,7 @@ export class ValueEncoder {
   }
 
   #number(value: number): void {
-    this.#room(0);
+    this.#reserve(0);
     const bytes = this.#bytes;
     const isNegativeZero = value === 0 && this.#role !== Role.KEY && Object.is(value, -0);
     if (isNegativeZero || value !== (value | 0)) {
@@ -172,7 +176,7 @@ export class ValueEncoder {
     bytes[this.#at++] = value >> 24;
   }
 
-  /** Writes a 64-bit float. The caller must have called #room(). */
+  /** Writes a 64-bit float. The caller must have called #reserve(). */
   #double(value: number): void {
     if (Number.isNaN(value)) this.#bytes.set(NAN, this.#at);
     else this.#bytes.writeDoubleLE(value, this.#at);
@@ -180,7 +184,7 @@ export class ValueEncoder {
   }
 
   #bigint(value: bigint): void {
-    this.#room(0);
+    this.#reserve(0);
     if (BigInt.asIntN(64, value) === value) {
       this.#bytes[this.#at++] = format.BIGINT;
       this.#at = this.#bytes.writeBigInt64LE(value, this.#at);
@@ -193,7 +197,7 @@ export class ValueEncoder {
   #text(value: string): void {
     const { length } = value;
     if (length > format.SHORT_TEXT_MAX) return this.#longText(value);
-    this.#room(length);
+    this.#reserve(length);
     const bytes = this.#bytes;
     const from = this.#at + 1;
     for (let i = 0; i < length; i++) {
@@ -211,12 +215,12 @@ export class ValueEncoder {
     const bytes = Buffer.byteLength(value);
     const isAscii = bytes === value.length;
     // UTF-8 cannot represent a lone surrogate.
-    const isBroken = !isAscii && HALF_PAIR.test(value);
+    const isBroken = !isAscii && LONE_SURROGATE.test(value);
     const length = isBroken ? 2 * value.length : bytes;
-    this.#room(length);
+    this.#reserve(length);
     const head = isAscii ? format.ASCII_TEXT : isBroken ? format.BROKEN_TEXT : format.TEXT;
     this.#bytes[this.#at++] = head;
-    this.#counted(length);
+    this.#varint(length);
     this.#bytes.write(value, this.#at, isAscii ? 'latin1' : isBroken ? 'utf16le' : 'utf8');
     this.#at += length;
   }
@@ -226,11 +230,11 @@ export class ValueEncoder {
     if (number !== undefined) {
       this.#hasReferences = true;
       this.#byte(format.REFERENCE);
-      return this.#counted(number);
+      return this.#varint(number);
     }
     this.#remember(value);
     const { depth } = this.#limits;
-    if (this.#depth >= depth) throw new Refusal(`is nested deeper than ${depth}`);
+    if (this.#depth >= depth) throw new EncodeFailure(`is nested deeper than ${depth}`);
     this.#depth++;
     this.#content(value);
     this.#depth--;
@@ -252,7 +256,7 @@ export class ValueEncoder {
     }
     this.#objects.push(value);
     this.#numbersOf.push(number);
-    if (this.#objects.length <= WALKED_MAX || this.#role === Role.KEY) return;
+    if (this.#objects.length <= LINEAR_SEARCH_MAX || this.#role === Role.KEY) return;
     this.#numbers = new Map();
     for (let i = 0; i < this.#objects.length; i++) {
       this.#numbers.set(this.#objects.items[i] as object, this.#numbersOf.items[i] as number);
@@ -262,8 +266,8 @@ export class ValueEncoder {
   /** Forgets all objects except the first `kept`, so that they are written in full if they recur. */
   #forgetFrom(kept: number): void {
     this.#numbers = undefined;
-    this.#objects.cut(kept);
-    this.#numbersOf.cut(kept);
+    this.#objects.truncate(kept);
+    this.#numbersOf.truncate(kept);
   }
 
   #content(value: object): void {
@@ -289,7 +293,7 @@ export class ValueEncoder {
         this.#text((value as RegExp).source);
         return this.#text((value as RegExp).flags);
       case undefined:
-        throw new Refusal(`is an instance of ${classNameOf(value)}`);
+        throw new EncodeFailure(`is an instance of ${classNameOf(value)}`);
       default:
         return this.#binary(value as ArrayBufferView | ArrayBuffer, found);
     }
@@ -303,21 +307,21 @@ export class ValueEncoder {
       for (; i < names.length; i++) this.#write((value as Record<string, unknown>)[names[i]]);
     } catch (error) {
       const name = names[i];
-      throw refusedAt(IDENTIFIER.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`, error);
+      throw failureAt(IDENTIFIER.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`, error);
     }
   }
 
   #names(names: string[]): void {
     const { items, length } = this.#shapes;
-    this.#room(0);
+    this.#reserve(0);
     for (let i = 0; i < length; i++) {
       if (!isSameShape(items[i] as readonly string[], names)) continue;
       this.#bytes[this.#at++] = format.SHAPED;
-      return this.#counted(i);
+      return this.#varint(i);
     }
     if (length < format.SHAPES_MAX) this.#shapes.push(names);
     this.#bytes[this.#at++] = format.OBJECT;
-    this.#counted(names.length);
+    this.#varint(names.length);
     for (let i = 0; i < names.length; i++) this.#text(names[i]);
   }
 
@@ -325,10 +329,10 @@ export class ValueEncoder {
     const { length } = value;
     // Elements of a slice, or of an operation's wrapping arrays (depth <= 0), share no references.
     const isScoped = this.#depth <= (this.#role === Role.SLICE ? 1 : 0);
-    this.#room(0);
+    this.#reserve(0);
     if (length > format.SHORT_ARRAY_MAX) {
       this.#bytes[this.#at++] = format.LONG_ARRAY;
-      this.#counted(length);
+      this.#varint(length);
     } else this.#bytes[this.#at++] = format.SHORT_ARRAY | length;
     let holes = 0;
     let i = 0;
@@ -337,12 +341,12 @@ export class ValueEncoder {
         const one = value[i];
         if (one !== undefined || i in value) this.#write(one);
         else if (++holes <= HOLES_MAX) this.#byte(format.HOLE);
-        else throw new Refusal('is one of too many missing elements');
+        else throw new EncodeFailure('is one of too many missing elements');
         // The next element may refer only to the outermost array.
         if (isScoped) this.#forgetFrom(1);
       }
     } catch (error) {
-      throw refusedAt(`[${i}]`, error);
+      throw failureAt(`[${i}]`, error);
     }
   }
 
@@ -350,7 +354,7 @@ export class ValueEncoder {
     this.#checkBytes(2 * value.size);
     const entries = [...Map.prototype.entries.call(value)];
     this.#byte(format.MAP);
-    this.#counted(entries.length);
+    this.#varint(entries.length);
     for (const [i, [key, one]] of entries.entries()) {
       this.#element(`.keys()[${i}]`, key);
       this.#element(`.values()[${i}]`, one);
@@ -361,15 +365,15 @@ export class ValueEncoder {
     this.#checkBytes(value.size);
     const values = [...Set.prototype.values.call(value)];
     this.#byte(format.SET);
-    this.#counted(values.length);
+    this.#varint(values.length);
     for (const [i, one] of values.entries()) this.#element(`.values()[${i}]`, one);
   }
 
-  #element(place: string, value: unknown): void {
+  #element(path: string, value: unknown): void {
     try {
       this.#write(value);
     } catch (error) {
-      throw refusedAt(place, error);
+      throw failureAt(path, error);
     }
   }
 
@@ -378,10 +382,10 @@ export class ValueEncoder {
     const bytes = ArrayBuffer.isView(value)
       ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
       : new Uint8Array(value);
-    this.#room(bytes.length);
+    this.#reserve(bytes.length);
     this.#bytes[this.#at++] = format.BYTES;
     this.#bytes[this.#at++] = format.BYTE_CLASSES.indexOf(name);
-    this.#counted(bytes.length);
+    this.#varint(bytes.length);
     this.#bytes.set(bytes, this.#at);
     this.#at += bytes.length;
   }

@@ -34,23 +34,24 @@ export const CHANGE: Limits = {
 export const KEY: Limits = { depth: DEPTH_MAX, bytes: 32 * KEY_BYTES_MAX, name: 'key' };
 
 /** The reason why a value cannot be encoded, and the path of the offending part. */
-export class Refusal {
+export class EncodeFailure {
   /** The text that follows the path in the error message. */
-  readonly because: string;
+  readonly reason: string;
   readonly cause: unknown;
   readonly code: TangoErrorCode;
-  place = '';
+  path = '';
 
-  constructor(because: string, cause?: unknown, code: TangoErrorCode = 'ERR_INVALID_ARGUMENT') {
-    this.because = because;
+  constructor(reason: string, cause?: unknown, code: TangoErrorCode = 'ERR_INVALID_ARGUMENT') {
+    this.reason = reason;
     this.cause = cause;
     this.code = code;
   }
 }
 
-/** Prepends `place` to the path of an error. Wraps any other error, since getters and proxies can throw. */
-export function refusedAt(place: string, error: unknown): Refusal {
-  const refusal = error instanceof Refusal ? error : new Refusal('cannot be read', error);
-  refusal.place = place + refusal.place;
-  return refusal;
+/** Prepends `path` to the path of an error. Wraps any other error, since getters and proxies can throw. */
+export function failureAt(path: string, error: unknown): EncodeFailure {
+  const failure =
+    error instanceof EncodeFailure ? error : new EncodeFailure('cannot be read', error);
+  failure.path = path + failure.path;
+  return failure;
 }

@@ -5,15 +5,15 @@ import { classOf } from './value-class.ts';
 export function repeatedIn(value: unknown): ReadonlySet<object> {
   const seen = new Set<object>();
   const repeated = new Set<object>();
-  const look = (one: unknown): void => {
+  const visit = (one: unknown): void => {
     if (typeof one !== 'object' || one === null) return;
     if (seen.has(one)) repeated.add(one);
     else {
       seen.add(one);
-      for (const inner of innerOf(one)) look(inner);
+      for (const inner of innerOf(one)) visit(inner);
     }
   };
-  look(value);
+  visit(value);
   return repeated;
 }
 

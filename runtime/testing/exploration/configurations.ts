@@ -4,7 +4,7 @@
  * fillers, readers and reconfigurers.
  */
 
-import { homeIndexOf, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
+import { hostIndexOf, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
 import type { LogMemory } from '../../../actors/log-memory.ts';
 import { ExploredLog } from './explored-log.ts';
 import { SLOTS } from './log-view.ts';
@@ -59,9 +59,9 @@ export function logOf({ replicas, spares = 0, processes, prepare }: Configuratio
     streamsMax: 2,
     times: { requestMs: 1e12, operationMs: 1e12, takeoverMs: 100, sessionTimeoutMs: 1000 },
   });
-  const { homes, unitCount } = log.memory;
-  for (let unit = 0; unit < unitCount; unit++) homes.move(homeIndexOf(unitActor(unit)), unit);
-  homes.move(homeIndexOf(sequencerActor(0)), unitCount);
+  const { hosts, unitCount } = log.memory;
+  for (let unit = 0; unit < unitCount; unit++) hosts.move(hostIndexOf(unitActor(unit)), unit);
+  hosts.move(hostIndexOf(sequencerActor(0)), unitCount);
   prepare?.(log.memory);
   return log;
 }

@@ -67,7 +67,7 @@ if (TRACE !== undefined && CONFIGURATION !== undefined) {
  * Repeats a walk with uninterrupted processes and no memory restores, and compares the memory after each
  * step.
  */
-function makeAnew(configuration: Configuration, walk: ReturnType<Explorer['walk']>): void {
+function repeatWalk(configuration: Configuration, walk: ReturnType<Explorer['walk']>): void {
   const { processes } = configuration;
   const log = logOf(configuration);
   const first = log.memory.threads.count - 1 - processes.length;
@@ -93,7 +93,7 @@ for (const name of CONFIGURATION === undefined ? WALKED : []) {
       const random = new Random(seed);
       const walk = explorer.walk((count) => random.below(count));
       assert.ok(walk.length > configuration.processes.length);
-      makeAnew(configuration, walk);
+      repeatWalk(configuration, walk);
     }
   });
 }

@@ -29,7 +29,7 @@ export class ExploredLog extends TestLog {
   readonly #numbers: readonly Map<string, number>[];
   readonly #contents: readonly Buffer[][];
   /** The current content number of each buffer, or undefined if it is unknown. */
-  readonly #held: (number | undefined)[];
+  readonly #current: (number | undefined)[];
   readonly #memories: Contents[] = [];
   readonly #ids = new Map<string, MemoryId>();
 
@@ -49,11 +49,11 @@ export class ExploredLog extends TestLog {
     this.#flights = new Int32Array(threads);
     this.#numbers = all.map(() => new Map());
     this.#contents = all.map(() => []);
-    this.#held = all.map(() => undefined);
+    this.#current = all.map(() => undefined);
   }
 
   /** A bit mask that selects all parts. */
-  get everything(): number {
+  get allParts(): number {
     return (1 << this.#views.length) - 1;
   }
 
@@ -67,11 +67,11 @@ export class ExploredLog extends TestLog {
   load(contents: Contents): void {
     this.latest = new LatestProjection(this.memory.layoutStore);
     for (let part = 0; part < contents.length; part++) {
-      if (this.#held[part] === contents[part]) continue;
+      if (this.#current[part] === contents[part]) continue;
       const [content, view] = [this.#contents[part][contents[part]], this.#views[part]];
       // Most steps only read a part, and comparing is much faster than copying into shared memory.
       if (!content.equals(view)) content.copy(view);
-      this.#held[part] = contents[part];
+      this.#current[part] = contents[part];
     }
   }
 
@@ -83,7 +83,7 @@ export class ExploredLog extends TestLog {
   /** Returns the content number of a part's buffer, assigning a new number if necessary. */
   #store(part: number): number {
     const view = this.#views[part];
-    const held = this.#held[part];
+    const held = this.#current[part];
     if (held !== undefined && view.equals(this.#contents[part][held])) return held;
     const text = view.toString('latin1');
     let number = this.#numbers[part].get(text);
@@ -91,7 +91,7 @@ export class ExploredLog extends TestLog {
       number = this.#contents[part].push(Buffer.from(view)) - 1;
       this.#numbers[part].set(text, number);
     }
-    this.#held[part] = number;
+    this.#current[part] = number;
     return number;
   }
 
@@ -102,8 +102,8 @@ export class ExploredLog extends TestLog {
 
   /** Marks the parts in the mask `touched` as modified. Their content is unknown until they are stored. */
   changed(touched: number): void {
-    for (let part = 0; part < this.#held.length; part++) {
-      if ((touched >> part) & 1) this.#held[part] = undefined;
+    for (let part = 0; part < this.#current.length; part++) {
+      if ((touched >> part) & 1) this.#current[part] = undefined;
     }
   }
 

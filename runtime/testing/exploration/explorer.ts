@@ -38,10 +38,17 @@ export interface Walk {
 }
 
 /** The kinds of transition that a process can make. */
-const Way = { STEP: 0, OVER: 1, DIES: 2, DIES_ENTERING: 3, DIES_LEAVING: 4, NOTICED: 5 } as const;
-type Way = (typeof Way)[keyof typeof Way];
-const WAY_NAMES = ['', ':over', ':dies', ':dies-entering', ':dies-leaving', ':noticed'];
-const WAYS = 8;
+const Transition = {
+  STEP: 0,
+  OVER: 1,
+  DIES: 2,
+  DIES_ENTERING: 3,
+  DIES_LEAVING: 4,
+  NOTICED: 5,
+} as const;
+type Transition = (typeof Transition)[keyof typeof Transition];
+const TRANSITION_NAMES = ['', ':over', ':dies', ':dies-entering', ':dies-leaving', ':noticed'];
+const TRANSITION_KINDS = 8;
 
 /**
  * A state is a row of integers: the memory id, one node per process, and the remaining fault budget. These
@@ -51,37 +58,44 @@ const KILL = 1;
 const SEQUENCER_CRASH = 1 << 4;
 const UNIT_CRASH = 1 << 8;
 
-interface Taken {
+interface StepResult {
   readonly next: NodeId;
   readonly memory: MemoryId;
   /** The memory states left by a crash at the start and at the end of the sequencer's critical section. */
   readonly inLock: readonly MemoryId[];
 }
 
-interface Follower {
-  readonly way: number;
+interface Successor {
+  readonly transition: number;
   readonly row: Int32Array;
 }
 
 /**
  * The successors of a state. The rows are reused for the next state, because there are millions of states.
  */
-class Followers {
+class Successors {
   count = 0;
-  readonly ways: number[] = [];
+  readonly transitions: number[] = [];
   readonly rows: Int32Array[] = [];
 
   /**
    * Adds a copy of `row` with a new memory, a new node for `process` (-1 for no process) and `cost`
    * deducted from the budget.
    */
-  add(way: number, row: Int32Array, memory: MemoryId, process: number, node: NodeId, cost: number) {
+  add(
+    transition: number,
+    row: Int32Array,
+    memory: MemoryId,
+    process: number,
+    node: NodeId,
+    cost: number,
+  ) {
     const after = (this.rows[this.count] ??= new Int32Array(row.length));
     after.set(row);
     after[0] = memory;
     if (process >= 0) after[1 + process] = node;
     after[row.length - 1] -= cost;
-    this.ways[this.count++] = way;
+    this.transitions[this.count++] = transition;
   }
 }
 
@@ -93,13 +107,13 @@ export class Explorer {
   readonly #states: StateTable;
   readonly #views: LogView[] = [];
   /** The cached invariant violation of each memory state, or an empty string if it has none. */
-  readonly #faulty: string[] = [];
-  readonly #takenOf: Map<number, Taken>[] = [];
+  readonly #memoryViolations: string[] = [];
+  readonly #stepResults: Map<number, StepResult>[] = [];
   /**
    * Caches the memory state after a fault, indexed by fault (processes first, then units) and prior state.
    */
   readonly #faults: Map<MemoryId, MemoryId>[] = [];
-  readonly #following = new Followers();
+  readonly #successorBuffer = new Successors();
   readonly #row: Int32Array<ArrayBuffer>;
   readonly #flight: Flight;
   #transitions = 0;
@@ -124,7 +138,7 @@ export class Explorer {
     let violation: Violation | undefined;
     this.#begin();
     for (let state = 0; state < this.#states.count && violation === undefined; state++) {
-      violation = this.#follow(state);
+      violation = this.#expand(state);
     }
     return {
       states: this.#states.count,
@@ -141,12 +155,14 @@ export class Explorer {
     const words: string[] = [];
     let row = this.#states.row(0);
     for (const name of trace) {
-      const follower = this.#followers(row).find(({ way }) => this.#nameOf(way) === name);
-      if (follower === undefined) return { words, what: `no transition named ${name} is enabled` };
-      words.push(this.#wordsOf(row, follower));
-      const what = this.#check(row, follower.row);
+      const successor = this.#successors(row).find(
+        ({ transition }) => this.#nameOf(transition) === name,
+      );
+      if (successor === undefined) return { words, what: `no transition named ${name} is enabled` };
+      words.push(this.#describe(row, successor));
+      const what = this.#check(row, successor.row);
       if (what !== undefined) return { words, what };
-      row = follower.row;
+      row = successor.row;
     }
     return { words, what: this.#isEnd(row) ? this.#checkEnd(row) : undefined };
   }
@@ -157,14 +173,14 @@ export class Explorer {
     const walk: Walk[] = [];
     for (let row = this.#states.row(0); ; ) {
       const before = row;
-      const steps = this.#followers(row).filter(({ way, row: after }) => {
-        const isStep = way >= 0 && way % WAYS <= Way.OVER;
+      const steps = this.#successors(row).filter(({ transition, row: after }) => {
+        const isStep = transition >= 0 && transition % TRANSITION_KINDS <= Transition.OVER;
         return isStep && after.some((word, i) => word !== before[i]);
       });
       if (steps.length === 0) return walk;
-      const { way, row: after } = steps[choose(steps.length)];
-      const process = Math.floor(way / WAYS);
-      const isOver = way % WAYS === Way.OVER;
+      const { transition, row: after } = steps[choose(steps.length)];
+      const process = Math.floor(transition / TRANSITION_KINDS);
+      const isOver = transition % TRANSITION_KINDS === Transition.OVER;
       walk.push({ process, isOver, bytes: this.#log.bytes(this.#log.contents(after[0])) });
       row = after;
     }
@@ -180,15 +196,15 @@ export class Explorer {
   }
 
   /** Adds the successors of `state` and checks them. */
-  #follow(state: number): Violation | undefined {
+  #expand(state: number): Violation | undefined {
     const row = this.#states.row(state, this.#row);
-    const following = this.#following;
+    const following = this.#successorBuffer;
     this.#find(row, following);
     let isEnd = true;
     for (let i = 0; i < following.count; i++) {
       const after = following.rows[i];
       this.#transitions++;
-      const added = this.#states.add(after, state, following.ways[i]);
+      const added = this.#states.add(after, state, following.transitions[i]);
       if (added !== -1 - state) isEnd = false;
       if (added < 0) continue;
       const what = this.#check(row, after);
@@ -201,64 +217,64 @@ export class Explorer {
   }
 
   #isEnd(row: Int32Array): boolean {
-    return this.#followers(row).every(({ row: after }) =>
+    return this.#successors(row).every(({ row: after }) =>
       after.every((word, i) => word === row[i]),
     );
   }
 
-  #followers(row: Int32Array): Follower[] {
-    const { ways, rows } = this.#find(row, new Followers());
-    return ways.map((way, i) => ({ way, row: rows[i] }));
+  #successors(row: Int32Array): Successor[] {
+    const { transitions, rows } = this.#find(row, new Successors());
+    return transitions.map((transition, i) => ({ transition, row: rows[i] }));
   }
 
-  /** Fills `followers` with the successors of `row`. */
-  #find(row: Int32Array, followers: Followers): Followers {
-    followers.count = 0;
+  /** Fills `successors` with the successors of `row`. */
+  #find(row: Int32Array, successors: Successors): Successors {
+    successors.count = 0;
     for (let process = 0; process < this.#tree.roots.length; process++) {
-      this.#followersOf(row, process, followers);
+      this.#addSuccessorsOf(row, process, successors);
     }
     if (this.#budget(row) >= UNIT_CRASH) {
       for (const unit of this.#configuration.unitCrashes ?? []) {
         const kind = this.#tree.roots.length + unit;
         const memory = this.#fault(row[0], kind, () => this.#exit(unit));
-        followers.add(-1 - unit, row, memory, -1, 0, UNIT_CRASH);
+        successors.add(-1 - unit, row, memory, -1, 0, UNIT_CRASH);
       }
     }
-    return followers;
+    return successors;
   }
 
-  #followersOf(row: Int32Array, process: number, followers: Followers): void {
+  #addSuccessorsOf(row: Int32Array, process: number, successors: Successors): void {
     const tree = this.#tree;
     const node = row[1 + process];
     const state = tree.state(node);
     if (state === 'ended' || state === 'gone') return;
-    const add = (way: Way, memory: MemoryId, next: NodeId, cost = 0): void => {
-      followers.add(process * WAYS + way, row, memory, process, next, cost);
+    const add = (transition: Transition, memory: MemoryId, next: NodeId, cost = 0): void => {
+      successors.add(process * TRANSITION_KINDS + transition, row, memory, process, next, cost);
     };
     if (state === 'dead') {
       const { incarnation, thread } = tree.processes[process];
       const memory = this.#fault(row[0], process, () => this.#exit(thread, incarnation));
-      return add(Way.NOTICED, memory, tree.without(node, 'gone'));
+      return add(Transition.NOTICED, memory, tree.without(node, 'gone'));
     }
-    const step = this.#taken(node, row[0], false);
-    add(Way.STEP, step.memory, step.next);
+    const step = this.#stepResult(node, row[0], false);
+    add(Transition.STEP, step.memory, step.next);
     if (tree.mayTakeOver(node)) {
-      const over = this.#taken(node, row[0], true);
-      add(Way.OVER, over.memory, over.next);
+      const over = this.#stepResult(node, row[0], true);
+      add(Transition.OVER, over.memory, over.next);
     }
     if (tree.processes[process].spec.mortal === false) return;
     const dead = tree.without(node, 'dead');
     const budget = this.#budget(row);
-    if (budget % SEQUENCER_CRASH > 0) add(Way.DIES, row[0], dead, KILL);
+    if (budget % SEQUENCER_CRASH > 0) add(Transition.DIES, row[0], dead, KILL);
     if (budget % UNIT_CRASH < SEQUENCER_CRASH || step.inLock.length === 0) return;
     const [entering, leaving] = step.inLock;
-    add(Way.DIES_ENTERING, entering, dead, SEQUENCER_CRASH);
-    add(Way.DIES_LEAVING, leaving, dead, SEQUENCER_CRASH);
+    add(Transition.DIES_ENTERING, entering, dead, SEQUENCER_CRASH);
+    add(Transition.DIES_LEAVING, leaving, dead, SEQUENCER_CRASH);
   }
 
   /** Returns the step of `node` in a memory state. The result is cached by memory id. */
-  #taken(node: NodeId, memory: MemoryId, over: boolean): Taken {
-    const ofNode = (this.#takenOf[node] ??= new Map());
+  #stepResult(node: NodeId, memory: MemoryId, over: boolean): StepResult {
+    const ofNode = (this.#stepResults[node] ??= new Map());
     const key = 2 * memory + Number(over);
     const known = ofNode.get(key);
     if (known !== undefined) return known;
@@ -319,8 +335,8 @@ export class Explorer {
   #check(before: Int32Array, after: Int32Array): string | undefined {
     const view = this.#view(after[0]);
     if (before[0] !== after[0]) {
-      this.#faulty[after[0]] ??= this.#checkMemory(view) ?? '';
-      const what = this.#faulty[after[0]] || checkStep(this.#view(before[0]), view);
+      this.#memoryViolations[after[0]] ??= this.#checkMemory(view) ?? '';
+      const what = this.#memoryViolations[after[0]] || checkStep(this.#view(before[0]), view);
       if (what !== undefined) return what;
     }
     for (let process = 0; process < this.#tree.roots.length; process++) {
@@ -348,20 +364,27 @@ export class Explorer {
     return this.#tree.processes[process].spec.name;
   }
 
-  #nameOf(way: number): string {
-    if (way < 0) return `unit${-1 - way}:exits`;
-    return this.#name(Math.floor(way / WAYS)) + WAY_NAMES[way % WAYS];
+  #nameOf(transition: number): string {
+    if (transition < 0) return `unit${-1 - transition}:exits`;
+    return (
+      this.#name(Math.floor(transition / TRANSITION_KINDS)) +
+      TRANSITION_NAMES[transition % TRANSITION_KINDS]
+    );
   }
 
-  #wordsOf(row: Int32Array, { way, row: after }: Follower): string {
-    const name = this.#nameOf(way);
-    if (way < 0 || way % WAYS > Way.OVER) return name;
-    const process = Math.floor(way / WAYS);
+  #describe(row: Int32Array, { transition, row: after }: Successor): string {
+    const name = this.#nameOf(transition);
+    if (transition < 0 || transition % TRANSITION_KINDS > Transition.OVER) return name;
+    const process = Math.floor(transition / TRANSITION_KINDS);
     const contents = this.#log.contents(row[0]);
-    const words = this.#tree.words(row[1 + process], contents, way % WAYS === Way.OVER);
+    const words = this.#tree.words(
+      row[1 + process],
+      contents,
+      transition % TRANSITION_KINDS === Transition.OVER,
+    );
     const known = this.#tree.results(row[1 + process]).length;
-    const told = this.#tree.results(after[1 + process]).slice(known);
-    const results = told.map(({ kind, position, what }) => `; ${kind} ${position} ${what}`);
+    const newResults = this.#tree.results(after[1 + process]).slice(known);
+    const results = newResults.map(({ kind, position, what }) => `; ${kind} ${position} ${what}`);
     return `${name}  ${words}${results.join('')}`;
   }
 
@@ -369,10 +392,10 @@ export class Explorer {
     const trace: string[] = [];
     const words: string[] = [];
     for (let at = state; this.#states.parent(at) >= 0; at = this.#states.parent(at)) {
-      const way = this.#states.way(at);
-      trace.unshift(this.#nameOf(way));
-      const follower = { way, row: this.#states.row(at) };
-      words.unshift(this.#wordsOf(this.#states.row(this.#states.parent(at)), follower));
+      const transition = this.#states.transition(at);
+      trace.unshift(this.#nameOf(transition));
+      const successor = { transition, row: this.#states.row(at) };
+      words.unshift(this.#describe(this.#states.row(this.#states.parent(at)), successor));
     }
     return { what, trace, words };
   }

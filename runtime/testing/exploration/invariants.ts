@@ -1,6 +1,6 @@
 /** The explorer's invariants. Each check returns a description of the violation, or undefined. */
 
-import { wrongChain } from '../simulation/log-scan.ts';
+import { chainViolation } from '../simulation/log-scan.ts';
 import { completeAt, JUNK, type LogView, UNWRITTEN } from './log-view.ts';
 import type { Result } from './process.ts';
 
@@ -8,7 +8,7 @@ import type { Result } from './process.ts';
 export function checkView(view: LogView): string | undefined {
   const seen = new Map<string, number>();
   for (const [position, { replicas }] of view.positions.entries()) {
-    const wrong = wrongChain(position, replicas);
+    const wrong = chainViolation(position, replicas);
     if (wrong !== undefined) return wrong;
     const [head = UNWRITTEN] = replicas;
     if (head === UNWRITTEN || head === JUNK) continue;

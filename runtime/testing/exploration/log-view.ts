@@ -1,7 +1,7 @@
 /** Decodes the parts of a memory state that the invariants need. */
 import type { LogMemory } from '../../../actors/log-memory.ts';
 import type { ProjectionMap } from '../../../actors/projection.ts';
-import { heldAt, knownPositions } from '../simulation/log-scan.ts';
+import { contentAt, knownPositions } from '../simulation/log-scan.ts';
 import type { TestLog } from '../simulation/test-log.ts';
 
 /** The number of addresses per storage unit. No configuration grants this many positions. */
@@ -54,7 +54,7 @@ function positionOf(memory: LogMemory, map: ProjectionMap, position: number): Po
   const address = map.addressOf(position);
   let streams: readonly number[] = [];
   const replicas = map.chainOf(position).map((unit) => {
-    const held = heldAt(memory, unit, address, position);
+    const held = contentAt(memory, unit, address, position);
     if (typeof held === 'string') return held;
     streams = held.streams;
     return identityOf(held.writer.thread, held.writer.sequence);

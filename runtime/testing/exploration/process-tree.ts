@@ -131,18 +131,18 @@ export class ProcessTree {
     const memo = this.#nodes[node].memos[Number(over)];
     const known = memo.find(contents);
     if (known !== undefined) return known;
-    const { touched, step } = this.#make(node, contents, over);
+    const { touched, step } = this.#execute(node, contents, over);
     memo.add(touched, contents, step);
     return step;
   }
 
   /** Executes the step again and returns its description. */
   words(node: NodeId, contents: Contents, over: boolean): string {
-    const { words } = this.#make(node, contents, over);
+    const { words } = this.#execute(node, contents, over);
     return words;
   }
 
-  #make(node: NodeId, contents: Contents, over: boolean) {
+  #execute(node: NodeId, contents: Contents, over: boolean) {
     const log = this.#log;
     const one = this.#nodes[node];
     const { recorder, memory } = this.processes[one.process];
@@ -195,11 +195,11 @@ export class ProcessTree {
       request: undefined,
       memos: [new Memo(), new Memo()],
     });
-    this.#keep(next, run);
+    this.#cacheRun(next, run);
     return next;
   }
 
-  #keep(node: NodeId, run: ProcessRun): void {
+  #cacheRun(node: NodeId, run: ProcessRun): void {
     if (this.#runs.size >= RUNS_MAX) {
       for (const [oldest] of this.#runs) {
         this.#runs.delete(oldest);
@@ -243,7 +243,7 @@ export class ProcessTree {
     recorder.muted++;
     this.#log.load(root.contents);
     const run = process.begin();
-    this.#log.changed(this.#log.everything);
+    this.#log.changed(this.#log.allParts);
     for (const { contents, over } of steps) {
       this.#log.load(contents);
       recorder.begin();

@@ -1,7 +1,7 @@
 import { isUnitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
 import { type Message, MessageType } from '../../../actors/message.ts';
 import { OneSided } from '../../../actors/one-sided.ts';
-import { SEQUENCER_BUSY, SequencerSteps } from '../../../actors/sequencer.ts';
+import { SEQUENCER_BUSY, SequencerHandler } from '../../../actors/sequencer.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { LinkKind } from '../../log/client-options.ts';
 import type { LogClient } from '../../log/log-client.ts';
@@ -19,7 +19,7 @@ export interface Result {
   readonly what: string;
 }
 
-export type Tell = (result: Result) => void;
+export type Report = (result: Result) => void;
 
 export interface ProcessSpec {
   /** The name in traces: a letter or two. */
@@ -32,11 +32,11 @@ export interface ProcessSpec {
   readonly watches?: boolean;
   /** With 'mailbox', each request and each reply is a separate step. Defaults to 'direct'. */
   readonly link?: LinkKind;
-  begin(client: LogClient, tell: Tell): void;
+  begin(client: LogClient, report: Report): void;
 }
 
 /** How far the clock advances when a process times out. Otherwise the clock does not move. */
-const OVER_MS = 1000;
+const TIMEOUT_JUMP_MS = 1000;
 
 export class Process {
   readonly spec: ProcessSpec;
@@ -76,7 +76,7 @@ export class ProcessRun {
     const { log, memory, thread, spec } = process;
     this.#process = process;
     this.#paced = new PacedClient(log, thread, () => this.#nowMs, spec.link, memory);
-    this.#serveHere();
+    this.#serveInline();
     this.#inFlight(() => spec.begin(this.#paced.client, (result) => this.results.push(result)));
   }
 
@@ -96,7 +96,7 @@ export class ProcessRun {
   step(over: boolean): void {
     this.request = '';
     this.words = over ? 'has waited for too long' : 'looks again';
-    if (over) this.#nowMs += OVER_MS;
+    if (over) this.#nowMs += TIMEOUT_JUMP_MS;
     if (this.#paced.pending[0].kind === 'reply') this.words = 'receives the answer';
     this.#inFlight(() => this.#paced.step());
   }
@@ -120,20 +120,20 @@ export class ProcessRun {
    * Serves unit and sequencer requests inline. Only the replies are recorded as observations, not the
    * memory reads that produce them.
    */
-  #serveHere(): void {
+  #serveInline(): void {
     const { memory, recorder, log, incarnation } = this.#process;
     const capacity = { limit: () => SLOTS };
-    const steps = new SequencerSteps(memory.raw.sequencer, capacity, incarnation);
+    const steps = new SequencerHandler(memory.raw.sequencer, capacity, incarnation);
     const inner = new OneSided(memory.raw, steps);
     const serve = inner.serve.bind(inner);
     inner.serve = (request: Message, reply: Message): void => {
       const isUnit = isUnitActor(request.to);
       recorder.touch(isUnit ? unitIndexOf(request.to) : log.sequencer);
-      this.request = wordsOfRequest(request);
+      this.request = describeRequest(request);
       serve(request, reply);
       const { outcome, position, value, extra, extraCount } = reply;
       recorder.note([outcome, position, value, ...extra.subarray(0, extraCount)]);
-      this.words = `${this.request}: ${wordsOfReply(request, reply)}`;
+      this.words = `${this.request}: ${describeReply(request, reply)}`;
     };
     Object.defineProperty(this.#paced.client, 'oneSided', { value: inner });
   }
@@ -144,13 +144,13 @@ const TYPE_NAMES = new Map<number, string>(
 );
 const OUTCOMES = ['OK', 'WRITTEN', 'JUNK', 'TRIMMED', 'UNWRITTEN', 'SEALED', 'FULL'];
 
-function wordsOfRequest(request: Message): string {
+function describeRequest(request: Message): string {
   const { type, to, epoch, position } = request;
   const unit = isUnitActor(to) ? ` unit ${unitIndexOf(to)}, address ${position}` : '';
   return `${TYPE_NAMES.get(type) ?? type}${unit}, epoch ${epoch}`;
 }
 
-function wordsOfReply({ type }: Message, { outcome, position }: Message): string {
+function describeReply({ type }: Message, { outcome, position }: Message): string {
   if (type === MessageType.SEQUENCER_NEXT && outcome === 0) return `position ${position}`;
   return outcome === SEQUENCER_BUSY ? 'BUSY' : (OUTCOMES[outcome] ?? `${outcome}`);
 }

@@ -11,7 +11,7 @@ import { rebuildOne } from '../../recovery/rebuild.ts';
 import { type Plan, reconfigure } from '../../recovery/reconfigure.ts';
 import { diagnose, isSealed, repair } from '../../recovery/repair.ts';
 import { identityOf, JUNK } from './log-view.ts';
-import type { ProcessSpec, Tell } from './process.ts';
+import type { ProcessSpec, Report } from './process.ts';
 
 type Traits = Pick<ProcessSpec, 'takeovers' | 'mortal' | 'watches' | 'link'>;
 
@@ -23,18 +23,18 @@ export function appender(
   return {
     ...traits,
     name,
-    begin(client, tell) {
+    begin(client, report) {
       let sequence = 0;
       const next = (): void => {
         if (sequence === times) return;
         const what = identityOf(client.incarnation, ++sequence);
         client.append(Uint8Array.of(sequence), streams, false, {
           done: (position) => {
-            tell({ kind: 'appended', position, what });
+            report({ kind: 'appended', position, what });
             next();
           },
           failed: (error) =>
-            tell(isRefusal(error) ? { kind: 'refused', position: -1, what } : failed(error)),
+            report(isRefusal(error) ? { kind: 'refused', position: -1, what } : failed(error)),
         });
       };
       next();
@@ -56,29 +56,29 @@ function failed(error: unknown) {
 function process(
   name: string,
   traits: Traits,
-  body: (client: LogClient, tell: Tell) => Procedure<void>,
+  body: (client: LogClient, report: Report) => Procedure<void>,
 ): ProcessSpec {
-  function* begun(client: LogClient, tell: Tell): Procedure<void> {
+  function* begun(client: LogClient, report: Report): Procedure<void> {
     yield* pause(0);
-    yield* body(client, tell);
+    yield* body(client, report);
   }
   return {
     ...traits,
     name,
-    begin: (client, tell) =>
-      client.run(begun(client, tell), {
+    begin: (client, report) =>
+      client.run(begun(client, report), {
         done: () => {},
-        failed: (error) => tell(failed(error)),
+        failed: (error) => report(failed(error)),
       }),
   };
 }
 
 /** The writer id of all entries that gateways place. */
-const ELSEWHERE = 1000;
+const REMOTE_WRITER = 1000;
 
 /** Returns the identity of the entry at a position, in a log that only gateways append to. */
 export function placedAt(position: number): string {
-  return identityOf(ELSEWHERE, position + 1);
+  return identityOf(REMOTE_WRITER, position + 1);
 }
 
 /**
@@ -90,7 +90,7 @@ export function placer(
   count: number,
   { after = 0, ...traits }: Traits & { after?: number } = {},
 ): ProcessSpec {
-  return process(name, { ...traits, watches: after > 0 }, function* (client, tell) {
+  return process(name, { ...traits, watches: after > 0 }, function* (client, report) {
     const before = client.incarnation - after;
     while (after > 0 && client.membership.lives(before)) yield* pause(0);
     const entries = new EntryPlacer(client, () => pause(0));
@@ -98,22 +98,22 @@ export function placer(
       const payload = Uint8Array.of(position);
       const entry = {
         kind: 0,
-        writer: ELSEWHERE,
+        writer: REMOTE_WRITER,
         sequence: position + 1,
         streams: [1],
         payload,
       } as const;
       yield* entries.place(position, entry);
-      tell({ kind: 'appended', position, what: placedAt(position) });
+      report({ kind: 'appended', position, what: placedAt(position) });
     }
   });
 }
 
-function tellEntry(tell: Tell, entry: LogEntry): void {
+function reportEntry(report: Report, entry: LogEntry): void {
   const { kind, position } = entry;
   const what =
     kind === 'data' ? identityOf(entry.writer.thread, entry.writer.sequence) : kind && JUNK;
-  tell({ kind: 'read', position, what });
+  report({ kind: 'read', position, what });
 }
 
 /** Fills the `positions` that are below the tail, as the hole filler does. */
@@ -122,9 +122,9 @@ export function filler(
   positions: readonly number[],
   traits: Traits = {},
 ): ProcessSpec {
-  return process(name, traits, function* (client, tell) {
+  return process(name, traits, function* (client, report) {
     for (const position of positions) {
-      if (position < client.tail()) tellEntry(tell, yield* fillPosition(client, position));
+      if (position < client.tail()) reportEntry(report, yield* fillPosition(client, position));
     }
   });
 }
@@ -135,9 +135,9 @@ export function reader(
   positions: readonly number[],
   traits: Traits = {},
 ): ProcessSpec {
-  return process(name, traits, function* (client, tell) {
+  return process(name, traits, function* (client, report) {
     for (const position of positions) {
-      if (position < client.tail()) tellEntry(tell, yield* readPosition(client, position));
+      if (position < client.tail()) reportEntry(report, yield* readPosition(client, position));
     }
   });
 }

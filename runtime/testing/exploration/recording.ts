@@ -113,14 +113,14 @@ export class RecordedMemory extends LogMemory {
     const replace = (name: keyof LogMemory, value: unknown): void => {
       Object.defineProperty(this, name, { value });
     };
-    const { sequencer, layoutStore, threads, homes } = this;
+    const { sequencer, layoutStore, threads, hosts } = this;
     for (const one of [sequencer, this.raw.sequencer]) this.#watchLock(one);
     replace('sequencer', watched(sequencer, log.sequencer, recorder));
     replace('layoutStore', watched(layoutStore, log.layoutStore, recorder));
     // The explorer sets the flight counters, so record only whether a thread is in flight.
     const isOn = (count: unknown): unknown => (count as number) & 1;
     replace('threads', watched(threads, log.threads, recorder, {}, { flight: isOn }));
-    replace('homes', watched(homes, log.homes, recorder));
+    replace('hosts', watched(hosts, log.homes, recorder));
   }
 
   #watchLock(sequencer: SequencerMemory): void {

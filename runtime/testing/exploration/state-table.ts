@@ -9,7 +9,7 @@ export class StateTable {
   readonly #width: number;
   #rows: Int32Array;
   #parents: Int32Array;
-  #ways: Int32Array;
+  #transitions: Int32Array;
   /** An open-addressing hash table that stores 1 + state. */
   #index: Int32Array;
   #count = 0;
@@ -18,7 +18,7 @@ export class StateTable {
     this.#width = width;
     this.#rows = new Int32Array(FIRST_CAPACITY * width);
     this.#parents = new Int32Array(FIRST_CAPACITY);
-    this.#ways = new Int32Array(FIRST_CAPACITY);
+    this.#transitions = new Int32Array(FIRST_CAPACITY);
     this.#index = new Int32Array(4 * FIRST_CAPACITY);
   }
 
@@ -37,25 +37,25 @@ export class StateTable {
     return this.#parents[state];
   }
 
-  way(state: number): number {
-    return this.#ways[state];
+  transition(state: number): number {
+    return this.#transitions[state];
   }
 
   /** Adds `row` and returns its state number. Returns -1 - state if the row is already present. */
-  add(row: Int32Array, parent: number, way: number): number {
+  add(row: Int32Array, parent: number, transition: number): number {
     let at = this.#hash(row, 0) & (this.#index.length - 1);
     for (; this.#index[at] !== EMPTY; at = (at + 1) & (this.#index.length - 1)) {
       if (this.#isAt(this.#index[at] - 1, row)) return -this.#index[at];
     }
     if (this.#count === this.#parents.length) {
       this.#grow();
-      return this.add(row, parent, way);
+      return this.add(row, parent, transition);
     }
     const state = this.#count++;
     this.#index[at] = state + 1;
     this.#rows.set(row, state * this.#width);
     this.#parents[state] = parent;
-    this.#ways[state] = way;
+    this.#transitions[state] = transition;
     return state;
   }
 
@@ -78,7 +78,7 @@ export class StateTable {
     const capacity = 2 * this.#parents.length;
     this.#rows = grown(this.#rows, capacity * this.#width);
     this.#parents = grown(this.#parents, capacity);
-    this.#ways = grown(this.#ways, capacity);
+    this.#transitions = grown(this.#transitions, capacity);
     this.#index = new Int32Array(4 * capacity);
     for (let state = 0; state < this.#count; state++) {
       let at = this.#hash(this.#rows, state * this.#width) & (this.#index.length - 1);

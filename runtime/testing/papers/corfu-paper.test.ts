@@ -13,14 +13,14 @@ import { StorageUnit } from '../../../actors/storage-unit.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import { runSeeds } from '../../../actors/testing/simulation/simulate-seeds.ts';
-import { World } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { stageHeader } from '../../../shared-memory/entry-writer.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { Staging } from '../../../shared-memory/staging.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
-import { announce, leave } from '../../../shared-memory/testing/flights.ts';
+import { enterFlight, leaveFlight } from '../../../shared-memory/testing/flights.ts';
 import { allocateThreadTable, ThreadTable } from '../../../shared-memory/thread-table.ts';
 import { allocateUnit, UnitMemory } from '../../../shared-memory/unit-memory.ts';
 import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
@@ -44,8 +44,11 @@ const { OK, WRITTEN, JUNK, TRIMMED, SEALED } = SlotOutcome;
 const { UNIT_WRITE, UNIT_FILL, UNIT_TRIM, UNIT_TRIM_PREFIX, UNIT_SEAL } = MessageType;
 const LONG_MS = 200;
 
-function calmLog(options: SimulatedLogOptions = {}): SimulatedLog {
-  return new SimulatedLog(new World({ seed: 1, faults: NO_FAULTS }), { clients: 3, ...options });
+function faultFreeLog(options: SimulatedLogOptions = {}): SimulatedLog {
+  return new SimulatedLog(new Simulation({ seed: 1, faults: NO_FAULTS }), {
+    clients: 3,
+    ...options,
+  });
 }
 
 function* ask(
@@ -122,7 +125,7 @@ function lyingLog(
   choose: (tail: Position) => Position,
   options: SimulatedLogOptions = {},
 ): SimulatedLog {
-  const log: SimulatedLog = calmLog({
+  const log: SimulatedLog = faultFreeLog({
     ...options,
     wrap: (id, inner) => (id === SEQUENCER ? new LyingSequencer(() => log, choose) : inner),
   });
@@ -140,7 +143,7 @@ function grants(...positions: Position[]): () => Position {
 
 // protocol.md#epoch
 corfu('a unit rejects epochs at or below its sealed epoch and serves all higher ones', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   asked(log, 0, UNIT_SEAL, { epoch: 3 });
   for (const type of [UNIT_WRITE, UNIT_FILL, UNIT_TRIM, UNIT_TRIM_PREFIX]) {
     const answer = log.ran(ANNE, () => ask(0, type, { epoch: 3, value: 999 }));
@@ -152,18 +155,18 @@ corfu('a unit rejects epochs at or below its sealed epoch and serves all higher 
 
 // protocol.md#write-once
 corfu('a sealer waits for the write in progress, and the highest address counts it', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const { threads } = log.memory;
   const { slots } = log.memory.unit(0);
   const reference = staged(log, 0, 5, 'in progress');
-  announce(threads, log.bystander);
+  enterFlight(threads, log.bystander);
   const change = log.run(ANNE, (client) => reconfigure(client, ({ map }) => nextIn(map, 1)));
   log.world.run({ untilMs: 20 });
   assert.is(slots.sealedEpoch(), 1);
   assert.is(change.outcome, undefined);
   // The write checked the epoch before the seal arrived.
   assert.is(slots.tryWrite(5, reference), OK);
-  leave(threads, log.bystander);
+  leaveFlight(threads, log.bystander);
   assert.is(log.value(change).epoch, 2);
   assert.is(slots.writtenLimit(), 6);
   assert.is(log.tail, 6);
@@ -172,7 +175,7 @@ corfu('a sealer waits for the write in progress, and the highest address counts 
 
 // protocol.md#epoch
 corfu('a repeated seal succeeds, and a seal of a lower epoch is rejected', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   asked(log, 0, UNIT_FILL, { position: 4 });
   for (let i = 0; i < 2; i++) {
     const { outcome, value } = log.ran(ANNE, () => ask(0, UNIT_SEAL, { epoch: 3 }));
@@ -185,7 +188,7 @@ corfu('a repeated seal succeeds, and a seal of a lower epoch is rejected', () =>
 
 // protocol.md#write-once
 corfu('a written page is never written again, with the same bytes or others', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   log.appended(BERTA, 'first');
   const before = log.at(0);
   assert.is(asked(log, 0, UNIT_WRITE, { value: staged(log, 0, 0, 'first') }), WRITTEN);
@@ -196,7 +199,7 @@ corfu('a written page is never written again, with the same bytes or others', ()
 
 // protocol.md#write-once
 corfu('junk rejects writes, reads as junk and uses no bytes', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const free = log.memory.unit(0).chunks.freeCount();
   for (let position = 0; position < 40; position++) asked(log, 0, UNIT_FILL, { position });
   assert.is(log.memory.unit(0).chunks.freeCount(), free);
@@ -210,7 +213,7 @@ corfu('slots and bytes of a small unit are enough for any number of appends and 
   const memory = new UnitMemory(allocateUnit({ ...sizes }));
   const threads = new ThreadTable(allocateThreadTable(2));
   const quiescence = new Quiescence(threads);
-  const unit = new StorageUnit({ memory, quiescence, tenure: () => 1 });
+  const unit = new StorageUnit({ memory, quiescence, placement: () => 1 });
   const staging = new Staging(memory.chunks, 1);
   let outcome = -1;
   const timers: number[] = [];
@@ -246,15 +249,15 @@ corfu('slots and bytes of a small unit are enough for any number of appends and 
   const { slots } = memory;
   assert.is(slots.watermark(), total - 11);
   assert.is(slots.addressLimit(), slots.watermark() + 64);
-  assert.is(slots.look(0), TRIMMED);
-  assert.is(slots.look(total - 12), TRIMMED);
-  assert.is(slots.look(total - 11), WRITTEN);
+  assert.is(slots.stateOf(0), TRIMMED);
+  assert.is(slots.stateOf(total - 12), TRIMMED);
+  assert.is(slots.stateOf(total - 11), WRITTEN);
   assert.is(slots.tryJunk(7), TRIMMED);
 });
 
 // protocol.md#chain-order, #read-at-tail
 corfu('a value on the head alone is not read before the chain is completed', () => {
-  const log = calmLog({ replicas: 3 });
+  const log = faultFreeLog({ replicas: 3 });
   const append = stoppedAppend(log, ANNE, 'slow', () => headHolds(log));
   assert.equal(log.at(0).slice(1), ['unwritten', 'unwritten']);
   const read = log.run(BERTA, (client) => readPosition(client, 0));
@@ -309,7 +312,7 @@ corfu(`${4 * BATCHES} appends each land once despite duplicate and skipped token
 
 // protocol.md#chain-order
 corfu('a writer that finds its own repaired value does not append again', () => {
-  const world = new World({ seed: 1, faults: NO_FAULTS });
+  const world = new Simulation({ seed: 1, faults: NO_FAULTS });
   const observer = new Observer(world);
   const log = new SimulatedLog(world, { replicas: 3, wrap: observer.wrap });
   observer.watch(log);
@@ -322,7 +325,7 @@ corfu('a writer that finds its own repaired value does not append again', () => 
 
 // protocol.md#chain-order
 corfu('an entry repaired and trimmed before its writer reaches the tail counts as appended', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const append = stoppedAppend(log, ANNE, 'short-lived', () => headHolds(log));
   assert.is(textOf(log.ran(BERTA, (client) => readPosition(client, 0))), 'short-lived');
   log.ran(BERTA, (client) => trimPosition(client, 0));
@@ -333,7 +336,7 @@ corfu('an entry repaired and trimmed before its writer reaches the tail counts a
 
 // protocol.md#chain-order
 corfu('byte-identical payloads of two clients are two entries', () => {
-  const honest = calmLog();
+  const honest = faultFreeLog();
   const twins = [honest.append(ANNE, 'same'), honest.append(BERTA, 'same')];
   assert.equal(twins.map((one) => honest.value(one)).sort(), [0, 1]);
   // Even when both are given the same position.
@@ -345,7 +348,7 @@ corfu('byte-identical payloads of two clients are two entries', () => {
 
 // protocol.md#head-decides
 corfu('a filled position stays junk forever, and its late writer appends elsewhere', () => {
-  const log = calmLog({ replicas: 3 });
+  const log = faultFreeLog({ replicas: 3 });
   const append = stoppedAppend(log, ANNE, 'late', () => log.tail === 1);
   assert.is(log.ran(BERTA, (client) => fillPosition(client, 0)).kind, 'junk');
   assert.equal(log.at(0), ['junk', 'junk', 'junk']);
@@ -356,7 +359,7 @@ corfu('a filled position stays junk forever, and its late writer appends elsewhe
 
 // protocol.md#head-decides
 corfu('a fill that finds a value on the head completes it and returns it', () => {
-  const log = calmLog({ replicas: 3 });
+  const log = faultFreeLog({ replicas: 3 });
   log.append(ANNE, 'value');
   log.world.run({ until: () => headHolds(log) });
   log.world.kill(clientActor(ANNE));
@@ -390,7 +393,7 @@ corfu("a race between filler and writer leaves the winner's value on all replica
 
 // protocol.md#head-decides
 corfu('junk on the head alone is completed by the next reader, which reads junk', () => {
-  const log = calmLog({ replicas: 3 });
+  const log = faultFreeLog({ replicas: 3 });
   stoppedAppend(log, ANNE, 'never', () => log.tail === 1);
   log.world.kill(clientActor(ANNE));
   // The filler's effects are the request timer, the request to the head, and the next request.
@@ -404,7 +407,7 @@ corfu('junk on the head alone is completed by the next reader, which reads junk'
 
 // protocol.md#head-decides, #trim
 corfu('a trim that stopped at the head is finished by the next fill', () => {
-  const log = calmLog({ replicas: 3 });
+  const log = faultFreeLog({ replicas: 3 });
   log.appended(ANNE, 'old');
   log.world.killAtEffect(clientActor(BERTA), 3);
   log.run(BERTA, (client) => trimPosition(client, 0));
@@ -416,7 +419,7 @@ corfu('a trim that stopped at the head is finished by the next fill', () => {
 
 // protocol.md#trim
 corfu('a prefix trim that stopped at the head never shows junk where a value was', () => {
-  const log = calmLog({ replicas: 2 });
+  const log = faultFreeLog({ replicas: 2 });
   const append = stoppedAppend(log, ANNE, 'slow', () => headHolds(log));
   log.world.killAtEffect(clientActor(BERTA), 3);
   log.run(BERTA, (client) => trimPrefix(client, 1));
@@ -430,7 +433,7 @@ corfu('a prefix trim that stopped at the head never shows junk where a value was
 
 // protocol.md#trim
 corfu('finishing a prefix trim for the tail skips no replica', () => {
-  const log = calmLog({ replicas: 3 });
+  const log = faultFreeLog({ replicas: 3 });
   stoppedAppend(log, ANNE, 'slow', () => log.at(0)[1] !== 'unwritten');
   log.appended(BERTA, 'whole');
   log.world.killAtEffect(clientActor(CARLA), 3);
@@ -446,15 +449,15 @@ corfu('finishing a prefix trim for the tail skips no replica', () => {
 
 // protocol.md#trim, trim while others are in flight
 corfu('nothing below a prefix trim is read, even while its memory waits to be reused', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   log.appended(ANNE, 'old');
   const { threads } = log.memory;
-  announce(threads, log.bystander);
+  enterFlight(threads, log.bystander);
   log.ran(BERTA, (client) => trimPrefix(client, 1));
   // The slot still refers to the entry, because a reader may be using it.
   assert.is(log.memory.unit(1).slots.addressLimit(), 64);
   assert.is(log.ran(BERTA, (client) => readPosition(client, 0)).kind, 'trimmed');
-  leave(threads, log.bystander);
+  leaveFlight(threads, log.bystander);
   log.world.run();
   assert.is(log.memory.unit(1).slots.addressLimit(), 65);
   assert.is(log.ran(BERTA, (client) => readPosition(client, 0)).kind, 'trimmed');
@@ -462,7 +465,7 @@ corfu('nothing below a prefix trim is read, even while its memory waits to be re
 
 // protocol.md#head-decides
 corfu('a read at or beyond the tail decides nothing and does not disturb a later append', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   for (const position of [0, 1, 5]) {
     const read = log.run(BERTA, (client) => readPosition(client, position));
     assert.equal(log.end(read), { kind: 'failed', code: 'ERR_UNWRITTEN', position });
@@ -476,7 +479,7 @@ corfu('a read at or beyond the tail decides nothing and does not disturb a later
 corfu('a read of a hole waits for exactly the fill timeout, 100 ms by default', () => {
   assert.is(DEFAULT_TIMES.holeFillMs, 100);
   for (const holeFillMs of [100, 7]) {
-    const log = calmLog({ times: { holeFillMs } });
+    const log = faultFreeLog({ times: { holeFillMs } });
     stoppedAppend(log, ANNE, 'never', () => log.tail === 1);
     log.world.kill(clientActor(ANNE));
     log.appended(BERTA, 'later');
@@ -502,7 +505,7 @@ function nextEpoch(log: SimulatedLog): void {
 
 // protocol.md#chain-order, err_sealed below the head
 corfu('a writer that meets a seal below the head keeps its position in the next epoch', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const append = stoppedAppend(log, ANNE, 'between', () => headHolds(log));
   nextEpoch(log);
   assert.is(log.value(append), 0);
@@ -512,7 +515,7 @@ corfu('a writer that meets a seal below the head keeps its position in the next 
 
 // protocol.md#chain-order, #token, err_sealed at the head
 corfu('a writer that meets a seal at the head gets a new token', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const append = stoppedAppend(log, ANNE, 'again', () => log.tail === 1);
   nextEpoch(log);
   assert.is(log.value(append), 1);

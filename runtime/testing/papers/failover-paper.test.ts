@@ -10,14 +10,18 @@ import { cloned, withSequencer } from '../../../actors/next-projection.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
 import { SEQUENCER_BUSY } from '../../../actors/sequencer.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { World } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { LogEntry, Position } from '../../log/log-entry.ts';
 import { call, type Procedure } from '../../log/procedure.ts';
 import { readPosition } from '../../log/read.ts';
-import { changeAsAsked, checkChange, type ProjectionChange } from '../../recovery/asked-change.ts';
+import {
+  applyProjectionChange,
+  checkChange,
+  type ProjectionChange,
+} from '../../recovery/asked-change.ts';
 import { reconfigure } from '../../recovery/reconfigure.ts';
 import { repair } from '../../recovery/repair.ts';
 import { restore } from '../../recovery/restore.ts';
@@ -28,8 +32,8 @@ import { ANNE, BERTA, CARLA, textOf } from './scripted-log.ts';
 const paper = suite('failover paper');
 const { OK, SEALED, UNWRITTEN } = SlotOutcome;
 
-function calmLog(options: SimulatedLogOptions = {}): SimulatedLog {
-  const world = new World({ seed: 1, faults: NO_FAULTS });
+function faultFreeLog(options: SimulatedLogOptions = {}): SimulatedLog {
+  const world = new Simulation({ seed: 1, faults: NO_FAULTS });
   return new SimulatedLog(world, { clients: 3, spares: 2, repairs: true, ...options });
 }
 
@@ -38,7 +42,7 @@ const restored = (log: SimulatedLog): void => log.ran(BERTA, restore);
 const read = (log: SimulatedLog, client: number, position: Position): LogEntry =>
   log.ran(client, (one) => readPosition(one, position));
 const changed = (log: SimulatedLog, change: ProjectionChange, client = BERTA) =>
-  log.ran(client, (one) => changeAsAsked(one, change));
+  log.ran(client, (one) => applyProjectionChange(one, change));
 
 /** Fills every position below the tail and returns the contents. */
 function allOf(log: SimulatedLog): string[] {
@@ -64,7 +68,7 @@ function* ask(to: number, type: MessageType, epoch: number, extra: number[] = []
 }
 
 paper('reads stay consistent when a value was only on a lost head', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   begun(log, 'lost', 1);
   const early = log.run(CARLA, (client) => readPosition(client, 0));
   log.killHostOf(unitActor(0));
@@ -77,7 +81,7 @@ paper('reads stay consistent when a value was only on a lost head', () => {
 });
 
 paper('a value survives the loss of the tail, and its append succeeds once', () => {
-  const log = calmLog({ replicas: 3 });
+  const log = faultFreeLog({ replicas: 3 });
   const append = begun(log, 'kept', 2);
   log.killHostOf(unitActor(2));
   assert.is(log.value(append), 0);
@@ -86,7 +90,7 @@ paper('a value survives the loss of the tail, and its append succeeds once', () 
 });
 
 paper('of many reconfigurers one wins each epoch, and all use its projection', () => {
-  const log = calmLog({ clients: 6, links: ['mailbox', 'direct'] });
+  const log = faultFreeLog({ clients: 6, links: ['mailbox', 'direct'] });
   const all = log.clients.map((_, client) =>
     log.run(client, (one) =>
       reconfigure(one, ({ map }) => (map.epoch === 1 ? { sequencer: 'replace' } : undefined)),
@@ -101,7 +105,7 @@ paper('of many reconfigurers one wins each epoch, and all use its projection', (
 });
 
 paper('a waiting client takes over from a sealer that dies before it proposes', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   log.appended(ANNE, 'before');
   for (const unit of [0, 1]) log.memory.unit(unit).slots.seal(1);
   log.memory.sequencer.seal(1);
@@ -113,7 +117,7 @@ paper('a waiting client takes over from a sealer that dies before it proposes', 
 });
 
 paper('a lost unit is replaced at once and rebuilt with values, junk and trims', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   for (let i = 0; i < 12; i++) log.appended(ANNE, `v${i}`);
   log.ran(CARLA, function* (client): Procedure<void> {
     yield* ask(client.map.sequencer, MessageType.SEQUENCER_NEXT, client.map.epoch);
@@ -143,7 +147,7 @@ paper('a lost unit is replaced at once and rebuilt with values, junk and trims',
 });
 
 paper('an ejected unit serves nothing until it is wiped and added under a new id', () => {
-  const log = calmLog({ spares: 1 });
+  const log = faultFreeLog({ spares: 1 });
   for (let i = 0; i < 5; i++) log.appended(ANNE, `v${i}`);
   changed(log, { remove: 0 });
   restored(log);
@@ -161,7 +165,7 @@ paper('an ejected unit serves nothing until it is wiped and added under a new id
 });
 
 paper('added units serve the next range, and growth seals no unit', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   for (let i = 0; i < 3; i++) log.appended(ANNE, `v${i}`);
   const sealed = (): number[] => [0, 1].map((unit) => log.memory.unit(unit).slots.sealedEpoch());
   const before = sealed();
@@ -177,17 +181,17 @@ paper('added units serve the next range, and growth seals no unit', () => {
 });
 
 paper('a client that still knows a removed unit never misses a completed position', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   log.appended(ANNE, 'old');
   changed(log, { remove: 1 });
   const position = log.appended(ANNE, 'new');
   assert.is(log.clients[CARLA].map.epoch, 1);
-  assert.is(log.memory.unit(1).slots.look(position), UNWRITTEN, 'the removed unit lacks it');
+  assert.is(log.memory.unit(1).slots.stateOf(position), UNWRITTEN, 'the removed unit lacks it');
   assert.is(textOf(read(log, CARLA, position)), 'new');
 });
 
 paper('a client keeps its projection when an older one is offered', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   changed(log, { sequencer: 'replace' }, ANNE);
   const { layoutStore } = log.memory;
   const older = layoutStore.read(1);
@@ -197,7 +201,7 @@ paper('a client keeps its projection when an older one is offered', () => {
 });
 
 paper('a sequencer kill under load duplicates no position and loses no entry', () => {
-  const log = calmLog({ links: ['mailbox', 'direct'] });
+  const log = faultFreeLog({ links: ['mailbox', 'direct'] });
   const appends = Array.from({ length: 30 }, (_, i) => log.append(i % 3, `v${i}`, [1 + (i % 2)]));
   log.world.run({ until: () => log.tail > 10 });
   log.world.kill(SEQUENCER);
@@ -217,7 +221,7 @@ paper('a sequencer kill under load duplicates no position and loses no entry', (
 });
 
 paper('after a failover the old epoch gets neither tokens nor tails', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   log.appended(ANNE, 'v', [1]);
   const { sequencer } = changed(log, { sequencer: 'replace' });
   for (const to of [SEQUENCER, sequencer]) {
@@ -229,7 +233,7 @@ paper('after a failover the old epoch gets neither tokens nor tails', () => {
 });
 
 paper('a token of an old epoch is dropped with its headers, and its position is junk', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const append = log.append(ANNE, 'again', [1]);
   log.world.run({ until: () => log.tail === 1 });
   changed(log, { sequencer: 'replace' });
@@ -241,7 +245,7 @@ paper('a token of an old epoch is dropped with its headers, and its position is 
 });
 
 paper('without a sequencer, appends probe and stream appends are rejected', () => {
-  const log = calmLog({ links: ['mailbox', 'direct'] });
+  const log = faultFreeLog({ links: ['mailbox', 'direct'] });
   log.appended(ANNE, 'before');
   changed(log, { sequencer: 'none' });
   const appends = Array.from({ length: 9 }, (_, i) => log.append(i % 3, `v${i}`));
@@ -259,7 +263,7 @@ paper('without a sequencer, appends probe and stream appends are rejected', () =
 });
 
 paper('the counter does not decrease when everything below the tail is trimmed', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   for (let i = 0; i < 6; i++) log.appended(ANNE, `v${i}`);
   log.ran(ANNE, (client) => trimPrefix(client, 6));
   log.world.kill(SEQUENCER);
@@ -267,13 +271,13 @@ paper('the counter does not decrease when everything below the tail is trimmed',
 });
 
 paper('a sequencer rejects requests until it is built', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   log.appended(ANNE, 'v', [1]);
-  const { layoutStore, sequencer, homes } = log.memory;
+  const { layoutStore, sequencer, hosts } = log.memory;
   for (const unit of [0, 1]) log.memory.unit(unit).slots.seal(1);
   sequencer.seal(1);
   sequencer.requireBuild(2);
-  homes.move(homes.count - 16 + 1, 0);
+  hosts.move(hosts.count - 16 + 1, 0);
   const next = withSequencer(cloned(log.projection), sequencerActor(1));
   assert.is(layoutStore.propose(next), 'written');
   const token = (client: LogClient) =>
@@ -288,7 +292,7 @@ paper('a sequencer rejects requests until it is built', () => {
 });
 
 paper('a position with no replica left is reported, and appends continue elsewhere', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   for (let i = 0; i < 4; i++) log.appended(ANNE, `v${i}`);
   for (const unit of [0, 1]) log.memory.unit(unit).markLost();
   repaired(log);
@@ -301,7 +305,7 @@ paper('a position with no replica left is reported, and appends continue elsewhe
 });
 
 paper('an invalid change is rejected before anything is sealed', () => {
-  const log = calmLog({ replicas: 1 });
+  const log = faultFreeLog({ replicas: 1 });
   const client = log.clients[ANNE];
   const wrong: object[] = [{}, { removed: 1 }, { remove: 77 }, { remove: 0 }, { add: 0 }];
   wrong.push({ add: 1.5 }, { sequencer: 'new' }, { remove: undefined });
@@ -310,7 +314,7 @@ paper('an invalid change is rejected before anything is sealed', () => {
   }
   assert.throws(() => checkChange(client, { remove: 0 }), /last replica of positions \[0, /);
   assert.is(log.memory.unit(0).slots.sealedEpoch(), 0);
-  const tooMany = log.end(log.run(ANNE, (one) => changeAsAsked(one, { add: 3 })));
+  const tooMany = log.end(log.run(ANNE, (one) => applyProjectionChange(one, { add: 3 })));
   assert.is(tooMany.kind === 'failed' && tooMany.code, 'ERR_LOG_FULL');
 });
 

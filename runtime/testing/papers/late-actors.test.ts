@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { World } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { SimulatedLog } from '../simulation/simulated-log.ts';
 
 /** More appends than a client needs to decide that the actors are slow. */
@@ -11,23 +11,23 @@ const APPENDS = 60;
 const late = suite('late actors');
 
 /** Returns how many appends bypassed the actors when every message is delayed by `delayMs`. */
-function spared(delayMs: number, append: (log: SimulatedLog) => void): number {
+function countBypasses(delayMs: number, append: (log: SimulatedLog) => void): number {
   const faults = { ...NO_FAULTS, delayMinMs: delayMs, delayMeanMs: delayMs };
-  const log = new SimulatedLog(new World({ seed: 1, faults }));
+  const log = new SimulatedLog(new Simulation({ seed: 1, faults }));
   append(log);
   assert.is(log.tail, APPENDS);
   return log.clients[0].counters.sparedAppends;
 }
 
 late('are bypassed by many appends, but still probed occasionally', () => {
-  const count = spared(10, (log) => {
+  const count = countBypasses(10, (log) => {
     for (let i = 0; i < APPENDS; i++) assert.is(log.appended(0, String(i), [7]), i);
   });
   assert.ok(count > APPENDS / 4 && count < APPENDS, String(count));
 });
 
 late('are not bypassed when the delay comes from many concurrent appends', () => {
-  const count = spared(0.04, (log) => {
+  const count = countBypasses(0.04, (log) => {
     const operations = Array.from({ length: APPENDS }, (_, i) => log.append(0, String(i), [7]));
     for (const one of operations) log.value(one);
   });

@@ -268,7 +268,7 @@ onBothLinks(
           append: log.append(client, `${round}.${i}`),
           text: `${round}.${i}`,
         }));
-        log.goOnUntil(() => appends.every(({ append }) => append.outcome !== undefined));
+        log.runUntil(() => appends.every(({ append }) => append.outcome !== undefined));
         for (const { append, text } of appends) {
           const position = log.value(append);
           assert.ok(position >= floor, `seed ${seed}: below an append that had returned`);
@@ -358,7 +358,7 @@ onBothLinks('a write in flight during the seal is below the new tail', {}, (make
     assert.is(slots.sealedEpoch(), 0);
     const replaced = log.run(BERTA, REPLACE);
     let taken = 0;
-    log.goOnUntil(() => taken++ === 100);
+    log.runUntil(() => taken++ === 100);
     assert.is(slots.sealedEpoch(), 1);
     assert.is(log.map().epoch, 1);
     assert.is(slots.tryJunk(5), SlotOutcome.OK);

@@ -55,16 +55,16 @@ onBothLinks(
       const log = make();
       const append = log.stoppedAppend(ANNE, 'on the head', 1);
       const seen = new Set<string>();
-      const look = (): void => {
+      const read = (): void => {
         seen.add(textOf(readComplete(log.clients[CARLA], 0)));
       };
-      look();
+      read();
       log.killHostOf(unitActor(0));
       if (writerDies) log.killClient(ANNE);
       const repaired = log.run(BERTA, repair);
       const found = log.run(CARLA, (client) => readPosition(client, 0));
-      log.goOnUntil(() => {
-        look();
+      log.runUntil(() => {
+        read();
         return repaired.outcome !== undefined && found.outcome !== undefined;
       });
       assert.equal([...seen], ['undecided', 'junk']);
@@ -118,7 +118,7 @@ onBothLinks(
       changes.push(once({ sequencer: 'replace' }), once({ add: 2 }));
       const operations = changes.map((change, client) => log.run(client, change));
       const registers = new Map<number, string>();
-      log.goOnUntil(() => {
+      log.runUntil(() => {
         for (const epoch of written) {
           const text = JSON.stringify(layoutStore.read(epoch));
           assert.is(registers.get(epoch) ?? text, text, `seed ${seed}: a register was rewritten`);
@@ -152,7 +152,7 @@ onBothLinks(
         log.run(CARLA, (client) => reconfigure(client, () => ({ add: 2 }))),
       ];
       const isOver = (): boolean => operations.every(({ outcome }) => outcome !== undefined);
-      log.goOnUntil(isOver);
+      log.runUntil(isOver);
       for (const operation of operations) log.value(operation);
       const map = log.map();
       assert.is(map.epoch, 4, `seed ${seed}`);
@@ -520,14 +520,14 @@ onBothLinks(
     // Reconfigure and append in the middle of Carla's read, just before she reads the removed tail's slot.
     const { reader } = log.memory.unit(1);
     const locate = reader.locate.bind(reader);
-    let looks = 0;
+    let lookups = 0;
     reader.locate = (address, position) => {
-      if (looks++ === 0) change();
+      if (lookups++ === 0) change();
       return locate(address, position);
     };
     assert.is(log.clients[CARLA].map.epoch, 1);
     assert.is(textOf(readComplete(log.clients[CARLA], 0)), 'complete');
-    assert.is(looks, 1);
+    assert.is(lookups, 1);
     assert.is(log.held(1, 0, 0), 'unwritten');
 
     // The same for a read that is waiting for a writer when the unit is removed.

@@ -12,7 +12,7 @@ import { clientActor, type UnitId } from '../../../actors/actor-ids.ts';
 import { type ActorId, MessageType } from '../../../actors/message.ts';
 import type { Projection } from '../../../actors/projection.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { World } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { LogEntry, Position } from '../../log/log-entry.ts';
@@ -27,7 +27,7 @@ import {
 
 export const [ANNE, BERTA, CARLA] = [0, 1, 2];
 
-const USUAL = { clients: 3, links: ['direct'], repairs: true, sharesViews: true } as const;
+const DEFAULTS = { clients: 3, links: ['direct'], repairs: true, sharesViews: true } as const;
 
 export class ScriptedLog extends SimulatedLog {
   readonly #stopped = new Set<number>();
@@ -38,7 +38,7 @@ export class ScriptedLog extends SimulatedLog {
   constructor(options: SimulatedLogOptions = {}, seed = 0) {
     const delayMeanMs = NO_FAULTS.delayMeanMs * (seed === 0 ? 1 : 5);
     const faults = { ...NO_FAULTS, delayMeanMs, detectionMs: 0 };
-    super(new World({ seed, faults }), { ...USUAL, ...options });
+    super(new Simulation({ seed, faults }), { ...DEFAULTS, ...options });
     this.world.run({ untilMs: 0 });
   }
 
@@ -53,7 +53,7 @@ export class ScriptedLog extends SimulatedLog {
   }
 
   /** Runs all threads that are not stopped, until `until` returns true. */
-  goOnUntil(until: () => boolean): void {
+  runUntil(until: () => boolean): void {
     assert(this.world.run({ until }) === 'until', 'what a script waits for happens');
   }
 
@@ -61,7 +61,7 @@ export class ScriptedLog extends SimulatedLog {
   stepUntil(client: number, until: () => boolean): void {
     this.#withoutClients(() => {
       this.resume(client);
-      this.goOnUntil(until);
+      this.runUntil(until);
     });
     this.stop(client);
   }
@@ -83,12 +83,12 @@ export class ScriptedLog extends SimulatedLog {
   /** Kills a client. Its death is detected before any other client runs. */
   killClient(client: number): void {
     this.supervisor.kill(this.threadOf(client));
-    this.#withoutClients(() => this.goOnUntil(() => this.areAllNoticed));
+    this.#withoutClients(() => this.runUntil(() => this.areAllExitsDetected));
   }
 
   override killHostOf(actor: ActorId): void {
     super.killHostOf(actor);
-    this.#withoutClients(() => this.goOnUntil(() => this.areAllNoticed));
+    this.#withoutClients(() => this.runUntil(() => this.areAllExitsDetected));
   }
 
   /** Reads a position and returns the entry's text, or its kind if it is not data. */

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { MessageType } from '../../../actors/message.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { World } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { Backpointers } from '../../../shared-memory/stream-header.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
@@ -21,8 +21,11 @@ const streams = suite('streams of the Tango paper');
 
 const [ANNE, BERTA] = [0, 1];
 
-function calmLog(options: SimulatedLogOptions = {}): SimulatedLog {
-  return new SimulatedLog(new World({ seed: 1, faults: NO_FAULTS }), { clients: 2, ...options });
+function faultFreeLog(options: SimulatedLogOptions = {}): SimulatedLog {
+  return new SimulatedLog(new Simulation({ seed: 1, faults: NO_FAULTS }), {
+    clients: 2,
+    ...options,
+  });
 }
 
 /** Acquires tokens and writes nothing, which leaves holes. */
@@ -56,7 +59,7 @@ function played(log: SimulatedLog, stream: number): Position[] {
 
 // protocol.md#backpointers
 streams('each stream plays exactly its subsequence of the log', () => {
-  const log = calmLog({ chains: 2 });
+  const log = faultFreeLog({ chains: 2 });
   const sets = [[1], [2], [1, 2, 3], [], [3], [1, 3], [2], [2, 3], [1], [1, 2, 3]];
   const expected = new Map<number, Position[]>([1, 2, 3].map((stream) => [stream, []]));
   for (const set of sets) {
@@ -70,7 +73,7 @@ streams('each stream plays exactly its subsequence of the log', () => {
 inLongRun(streams)(
   'backpointers are relative up to 65,535, unknown beyond, and absolute if all are beyond',
   () => {
-    const log = calmLog({ replicas: 1, slots: 1 << 18 });
+    const log = faultFreeLog({ replicas: 1, slots: 1 << 18 });
     const far = 65_535;
     const positions = [0, far, 2 * far + 1, 2 * far + 2];
     for (const position of positions) {
@@ -100,7 +103,7 @@ inLongRun(streams)(
 for (const backpointers of [4, 8]) {
   // protocol.md#junk-in-streams
   streams(`${backpointers} junk entries in a row do not disturb a stream with the same K`, () => {
-    const log = calmLog({ backpointers });
+    const log = faultFreeLog({ backpointers });
     const expected: Position[] = [];
     for (let i = 0; i < 3; i++) {
       expected.push(log.appended(ANNE, 'before', [1, 2]));
@@ -118,7 +121,7 @@ for (const backpointers of [4, 8]) {
 
 // protocol.md#junk-in-streams
 streams('a sync finds the earlier entries when the last granted position is junk', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const expected = [1, 2, 3].map(() => log.appended(ANNE, 'entry', [1]));
   takeTokens(log, 1, 1);
   assert.equal(played(log, 1), expected);
@@ -129,7 +132,7 @@ streams('a sync finds the earlier entries when the last granted position is junk
 
 // protocol.md#backpointers
 streams('next returns what the last sync found, and a sync sees every completed append', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const reader = new StreamReader(log.clients[BERTA], 1);
   const first = log.appended(ANNE, 'one', [1]);
   assert.equal(
@@ -153,7 +156,7 @@ streams('next returns what the last sync found, and a sync sees every completed 
 
 // protocol.md#junk-in-streams, trimmed targets
 streams('trimming every entry of one chain does not end the streams of the other', () => {
-  const log = calmLog({ chains: 2 });
+  const log = faultFreeLog({ chains: 2 });
   const positions = [0, 1, 2, 3, 4, 5].map(() => log.appended(ANNE, 'entry', [1]));
   for (const position of [0, 2, 4]) log.ran(ANNE, (client) => trimPosition(client, position));
   log.appended(ANNE, 'stream two begins', [2]);
@@ -168,7 +171,7 @@ streams('trimming every entry of one chain does not end the streams of the other
 
 // protocol.md#junk-in-streams, trimmed targets
 streams('both existing and new readers skip an individually trimmed position', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const reader = new StreamReader(log.clients[BERTA], 1);
   const positions = [0, 1, 2, 3].map(() => log.appended(ANNE, 'entry', [1]));
   log.ran(BERTA, () => reader.sync());
@@ -183,7 +186,7 @@ streams('both existing and new readers skip an individually trimmed position', (
 
 // protocol.md#backpointers
 streams('overlapping calls on one cursor deliver each entry exactly once', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const reader = new StreamReader(log.clients[BERTA], 1);
   const positions = [0, 1, 2].map(() => log.appended(ANNE, 'entry', [1]));
   const syncs = [0, 1].map(() => log.run(BERTA, () => reader.sync()));
@@ -198,7 +201,7 @@ streams('overlapping calls on one cursor deliver each entry exactly once', () =>
 
 // protocol.md#junk-in-streams, trimmed targets
 streams('a new reader starts after the trim, and a lagging reader gets ERR_TRIMMED', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   const behind = new StreamReader(log.clients[BERTA], 1);
   const first = log.appended(ANNE, 'entry', [1]);
   assert.equal(
@@ -238,7 +241,7 @@ function atOnce<T>(procedure: Procedure<T>, answer?: Answer): T {
 }
 
 streams('only the latest projection can report a position as lost, on every read path', () => {
-  const log = calmLog();
+  const log = faultFreeLog();
   for (let i = 0; i < 9; i++) log.appended(ANNE, `entry ${i}`, [1]);
   const berta = log.clients[BERTA];
   const reader = new StreamReader(berta, 1);

@@ -13,7 +13,7 @@ import type { SimulatedMemory } from './simulated-memory.ts';
 import type { SimulatedThread } from './simulated-thread.ts';
 
 /** Configures mid-step stalls: their probability and their maximum duration. */
-export interface Tears {
+export interface MidStepStalls {
   readonly random: Random;
   /** Mutable, so that it can be reset when fault injection ends. */
   rate: number;
@@ -35,16 +35,16 @@ export interface HostedActorOptions {
   /** Returns the simulator's id for the receiver of a message. */
   readonly route: (to: ActorId, type: number) => ActorId;
   readonly memory: SimulatedMemory | undefined;
-  readonly tears: Tears | undefined;
+  readonly tears: MidStepStalls | undefined;
   readonly slowness: Slowness | undefined;
 }
 
-const TIMER_TORN = 0x7fff_0000;
+const TIMER_STALL_END = 0x7fff_0000;
 /**
  * Timers from this id up are a client's shared-memory steps and the ends of its pauses (procedure-runs.ts).
  */
 const TIMER_PACED = 15;
-const SHORTEST_TEAR_MS = 0.05;
+const SHORTEST_STALL_MS = 0.05;
 /** Longer than an actor may run without yielding. */
 const SLOW_MS = 3;
 
@@ -82,20 +82,20 @@ export class HostedActor implements Actor, ActorContext {
 
   start(context: ActorContext): void {
     this.#context = context;
-    this.#fly(() => this.inner.start?.(this));
+    this.#inFlight(() => this.inner.start?.(this));
   }
 
   receive(message: Message): void {
     if (this.#waiting.length > 0) return void this.#waiting.push(stepOf(message));
-    if (isDecisive(message.type) && this.#tears()) return this.#tear(stepOf(message));
-    this.#fly(() => this.inner.receive(message, this));
+    if (dependsOnSeal(message.type) && this.#shouldStall()) return this.#stall(stepOf(message));
+    this.#inFlight(() => this.inner.receive(message, this));
   }
 
   onTimer(timer: number): void {
-    if (timer === TIMER_TORN) return this.#mend();
+    if (timer === TIMER_STALL_END) return this.#endStall();
     if (this.#waiting.length > 0) return void this.#waiting.push({ timer });
-    if (timer >= TIMER_PACED && this.#tears()) return this.#tear({ timer });
-    this.#fly(() => this.inner.onTimer?.(timer, this));
+    if (timer >= TIMER_PACED && this.#shouldStall()) return this.#stall({ timer });
+    this.#inFlight(() => this.inner.onTimer?.(timer, this));
   }
 
   get self(): ActorId {
@@ -130,7 +130,7 @@ export class HostedActor implements Actor, ActorContext {
     return this.#context;
   }
 
-  #fly(body: () => void): void {
+  #inFlight(body: () => void): void {
     this.thread.flight.enter();
     try {
       body();
@@ -139,34 +139,34 @@ export class HostedActor implements Actor, ActorContext {
     }
   }
 
-  #tears(): boolean {
+  #shouldStall(): boolean {
     const { tears } = this.#options;
     return tears?.random.chance(tears.rate) ?? false;
   }
 
   /** Stalls a step: freezes what the thread reads now, and runs the step later with those stale values. */
-  #tear(step: Step): void {
+  #stall(step: Step): void {
     const { tears, memory } = this.#options;
     assert(tears !== undefined && memory !== undefined, 'there is something to look at');
     this.#waiting.push(step);
     this.thread.flight.enter();
     memory.freeze();
-    this.after(tears.random.logarithmic(SHORTEST_TEAR_MS, tears.longestMs), TIMER_TORN);
+    this.after(tears.random.logarithmic(SHORTEST_STALL_MS, tears.longestMs), TIMER_STALL_END);
   }
 
-  #mend(): void {
-    const [torn] = this.#waiting;
+  #endStall(): void {
+    const [stalled] = this.#waiting;
     try {
-      this.#take(torn);
+      this.#runStep(stalled);
     } finally {
       this.#options.memory?.thaw();
       this.thread.flight.leave();
     }
     const waiting = this.#waiting.splice(0).slice(1);
-    for (const step of waiting) this.#fly(() => this.#take(step));
+    for (const step of waiting) this.#inFlight(() => this.#runStep(step));
   }
 
-  #take(step: Step): void {
+  #runStep(step: Step): void {
     if ('timer' in step) return this.inner.onTimer?.(step.timer, this);
     if ('call' in step) return step.call();
     decodeMessage(this.#message, step.message, 0);
@@ -181,6 +181,6 @@ function stepOf(message: Message): Step {
 }
 
 /** Returns true for requests whose outcome depends on a seal. */
-function isDecisive(type: number): boolean {
+function dependsOnSeal(type: number): boolean {
   return type === MessageType.SEQUENCER_NEXT || (type >= MessageType.UNIT_WRITE && type % 2 === 0);
 }

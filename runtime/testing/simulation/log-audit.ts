@@ -6,17 +6,17 @@ import { slowTailOf } from '../../../actors/log-memory.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { fillPosition, trimPrefix } from '../../log/chain.ts';
-import { type LogEntry, type Position, type StreamId, shown } from '../../log/log-entry.ts';
-import { changeAsAsked } from '../../recovery/asked-change.ts';
+import { type LogEntry, type Position, type StreamId, toPublicEntry } from '../../log/log-entry.ts';
+import { applyProjectionChange } from '../../recovery/asked-change.ts';
 import type { FinalState } from './log-checker.ts';
 import {
+  chainViolation,
   checkDecided,
   checkPlayback,
   knownPositions,
   type Scan,
   scannedPositions,
   type Wanted,
-  wrongChain,
 } from './log-scan.ts';
 import type { SimulatedLog } from './simulated-log.ts';
 import { StreamPlayer } from './stream-player.ts';
@@ -59,11 +59,11 @@ export function auditLog(log: SimulatedLog, auditor: number, options: AuditOptio
       entries[position]?.kind === 'data' ? ENTRY : DELETED,
     );
   }
-  const isWhole = !entries.includes(undefined);
+  const isComplete = !entries.includes(undefined);
   for (const stream of streams) {
     const scanned = scannedPositions(entries, stream);
     // A lost position could belong to any stream, so playback across it fails.
-    if (isWhole) {
+    if (isComplete) {
       const player = new StreamPlayer(log.clients[auditor], stream);
       log.ran(auditor, () => player.play(true));
       checkPlayback(stream, scanned, player.positions);
@@ -73,10 +73,10 @@ export function auditLog(log: SimulatedLog, auditor: number, options: AuditOptio
       if (player.stream === stream && !grantsAnew) checkPlayer(player, scanned);
     }
   }
-  if (isWhole) checkRebuilt(log, auditor, entries, streams);
+  if (isComplete) checkRebuilt(log, auditor, entries, streams);
   return entries.map((one) => {
     if (one === undefined) return 'lost';
-    const entry = shown(one);
+    const entry = toPublicEntry(one);
     return entry.kind === 'data' ? { value: decoder.decode(entry.payload) } : entry.kind;
   });
 }
@@ -107,7 +107,7 @@ function checkRebuilt(
   entries: Scan,
   streams: readonly StreamId[],
 ): void {
-  log.ran(auditor, (client) => changeAsAsked(client, { sequencer: 'replace' }));
+  log.ran(auditor, (client) => applyProjectionChange(client, { sequencer: 'replace' }));
   const { sequencer, sizes } = log.memory;
   const trimmed = sequencer.trimMark();
   for (const stream of streams) {
@@ -131,7 +131,7 @@ function checkRebuilt(
 function checkChains(log: SimulatedLog): void {
   for (let position = 0; position < log.tail; position++) {
     const replicas = log.at(position).filter((one) => one !== 'trimmed');
-    const wrong = wrongChain(position, replicas);
+    const wrong = chainViolation(position, replicas);
     assert(wrong === undefined, `${wrong}`);
   }
 }

@@ -13,7 +13,7 @@ import {
 
 const checker = suite('log checker');
 
-type Line = [
+type Row = [
   kind: OperationKind,
   call: number,
   returned: number,
@@ -22,7 +22,7 @@ type Line = [
   value?: string,
 ];
 
-function history(...lines: Line[]): LoggedOperation[] {
+function history(...lines: Row[]): LoggedOperation[] {
   return lines.map(([kind, call, returned, position, outcome, value = ''], client) => {
     return { kind, client, call, return: returned, position, outcome, value };
   });
@@ -33,8 +33,8 @@ function rulesOf(operations: readonly LoggedOperation[], final?: readonly FinalS
   return [...new Set(rules)].sort();
 }
 
-const A: Line = ['append', 1, 4, 0, 'ok', 'a'];
-const B: Line = ['append', 5, 8, 1, 'ok', 'b'];
+const A: Row = ['append', 1, 4, 0, 'ok', 'a'];
+const B: Row = ['append', 5, 8, 1, 'ok', 'b'];
 
 interface Bad {
   readonly rule: Rule;

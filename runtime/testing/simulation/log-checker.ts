@@ -181,8 +181,8 @@ function checkTails(history: readonly LoggedOperation[], report: Report): void {
       const { kind, outcome, position } = returns[next];
       if (kind === 'tail' && outcome === 'ok') tail = Math.max(tail, position);
       if (kind === 'append' && outcome === 'ok') acknowledged = Math.max(acknowledged, position);
-      const tells = outcome === 'value' || outcome === 'junk' || outcome === 'trimmed';
-      if ((kind === 'read' || kind === 'play') && tells) decided = Math.max(decided, position);
+      const isDecided = outcome === 'value' || outcome === 'junk' || outcome === 'trimmed';
+      if ((kind === 'read' || kind === 'play') && isDecided) decided = Math.max(decided, position);
     }
     const { position } = one;
     if (one.kind === 'read' && one.outcome === 'unwritten') {

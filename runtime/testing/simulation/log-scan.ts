@@ -48,7 +48,7 @@ export interface Wanted {
 }
 
 /** How many entries a check processes before it yields to the event loop. */
-export const TURN_ENTRIES = 4096;
+export const ENTRIES_PER_TICK = 4096;
 
 const OUTCOMES: Readonly<Partial<Record<SlotOutcome, string>>> = {
   [SlotOutcome.UNWRITTEN]: 'an undecided position',
@@ -57,7 +57,7 @@ const OUTCOMES: Readonly<Partial<Record<SlotOutcome, string>>> = {
   [SlotOutcome.TRIMMED]: 'a trimmed position',
 };
 
-export type Held = DataEntry | 'unwritten' | 'junk' | 'trimmed';
+export type SlotContent = DataEntry | 'unwritten' | 'junk' | 'trimmed';
 
 /** The log's entries by position. An element is undefined if the position is unreadable. */
 export type Scan = readonly (LogEntry | undefined)[];
@@ -70,7 +70,7 @@ export function locate(
   position: Position,
 ): SlotOutcome {
   const { reader, slots } = memory.unit(unit);
-  const outcome = slots.look(address);
+  const outcome = slots.stateOf(address);
   try {
     return outcome === SlotOutcome.WRITTEN ? reader.locate(address, position) : outcome;
   } catch {
@@ -79,7 +79,12 @@ export function locate(
   }
 }
 
-export function heldAt(memory: LogMemory, unit: UnitId, address: number, position: Position): Held {
+export function contentAt(
+  memory: LogMemory,
+  unit: UnitId,
+  address: number,
+  position: Position,
+): SlotContent {
   const outcome = locate(memory, unit, address, position);
   if (outcome === SlotOutcome.UNWRITTEN) return 'unwritten';
   if (outcome === SlotOutcome.JUNK) return 'junk';
@@ -94,7 +99,10 @@ export function heldAt(memory: LogMemory, unit: UnitId, address: number, positio
  * Describes what is wrong with a chain (head first), or returns undefined. A valid chain has one value
  * followed by unwritten replicas.
  */
-export function wrongChain(position: Position, replicas: readonly string[]): string | undefined {
+export function chainViolation(
+  position: Position,
+  replicas: readonly string[],
+): string | undefined {
   if (replicas.every((held, i) => i === 0 || held === 'unwritten' || held === replicas[i - 1]))
     return undefined;
   return `replicas disagree: position=${position}, head first: ${replicas.join(' | ')}`;
@@ -159,7 +167,7 @@ export async function checkStream(
   await cursor.sync();
   const played: Position[] = [];
   for (let entry = cursor.readnextSync(); entry !== undefined; entry = cursor.readnextSync()) {
-    if (played.push(entry.position) % TURN_ENTRIES === 0) await setImmediate();
+    if (played.push(entry.position) % ENTRIES_PER_TICK === 0) await setImmediate();
   }
   checkPlayback(stream, scanned, played);
 }

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
-import { Patience } from '../../../shared-memory/testing/patience.ts';
+import { LoadAwareDeadline } from '../../../shared-memory/testing/patience.ts';
 
 export interface Mutation {
   /** The modules to edit, without their extension. */
@@ -123,7 +123,7 @@ async function runTest(folder: string, [test, words, own]: SeenBy, enough?: RegE
   // LONG enables all cases. TMPDIR ensures that a killed test's files are deleted with the copy.
   const env = { ...process.env, LONG: '1', SEED: undefined, CASE, TMPDIR: folder, ...own };
   const child = spawn(process.execPath, [join(folder, `${test}.test${EXTENSION}`)], { env });
-  const patience = new Patience(TIMEOUT_MS, () => child.kill('SIGKILL'));
+  const patience = new LoadAwareDeadline(TIMEOUT_MS, () => child.kill('SIGKILL'));
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
@@ -175,8 +175,8 @@ export function testMutants(mutants: Suite, all: readonly SeenMutation[]): void 
         const enough = VERBOSE || isHarmless ? undefined : expected;
         const { status, output } = await runTest(edit(mutant), by, enough);
         if (VERBOSE) console.log(`${what}\n${output}`);
-        const isSeen = FAILED_CASE.test(output) && expected.test(output);
-        if (isHarmless ? status === 0 : isSeen) return;
+        const isCaught = FAILED_CASE.test(output) && expected.test(output);
+        if (isHarmless ? status === 0 : isCaught) return;
         throw new Error(`${isHarmless ? 'success' : expected} was expected: ${output}`);
       });
     }

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { clientActor } from '../../../actors/actor-ids.ts';
 import { Message, MessageType } from '../../../actors/message.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { World } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { completePosition, fillPosition, trimPrefix } from '../../log/chain.ts';
@@ -29,7 +29,7 @@ regressions.after.each(async () => {
 });
 
 regressions('drops a reply addressed to an earlier thread with the same index', () => {
-  const log = new SimulatedLog(new World({ seed: 1, faults: NO_FAULTS }));
+  const log = new SimulatedLog(new Simulation({ seed: 1, faults: NO_FAULTS }));
   const client = log.clients[0];
   let replies = 0;
   const handler = { onReply: () => replies++ };
@@ -144,7 +144,7 @@ regressions('a live iteration ends when its signal is aborted', async () => {
 });
 
 regressions('completing a value starts over when its head leaves the chain', () => {
-  const world = new World({ seed: 1, faults: NO_FAULTS });
+  const world = new Simulation({ seed: 1, faults: NO_FAULTS });
   const log = new SimulatedLog(world, {
     ...{ replicas: 2, clients: 3, links: ['direct'], isPaced: () => false },
   });
@@ -152,11 +152,11 @@ regressions('completing a value starts over when its head leaves the chain', () 
   const [head, below] = log.map().chainOf(0);
   // The writer stalls after it has written the head.
   const { slots } = log.clients[2].memory.unit(below);
-  const standStill = (): never => {
+  const stall = (): never => {
     throw new Error('stands still');
   };
-  slots.tryWrite = standStill;
-  slots.tryWriteGranted = standStill;
+  slots.tryWrite = stall;
+  slots.tryWriteGranted = stall;
   assert.throws(() => log.append(2, 'b'));
   const [atHead, atTail] = log.at(1);
   assert.match(atHead, /:b$/);
@@ -192,7 +192,7 @@ regressions('leaves no hole where a new projection has voided a token', () => {
 });
 
 function fillsOfVoided(seed: number, link: LinkKind): number {
-  const world = new World({ seed, faults: NO_FAULTS });
+  const world = new Simulation({ seed, faults: NO_FAULTS });
   const log = new SimulatedLog(world, { clients: 2, spares: 1, links: [link] });
   const [unit] = log.map().chainOf(0);
   const appends = ['a', 'b', 'c', 'd'].map((value) => log.append(0, value));
@@ -208,7 +208,7 @@ function fillsOfVoided(seed: number, link: LinkKind): number {
 }
 
 regressions('a position that was trimmed, and then lost, counts as trimmed', () => {
-  const world = new World({ seed: 1, faults: NO_FAULTS });
+  const world = new Simulation({ seed: 1, faults: NO_FAULTS });
   const log = new SimulatedLog(world, { replicas: 1, clients: 2, spares: 1 });
   for (const value of ['a', 'b', 'c']) log.appended(0, value);
   const late = log.clients[1];

@@ -3,14 +3,14 @@
  * suspected, unit memories are lost and return empty or stale, clocks jump, and several clients reconfigure
  * at once. As in swarm testing, each seed enables a random subset of the faults.
  */
-import { clientActor, homeIndexOf, unitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
+import { clientActor, hostIndexOf, unitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
-import type { World } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import { type Procedure, pause } from '../../log/procedure.ts';
-import { changeAsAsked, type ProjectionChange } from '../../recovery/asked-change.ts';
+import { applyProjectionChange, type ProjectionChange } from '../../recovery/asked-change.ts';
 import { repair } from '../../recovery/repair.ts';
 import { HOUSEKEEPER } from './routes.ts';
 import type { SimulatedLog } from './simulated-log.ts';
@@ -60,12 +60,12 @@ export function drawChaos(random: Random): ChaosPlan {
 }
 
 export class Chaos {
-  readonly #world: World;
+  readonly #world: Simulation;
   readonly #log: SimulatedLog;
   readonly #plan: ChaosPlan;
   readonly #random: Random;
   /** The number of clients that faults may affect. */
-  readonly #mortals: number;
+  readonly #faultableClients: number;
   #over = false;
   /** The indexes of unit memories that have left the projection and still hold their old data. */
   readonly #stale = new Set<number>();
@@ -75,7 +75,7 @@ export class Chaos {
     this.#world = log.world;
     this.#plan = plan;
     this.#random = random;
-    this.#mortals = log.clients.length;
+    this.#faultableClients = log.clients.length;
     if (plan.losesSequencer) observer.onRequired = () => this.#loseSequencer(observer);
     observer.onProjection = (before, after) => {
       this.#empty(new ProjectionMap(before), new ProjectionMap(after));
@@ -85,13 +85,13 @@ export class Chaos {
   /** Schedules all faults. Clients added later are not affected. */
   begin(): void {
     const { threadKills, clientKills, stalls, suspicions, lostMemories, jumps } = this.#plan;
-    this.#some(threadKills, () => this.#killThread());
-    this.#some(clientKills, () => this.#killClient());
-    this.#some(stalls, () => this.#stall());
-    this.#some(suspicions, () => this.#suspect());
-    this.#some(lostMemories, () => this.#loseMemory());
-    this.#some(jumps, () => this.#jump());
-    if (this.#plan.reconfigurers > 0) this.#some(1, () => this.#reconfigure());
+    this.#scheduleFaults(threadKills, () => this.#killThread());
+    this.#scheduleFaults(clientKills, () => this.#killClient());
+    this.#scheduleFaults(stalls, () => this.#stall());
+    this.#scheduleFaults(suspicions, () => this.#suspect());
+    this.#scheduleFaults(lostMemories, () => this.#loseMemory());
+    this.#scheduleFaults(jumps, () => this.#jump());
+    if (this.#plan.reconfigurers > 0) this.#scheduleFaults(1, () => this.#reconfigure());
   }
 
   end(): void {
@@ -102,7 +102,7 @@ export class Chaos {
     }
   }
 
-  #some(count: number, action: () => void): void {
+  #scheduleFaults(count: number, action: () => void): void {
     for (let i = 0; i < count; i++) {
       this.#world.schedule(this.#random.exponential(this.#plan.meanMs), () => {
         if (!this.#over) action();
@@ -126,12 +126,12 @@ export class Chaos {
   }
 
   #killClient(): void {
-    const client = clientActor(this.#random.below(this.#mortals));
+    const client = clientActor(this.#random.below(this.#faultableClients));
     this.#world.killAtEffect(client, 1 + this.#random.below(EFFECTS_MAX));
   }
 
   #stall(): void {
-    const client = this.#log.threadOf(this.#random.below(this.#mortals));
+    const client = this.#log.threadOf(this.#random.below(this.#faultableClients));
     const thread = this.#random.chance(0.5) ? client : this.#actorThread();
     if (thread === undefined || thread.dead) return;
     const durationMs = this.#random.logarithmic(STALL_LEAST_MS, STALL_LONGEST_MS);
@@ -146,7 +146,7 @@ export class Chaos {
     if (thread === undefined) return;
     const { housekeeping, clients } = this.#log;
     const isWatched = housekeeping !== undefined && this.#world.isAlive(HOUSEKEEPER);
-    const index = this.#random.below(this.#mortals);
+    const index = this.#random.below(this.#faultableClients);
     const client = isWatched ? housekeeping : clients[index];
     client.suspects.add(thread.index);
     this.#world.mark('thread suspected falsely');
@@ -178,9 +178,9 @@ export class Chaos {
     }
     this.#world.mark('memory lost');
     // The thread that detects the loss reports it, and any thread may then repair the log.
-    const thread = this.#log.threads[memory.homes.home(homeIndexOf(unitActor(unit)))];
+    const thread = this.#log.threads[memory.hosts.hostOf(hostIndexOf(unitActor(unit)))];
     if (thread !== undefined && this.#random.chance(0.5)) this.#log.supervisor.kill(thread);
-    this.#log.run(this.#random.below(this.#mortals), repair);
+    this.#log.run(this.#random.below(this.#faultableClients), repair);
   }
 
   /** Wipes some of the unit memories that leave the projection. The others keep their stale data. */
@@ -198,13 +198,13 @@ export class Chaos {
       const quiescence = new Quiescence(memory.threads);
       quiescence.begin();
       const tenancy = memory.unit(index).tenancy();
-      const look = (): void => {
+      const poll = (): void => {
         if (memory.unit(index).tenancy() !== tenancy) return;
         if (memory.unit(index).claimant() !== 0) return;
-        if (!quiescence.passed()) return this.#world.schedule(1, look);
+        if (!quiescence.passed()) return this.#world.schedule(1, poll);
         this.#clear(index);
       };
-      this.#world.schedule(1, look);
+      this.#world.schedule(1, poll);
     }
   }
 
@@ -235,7 +235,7 @@ export class Chaos {
   #jump(): void {
     const id = this.#random.chance(0.5)
       ? HOUSEKEEPER
-      : clientActor(this.#random.below(this.#mortals));
+      : clientActor(this.#random.below(this.#faultableClients));
     const hosted = this.#log.hosted(id);
     if (hosted === undefined) return;
     hosted.skewMs += this.#random.logarithmic(1, JUMP_LONGEST_MS);
@@ -245,7 +245,7 @@ export class Chaos {
   /** Makes several clients reconfigure at once. */
   #reconfigure(): void {
     for (let i = 0; i < this.#plan.reconfigurers; i++) {
-      this.#log.run(this.#random.below(this.#mortals), this.change());
+      this.#log.run(this.#random.below(this.#faultableClients), this.change());
     }
   }
 
@@ -268,7 +268,7 @@ export class Chaos {
     ]);
     return function* (client) {
       if (!client.isCurrent) yield* pause(0);
-      yield* changeAsAsked(client, change);
+      yield* applyProjectionChange(client, change);
     };
   }
 }

@@ -4,11 +4,11 @@ import { MessageType } from '../../../actors/message.ts';
 import { rebuildOf } from '../../../actors/next-projection.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
-import type { World } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { trimPosition, trimPrefix } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';
-import { type LogEntry, type Position, shown } from '../../log/log-entry.ts';
+import { type LogEntry, type Position, toPublicEntry } from '../../log/log-entry.ts';
 import { call, type Procedure } from '../../log/procedure.ts';
 import { decidePosition, readPosition } from '../../log/read.ts';
 import { checkpointStreams } from '../../recovery/stream-checkpointer.ts';
@@ -62,7 +62,7 @@ export interface SimulatedClientsOptions {
 
 export class SimulatedClients {
   readonly players: StreamPlayer[];
-  readonly #world: World;
+  readonly #world: Simulation;
   readonly #random: Random;
   readonly #log: SimulatedLog;
   readonly #observer: Observer;
@@ -71,7 +71,7 @@ export class SimulatedClients {
   readonly #ended: LoggedOperation[] = [];
   /** The operations in progress, keyed by call time. */
   readonly #open = new Map<number, LoggedOperation>();
-  readonly #left: number[];
+  readonly #remaining: number[];
   /** A logical clock that ticks at every call and return, so that all timestamps are distinct. */
   #moment = 0;
   #appends = 0;
@@ -94,14 +94,14 @@ export class SimulatedClients {
     this.players = log.clients.flatMap((client) =>
       STREAMS.map((stream) => new StreamPlayer(client, stream)),
     );
-    this.#left = log.clients.map(() => OPERATIONS_MIN + this.#random.below(OPERATIONS_SPREAD));
+    this.#remaining = log.clients.map(() => OPERATIONS_MIN + this.#random.below(OPERATIONS_SPREAD));
   }
 
   begin(): void {
-    for (const index of this.#left.keys()) {
-      this.#later(index);
+    for (const index of this.#remaining.keys()) {
+      this.#scheduleNext(index);
       // Some clients run two operations concurrently.
-      if (this.#random.chance(0.4)) this.#later(index);
+      if (this.#random.chance(0.4)) this.#scheduleNext(index);
     }
   }
 
@@ -111,7 +111,7 @@ export class SimulatedClients {
   }
 
   allEnded(): boolean {
-    return this.#left.every((left, i) => left === 0 || !this.#isAlive(i));
+    return this.#remaining.every((left, i) => left === 0 || !this.#isAlive(i));
   }
 
   /** Returns true if no live client has an operation in progress. */
@@ -124,7 +124,7 @@ export class SimulatedClients {
     this.#log.clients.forEach((client, i) => {
       if (!this.#isAlive(i)) return;
       assert(client.busy === 0, `every operation ends: client=${i}, busy=${client.busy}`);
-      assert((this.#left[i] ?? 0) === 0, 'every operation was begun');
+      assert((this.#remaining[i] ?? 0) === 0, 'every operation was begun');
     });
     for (const { client, kind } of this.#open.values()) {
       assert(!this.#isAlive(client), `an operation of a living client has ended: ${kind}`);
@@ -146,7 +146,7 @@ export class SimulatedClients {
   }
 
   /** Schedules the client's next operation after a random delay. */
-  #later(client: number): void {
+  #scheduleNext(client: number): void {
     const delay = this.#random.exponential(THINK_MS);
     this.#world.actAfter(clientActor(client), delay, () => {
       this.#log.hosted(clientActor(client))?.within(() => this.#next(client));
@@ -154,8 +154,8 @@ export class SimulatedClients {
   }
 
   #next(client: number): void {
-    if (this.#left[client] === 0) return;
-    this.#left[client]--;
+    if (this.#remaining[client] === 0) return;
+    this.#remaining[client]--;
     const random = this.#random;
     const { change } = this.#options;
     if (change !== undefined && random.chance(CHANGE_CHANCE)) {
@@ -193,7 +193,7 @@ export class SimulatedClients {
       assert(outcome.position !== undefined, 'the error says what is lost');
       this.#world.mark('lost positions reported');
     }
-    this.#later(client);
+    this.#scheduleNext(client);
   }
 
   #append(client: number): void {
@@ -231,7 +231,7 @@ export class SimulatedClients {
     const tail = one.tail();
     one.exit();
     logged.end('ok', tail);
-    this.#later(client);
+    this.#scheduleNext(client);
   }
 
   #read(
@@ -247,7 +247,7 @@ export class SimulatedClients {
       (outcome) => {
         this.#finished(client, outcome);
         if (isHole && outcome.kind === 'done') this.#world.mark('read hit a hole');
-        if (outcome.kind === 'done') return logged.endWith(shown(outcome.value));
+        if (outcome.kind === 'done') return logged.endWith(toPublicEntry(outcome.value));
         logged.end(outcome.code === 'ERR_UNWRITTEN' ? 'unwritten' : 'failed', position);
       },
     );
@@ -277,7 +277,7 @@ export class SimulatedClients {
 
   #play(client: number, stream: number, byNext: boolean): void {
     const player = this.players[client * STREAMS.length + stream];
-    if (player.playing) return this.#later(client);
+    if (player.playing) return this.#scheduleNext(client);
     const called = ++this.#moment;
     player.playing = true;
     player.onEntry = (position, value) => {

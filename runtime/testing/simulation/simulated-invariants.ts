@@ -5,7 +5,7 @@
 import { NO_SEQUENCER, type Projection } from '../../../actors/projection.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Position } from '../../log/log-entry.ts';
-import { heldAt } from './log-scan.ts';
+import { contentAt } from './log-scan.ts';
 import type { SimulatedLog } from './simulated-log.ts';
 
 const decoder = new TextDecoder();
@@ -62,7 +62,7 @@ export class Invariants {
     const map = this.#log.map();
     const address = map.addressOf(position);
     for (const unit of map.chainOf(position)) {
-      const entry = heldAt(memory, unit, address, position);
+      const entry = contentAt(memory, unit, address, position);
       if (entry === 'trimmed') continue;
       const held = typeof entry === 'string' ? entry : decoder.decode(entry.payload);
       if (held !== value) {

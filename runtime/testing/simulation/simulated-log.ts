@@ -7,13 +7,13 @@ import type { Actor } from '../../../actors/actor.ts';
 import {
   clientActor,
   clientThreadOf,
-  homeIndexOf,
+  hostIndexOf,
   isUnitActor,
   sequencerActor,
   unitActor,
   unitIndexOf,
 } from '../../../actors/actor-ids.ts';
-import { sequencerOf, tenureOf } from '../../../actors/adoption.ts';
+import { placementOf, sequencerOf } from '../../../actors/adoption.ts';
 import { LatestProjection } from '../../../actors/layout-store.ts';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { type ActorId, MessageType } from '../../../actors/message.ts';
@@ -21,7 +21,7 @@ import { rebuildOf } from '../../../actors/next-projection.ts';
 import { journalThread } from '../../../actors/placement.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { StorageUnit } from '../../../actors/storage-unit.ts';
-import type { World } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';
 import { NO_THREAD, type ThreadIndex } from '../../../shared-memory/thread-table.ts';
@@ -32,10 +32,10 @@ import type { Position } from '../../log/log-entry.ts';
 import type { Procedure } from '../../log/procedure.ts';
 import { Housekeeper } from '../../recovery/housekeeper.ts';
 import { Monitor } from '../../recovery/monitor.ts';
-import { HostedActor, type Slowness, type Tears } from './hosted-actor.ts';
+import { HostedActor, type MidStepStalls, type Slowness } from './hosted-actor.ts';
 import { Operation, type Outcome } from './operation.ts';
 import { ABSENT, HOUSEKEEPER, JOURNAL, worldId } from './routes.ts';
-import { type MemoryNotes, SimulatedMemory } from './simulated-memory.ts';
+import { type MemoryListener, SimulatedMemory } from './simulated-memory.ts';
 import { Supervisor } from './simulated-supervisor.ts';
 import { SimulatedThread } from './simulated-thread.ts';
 import { TestLog, type TestLogOptions } from './test-log.ts';
@@ -55,18 +55,18 @@ export interface SimulatedLogOptions
   /** Replaces the production actor `inner` with a wrapper that observes it or falsifies its replies. */
   readonly wrap?: (id: ActorId, inner: Actor) => Actor;
   /** If set, every memory write is a kill point, and notable writes are reported to this listener. */
-  readonly notes?: MemoryNotes;
-  readonly tears?: Tears;
+  readonly notes?: MemoryListener;
+  readonly tears?: MidStepStalls;
   readonly slowness?: Slowness;
   /** Whether the last actor thread runs the housekeeper. */
   readonly housekeeper?: boolean;
   /** The hooks for an on-disk log. */
-  readonly kept?: KeptParts;
+  readonly kept?: DiskParts;
   /** Called for each new client, including the housekeeper's client. */
   readonly onClient?: (client: LogClient, id: ActorId) => void;
 }
 
-export interface KeptParts {
+export interface DiskParts {
   /** Initializes the log from the store on disk. A client must then build the sequencer. */
   fill(memory: LogMemory): void;
   /** Lets the client with this memory read the store's file. */
@@ -86,7 +86,7 @@ const OTHERS = 2;
 const encoder = new TextEncoder();
 
 export class SimulatedLog extends TestLog {
-  readonly world: World;
+  readonly world: Simulation;
   readonly clients: LogClient[] = [];
   readonly replicas: number;
   readonly supervisor: Supervisor;
@@ -105,7 +105,7 @@ export class SimulatedLog extends TestLog {
   readonly #options: SimulatedLogOptions;
   readonly #hosted = new Map<ActorId, HostedActor>();
 
-  constructor(world: World, options: SimulatedLogOptions = {}) {
+  constructor(world: Simulation, options: SimulatedLogOptions = {}) {
     const { chains = 1, replicas = 2, clients = 2 } = options;
     const storageUnits = chains * replicas;
     const spareUnits = options.spares ?? 0;
@@ -122,7 +122,7 @@ export class SimulatedLog extends TestLog {
     for (let thread = 0; thread < actorThreads; thread++) this.spawn(thread);
     this.bystander = this.#thread(actorThreads + 1).index;
     for (let i = 0; i < clients; i++) this.addClient();
-    world.onStep(() => this.supervisor.look());
+    world.onStep(() => this.supervisor.propagateKills());
   }
 
   /** Adds a client on its own thread and returns its index. Its simulator id is clientActor(index). */
@@ -166,7 +166,7 @@ export class SimulatedLog extends TestLog {
 
   /** Immediately kills the thread that hosts `actor`. */
   killHostOf(actor: ActorId): void {
-    this.supervisor.kill(this.threads[this.memory.homes.home(homeIndexOf(actor))]);
+    this.supervisor.kill(this.threads[this.memory.hosts.hostOf(hostIndexOf(actor))]);
   }
 
   /** Starts a procedure on a client. Does nothing if the client is dead. */
@@ -234,7 +234,7 @@ export class SimulatedLog extends TestLog {
   }
 
   /** Whether every thread death so far has been detected. */
-  get areAllNoticed(): boolean {
+  get areAllExitsDetected(): boolean {
     const { threads } = this.memory;
     return this.threads.every(
       ({ dead, index }) => !dead || threads.state(index) !== ThreadState.ALIVE,
@@ -242,12 +242,12 @@ export class SimulatedLog extends TestLog {
   }
 
   /** Whether every actor of the latest projection is on a live thread and no rebuild is pending. */
-  get isWhole(): boolean {
+  get isHealthy(): boolean {
     const map = this.map();
     const actors = map.units().map(unitActor);
     if (map.sequencer !== NO_SEQUENCER) actors.push(map.sequencer);
     const isServed = (actor: ActorId): boolean => {
-      const home = this.memory.homes.home(homeIndexOf(actor));
+      const home = this.memory.hosts.hostOf(hostIndexOf(actor));
       return home >= 0 && !this.threads[home].dead;
     };
     return actors.every(isServed) && rebuildOf(map.projection) === undefined;
@@ -260,7 +260,7 @@ export class SimulatedLog extends TestLog {
   #route(to: ActorId, type: number): ActorId {
     if (type === MessageType.JOURNAL_SYNC || type === MessageType.JOURNAL_TRIM) return JOURNAL;
     if (clientThreadOf(to) !== NO_THREAD) return to;
-    const home = this.memory.homes.home(homeIndexOf(to));
+    const home = this.memory.hosts.hostOf(hostIndexOf(to));
     const thread = home < 0 ? undefined : this.threads[home];
     if (thread === undefined) return ABSENT;
     const id = worldId(to, thread.index);
@@ -273,12 +273,12 @@ export class SimulatedLog extends TestLog {
     const watched = notes === undefined ? undefined : this.#watchedMemory(id, notes);
     const memory = watched?.memory ?? this.memory;
     const latest = new LatestProjection(memory.layoutStore);
-    const tenure = tenureOf(memory, latest, actor, thread.index);
+    const placement = placementOf(memory, latest, actor, thread.index);
     const inner = isUnitActor(actor)
       ? new StorageUnit({
           memory: memory.unit(unitIndexOf(actor)),
           quiescence: new Quiescence(memory.threads),
-          tenure,
+          placement,
         })
       : sequencerOf(memory, latest, thread.incarnation);
     this.#host(id, this.#options.wrap?.(actor, inner) ?? inner, thread, watched);
@@ -295,7 +295,7 @@ export class SimulatedLog extends TestLog {
       thread: thread.index,
       onStalled: (stalled, incarnation) => this.supervisor.onStalled(stalled, incarnation),
     });
-    this.supervisor.beatWhenRung(client.memory.threads);
+    this.supervisor.beatWhenNotified(client.memory.threads);
     this.#host(HOUSEKEEPER, new Housekeeper(client, monitor), thread, watched);
   }
 
@@ -313,7 +313,7 @@ export class SimulatedLog extends TestLog {
     return this.newClient({ memory, incarnation, flight, link, paced });
   }
 
-  #watchedMemory(id: ActorId, notes: MemoryNotes): SimulatedMemory {
+  #watchedMemory(id: ActorId, notes: MemoryListener): SimulatedMemory {
     return new SimulatedMemory(this.buffers, id, () => this.world.effect(id), notes);
   }
 

@@ -12,7 +12,7 @@ import type { Projection } from '../../../actors/projection.ts';
 import type { UnitMemory } from '../../../shared-memory/unit-memory.ts';
 
 /** Callbacks that are invoked AFTER the corresponding write. */
-export interface MemoryNotes {
+export interface MemoryListener {
   sealed(actor: ActorId, epoch: number): void;
   proposed(actor: ActorId, projection: Projection, outcome: string): void;
   wiped(actor: ActorId): void;
@@ -23,7 +23,7 @@ export interface MemoryNotes {
 }
 
 /** The values that were frozen when a step began. */
-interface Seen {
+interface Frozen {
   readonly projection: Projection | undefined;
   readonly sealed: readonly number[];
   readonly sequencer: number;
@@ -35,38 +35,42 @@ type Method = (...values: unknown[]) => unknown;
 
 export class SimulatedMemory {
   readonly memory: LogMemory;
-  #seen: Seen | undefined;
+  #frozen: Frozen | undefined;
 
   /** @param effect Called before every write. The actor may die inside this call. */
-  constructor(buffers: LogBuffers, actor: ActorId, effect: () => void, notes: MemoryNotes) {
+  constructor(buffers: LogBuffers, actor: ActorId, effect: () => void, notes: MemoryListener) {
     const memory = new LogMemory(buffers);
     this.memory = memory;
-    const change = (target: object, name: string, told?: (result: unknown, v: unknown[]) => void) =>
+    const change = (
+      target: object,
+      name: string,
+      after?: (result: unknown, v: unknown[]) => void,
+    ) =>
       replace(target, name, (original) => (...values) => {
         effect();
         const result = original(...values);
         // After a write, the thread reads current values again.
-        this.#seen = undefined;
-        told?.(result, values);
+        this.#frozen = undefined;
+        after?.(result, values);
         return result;
       });
     for (let index = 0; index < memory.unitCount; index++) {
       this.#watchUnit(memory.unit(index), index, change, actor, notes);
     }
-    const { sequencer, layoutStore, homes, views } = memory;
+    const { sequencer, layoutStore, hosts, views } = memory;
     for (const name of SEQUENCER_CHANGES) change(sequencer, name);
     for (const name of VIEWS_CHANGES) change(views, name);
     change(sequencer, 'seal', (_, [epoch]) => notes.sealed(actor, Number(epoch)));
     change(sequencer, 'requireBuild', () => notes.required());
     change(sequencer, 'setBuilt', (_, [epoch]) => notes.built(Number(epoch)));
     change(sequencer, 'breakLock', (result) => result === true && notes.lockBroken());
-    change(homes, 'move', (_, [home]) => notes.moved(actor, Number(home)));
+    change(hosts, 'move', (_, [home]) => notes.moved(actor, Number(home)));
     change(layoutStore, 'propose', (outcome, [projection]) =>
       notes.proposed(actor, projection as Projection, String(outcome)),
     );
-    replace(sequencer, 'sealedEpoch', (now) => () => this.#seen?.sequencer ?? now());
-    replace(layoutStore, 'latest', (now) => () => this.#seen?.projection ?? now());
-    replace(layoutStore, 'newestEpoch', (now) => () => this.#seen?.projection?.epoch ?? now());
+    replace(sequencer, 'sealedEpoch', (now) => () => this.#frozen?.sequencer ?? now());
+    replace(layoutStore, 'latest', (now) => () => this.#frozen?.projection ?? now());
+    replace(layoutStore, 'newestEpoch', (now) => () => this.#frozen?.projection?.epoch ?? now());
   }
 
   /**
@@ -77,7 +81,7 @@ export class SimulatedMemory {
     const { memory } = this;
     this.thaw();
     const units = Array.from({ length: memory.unitCount }, (_, i) => memory.unit(i).slots);
-    this.#seen = {
+    this.#frozen = {
       projection: memory.layoutStore.latest(),
       sealed: units.map((slots) => slots.sealedEpoch()),
       slots: units.map((slots) =>
@@ -88,15 +92,15 @@ export class SimulatedMemory {
   }
 
   thaw(): void {
-    this.#seen = undefined;
+    this.#frozen = undefined;
   }
 
   #watchUnit(
     unit: UnitMemory,
     index: number,
-    change: (target: object, name: string, told?: (r: unknown, v: unknown[]) => void) => void,
+    change: (target: object, name: string, after?: (r: unknown, v: unknown[]) => void) => void,
     actor: ActorId,
-    notes: MemoryNotes,
+    notes: MemoryListener,
   ): void {
     const { slots, chunks } = unit;
     for (const name of SLOTS_CHANGES) change(slots, name);
@@ -104,11 +108,11 @@ export class SimulatedMemory {
     for (const name of ['claim', 'unclaim']) change(unit, name);
     change(chunks, 'wipe');
     change(unit, 'wipe', () => notes.wiped(actor));
-    replace(slots, 'sealedEpoch', (now) => () => this.#seen?.sealed[index] ?? now());
+    replace(slots, 'sealedEpoch', (now) => () => this.#frozen?.sealed[index] ?? now());
     const { load } = slots;
     slots.load = (address) => {
       const word = load.call(slots, address);
-      if (this.#seen !== undefined && this.#seen.slots[index][address % slots.count] !== word) {
+      if (this.#frozen !== undefined && this.#frozen.slots[index][address % slots.count] !== word) {
         this.thaw();
       }
       return word;

@@ -3,17 +3,17 @@
  * the rare events that occur.
  */
 import type { Actor, ActorContext } from '../../../actors/actor.ts';
-import { homeIndexOf, isUnitActor, unitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
+import { hostIndexOf, isUnitActor, unitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
 import { type ActorId, type Message, MessageType } from '../../../actors/message.ts';
 import { rebuildOf } from '../../../actors/next-projection.ts';
 import { NO_SEQUENCER, type Projection, ProjectionMap } from '../../../actors/projection.ts';
-import type { World } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { SimulatedLog } from './simulated-log.ts';
-import { type MemoryNotes, replace } from './simulated-memory.ts';
+import { type MemoryListener, replace } from './simulated-memory.ts';
 
 /** The rare events that must each occur at least once in a run of many seeds. */
 export const RARE_EVENTS = [
@@ -61,7 +61,7 @@ export const RARE_EVENTS = [
   'sequencer memory lost',
 ] as const;
 
-export class Observer implements MemoryNotes {
+export class Observer implements MemoryListener {
   /** Positions granted for each stream, ascending. */
   readonly grants = new Map<number, Position[]>();
   /** The base position and last part of the latest complete checkpoint of the stream state. */
@@ -70,7 +70,7 @@ export class Observer implements MemoryNotes {
   onRequired: () => void = () => {};
   /** Called after each new projection. */
   onProjection: (before: Projection, after: Projection) => void = () => {};
-  readonly #world: World;
+  readonly #world: Simulation;
   /** The fills that found a value already written, as "requester position" keys. */
   readonly #lostFills = new Set<string>();
   /** For each client, the epochs in which a seal rejected one of its writes. */
@@ -81,7 +81,7 @@ export class Observer implements MemoryNotes {
   #lastGrant: Position = -1;
   #log: SimulatedLog | undefined;
 
-  constructor(world: World) {
+  constructor(world: Simulation) {
     this.#world = world;
   }
 
@@ -167,7 +167,7 @@ export class Observer implements MemoryNotes {
       const chain = map.chainOf(position);
       if (chain.length < 2 || this.#writerAt(chain[0], position) !== incarnation) continue;
       const { slots } = log.memory.unit(chain[chain.length - 1]);
-      if (slots.look(map.addressOf(position)) !== SlotOutcome.UNWRITTEN) continue;
+      if (slots.stateOf(map.addressOf(position)) !== SlotOutcome.UNWRITTEN) continue;
       this.#world.mark('kill between head and tail write');
     }
   }
@@ -201,7 +201,7 @@ export class Observer implements MemoryNotes {
 
   moved(_actor: ActorId, index: number): void {
     const map = this.#log?.map();
-    const isNamed = map?.units().some((unit) => homeIndexOf(unitActor(unit)) === index);
+    const isNamed = map?.units().some((unit) => hostIndexOf(unitActor(unit)) === index);
     if (isNamed) this.#world.mark('unit revived in place');
   }
 

@@ -6,7 +6,7 @@ import { clientActor, clientThreadOf, isUnitActor } from '../../../actors/actor-
 import { type LogMemory, retireChunksOf } from '../../../actors/log-memory.ts';
 import type { ActorId } from '../../../actors/message.ts';
 import type { ProjectionMap } from '../../../actors/projection.ts';
-import type { World } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { NO_THREAD, type ThreadTable } from '../../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
@@ -18,11 +18,11 @@ import { HOUSEKEEPER, JOURNAL } from './routes.ts';
 import { replace } from './simulated-memory.ts';
 import type { SimulatedThread } from './simulated-thread.ts';
 
-const LOOK_MS = 2;
+const POLL_MS = 2;
 
 /** The part of the log that the supervisor uses. */
 interface SupervisedLog {
-  readonly world: World;
+  readonly world: Simulation;
   readonly memory: LogMemory;
   readonly clients: readonly LogClient[];
   /** The latest thread at each index of the thread table. */
@@ -55,7 +55,7 @@ export class Supervisor {
   }
 
   /** Runs after every event. If any actor of a thread was killed, kills the whole thread. */
-  look(): void {
+  propagateKills(): void {
     const { threads, world } = this.#log;
     for (const thread of threads) {
       if (thread.dead) continue;
@@ -97,7 +97,7 @@ export class Supervisor {
   }
 
   /** Makes a thread that is neither dead nor stalled answer each wake-up signal with a heartbeat. */
-  beatWhenRung(table: ThreadTable): void {
+  beatWhenNotified(table: ThreadTable): void {
     const { threads, world } = this.#log;
     replace(table, 'ring', (ring) => (index) => {
       ring(index);
@@ -112,14 +112,14 @@ export class Supervisor {
     const { memory, world } = log;
     memory.threads.markExited(thread.index, thread.incarnation);
     retireChunksOf(memory, this.#thread.flight, thread.incarnation);
-    const tell = (id: ActorId, told: () => void): void => {
-      world.actAfter(id, 0, () => log.hosted(id)?.within(told));
+    const notify = (id: ActorId, callback: () => void): void => {
+      world.actAfter(id, 0, () => log.hosted(id)?.within(callback));
     };
     for (const [index, client] of log.clients.entries()) {
-      tell(clientActor(index), () => client.onMembership());
+      notify(clientActor(index), () => client.onMembership());
     }
     const inner = log.hosted(HOUSEKEEPER)?.inner;
-    if (inner instanceof Housekeeper) tell(HOUSEKEEPER, () => inner.onMembership());
+    if (inner instanceof Housekeeper) notify(HOUSEKEEPER, () => inner.onMembership());
     for (const id of ended) {
       log.exited.add(id);
       log.onExited(id);
@@ -137,11 +137,11 @@ export class Supervisor {
     if (waitedMs >= this.ownRepairMs && this.repairer !== undefined) {
       return this.repairer(() => this.#replaceLater(index, 0));
     }
-    this.#replaceLater(index, waitedMs + LOOK_MS);
+    this.#replaceLater(index, waitedMs + POLL_MS);
   }
 
   #replaceLater(index: number, waitedMs: number): void {
-    this.#log.world.schedule(LOOK_MS, () => this.#replace(index, waitedMs));
+    this.#log.world.schedule(POLL_MS, () => this.#replace(index, waitedMs));
   }
 
   #othersLive(): boolean {

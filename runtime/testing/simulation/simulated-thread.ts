@@ -41,7 +41,7 @@ export class SimulatedThread {
     this.index = threads.claim(index, index + 1);
     assert(this.index !== NO_THREAD, 'a thread has an index of its own');
     this.incarnation = threads.incarnation(index);
-    threads.setTurning(index, true);
+    threads.setActive(index, true);
     this.flight = new MortalFlight(threads, index, () => this.dead || this.#isDying(isAlive));
   }
 

@@ -8,17 +8,17 @@
 import { clientActor, unitActor } from '../../../actors/actor-ids.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
-import type { CreateWorld } from '../../../actors/testing/simulation/simulate-seeds.ts';
-import type { World } from '../../../actors/testing/simulation/world.ts';
+import type { CreateSimulation } from '../../../actors/testing/simulation/simulate-seeds.ts';
+import type { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { fillPosition, trimPrefix } from '../../log/chain.ts';
 import type { LinkKind } from '../../log/client-options.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { Procedure } from '../../log/procedure.ts';
-import { changeAsAsked } from '../../recovery/asked-change.ts';
+import { applyProjectionChange } from '../../recovery/asked-change.ts';
 import { repair } from '../../recovery/repair.ts';
 import { restore } from '../../recovery/restore.ts';
-import type { Tears } from './hosted-actor.ts';
+import type { MidStepStalls } from './hosted-actor.ts';
 import { auditLog } from './log-audit.ts';
 import { checkLog, type FinalState, type LoggedOperation } from './log-checker.ts';
 import { HOUSEKEEPER } from './routes.ts';
@@ -37,7 +37,7 @@ const OWN_REPAIR_MS = 20;
 /** The maximum delay of a duplicated message or of a step deferred by priority. */
 const LATE_MS_MAX = 400;
 /** How long to wait for trimmed memory to be reclaimed. */
-const ROOM_MS = 20;
+const RECLAIM_MS = 20;
 const HELD_BACK_MS_MAX = 200;
 const CHUNKS_LEAST = 3;
 const CHUNKS_PLENTY = 64;
@@ -48,12 +48,12 @@ interface Shape extends SimulatedLogOptions {
   readonly housekeeper: boolean;
   /** Whether clients occasionally reconfigure. */
   readonly reconfigures: boolean;
-  readonly tearRate: number;
+  readonly midStepStallRate: number;
   readonly ownRepairs: boolean;
 }
 
 /** Runs one seed and throws if anything is wrong. */
-export function simulateLog(seed: number, createWorld: CreateWorld): undefined {
+export function simulateLog(seed: number, createWorld: CreateSimulation): undefined {
   const random = new Random(seed).fork('shape');
   const shape = drawShape(random);
   const chaos = drawChaos(random.fork('chaos'));
@@ -82,7 +82,7 @@ function drawShape(random: Random): Shape {
     repairs: true,
     housekeeper: random.chance(0.7),
     reconfigures: random.chance(0.5),
-    tearRate: random.chance(0.5) ? random.logarithmic(0.002, 0.2) : 0,
+    midStepStallRate: random.chance(0.5) ? random.logarithmic(0.002, 0.2) : 0,
     ownRepairs: random.chance(0.5),
   };
 }
@@ -103,27 +103,31 @@ function drawKillable(random: Random, { clients, housekeeper }: Shape): number[]
 }
 
 class Seed {
-  readonly #world: World;
+  readonly #world: Simulation;
   readonly #log: SimulatedLog;
   readonly #observer: Observer;
   readonly #clients: SimulatedClients;
   readonly #chaos: Chaos;
   readonly #plan: ChaosPlan;
   readonly #shape: Shape;
-  readonly #tears: Tears;
+  readonly #midStepStalls: MidStepStalls;
   /** The index of the client that acts as the owner. Faults never affect it. */
   readonly #owner: number;
 
-  constructor(world: World, shape: Shape, plan: ChaosPlan, random: Random) {
+  constructor(world: Simulation, shape: Shape, plan: ChaosPlan, random: Random) {
     this.#world = world;
     this.#shape = shape;
     this.#plan = plan;
     const observer = new Observer(world);
     this.#observer = observer;
-    this.#tears = { random: random.fork('tears'), rate: shape.tearRate, longestMs: 100 };
+    this.#midStepStalls = {
+      random: random.fork('tears'),
+      rate: shape.midStepStallRate,
+      longestMs: 100,
+    };
     this.#log = new SimulatedLog(world, {
       ...shape,
-      tears: this.#tears,
+      tears: this.#midStepStalls,
       wrap: observer.wrap,
       notes: observer,
       onClient: observer.onClient,
@@ -149,7 +153,7 @@ class Seed {
     if (world.random.chance(0.3)) this.#holdBack();
     world.run({ untilMs: FAULTS_END_MS, until: () => this.#clients.allEnded() });
     this.#chaos.end();
-    this.#tears.rate = 0;
+    this.#midStepStalls.rate = 0;
     const { duplicateRate, lagMs } = world.faults;
     world.stopFaults();
     this.#log.supervisor.ownRepairMs = OWN_REPAIR_MS;
@@ -191,22 +195,22 @@ class Seed {
     const world = this.#world;
     const middle = world.now() + LIVENESS_MS / 2;
     const end = world.now() + LIVENESS_MS;
-    const isOver = (): boolean => log.isWhole && log.areAllNoticed;
+    const isOver = (): boolean => log.isHealthy && log.areAllExitsDetected;
     for (;;) {
       world.run({ untilMs: Math.min(end, world.now() + 50), until: isOver });
       // The most recent thread death may still block the reconfiguring client.
       const outcome = isOver() ? log.end(log.run(this.#owner, repairAndRestore)) : undefined;
       if (outcome?.kind === 'done') break;
       assert(world.now() < end, 'the log is whole again');
-      if (outcome?.code === 'ERR_LOG_FULL' || world.now() > middle) this.#makeRoom();
+      if (outcome?.code === 'ERR_LOG_FULL' || world.now() > middle) this.#freeSpace();
       if (!this.#shape.housekeeper) log.end(log.run(this.#owner, repairAndRestore));
     }
     if (log.map().sequencer !== NO_SEQUENCER) return;
-    log.ran(this.#owner, (client) => changeAsAsked(client, { sequencer: 'replace' }));
+    log.ran(this.#owner, (client) => applyProjectionChange(client, { sequencer: 'replace' }));
   }
 
   /** Trims the log, because a full log has no capacity for copying entries. */
-  #makeRoom(): void {
+  #freeSpace(): void {
     if (this.#shape.chunks === CHUNKS_PLENTY) return;
     this.#world.mark('trim made room for a copy');
     this.#trimAll();
@@ -218,7 +222,7 @@ class Seed {
     for (let position = 0; position < log.tail; position++) {
       const outcome = log.end(log.run(this.#owner, (one) => fillPosition(one, position)));
       const isFull = outcome.kind === 'failed' && outcome.code === 'ERR_LOG_FULL';
-      if (isFull) return this.#makeRoom();
+      if (isFull) return this.#freeSpace();
     }
   }
 
@@ -226,14 +230,15 @@ class Seed {
   #trimAll(): void {
     const log = this.#log;
     // Make the clients go idle, as their links do after a period of inactivity (mailbox-link.ts).
-    for (const [index, client] of log.clients.entries()) log.act(index, () => client.rest());
+    for (const [index, client] of log.clients.entries())
+      log.act(index, () => client.releaseChunks());
     log.end(log.run(this.#owner, (client) => trimPrefix(client, log.tail)));
     // Unused chunks leased by dead threads need a reclaim, which a trim of an empty log does not trigger.
     const owner = log.clients[this.#owner];
     log.act(this.#owner, () => {
-      for (const unit of log.map().units()) owner.nudge(unitActor(unit));
+      for (const unit of log.map().units()) owner.requestReclaim(unitActor(unit));
     });
-    log.world.run({ untilMs: log.world.now() + ROOM_MS });
+    log.world.run({ untilMs: log.world.now() + RECLAIM_MS });
   }
 
   #check(): void {
@@ -247,7 +252,7 @@ class Seed {
       grantsAnew: this.#plan.losesSequencer,
     });
     const history = this.#clients.history();
-    this.#markFates(history, final);
+    this.#markUnknownOutcomes(history, final);
     const violations = checkLog(history, final).filter(
       // The tail may decrease if the sequencer's memory is lost.
       ({ rule }) => !(this.#plan.losesSequencer && 'efg'.includes(rule)),
@@ -260,7 +265,7 @@ class Seed {
   }
 
   /** Marks whether appends with an unknown outcome ended up in the log. */
-  #markFates(history: readonly LoggedOperation[], final: readonly FinalState[]): void {
+  #markUnknownOutcomes(history: readonly LoggedOperation[], final: readonly FinalState[]): void {
     const there = new Set(final.map((one) => (typeof one === 'string' ? '' : one.value)));
     // A trimmed value is unknown unless it was read earlier.
     for (const { outcome, value } of history) if (outcome === 'value') there.add(value);

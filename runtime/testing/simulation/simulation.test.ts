@@ -13,7 +13,7 @@ const simulation = suite('simulation of the log');
 
 const SEEDS = Number(process.env.SEEDS ?? amount('SEEDS_LOG', { short: 40, long: 4000 }));
 /** With this many seeds, every rare event must occur at least once. */
-const SEEDS_OF_THE_RARE = 4000;
+const SEEDS_FOR_RARE_EVENTS = 4000;
 /** Faults that must occur. Otherwise a passing run would prove little. */
 const FAULTS = [
   'messages lost',
@@ -43,7 +43,7 @@ simulation(`satisfies its contract in ${SEEDS} seeds`, () => {
     run: simulateLog,
   });
   assert.is(report.single || report.seeds === SEEDS, true);
-  report.expectMarks([...(SEEDS < SEEDS_OF_THE_RARE ? [] : RARE_EVENTS), ...FAULTS]);
+  report.expectMarks([...(SEEDS < SEEDS_FOR_RARE_EVENTS ? [] : RARE_EVENTS), ...FAULTS]);
   console.log(`${report.seeds} seeds`);
 });
 

@@ -1,13 +1,13 @@
 /** Allocates the memory of a log for deterministic tests: a few dozen entries, and no mailboxes. */
 
-import { HOMES, sequencerActor } from '../../../actors/actor-ids.ts';
+import { HOST_TABLE_LENGTH, sequencerActor } from '../../../actors/actor-ids.ts';
 import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
-import { hostingThreads, placeActors, settle } from '../../../actors/placement.ts';
+import { applyPlacement, hostingThreads, placeActors } from '../../../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER } from '../../../actors/projection.ts';
 import { THREAD_COUNTERS } from '../../../actors/thread-counters.ts';
 import { allocateCounters } from '../../../shared-memory/counters.ts';
 import { streamHeaderWords } from '../../../shared-memory/entry-layout.ts';
-import { allocateHomeTable } from '../../../shared-memory/home-table.ts';
+import { allocateHostTable } from '../../../shared-memory/home-table.ts';
 import { allocateUsage } from '../../../shared-memory/log-usage.ts';
 import { allocateSequencer } from '../../../shared-memory/sequencer-sizes.ts';
 import { allocateThreadTable } from '../../../shared-memory/thread-table.ts';
@@ -47,7 +47,7 @@ export type GivenSizes = Partial<SmallSizes> &
 const CHUNK_BYTES = 256;
 const STREAMS_MAX = 24;
 /** Small, so that the ring of grants often wraps around before a thread has read it. */
-const GRANTS_KEPT = 32;
+const GRANTS_RETAINED = 32;
 const USAGE_SAMPLES = 1024;
 const EPOCHS_MAX = 512;
 const PROJECTION_BYTES = 1024;
@@ -61,7 +61,7 @@ export function smallLog(sizes: GivenSizes): { buffers: LogBuffers; memory: LogM
   const sequencer = hasSequencer ? sequencerActor(0) : NO_SEQUENCER;
   memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencer));
   if (hasSequencer && !isKept) memory.sequencer.setBuilt(1);
-  settle(memory.homes, placeActors(hostingThreads(memory.sizes), storageUnits));
+  applyPlacement(memory.hosts, placeActors(hostingThreads(memory.sizes), storageUnits));
   return { buffers, memory };
 }
 
@@ -94,11 +94,11 @@ function smallBuffers(sizes: GivenSizes): LogBuffers {
     sequencer: allocateSequencer({
       backpointers,
       streamsMax,
-      grantsKept: GRANTS_KEPT,
+      grantRingLength: GRANTS_RETAINED,
     }),
     layoutStore: allocateRegisters(epochsMax, epochsMax * PROJECTION_BYTES),
     threads: allocateThreadTable(threads),
-    homes: allocateHomeTable(HOMES),
+    homes: allocateHostTable(HOST_TABLE_LENGTH),
     mailboxes: new SharedArrayBuffer(8),
     counters,
     views: allocateViewTable(threads),

@@ -15,7 +15,7 @@ import { LogClient, type LogClientOptions } from '../../log/log-client.ts';
 import { copyEntry, type Position } from '../../log/log-entry.ts';
 import { membershipOf } from '../../log/membership.ts';
 import { repair } from '../../recovery/repair.ts';
-import { type Held, heldAt } from './log-scan.ts';
+import { contentAt, type SlotContent } from './log-scan.ts';
 import { type GivenSizes, smallLog } from './small-log.ts';
 
 export interface TestLogOptions extends GivenSizes {
@@ -68,19 +68,19 @@ export class TestLog {
     const map = this.map();
     const last = map.chainOf(position).at(-1);
     if (last === undefined || position >= this.tail) return false;
-    const there = this.memory.unit(last).slots.look(map.addressOf(position));
+    const there = this.memory.unit(last).slots.stateOf(map.addressOf(position));
     return there === SlotOutcome.UNWRITTEN;
   }
 
   /**
-   * Describes what each replica holds at `position`, head first (see describeHeld()). Below the window, the
+   * Describes what each replica holds at `position`, head first (see describeContent()). Below the window, the
    * file is the only replica.
    */
   at(position: Position): string[] {
     const { file, sequencer } = this.memory;
     if (file !== undefined && position < sequencer.windowMark()) {
       const found = position < sequencer.trimMark() ? 'trimmed' : file.at(position);
-      return [describeHeld(found === 'entry' ? copyEntry(file.reader, position) : found)];
+      return [describeContent(found === 'entry' ? copyEntry(file.reader, position) : found)];
     }
     const map = this.map();
     const address = map.addressOf(position);
@@ -88,12 +88,12 @@ export class TestLog {
   }
 
   atAddress(unit: number, address: number, position: Position): string {
-    return describeHeld(heldAt(this.memory, unit, address, position));
+    return describeContent(contentAt(this.memory, unit, address, position));
   }
 }
 
 /** Returns the slot's state, or `thread/sequence:text` for an entry. */
-export function describeHeld(held: Held): string {
+export function describeContent(held: SlotContent): string {
   if (typeof held === 'string') return held;
   const { thread, sequence } = held.writer;
   return `${thread}/${sequence}:${decoder.decode(held.payload)}`;

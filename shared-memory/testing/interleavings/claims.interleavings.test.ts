@@ -13,10 +13,10 @@ import {
 import { WORD_BYTES } from '../../words.ts';
 import { allocateRegisters, WriteOnceRegisters } from '../../write-once-registers.ts';
 import { someOf } from '../amounts.ts';
-import { announce, inFlight } from '../flights.ts';
+import { enterFlight, inFlight } from '../flights.ts';
 import { assertFinds, explore } from './explorer.ts';
 import type { Program } from './machine.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 const claims = suite('claims interleavings');
 
@@ -24,7 +24,7 @@ const TEXTS = ['a', 'b'];
 
 function registers(): Program {
   const buffer = allocateRegisters(2, 32);
-  const view = (): WriteOnceRegisters => quietly(() => new WriteOnceRegisters(buffer));
+  const view = (): WriteOnceRegisters => readConstants(() => new WriteOnceRegisters(buffer));
   const after = new WriteOnceRegisters(buffer);
   const propose = (text: string) => () => {
     const mine = view();
@@ -65,7 +65,7 @@ interface Claimed {
 /** Two threads claim; one gives its index back and claims again; a host watches. */
 function threadTable(indexes: number, again: boolean): Program {
   const buffer = allocateThreadTable(indexes);
-  const view = (): ThreadTable => quietly(() => new ThreadTable(buffer));
+  const view = (): ThreadTable => readConstants(() => new ThreadTable(buffer));
   const after = new ThreadTable(buffer);
   const claim = (times: number) => () => {
     const table = view();
@@ -109,7 +109,7 @@ function threadTable(indexes: number, again: boolean): Program {
 /** Broken on purpose: the version changes before state and incarnation are there. */
 function versionFirst(): Program {
   const buffer = allocateThreadTable(1);
-  const view = (): ThreadTable => quietly(() => new ThreadTable(buffer));
+  const view = (): ThreadTable => readConstants(() => new ThreadTable(buffer));
   const after = new ThreadTable(buffer);
   const [VERSION, RECORD] = [2, 32];
   return {
@@ -131,14 +131,14 @@ function versionFirst(): Program {
   };
 }
 
-type Tell = (table: ThreadTable, buffer: SharedArrayBuffer, incarnation: number) => boolean;
+type ReportExit = (table: ThreadTable, buffer: SharedArrayBuffer, incarnation: number) => boolean;
 
-const tellWell: Tell = (table, _buffer, incarnation) => table.markExited(0, incarnation);
+const tellWell: ReportExit = (table, _buffer, incarnation) => table.markExited(0, incarnation);
 
 const wordAt = (offset: number): number => (THREAD_TABLE_HEADER_BYTES + offset) / WORD_BYTES;
 
 /** Broken on purpose: clears the flight after changing the state, when the index may have a new tenant. */
-const tellFirst: Tell = (_table, buffer, incarnation) => {
+const reportFirst: ReportExit = (_table, buffer, incarnation) => {
   const words = new Int32Array(buffer);
   const tenant = wordAt(TENANT_OFFSET);
   const before = Atomics.compareExchange(words, tenant, incarnation, -incarnation);
@@ -151,7 +151,7 @@ const tellFirst: Tell = (_table, buffer, incarnation) => {
 };
 
 /** Broken on purpose: loads the tenant and stores its state in two separate steps. */
-const tellInTwoSteps: Tell = (table, buffer, incarnation) => {
+const reportInTwoSteps: ReportExit = (table, buffer, incarnation) => {
   if (table.incarnation(0) !== incarnation) return false;
   Atomics.store(new Int32Array(buffer), wordAt(TENANT_OFFSET), -incarnation);
   return true;
@@ -162,27 +162,27 @@ const tellInTwoSteps: Tell = (table, buffer, incarnation) => {
  * gives the index to a new thread that is also in flight and sleeping. A monitor reports the same exit at
  * any time.
  */
-function exits(tell: Tell, isNext: boolean): Program {
+function exits(reportExit: ReportExit, isNext: boolean): Program {
   const buffer = allocateThreadTable(1);
   const after = new ThreadTable(buffer);
   after.claim(0, 1);
-  announce(after, 0);
+  enterFlight(after, 0);
   after.prepareToSleep(0);
   const [dead, version] = [after.incarnation(0), after.membershipVersion()];
-  const view = (): ThreadTable => quietly(() => new ThreadTable(buffer));
+  const view = (): ThreadTable => readConstants(() => new ThreadTable(buffer));
   return {
     threads: {
       owner: () => {
         const table = view();
-        const told = tell(table, buffer, dead);
+        const told = reportExit(table, buffer, dead);
         if (!isNext) return told;
         table.release(0);
         assert.is(table.claim(0, 1), 0, 'the index is free');
-        announce(table, 0);
+        enterFlight(table, 0);
         table.prepareToSleep(0);
         return told;
       },
-      monitor: () => tell(view(), buffer, dead),
+      monitor: () => reportExit(view(), buffer, dead),
     },
     atEnd(glance) {
       const [owner, monitor] = [glance.thread('owner'), glance.thread('monitor')];
@@ -225,16 +225,16 @@ claims('finds a version that changes too early', () => {
 
 claims('finds a flight that is cleared after the exit was recorded', () => {
   assertFinds(/the next tenant is in flight|leaves|data race/, () =>
-    explore('mutant told first', () => exits(tellFirst, true)),
+    explore('mutant told first', () => exits(reportFirst, true)),
   );
 });
 
 claims('finds an exit that is recorded with a separate load and store', () => {
   assertFinds(/a death is told once/, () =>
-    explore('mutant told in two steps', () => exits(tellInTwoSteps, false)),
+    explore('mutant told in two steps', () => exits(reportInTwoSteps, false)),
   );
   assertFinds(/the next tenant lives|the index is free|a death is told once/, () =>
-    explore('mutant told in two steps, next tenant', () => exits(tellInTwoSteps, true)),
+    explore('mutant told in two steps, next tenant', () => exits(reportInTwoSteps, true)),
   );
 });
 

@@ -4,44 +4,44 @@ import { MailboxReceiver, MailboxSender, mailboxBytesFor, NO_RECORD } from '../.
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { someOf } from '../amounts.ts';
 import { assertFinds, explore } from './explorer.ts';
-import type { Glance, Program } from './machine.ts';
+import type { Program, StateView } from './machine.ts';
 import { note } from './thread-history.ts';
-import { quietly, settled } from './watched-memory.ts';
+import { readConstants, settled } from './watched-memory.ts';
 
 const RING_WORDS = 4;
 const SLEEPER = 0;
 
 const doorbell = suite('doorbell interleavings');
 
-interface Habits {
+interface Behaviour {
   readonly ringers: number;
   /** Sleeps by waitAsync, as a thread on the event loop does. */
   readonly async?: boolean;
   /** The following two options break the protocol on purpose. */
   readonly ringsFirst?: boolean;
-  readonly looksFirst?: boolean;
+  readonly pollsFirst?: boolean;
 }
 
 /** Senders ring the doorbell while a receiver goes to sleep, using the same sequence of steps as Idle. */
-function program(habits: Habits): Program {
+function program(behaviour: Behaviour): Program {
   const table = allocateThreadTable(1);
   const rings = Array.from(
-    { length: habits.ringers },
+    { length: behaviour.ringers },
     () => new Int32Array(new SharedArrayBuffer(mailboxBytesFor(RING_WORDS))),
   );
   const threads: Record<string, () => unknown> = {};
   rings.forEach((words, ringer) => {
     threads[`ringer${ringer}`] = () => {
-      const doorbells = quietly(() => new ThreadTable(table));
+      const doorbells = readConstants(() => new ThreadTable(table));
       const sender = new MailboxSender(words, 0, RING_WORDS);
       sender.claim(1);
-      if (habits.ringsFirst) doorbells.ring(SLEEPER);
+      if (behaviour.ringsFirst) doorbells.wake(SLEEPER);
       sender.publish();
       note('published');
-      if (!habits.ringsFirst) doorbells.ring(SLEEPER);
+      if (!behaviour.ringsFirst) doorbells.wake(SLEEPER);
     };
   });
-  threads.sleeper = () => sleeper(table, rings, habits);
+  threads.sleeper = () => sleeper(table, rings, behaviour);
   const killable = rings.map((_, ringer) => `ringer${ringer}`);
   return {
     threads,
@@ -51,7 +51,7 @@ function program(habits: Habits): Program {
       const found = Number(glance.thread('sleeper').outcome);
       if (glance.kills === 0) {
         assert.is(glance.deadlines, 0, 'no wake-up is lost');
-        assert.is(found, habits.ringers, 'everything is found');
+        assert.is(found, behaviour.ringers, 'everything is found');
       }
       // The receiver polls again after its timeout, so a dead sender causes only a delay.
       assert.ok(found >= published, 'what was published is found');
@@ -59,8 +59,12 @@ function program(habits: Habits): Program {
   };
 }
 
-function sleeper(table: SharedArrayBuffer, rings: readonly Int32Array[], habits: Habits): number {
-  const doorbells = quietly(() => new ThreadTable(table));
+function sleeper(
+  table: SharedArrayBuffer,
+  rings: readonly Int32Array[],
+  behaviour: Behaviour,
+): number {
+  const doorbells = readConstants(() => new ThreadTable(table));
   const receivers = rings.map((words) => new MailboxReceiver(words, 0, RING_WORDS));
   let found = 0;
   const look = (): boolean => {
@@ -70,16 +74,16 @@ function sleeper(table: SharedArrayBuffer, rings: readonly Int32Array[], habits:
   };
   // Allow one timeout for each sender that may die, plus the wake-ups in between.
   for (let turn = 0; turn < 2 * rings.length + 1 && found < rings.length; turn++) {
-    if (habits.looksFirst && look()) continue;
+    if (behaviour.pollsFirst && look()) continue;
     const heard = doorbells.prepareToSleep(SLEEPER);
-    if (habits.looksFirst || !look()) {
-      if (!habits.async) doorbells.sleep(SLEEPER, heard, 500);
+    if (behaviour.pollsFirst || !look()) {
+      if (!behaviour.async) doorbells.sleep(SLEEPER, heard, 500);
       else {
         const rung = doorbells.sleepAsync(SLEEPER, heard, 500);
         if (rung !== undefined) settled(rung);
       }
     }
-    doorbells.awake(SLEEPER);
+    doorbells.markAwake(SLEEPER);
   }
   if (found < rings.length) look();
   return found;
@@ -100,7 +104,7 @@ doorbell('does no harm when deadlines pass at any time', () => {
   const setup = (): Program => {
     const { atEnd, ...rest } = program({ ringers: 1 });
     assert.type(atEnd, 'function');
-    const found = (glance: Glance): void => {
+    const found = (glance: StateView): void => {
       const published = glance.thread('ringer0').notes.length;
       const seen = Number(glance.thread('sleeper').outcome);
       // A receiver that is never woken eventually gives up, and misses later records.
@@ -120,7 +124,7 @@ doorbell('finds a ring before the publish', () => {
 
 doorbell('finds a last poll that comes before the thread is marked as sleeping', () => {
   assertFinds(/no wake-up is lost/, () =>
-    explore('mutant look first', () => program({ ringers: 1, looksFirst: true })),
+    explore('mutant look first', () => program({ ringers: 1, pollsFirst: true })),
   );
 });
 

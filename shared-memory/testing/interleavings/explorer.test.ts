@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { assertFinds, explore, sample, Violation } from './explorer.ts';
 import type { Program } from './machine.ts';
 import { formatSchedule, parseSchedule } from './schedule.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 const explorer = suite('explorer');
 
@@ -116,7 +116,7 @@ explorer('rejects a write to a word that was read as a constant', () => {
     const words = freshWords();
     return {
       threads: {
-        reader: () => quietly(() => words[0]),
+        reader: () => readConstants(() => words[0]),
         writer: () => Atomics.store(words, 0, 1),
       },
     };

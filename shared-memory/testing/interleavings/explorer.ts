@@ -51,14 +51,14 @@ export class Violation extends Error {
 
 const STATES_MAX = 1_500_000;
 /** The assumed length of an execution, until the first one has been measured. */
-const STEPS_USUAL = 60;
+const STEPS_ESTIMATE = 60;
 const NOTHING: Report = { states: 0, executions: 0, replays: 0 };
 
 /** Runs every interleaving of the program that `setup` builds. Throws the first Violation. */
 export function explore(name: string, setup: () => Program, options: ExploreOptions = {}): Report {
   return watch(() => {
     const machine = new Machine(setup(), limitsOf(options));
-    if (isRepeated(name, machine, options)) return NOTHING;
+    if (replayIfRequested(name, machine, options)) return NOTHING;
     const search = new Search(name, machine, options);
     const executions = search.from(-1, 0);
     const report = { states: search.states, executions, replays: machine.replays };
@@ -74,10 +74,10 @@ export function explore(name: string, setup: () => Program, options: ExploreOpti
 export function sample(name: string, setup: () => Program, options: SampleOptions): Report {
   return watch(() => {
     const machine = new Machine(setup(), limitsOf(options));
-    if (isRepeated(name, machine, options)) return NOTHING;
+    if (replayIfRequested(name, machine, options)) return NOTHING;
     const random = randomFrom(options.seed);
     let states = 0;
-    let length = STEPS_USUAL;
+    let length = STEPS_ESTIMATE;
     for (let run = 0; run < options.executions; run++) {
       const choose =
         options.priorityChanges === undefined
@@ -276,7 +276,7 @@ function priorities(
 }
 
 /** If PROGRAM and SCHEDULE are set, returns true, after replaying the schedule if this is that program. */
-function isRepeated(name: string, machine: Machine, options: ExploreOptions): boolean {
+function replayIfRequested(name: string, machine: Machine, options: ExploreOptions): boolean {
   const { PROGRAM, SCHEDULE } = process.env;
   if (PROGRAM === undefined || SCHEDULE === undefined) return false;
   if (PROGRAM !== name) return true;

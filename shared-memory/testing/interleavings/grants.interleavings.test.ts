@@ -10,7 +10,7 @@ import { someOf } from '../amounts.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program } from './machine.ts';
 import { note } from './thread-history.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 const STREAM = 5;
 const FOREIGN = 6;
@@ -27,7 +27,7 @@ const passing: Pass = (memory, from, to) => memory.nextOf(WANTED, from, to);
 
 /** Broken on purpose: trusts the loaded words without checking the tail again. */
 const believing: Pass = (memory, from, to) => {
-  memory.knowsGrants = () => true;
+  memory.grantRingCovers = () => true;
   return memory.nextOf(WANTED, from, to);
 };
 
@@ -40,8 +40,8 @@ function grant(memory: SequencerMemory, owner: number, stream: number): number {
 
 /** `a` may die with the lock. The rebuild then advances the tail by one more, and `b` continues. */
 function program(pass: Pass, raise = 0): Program {
-  const buffer = allocateSequencer({ backpointers: 4, streamsMax: 2, grantsKept: KEPT });
-  const memory = (): SequencerMemory => quietly(() => new SequencerMemory(buffer));
+  const buffer = allocateSequencer({ backpointers: 4, streamsMax: 2, grantRingLength: KEPT });
+  const memory = (): SequencerMemory => readConstants(() => new SequencerMemory(buffer));
   return {
     threads: {
       a: () => {

@@ -15,11 +15,11 @@ import { SlotOutcome } from '../../slots-layout.ts';
 import { Staging } from '../../staging.ts';
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { UnitMemory } from '../../unit-memory.ts';
-import { announce, leave } from '../flights.ts';
+import { enterFlight, leaveFlight } from '../flights.ts';
 import { assertFinds, explore } from './explorer.ts';
 import type { Program } from './machine.ts';
 import { allocateSmallUnit, payloadOf, readEntry, viewsOn } from './unit-programs.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 const EPOCH = 1;
 const LIMIT = 2;
@@ -37,7 +37,7 @@ interface Memory {
 }
 
 function allocate(): Memory {
-  const sequencer = allocateSequencer({ backpointers: 4, streamsMax: 2, grantsKept: 4 });
+  const sequencer = allocateSequencer({ backpointers: 4, streamsMax: 2, grantRingLength: 4 });
   new SequencerMemory(sequencer).setBuilt(EPOCH);
   const table = allocateThreadTable(WRITERS.length);
   for (const [thread, incarnation] of WRITERS.entries()) {
@@ -47,9 +47,9 @@ function allocate(): Memory {
   return { unit: allocateSmallUnit(), sequencer, table };
 }
 
-const tableOn = (memory: Memory): ThreadTable => quietly(() => new ThreadTable(memory.table));
+const tableOn = (memory: Memory): ThreadTable => readConstants(() => new ThreadTable(memory.table));
 const sequencerOn = (memory: Memory): SequencerMemory =>
-  quietly(() => new SequencerMemory(memory.sequencer));
+  readConstants(() => new SequencerMemory(memory.sequencer));
 
 /** Creates the lane of a thread that has checked all conditions before the program begins. */
 function laneOn(memory: Memory, thread: number, threads: ThreadTable): Lane {
@@ -68,9 +68,9 @@ type Append = (memory: Memory, thread: number) => number;
 const inFlight: Append = (memory, thread) => {
   const threads = tableOn(memory);
   const lane = laneOn(memory, thread, threads);
-  announce(threads, thread);
+  enterFlight(threads, thread);
   const position = lane.append(ENTRY);
-  leave(threads, thread);
+  leaveFlight(threads, thread);
   return position;
 };
 
@@ -79,9 +79,9 @@ const looksEarly: Append = (memory, thread) => {
   const threads = tableOn(memory);
   const early = threads.notices();
   const lane = laneOn(memory, thread, { notices: () => early } as ThreadTable);
-  announce(threads, thread);
+  enterFlight(threads, thread);
   const position = lane.append(ENTRY);
-  leave(threads, thread);
+  leaveFlight(threads, thread);
   return position;
 };
 
@@ -130,7 +130,7 @@ function against(stop: Stop, append: Append, writers: number): Program {
         if (position === undefined || position === DECLINED) continue;
         const found = readEntry(after, position, position);
         assert.equal(found, payloadOf(7), 'what was appended is there');
-        assert.is(after.slots.look(position), SlotOutcome.WRITTEN);
+        assert.is(after.slots.stateOf(position), SlotOutcome.WRITTEN);
       }
     },
   };

@@ -14,7 +14,7 @@ export interface ThreadView {
   readonly notes: readonly unknown[];
 }
 
-export interface Glance {
+export interface StateView {
   thread(name: string): ThreadView;
   /** The number of waits that have timed out so far. */
   readonly deadlines: number;
@@ -37,9 +37,9 @@ export interface Program {
   /** Regions where reads may race with writes by design, because they are validated later (seqlock). */
   readonly racyReads?: readonly Region[];
   /** An invariant that is checked in every state, and throws if violated. It may read the memory directly. */
-  readonly always?: (glance: Glance) => void;
+  readonly always?: (view: StateView) => void;
   /** Like `always`, but checked only in final states. */
-  readonly atEnd?: (glance: Glance) => void;
+  readonly atEnd?: (view: StateView) => void;
 }
 
 export const Act = { STEP: 0, KILL: 1, DEADLINE: 2 } as const;
@@ -82,7 +82,7 @@ export interface Limits {
   readonly deadlines: 'any time' | 'when stuck';
 }
 
-export class Machine implements Glance {
+export class Machine implements StateView {
   readonly threads: readonly Thread[];
   readonly #program: Program;
   readonly #racy: readonly { from: number; to: number }[];

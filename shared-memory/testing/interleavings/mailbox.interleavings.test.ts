@@ -11,7 +11,7 @@ import {
 import { WORD_BYTES } from '../../words.ts';
 import { someOf } from '../amounts.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
-import type { Glance, Program } from './machine.ts';
+import type { Program, StateView } from './machine.ts';
 import { note } from './thread-history.ts';
 
 const mailbox = suite('mailbox interleavings');
@@ -25,7 +25,7 @@ interface Shape {
   /** Words ever published when the program begins. */
   readonly start: number;
   /** How often the receiver polls. */
-  readonly looks: number;
+  readonly polls: number;
 }
 
 type Send = (sender: MailboxSender, length: number, content: number) => boolean;
@@ -65,9 +65,9 @@ function sendAll(words: Int32Array, shape: Shape, first: number, sendOne: Send):
 }
 
 /** Records each received record as [length, ...content]. */
-function receive(words: Int32Array, shape: Shape, looks: number): void {
+function receive(words: Int32Array, shape: Shape, polls: number): void {
   const receiver = new MailboxReceiver(words, 0, shape.ringWords);
-  for (let look = 0; look < looks; look++) {
+  for (let look = 0; look < polls; look++) {
     const index = receiver.next();
     if (index === NO_RECORD) continue;
     const length = words[index];
@@ -91,7 +91,7 @@ const record = (length: number, content: number): number[] => [
 ];
 
 /** Returns what a sender has certainly published. A killed sender may have published one more batch. */
-function publishedBy(glance: Glance, name: string): number {
+function publishedBy(glance: StateView, name: string): number {
   return Math.max(0, ...glance.thread(name).notes.map(Number));
 }
 
@@ -112,7 +112,7 @@ function senders(shape: Shape, sendOne: Send = send): Program {
   return {
     threads: {
       sender: () => sendAll(words, shape, 100, sendOne),
-      receiver: () => receive(words, shape, shape.looks),
+      receiver: () => receive(words, shape, shape.polls),
       successor: () => sendAll(words, next, 200, sendOne),
     },
     startsAfter: { successor: ['sender'] },
@@ -134,9 +134,9 @@ function senders(shape: Shape, sendOne: Send = send): Program {
 }
 
 const WRAPPING = [0, 0x7fff_fffd | 0, -3];
-const PADDED: Shape = { ringWords: 8, lengths: [3, 3, 3], batch: 1, start: 0, looks: 4 };
-const SMALLEST: Shape = { ringWords: 2, lengths: [1, 1, 1], batch: 1, start: 0, looks: 4 };
-const FULL: Shape = { ringWords: 4, lengths: [2, 2, 2], batch: 1, start: 0, looks: 4 };
+const PADDED: Shape = { ringWords: 8, lengths: [3, 3, 3], batch: 1, start: 0, polls: 4 };
+const SMALLEST: Shape = { ringWords: 2, lengths: [1, 1, 1], batch: 1, start: 0, polls: 4 };
+const FULL: Shape = { ringWords: 4, lengths: [2, 2, 2], batch: 1, start: 0, polls: 4 };
 
 for (const kills of someOf([0, 1], 1)) {
   for (const start of WRAPPING) {
@@ -152,11 +152,11 @@ for (const kills of someOf([0, 1], 1)) {
 }
 
 mailbox('a batch is seen as a whole or not at all', () => {
-  const shape: Shape = { ringWords: 8, lengths: [2, 2, 2], batch: 3, start: 5, looks: 4 };
+  const shape: Shape = { ringWords: 8, lengths: [2, 2, 2], batch: 3, start: 5, polls: 4 };
   const setup = (): Program => {
     const program = senders(shape);
     const { atEnd } = program;
-    const whole = (glance: Glance): void => {
+    const whole = (glance: StateView): void => {
       atEnd?.(glance);
       const contents = (glance.thread('receiver').notes as number[][]).map((seen) => seen[1]);
       const words = publishedBy(glance, 'sender');

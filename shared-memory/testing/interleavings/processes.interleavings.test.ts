@@ -4,13 +4,13 @@ import * as assert from 'uvu/assert';
 import { allocateProcessTable, ProcessTable } from '../../process-table.ts';
 import { assertFinds, explore } from './explorer.ts';
 import type { Program } from './machine.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 const processes = suite('processes interleavings');
 
 /** Reports that `thread` is the only live thread among those up to it. */
 function say(table: ProcessTable, thread: number): void {
-  table.setLiving(new Map([[0, { upTo: thread, living: [[thread, 0]] }]]));
+  table.setLiveProcesses(new Map([[0, { upTo: thread, living: [[thread, 0]] }]]));
 }
 
 type Write = (table: ProcessTable, buffer: SharedArrayBuffer) => void;
@@ -29,7 +29,7 @@ const writeInPlace: Write = (_table, buffer) => {
 /** The gateway may die. Its successor then rewrites the same list that the reader began to read. */
 function read(write: Write): Program {
   const buffer = allocateProcessTable();
-  const view = (): ProcessTable => quietly(() => new ProcessTable(buffer));
+  const view = (): ProcessTable => readConstants(() => new ProcessTable(buffer));
   const after = new ProcessTable(buffer);
   for (const thread of [3, 4]) say(after, thread);
   return {
@@ -38,14 +38,14 @@ function read(write: Write): Program {
       successor: () => say(view(), 6),
       thread: () => {
         const table = view();
-        return [6, 3].map((one) => table.lifeOf(one, 0));
+        return [6, 3].map((one) => table.sessionState(one, 0));
       },
     },
     startsAfter: { successor: ['gateway'] },
     killable: ['gateway'],
     atEnd(glance) {
       assert.equal(glance.thread('thread').outcome, ['alive', 'dead'], 'no thread has said that');
-      assert.equal([after.lifeOf(5, 0), after.lifeOf(6, 0)], ['dead', 'alive']);
+      assert.equal([after.sessionState(5, 0), after.sessionState(6, 0)], ['dead', 'alive']);
     },
   };
 }

@@ -12,11 +12,11 @@ import { allocateSequencer } from '../../sequencer-sizes.ts';
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { WORD_BYTES } from '../../words.ts';
 import { someOf } from '../amounts.ts';
-import { announce, leave } from '../flights.ts';
+import { enterFlight, leaveFlight } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
-import type { Glance, Program } from './machine.ts';
+import type { Program, StateView } from './machine.ts';
 import { note } from './thread-history.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 const OWNERS = { a: 11, b: 12 } as const;
 const NEVER_THERE = 99;
@@ -25,7 +25,7 @@ const EPOCH = 1;
 const STREAM = 5;
 const OTHER_STREAM = 6;
 /** How often a waiting thread polls the lock or the flights. */
-const LOOKS = 2;
+const POLLS = 2;
 const LOCK = LOCK_OFFSET / WORD_BYTES;
 
 const locks = suite('sequencer lock interleavings');
@@ -34,7 +34,7 @@ type Name = keyof typeof OWNERS;
 type Grant = (buffer: SharedArrayBuffer, owner: number, epoch: number) => number;
 
 const viewOn = (buffer: SharedArrayBuffer): SequencerMemory =>
-  quietly(() => new SequencerMemory(buffer));
+  readConstants(() => new SequencerMemory(buffer));
 
 function allocate(): SharedArrayBuffer {
   const buffer = allocateSequencer({ backpointers: 4, streamsMax: 2 });
@@ -76,7 +76,7 @@ interface LockOptions {
 function locking({ grant = entering, take = breaking, awaits = true }: LockOptions = {}): Program {
   const buffer = allocate();
   const after = new SequencerMemory(buffer);
-  const isInside = (glance: Glance, name: Name): boolean =>
+  const isInside = (glance: StateView, name: Name): boolean =>
     glance.thread(name).notes.at(-1) === 'inside';
   return {
     threads: {
@@ -130,7 +130,7 @@ const grantLocked: Grant = (buffer, owner, epoch) => {
 };
 
 /** Broken on purpose: checks the epoch before taking the lock. */
-const looksFirst: Grant = (buffer, owner, epoch) => {
+const checksFirst: Grant = (buffer, owner, epoch) => {
   const memory = viewOn(buffer);
   if (!memory.serves(epoch) || !memory.tryLock(owner)) return -1;
   const position = step(memory);
@@ -151,14 +151,14 @@ const advancesLate: Grant = (buffer, owner, epoch) => {
 type Seal = (memory: SequencerMemory) => number | undefined;
 
 /** Seals, and returns the tail once the lock is seen free. Returns undefined if it is still held. */
-const sealThenLook: Seal = (memory) => {
+const sealThenCheck: Seal = (memory) => {
   memory.seal(EPOCH);
-  for (let look = 0; look < LOOKS; look++) if (memory.lockOwner() === 0) return memory.tail();
+  for (let look = 0; look < POLLS; look++) if (memory.lockOwner() === 0) return memory.tail();
   return undefined;
 };
 
 /** Broken on purpose: the lock is seen free, then the epoch is sealed. */
-const looksThenSeals: Seal = (memory) => {
+const checksThenSeals: Seal = (memory) => {
   if (memory.lockOwner() !== 0) return undefined;
   memory.seal(EPOCH);
   return memory.tail();
@@ -177,7 +177,7 @@ const readsEarly: Seal = (memory) => {
   return memory.lockOwner() === 0 ? tail : undefined;
 };
 
-function assertCovered(glance: Glance, tail: number, now: number): void {
+function assertCovered(glance: StateView, tail: number, now: number): void {
   assert.is(now, tail, 'nothing is granted after the seal has told');
   const granted = ['a', 'b']
     .map((name) => glance.thread(name).outcome as number | undefined)
@@ -192,7 +192,7 @@ function assertCovered(glance: Glance, tail: number, now: number): void {
  * Two threads grant while their epoch is sealed. If the lock holder dies, it is cleared and the seal
  * repeated.
  */
-function sealing(grant: Grant, seal: Seal = sealThenLook): Program {
+function sealing(grant: Grant, seal: Seal = sealThenCheck): Program {
   const buffer = allocate();
   const after = new SequencerMemory(buffer);
   return {
@@ -201,7 +201,7 @@ function sealing(grant: Grant, seal: Seal = sealThenLook): Program {
       b: () => grant(buffer, OWNERS.b, EPOCH),
       sealer: () => seal(viewOn(buffer)),
       supervisor: () => breaking(buffer, OWNERS.a),
-      again: () => sealThenLook(viewOn(buffer)),
+      again: () => sealThenCheck(viewOn(buffer)),
     },
     startsAfter: { supervisor: ['a', 'sealer'], again: ['supervisor', 'b'] },
     killable: ['a'],
@@ -220,12 +220,12 @@ function sealingInFlight(announces: boolean): Program {
   const buffer = allocate();
   const flights = allocateThreadTable(2);
   const after = new SequencerMemory(buffer);
-  const tableOn = (): ThreadTable => quietly(() => new ThreadTable(flights));
+  const tableOn = (): ThreadTable => readConstants(() => new ThreadTable(flights));
   const inFlight = (owner: number, thread: number) => () => {
     const table = tableOn();
-    if (announces) announce(table, thread);
+    if (announces) enterFlight(table, thread);
     const position = grantLocked(buffer, owner, EPOCH);
-    if (announces) leave(table, thread);
+    if (announces) leaveFlight(table, thread);
     return position;
   };
   return {
@@ -237,7 +237,7 @@ function sealingInFlight(announces: boolean): Program {
         memory.seal(EPOCH);
         const quiescence = new Quiescence(tableOn());
         quiescence.begin();
-        for (let look = 0; look < LOOKS; look++) if (quiescence.passed()) return memory.tail();
+        for (let look = 0; look < POLLS; look++) if (quiescence.passed()) return memory.tail();
         return undefined;
       },
     },
@@ -282,7 +282,7 @@ const publishesFirst: BuildSteps = {
 };
 
 /** Broken on purpose: marks the state as built before taking the lock. */
-const saysBuiltFirst: BuildSteps = {
+const marksBuiltFirst: BuildSteps = {
   ...buildSteps,
   before(memory, publish) {
     buildSteps.before(memory, publish);
@@ -306,7 +306,7 @@ function rebuilding(steps: BuildSteps): Program {
         memory.seal(EPOCH);
         memory.breakLock(OWNERS.a);
         steps.before(memory, publish);
-        for (let look = 0; look < LOOKS; look++) {
+        for (let look = 0; look < POLLS; look++) {
           if (!memory.tryLock(SEALER)) continue;
           steps.build(memory);
           memory.unlock();
@@ -323,7 +323,7 @@ function rebuilding(steps: BuildSteps): Program {
           const record = memory.findStream(STREAM, true);
           const earlier = BUILT.map((_, i) => memory.streamPosition(record, i));
           const unknown = memory.findStream(OTHER_STREAM, false);
-          told = { earlier, unknown, first: memory.firstEarlier(), position: memory.tail() };
+          told = { earlier, unknown, first: memory.initialBackpointer(), position: memory.tail() };
           memory.setTail(memory.tail() + 1);
         }
         memory.unlock();
@@ -400,9 +400,9 @@ locks('finds a lock that is broken before the exit was awaited', () => {
 });
 
 const sealMutants: readonly (readonly [string, () => Program])[] = [
-  ['a look at the epoch before the lock', () => sealing(looksFirst)],
+  ['a look at the epoch before the lock', () => sealing(checksFirst)],
   ['a tail that follows after the lock', () => sealing(advancesLate)],
-  ['a seal after the look at the lock', () => sealing(grantLocked, looksThenSeals)],
+  ['a seal after the look at the lock', () => sealing(grantLocked, checksThenSeals)],
   ['a seal that waits for no thread', () => sealing(grantLocked, sealsOnly)],
   ['a tail that is read before the lock is free', () => sealing(grantLocked, readsEarly)],
   ['a grant that is not announced', () => sealingInFlight(false)],
@@ -424,7 +424,7 @@ locks('finds an epoch that is published before its build is required', () => {
 
 locks('finds a build that is published before it is complete', () => {
   assertFinds(/sees what was built/, () =>
-    explore('mutant built first', () => rebuilding(saysBuiltFirst)),
+    explore('mutant built first', () => rebuilding(marksBuiltFirst)),
   );
 });
 

@@ -6,7 +6,7 @@ import { CACHE_LINE_BYTES, LONG_BYTES, WORD_BYTES } from '../../words.ts';
 import { someOf } from '../amounts.ts';
 import { assertFinds, explore } from './explorer.ts';
 import type { Program } from './machine.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 const sessions = suite('sessions interleavings');
 
@@ -25,7 +25,7 @@ const endLater: End = (table, buffer, seen) => {
 /** A thread sends a heartbeat and uses its session, while two other threads try to end the session. */
 function stalled(end: End): Program {
   const buffer = allocateViewTable(1);
-  const view = (): ViewTable => quietly(() => new ViewTable(buffer));
+  const view = (): ViewTable => readConstants(() => new ViewTable(buffer));
   const after = new ViewTable(buffer);
   const session = after.beginSession(0);
   const before = after.beats(0);

@@ -9,7 +9,7 @@ import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { UnitMemory } from '../../unit-memory.ts';
 import { raiseLong } from '../../words.ts';
 import { someOf } from '../amounts.ts';
-import { announce, leave } from '../flights.ts';
+import { enterFlight, leaveFlight } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program, Region } from './machine.ts';
 import {
@@ -23,7 +23,7 @@ import {
   stageEntry,
   viewsOn,
 } from './unit-programs.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 const { OK, WRITTEN, JUNK, TRIMMED, UNWRITTEN, FULL } = SlotOutcome;
 const GRANTED = 100;
@@ -145,7 +145,7 @@ function nextLap(read: Read, readers: readonly number[]): Program {
 
 /** Broken on purpose: checks the address limit after loading the slot. */
 class SlotFirst extends Slots {
-  override look(address: number): SlotOutcome {
+  override stateOf(address: number): SlotOutcome {
     const word = this.load(address);
     if (address >= this.addressLimit()) return UNWRITTEN;
     if (address < this.watermark()) return TRIMMED;
@@ -163,14 +163,14 @@ class NoLimit extends Slots {
 
 const readUnlimited: Read = (unit, address) => {
   const { words, bytes } = viewsOn(unit);
-  const slots = quietly(() => new NoLimit(unit, FIRST_SLOT_BYTE));
+  const slots = readConstants(() => new NoLimit(unit, FIRST_SLOT_BYTE));
   const reader = new EntryReader(slots, words, bytes, SIZES.streamHeaderWords);
   return readEntry({ reader, words }, address, address);
 };
 
 /** Broken on purpose: checks the watermark before loading the slot. */
 class WatermarkFirst extends Slots {
-  override look(address: number): SlotOutcome {
+  override stateOf(address: number): SlotOutcome {
     if (address < this.watermark()) return TRIMMED;
     if (address >= this.addressLimit()) return UNWRITTEN;
     const word = this.load(address);
@@ -180,16 +180,16 @@ class WatermarkFirst extends Slots {
 }
 
 /** This program never writes address 2, so any entry that a reader finds there is wrong. */
-function lookAt(View: typeof Slots): Read {
+function readWith(View: typeof Slots): Read {
   return (unit, address) => {
-    const view = quietly(() => new View(unit, FIRST_SLOT_BYTE));
-    const outcome = view.look(address);
+    const view = readConstants(() => new View(unit, FIRST_SLOT_BYTE));
+    const outcome = view.stateOf(address);
     return outcome === WRITTEN ? payloadOf(address === 0 ? 7 : 0) : outcome;
   };
 }
 
-function lookers(View: typeof Slots): Program {
-  const program = nextLap(lookAt(View), [0, 2]);
+function stateReaders(View: typeof Slots): Program {
+  const program = nextLap(readWith(View), [0, 2]);
   // Remove the writer, so that address 2 is never written.
   const { writer, ...threads } = program.threads;
   assert.type(writer, 'function');
@@ -255,21 +255,21 @@ function trimBeyond(raise: (unit: SharedArrayBuffer, address: number) => void): 
  * A write in the flight that granted its position does not check the watermark. A trim passes the position,
  * waits for flights, and reuses the slot for the next lap.
  */
-function grantedWrite(flies: boolean): Program {
+function grantedWrite(isInFlight: boolean): Program {
   const unit = allocateSmallUnit();
   const memory = new UnitMemory(unit);
   const table = allocateThreadTable(1);
   new ThreadTable(table).claim(0, 1);
   const tail = new SharedArrayBuffer(4);
-  const tableOn = (): ThreadTable => quietly(() => new ThreadTable(table));
+  const tableOn = (): ThreadTable => readConstants(() => new ThreadTable(table));
   return {
     threads: {
       writer: () => {
         const threads = tableOn();
-        if (flies) announce(threads, 0);
+        if (isInFlight) enterFlight(threads, 0);
         Atomics.store(new Int32Array(tail), 0, 1);
         const outcome = viewsOn(unit).slots.tryWriteGranted(0, GRANTED);
-        if (flies) leave(threads, 0);
+        if (isInFlight) leaveFlight(threads, 0);
         return outcome;
       },
       unit: () => {
@@ -321,7 +321,7 @@ for (const kills of someOf([1, 0], 1)) {
       const name = `next lap readers ${readers} kills ${kills}`;
       explore(name, () => nextLap(readWell, readers), { kills });
     }
-    explore(`next lap lookers kills ${kills}`, () => lookers(Slots), { kills });
+    explore(`next lap lookers kills ${kills}`, () => stateReaders(Slots), { kills });
   });
 }
 
@@ -345,12 +345,14 @@ slots('finds a reader that uses the slot of the previous lap', () => {
 });
 
 slots('finds a read that loads the slot before the limit', () => {
-  assertFinds(/bytes of this entry/, () => explore('mutant slot first', () => lookers(SlotFirst)));
+  assertFinds(/bytes of this entry/, () =>
+    explore('mutant slot first', () => stateReaders(SlotFirst)),
+  );
 });
 
 slots('finds a read that loads the watermark before the slot', () => {
   assertFinds(/outcome 4 of address 0/, () =>
-    explore('mutant watermark first', () => lookers(WatermarkFirst)),
+    explore('mutant watermark first', () => stateReaders(WatermarkFirst)),
   );
 });
 

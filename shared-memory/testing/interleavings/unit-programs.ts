@@ -4,7 +4,7 @@ import { stageHeader } from '../../entry-writer.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../slots-layout.ts';
 import { allocateUnit, UnitMemory, type UnitSizes } from '../../unit-memory.ts';
 import { WORD_BYTES } from '../../words.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 export const SIZES: UnitSizes = {
   streamHeaderWords: 3,
@@ -19,7 +19,8 @@ export const allocateSmallUnit = (sizes: Partial<UnitSizes> = {}): SharedArrayBu
   allocateUnit({ ...SIZES, ...sizes });
 
 /** Creates the calling thread's views. The sizes that they read are treated as constants. */
-export const viewsOn = (unit: SharedArrayBuffer): UnitMemory => quietly(() => new UnitMemory(unit));
+export const viewsOn = (unit: SharedArrayBuffer): UnitMemory =>
+  readConstants(() => new UnitMemory(unit));
 
 export const referenceTo = (offset: number): number => offset >> REFERENCE_SHIFT;
 

@@ -61,10 +61,10 @@ const realViews = { Int32Array, BigInt64Array, Uint8Array, Float64Array };
 const RealWords = Int32Array;
 
 const PLAIN: ReadonlySet<AccessKind> = new Set(['read', 'write']);
-const LOOKING: ReadonlySet<AccessKind> = new Set(['read', 'load', 'notify', 'enqueue', 'settle']);
+const READ_ONLY: ReadonlySet<AccessKind> = new Set(['read', 'load', 'notify', 'enqueue', 'settle']);
 
 export const isPlain = (access: Access): boolean => PLAIN.has(access.kind);
-export const mayWrite = (access: Access): boolean => !LOOKING.has(access.kind);
+export const mayWrite = (access: Access): boolean => !READ_ONLY.has(access.kind);
 
 let recorder: Recorder | undefined;
 let buffers = new Map<ArrayBufferLike, { base: number; words: Int32Array }>();
@@ -111,7 +111,7 @@ export function recording<T>(to: Recorder, body: () => T): T {
  * Runs `body`, which may only read, without scheduling points. The words that it reads are treated as
  * constants, and a later write to one of them is reported as an error.
  */
-export function quietly<T>(body: () => T): T {
+export function readConstants<T>(body: () => T): T {
   const quiet: Recorder = (access) => {
     if (access.kind !== 'read') throw new Error(`quietly() does no ${access.kind}`);
     constants.add(access.at >> 2);
@@ -124,7 +124,7 @@ export function quietly<T>(body: () => T): T {
 export function settled(promise: Promise<unknown>): unknown {
   const waiting = pendingWaits.get(promise);
   if (waiting === undefined) throw new Error('settled() takes a promise of Atomics.waitAsync');
-  return seen('settle', waiting.view, waiting.index, undefined, () => 'ok');
+  return intercept('settle', waiting.view, waiting.index, undefined, () => 'ok');
 }
 
 /** Address of a byte of a buffer. */
@@ -160,7 +160,7 @@ function mapped(buffer: ArrayBufferLike): { base: number; words: Int32Array } {
   return found;
 }
 
-function seen(
+function intercept(
   kind: AccessKind,
   view: Elements,
   index: number,
@@ -176,12 +176,12 @@ function seen(
 
 function read(view: Elements, index: number): unknown {
   if (index >= view.length) return undefined;
-  return seen('read', view, index, undefined, () => view[index]);
+  return intercept('read', view, index, undefined, () => view[index]);
 }
 
 function write(view: Elements, index: number, value: Element): void {
   if (index >= view.length) return;
-  seen('write', view, index, value, () => {
+  intercept('write', view, index, value, () => {
     view[index] = value;
   });
 }
@@ -230,15 +230,15 @@ function watchedView(view: Elements): Elements {
 }
 
 /** Returns the real view behind a proxy. */
-const below = (view: View): Elements => targets.get(view) ?? (view as Elements);
+const unwrap = (view: View): Elements => targets.get(view) ?? (view as Elements);
 
 type Operation = (view: View, index: number, ...operands: Element[]) => unknown;
 
 function watched(kind: keyof typeof realAtomics & AccessKind): Operation {
   const real = realAtomics[kind] as unknown as Operation;
   return (view, index, ...operands) => {
-    const target = below(view);
-    return seen(kind, target, index, operands, () => real(target, index, ...operands));
+    const target = unwrap(view);
+    return intercept(kind, target, index, operands, () => real(target, index, ...operands));
   };
 }
 
@@ -248,7 +248,7 @@ const pendingWaits = new WeakMap<Promise<unknown>, { view: Elements; index: numb
 function enqueue(view: Elements, index: number, expected: Element): unknown {
   const load = realAtomics.load as unknown as Operation;
   const isEqual = (): unknown => (load(view, index) === expected ? 'queued' : 'not-equal');
-  return seen('enqueue', view, index, expected, isEqual);
+  return intercept('enqueue', view, index, expected, isEqual);
 }
 
 const watchedAtomics = {
@@ -260,15 +260,15 @@ const watchedAtomics = {
   exchange: watched('exchange'),
   compareExchange: watched('compareExchange'),
   notify(view: View, index: number, count = Number.POSITIVE_INFINITY): unknown {
-    return seen('notify', below(view), index, count, () => 0);
+    return intercept('notify', unwrap(view), index, count, () => 0);
   },
   wait(view: View, index: number, expected: Element): unknown {
-    const target = below(view);
+    const target = unwrap(view);
     if (enqueue(target, index, expected) === 'not-equal') return 'not-equal';
-    return seen('settle', target, index, undefined, () => 'ok');
+    return intercept('settle', target, index, undefined, () => 'ok');
   },
   waitAsync(view: View, index: number, expected: Element): { async: boolean; value: unknown } {
-    const target = below(view);
+    const target = unwrap(view);
     if (enqueue(target, index, expected) === 'not-equal') {
       return { async: false, value: 'not-equal' };
     }

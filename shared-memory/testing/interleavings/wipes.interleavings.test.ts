@@ -12,11 +12,11 @@ import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { UnitMemory } from '../../unit-memory.ts';
 import { allocateRegisters, WriteOnceRegisters } from '../../write-once-registers.ts';
 import { someOf } from '../amounts.ts';
-import { announce, inFlight, leave } from '../flights.ts';
+import { enterFlight, inFlight, leaveFlight } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program } from './machine.ts';
 import { allocateSmallUnit, SIZES, viewsOn } from './unit-programs.ts';
-import { quietly } from './watched-memory.ts';
+import { readConstants } from './watched-memory.ts';
 
 /** The projection that names the unit, and the one that does not. */
 const [OLD, NEW] = [1, 2];
@@ -33,26 +33,26 @@ interface Memory {
   readonly registers: SharedArrayBuffer;
 }
 
-const tableOn = ({ table }: Memory): ThreadTable => quietly(() => new ThreadTable(table));
+const tableOn = ({ table }: Memory): ThreadTable => readConstants(() => new ThreadTable(table));
 const registersOn = ({ registers }: Memory): WriteOnceRegisters =>
-  quietly(() => new WriteOnceRegisters(registers));
+  readConstants(() => new WriteOnceRegisters(registers));
 
 type Write = (memory: Memory, thread: number) => void;
 
 const announceFirst: Write = (memory, thread) => {
   const [threads, registers] = [tableOn(memory), registersOn(memory)];
-  announce(threads, thread);
+  enterFlight(threads, thread);
   if (registers.highestHint() === OLD) change(memory, thread);
-  leave(threads, thread);
+  leaveFlight(threads, thread);
 };
 
 /** Broken on purpose: loads the hint before entering the flight. */
 const checkFirst: Write = (memory, thread) => {
   const [threads, registers] = [tableOn(memory), registersOn(memory)];
   const old = registers.highestHint() === OLD;
-  announce(threads, thread);
+  enterFlight(threads, thread);
   if (old) change(memory, thread);
-  leave(threads, thread);
+  leaveFlight(threads, thread);
 };
 
 function change({ unit }: Memory, thread: number): void {

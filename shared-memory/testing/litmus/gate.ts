@@ -15,7 +15,7 @@ const CLOSED = 1;
 
 const SPINS = 10_000;
 const SLEEP_MS = 0.1;
-const LATEST_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /** One side of the gate; `side` is 0 or 1. */
 export class Gate {
@@ -57,12 +57,12 @@ export class Gate {
 
   #meetAsleep(meeting: number): void {
     // Count sleeps instead of measuring time. Each lasts at least SLEEP_MS, so the timeout is never early.
-    for (let sleeps = 0; sleeps < LATEST_MS / SLEEP_MS; sleeps++) {
+    for (let sleeps = 0; sleeps < TIMEOUT_MS / SLEEP_MS; sleeps++) {
       const theirs = Atomics.load(this.#words, this.#theirs);
       if (theirs >= meeting) return;
       // The wait ends by timeout only. Notifying would slow down every meeting to speed up a rare case.
       Atomics.wait(this.#words, this.#theirs, theirs, SLEEP_MS);
     }
-    assert(false, `the other side must reach meeting ${meeting} within ${LATEST_MS} ms`);
+    assert(false, `the other side must reach meeting ${meeting} within ${TIMEOUT_MS} ms`);
   }
 }

@@ -8,14 +8,14 @@ const task = workerData as LitmusTask;
 const gate = new Gate(task.gate, task.side);
 const side = litmusPrograms[task.program].sides[task.side](task.memory);
 const seen = new Int32Array(task.seen);
-const LOOK_AT_CLOCK_ROUNDS = 64;
-const latest = performance.now() + task.budgetMs;
+const ROUNDS_PER_CLOCK_READ = 64;
+const deadline = performance.now() + task.budgetMs;
 let idled = 0;
 
 for (let round = 0; round < task.rounds; round++) {
   side.prepare?.(round);
-  const mayClose = task.side === 0 && round % LOOK_AT_CLOCK_ROUNDS === 0;
-  if (mayClose && performance.now() > latest) gate.close(round + 1);
+  const mayClose = task.side === 0 && round % ROUNDS_PER_CLOCK_READ === 0;
+  if (mayClose && performance.now() > deadline) gate.close(round + 1);
   gate.meet(round + 1);
   if (gate.isLast(round + 1)) break;
   idled += idle(round);

@@ -26,7 +26,7 @@ const WORKER = new URL(
 );
 const BUDGET_MS = IS_LONG ? 1000 : 100;
 const RUNS_MAX = 40;
-const LATEST_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 const PAGE_WORDS = 1024;
 
 /** The `workerData` for one side of a litmus program. */
@@ -98,7 +98,7 @@ async function runSide(task: LitmusTask): Promise<Int32Array> {
   const worker = new Worker(WORKER, { workerData: task });
   try {
     // `once` rejects when the worker throws.
-    await within(LATEST_MS, `side ${task.side} of '${task.program}'`, once(worker, 'exit'));
+    await within(TIMEOUT_MS, `side ${task.side} of '${task.program}'`, once(worker, 'exit'));
   } finally {
     await worker.terminate();
   }

@@ -6,18 +6,18 @@ import type { Choices } from './choices.ts';
 import { type Host, numberOf } from './host.ts';
 import type { Mode } from './mode.ts';
 import { Program } from './program.ts';
-import type { Placed } from './recorded-map.ts';
+import type { ValueAtPosition } from './recorded-map.ts';
 import type { TransactionSpec } from './transaction-spec.ts';
 
 /** How often a client's wait may time out while other clients could still run. */
-const PATIENCE_ENDS_MAX = 1;
+const EARLY_TIMEOUTS_MAX = 1;
 const PICKS_MAX = 1000;
-const WORDS = new Map<number, string>(
+const MESSAGE_NAMES = new Map<number, string>(
   Object.entries(MessageType).map(([word, type]) => [type, word]),
 );
 
 /** The dependencies of an execution. */
-export interface World {
+export interface ExecutionContext {
   /** Resolves after all pending promise callbacks have run. */
   settle(): Promise<void>;
   /** Synchronously fails over to a new sequencer. */
@@ -30,12 +30,12 @@ export class Execution {
   /** A readable description of each step. */
   readonly trace: string[] = [];
   /** The final list of values of each key, as an observer sees it. */
-  lists: ReadonlyMap<string, readonly Placed[]> = new Map();
+  lists: ReadonlyMap<string, readonly ValueAtPosition[]> = new Map();
   readonly #choices: Choices;
-  readonly #world: World;
+  readonly #context: ExecutionContext;
   #now = 0;
   #faults: number;
-  #patience = PATIENCE_ENDS_MAX;
+  #timeoutsLeft = EARLY_TIMEOUTS_MAX;
 
   /** @param hosts One host for each transaction. */
   constructor(
@@ -43,14 +43,14 @@ export class Execution {
     hosts: readonly Host[],
     specs: readonly TransactionSpec[],
     choices: Choices,
-    world: World,
+    world: ExecutionContext,
   ) {
     this.mode = mode;
     this.programs = specs.map(
       (spec, i) => new Program(hosts[i], spec, mode.grain, () => this.#now),
     );
     this.#choices = choices;
-    this.#world = world;
+    this.#context = world;
     this.#faults = mode.fault === 'none' ? 0 : 1;
   }
 
@@ -59,19 +59,19 @@ export class Execution {
     const { programs, mode } = this;
     for (const { host } of programs) host.client.isDriven = false;
     for (const program of programs) void program.run();
-    await this.#world.settle();
+    await this.#context.settle();
     for (let picks = 0; ; picks++) {
       assert(picks < PICKS_MAX, 'an execution ends');
       const due = programs.filter(({ state }) => state === 'due');
       const waiting = programs.filter(({ state }) => state === 'waiting');
-      const isFree = this.#patience > 0 || due.length === 0;
+      const isFree = this.#timeoutsLeft > 0 || due.length === 0;
       const mayWait = waiting.filter(({ spec }) => isFree || spec.act !== undefined);
       const runners = [...due, ...mayWait];
       const living = [...due, ...waiting];
       if (living.length === 0) return;
       const options: (() => Promise<void> | void)[] = runners.map((one) => () => this.#step(one));
       if (this.#faults > 0 && mode.fault === 'kill') {
-        for (const one of living.filter(isMortal)) options.push(() => this.#kill(one));
+        for (const one of living.filter(isKillable)) options.push(() => this.#kill(one));
       } else if (this.#faults > 0) options.push(() => this.#failOver());
       await options[this.#choices.among(options.length)]();
     }
@@ -81,14 +81,14 @@ export class Execution {
     const { client } = program.host;
     const isWait = program.state === 'waiting';
     const isLong = isWait && program.spec.act === undefined;
-    if (isLong && this.programs.some(({ state }) => state === 'due')) this.#patience--;
+    if (isLong && this.programs.some(({ state }) => state === 'due')) this.#timeoutsLeft--;
     for (;;) {
       const waits = program.state === 'waiting';
       program.step();
-      this.#note(program, waits ? 'waits' : (WORDS.get(client.served) ?? 'goes on'));
-      await this.#world.settle();
+      this.#note(program, waits ? 'waits' : (MESSAGE_NAMES.get(client.served) ?? 'goes on'));
+      await this.#context.settle();
       if (isWait && program.state === 'waiting') continue;
-      if (isWait || !this.#goesOn(program) || (await this.#hasFailed(program))) break;
+      if (isWait || !this.#continuesStep(program) || (await this.#hasFailed(program))) break;
     }
     this.#end();
   }
@@ -97,7 +97,7 @@ export class Execution {
    * Returns true if the next request belongs to the same step, because interleaving there is irrelevant or
    * not explored.
    */
-  #goesOn({ spec, host: { client } }: Program): boolean {
+  #continuesStep({ spec, host: { client } }: Program): boolean {
     const { grain } = this.mode;
     const { state, served } = client;
     const isWhole = grain === 'whole' || grain === 'brief';
@@ -112,7 +112,7 @@ export class Execution {
    * May inject a fault between two requests of one step. Resolves to true if the fault killed the program.
    */
   async #hasFailed(program: Program): Promise<boolean> {
-    const mayFail = this.#faults > 0 && (this.mode.fault !== 'kill' || isMortal(program));
+    const mayFail = this.#faults > 0 && (this.mode.fault !== 'kill' || isKillable(program));
     if (!mayFail || this.#choices.among(2) === 0) return false;
     if (this.mode.fault === 'kill') this.#kill(program);
     else await this.#failOver();
@@ -129,8 +129,8 @@ export class Execution {
   async #failOver(): Promise<void> {
     this.#faults--;
     this.trace.push('another sequencer');
-    this.#world.replaceSequencer();
-    await this.#world.settle();
+    this.#context.replaceSequencer();
+    await this.#context.settle();
     this.#end();
   }
 
@@ -174,6 +174,6 @@ export class Execution {
   }
 }
 
-function isMortal({ spec }: Program): boolean {
-  return spec.isMortal ?? true;
+function isKillable({ spec }: Program): boolean {
+  return spec.isKillable ?? true;
 }

@@ -7,7 +7,7 @@ import { Choices } from './choices.ts';
 import { Execution } from './execution.ts';
 import { Host, objectOf } from './host.ts';
 import type { Grain, Layout, Mode } from './mode.ts';
-import type { Placed } from './recorded-map.ts';
+import type { ValueAtPosition } from './recorded-map.ts';
 import type { Scenario } from './scenario.ts';
 import { type Clock, logFor, SteppedClient } from './stepped-client.ts';
 import type { TransactionSpec } from './transaction-spec.ts';
@@ -34,20 +34,20 @@ export async function explore(
   mode: Mode,
   settle: () => Promise<void>,
 ): Promise<Explored> {
-  const stage = new Stage(scenario, mode.layout);
+  const stage = new ScenarioRunner(scenario, mode.layout);
   await stage.prepare();
   const choices = new Choices();
-  const ends = new Map<string, number>();
+  const outcomes = new Map<string, number>();
   let executions = 0;
   do {
     const end = await stage.perform(mode, choices, settle);
-    ends.set(end, (ends.get(end) ?? 0) + 1);
+    outcomes.set(end, (outcomes.get(end) ?? 0) + 1);
     executions++;
   } while (choices.next());
-  return { executions, ends };
+  return { executions, ends: outcomes };
 }
 
-class Stage {
+class ScenarioRunner {
   readonly #scenario: Scenario;
   readonly #layout: Layout;
   readonly #keys: string;
@@ -75,7 +75,7 @@ class Stage {
   /** Runs one execution and resolves to its outcome label. An error includes the trace of steps. */
   async perform(mode: Mode, choices: Choices, settle: () => Promise<void>): Promise<string> {
     const { transactions, expect, trims = false } = this.#scenario;
-    this.#log.changed(this.#log.everything);
+    this.#log.changed(this.#log.allParts);
     this.#log.load(this.#prepared);
     this.#clock.nowMs = 0;
     const hosts: Host[] = [];
@@ -134,7 +134,7 @@ class Stage {
   }
 }
 
-function listOf(host: Host, key: string): readonly Placed[] {
+function listOf(host: Host, key: string): readonly ValueAtPosition[] {
   return host.mapOf(key).listOf(key);
 }
 
@@ -143,13 +143,13 @@ function listOf(host: Host, key: string): readonly Placed[] {
  * executions. Throws if an expected outcome is missing or an unexpected outcome occurs.
  */
 export async function exploreAll(scenario: Scenario, settle: () => Promise<void>): Promise<number> {
-  const { name, ends, modes = usualModes(scenario) } = scenario;
+  const { name, outcomes, modes = defaultModes(scenario) } = scenario;
   let executions = 0;
   for (const mode of IS_LONG ? modes : [briefMode(scenario)]) {
     const explored = await explore(scenario, mode, settle);
     executions += explored.executions;
     const found = [...explored.ends.keys()];
-    const expected = ends[mode.fault] ?? ends.none;
+    const expected = outcomes[mode.fault] ?? outcomes.none;
     const missing = expected.filter((end) => !found.includes(end));
     const wrong = found.filter((end) => !expected.includes(end));
     if (missing.length + wrong.length === 0) continue;
@@ -180,7 +180,7 @@ function briefMode({ transactions, about = 'none' }: Scenario): Mode {
   return { layout: 'partial hosts', fault: about, grain };
 }
 
-function usualModes({ transactions, isFine = false }: Scenario): Mode[] {
+function defaultModes({ transactions, isFine = false }: Scenario): Mode[] {
   if (transactions.length > 2) return modesOf('brief', 'whole');
   return modesOf(isFine ? 'fine' : 'parts', 'coarse');
 }

@@ -2,23 +2,23 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { exploreAll } from './explore.ts';
 import type { Mode } from './mode.ts';
 import type { Scenario } from './scenario.ts';
 import {
   blind,
-  bothTold,
+  bothResults,
   happened,
   last,
   oneOf,
   reader,
-  told,
+  resultOf,
   valuesOf,
 } from './scenario-parts.ts';
-import { BodyAborts, type ScanCall } from './transaction-spec.ts';
+import { type ScanCall, VoluntaryAbort } from './transaction-spec.ts';
 
-const hermitage = chosen(suite('hermitage'));
+const hermitage = withCaseFilter(suite('hermitage'));
 const settle = (): Promise<void> => new Promise((done) => setImmediate(done));
 const PARTS: Mode = { layout: 'two objects', fault: 'none', grain: 'parts' };
 
@@ -46,7 +46,7 @@ explores(1_850, {
     if (e.mode.fault !== 'kill') assert.is(happened(e), 'T1 and T2', 'blind writes never conflict');
     return end;
   },
-  ends: { none: ['11,21', '12,22'] },
+  outcomes: { none: ['11,21', '12,22'] },
 });
 
 explores(30, {
@@ -60,17 +60,17 @@ explores(30, {
         // The read makes the view apply the change speculatively.
         s.get('x');
         yield;
-        throw new BodyAborts('T1 does not want to');
+        throw new VoluntaryAbort('T1 does not want to');
       },
     },
     reader('T2', 'xx'),
   ],
   expect(e) {
-    oneOf(told(e, 'T2'), ['10,10', 'nothing']);
+    oneOf(resultOf(e, 'T2'), ['10,10', 'nothing']);
     assert.is(e.last('x'), 10);
     return e.of('T1').outcome;
   },
-  ends: { none: ['aborted'], kill: ['aborted', 'unfinished'] },
+  outcomes: { none: ['aborted'], kill: ['aborted', 'unfinished'] },
 });
 
 explores(800, {
@@ -88,12 +88,12 @@ explores(800, {
     reader('T3', 'xx'),
   ],
   expect(e) {
-    oneOf(told(e, 'T3'), ['10,10', '101,101', 'nothing']);
-    if (told(e, 'T3') === '101,101') assert.ok(e.happened(e.of('T1')));
+    oneOf(resultOf(e, 'T3'), ['10,10', '101,101', 'nothing']);
+    if (resultOf(e, 'T3') === '101,101') assert.ok(e.happened(e.of('T1')));
     if (e.of('T1').outcome === 'conflict') assert.is(e.last('x'), 10);
     return e.of('T1').outcome;
   },
-  ends: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
+  outcomes: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
 });
 
 explores(140, {
@@ -111,10 +111,10 @@ explores(140, {
     reader('T2', 'xx'),
   ],
   expect(e) {
-    oneOf(told(e, 'T2'), ['10,10', '11,11', 'nothing']);
-    return told(e, 'T2');
+    oneOf(resultOf(e, 'T2'), ['10,10', '11,11', 'nothing']);
+    return resultOf(e, 'T2');
   },
-  ends: { none: ['10,10', '11,11'], kill: ['10,10', '11,11', 'nothing'] },
+  outcomes: { none: ['10,10', '11,11'], kill: ['10,10', '11,11', 'nothing'] },
 });
 
 explores(1_150, {
@@ -139,10 +139,10 @@ explores(1_150, {
   ],
   expect(e) {
     // If both commit, exactly one of them must have seen the other's write.
-    oneOf(bothTold(e), ['20,11', '22,10', 'not both']);
+    oneOf(bothResults(e), ['20,11', '22,10', 'not both']);
     return happened(e);
   },
-  ends: { none: ['T1', 'T2', 'T1 and T2'] },
+  outcomes: { none: ['T1', 'T2', 'T1 and T2'] },
 });
 
 explores(1_050, {
@@ -165,10 +165,10 @@ explores(1_050, {
     reader('T3', 'xyyx'),
   ],
   expect(e) {
-    oneOf(told(e, 'T3'), ['10,20,20,10', '11,19,19,11', '12,18,18,12', 'nothing']);
-    return told(e, 'T3');
+    oneOf(resultOf(e, 'T3'), ['10,20,20,10', '11,19,19,11', '12,18,18,12', 'nothing']);
+    return resultOf(e, 'T3');
   },
-  ends: {
+  outcomes: {
     none: ['10,20,20,10', '11,19,19,11', '12,18,18,12'],
     kill: ['10,20,20,10', '11,19,19,11', '12,18,18,12', 'nothing'],
   },
@@ -190,10 +190,10 @@ explores(120, {
     blind('T2', { z: 30 }),
   ],
   expect(e) {
-    oneOf(told(e, 'T1'), ['0,0', '1,1', 'nothing']);
-    return told(e, 'T1');
+    oneOf(resultOf(e, 'T1'), ['0,0', '1,1', 'nothing']);
+    return resultOf(e, 'T1');
   },
-  ends: { none: ['0,0', '1,1'], kill: ['0,0', '1,1', 'nothing'] },
+  outcomes: { none: ['0,0', '1,1'], kill: ['0,0', '1,1', 'nothing'] },
 });
 
 explores(1_000, {
@@ -224,7 +224,7 @@ explores(1_000, {
     assert.is(end, ways[happened(e)]);
     return end;
   },
-  ends: { none: ['0,30', '20,10', '20,30', '10,0'] },
+  outcomes: { none: ['0,30', '20,10', '20,30', '10,0'] },
 });
 
 explores(3_150, {
@@ -241,20 +241,20 @@ explores(3_150, {
     },
   })),
   expect(e) {
-    oneOf(bothTold(e), ['10,11', '11,10', 'not both']);
+    oneOf(bothResults(e), ['10,11', '11,10', 'not both']);
     return happened(e);
   },
-  ends: { none: ['T1', 'T2', 'T1 and T2'] },
+  outcomes: { none: ['T1', 'T2', 'T1 and T2'] },
 });
 
 explores(140, {
   name: 'G-single read skew',
   transactions: [reader('T1', 'xy'), blind('T2', { x: 12, y: 18 })],
   expect(e) {
-    oneOf(told(e, 'T1'), ['10,20', '12,18', 'nothing']);
-    return told(e, 'T1');
+    oneOf(resultOf(e, 'T1'), ['10,20', '12,18', 'nothing']);
+    return resultOf(e, 'T1');
   },
-  ends: { none: ['10,20', '12,18'], kill: ['10,20', '12,18', 'nothing'] },
+  outcomes: { none: ['10,20', '12,18'], kill: ['10,20', '12,18', 'nothing'] },
 });
 
 explores(140, {
@@ -272,10 +272,10 @@ explores(140, {
     blind('T2', { x: 12, y: 18 }),
   ],
   expect(e) {
-    oneOf(told(e, 'T1'), ['10,20', '12,18', 'nothing']);
-    return told(e, 'T1');
+    oneOf(resultOf(e, 'T1'), ['10,20', '12,18', 'nothing']);
+    return resultOf(e, 'T1');
   },
-  ends: { none: ['10,20', '12,18'], kill: ['10,20', '12,18', 'nothing'] },
+  outcomes: { none: ['10,20', '12,18'], kill: ['10,20', '12,18', 'nothing'] },
 });
 
 explores(1_000, {
@@ -299,7 +299,7 @@ explores(1_000, {
     return t1.outcome === 'conflict' ? 'conflict' : last(e);
   },
   // If T2 is killed before it commits, T1 may find 20 and overwrite it.
-  ends: { none: ['conflict', '12,18'], kill: ['conflict', '12,18', '10,0'] },
+  outcomes: { none: ['conflict', '12,18'], kill: ['conflict', '12,18', '10,0'] },
 });
 
 explores(1_150, {
@@ -314,10 +314,10 @@ explores(1_150, {
     },
   })),
   expect(e) {
-    oneOf(bothTold(e), ['30,50', '40,30', 'not both']);
+    oneOf(bothResults(e), ['30,50', '40,30', 'not both']);
     return happened(e);
   },
-  ends: { none: ['T1', 'T2', 'T1 and T2'] },
+  outcomes: { none: ['T1', 'T2', 'T1 and T2'] },
 });
 
 explores(400, {
@@ -333,10 +333,10 @@ explores(400, {
     },
   })),
   expect(e) {
-    oneOf(bothTold(e), ['2,3', '3,2', 'not both']);
+    oneOf(bothResults(e), ['2,3', '3,2', 'not both']);
     return happened(e);
   },
-  ends: { none: ['T1', 'T2', 'T1 and T2'] },
+  outcomes: { none: ['T1', 'T2', 'T1 and T2'] },
   modes: [PARTS],
 });
 
@@ -354,10 +354,10 @@ for (const by of ['entries', 'keys', 'values', 'forEach'] satisfies ScanCall[]) 
       },
     })),
     expect(e) {
-      oneOf(bothTold(e), ['0,1', '1,0', 'not both']);
+      oneOf(bothResults(e), ['0,1', '1,0', 'not both']);
       return happened(e);
     },
-    ends: { none: ['T1', 'T2', 'T1 and T2'] },
+    outcomes: { none: ['T1', 'T2', 'T1 and T2'] },
     ...(by !== 'entries' && { modes: [PARTS] }),
   });
 }
@@ -384,12 +384,12 @@ explores(850, {
     reader('T3', 'xy'),
   ],
   expect(e) {
-    oneOf(told(e, 'T3'), ['10,20', '10,25', '-10,20', '-10,25', 'nothing']);
+    oneOf(resultOf(e, 'T3'), ['10,20', '10,25', '-10,20', '-10,25', 'nothing']);
     const t1 = e.of('T1');
-    if (told(e, 'T3') === '10,25' && t1.result === 30) assert.not.ok(e.happened(t1));
-    return told(e, 'T3');
+    if (resultOf(e, 'T3') === '10,25' && t1.result === 30) assert.not.ok(e.happened(t1));
+    return resultOf(e, 'T3');
   },
-  ends: {
+  outcomes: {
     none: ['10,20', '10,25', '-10,20', '-10,25'],
     kill: ['10,20', '10,25', '-10,20', '-10,25', 'nothing'],
   },
@@ -399,16 +399,16 @@ explores(4_400, {
   name: 'long fork',
   transactions: [
     blind('T1', { x: 11 }),
-    { ...blind('T2', { y: 21 }), isMortal: false },
-    { ...reader('T3', 'xy'), isMortal: false },
-    { ...reader('T4', 'yx'), isMortal: false },
+    { ...blind('T2', { y: 21 }), isKillable: false },
+    { ...reader('T3', 'xy'), isKillable: false },
+    { ...reader('T4', 'yx'), isKillable: false },
   ],
   expect(e) {
-    const seen = `${told(e, 'T3')} ${told(e, 'T4')}`;
+    const seen = `${resultOf(e, 'T3')} ${resultOf(e, 'T4')}`;
     assert.not.ok(['11,20 21,10', '10,21 20,11'].includes(seen), 'a fork');
-    return told(e, 'T3');
+    return resultOf(e, 'T3');
   },
-  ends: {
+  outcomes: {
     none: ['10,20', '11,20', '10,21', '11,21'],
   },
   modes: [
@@ -427,7 +427,7 @@ explores(6, {
   transactions: [{ name: 'T1', body: (s) => s.set('y', s.get('x') ?? 0) }, blind('T2', { z: 1 })],
   // `checkExecution` already rejects any conflict that has no cause.
   expect: () => 'ended',
-  ends: { none: ['ended'] },
+  outcomes: { none: ['ended'] },
 });
 
 hermitage.run();

@@ -4,7 +4,7 @@ import type { Attempt } from './attempt.ts';
 import type { Layout } from './mode.ts';
 import { RecordedMap } from './recorded-map.ts';
 import type { SteppedClient } from './stepped-client.ts';
-import type { ScanCall, Session } from './transaction-spec.ts';
+import type { ScanCall, TransactionApi } from './transaction-spec.ts';
 
 /** Parses a stored value. Values include their writer to make them unique: 11 set by T2 is `11 T2`. */
 export function numberOf(text: string): number;
@@ -47,7 +47,7 @@ export class Host {
     return new Map([...this.maps].map(([name, map]) => [name, map.digest()]));
   }
 
-  session(attempt: Attempt): Session {
+  session(attempt: Attempt): TransactionApi {
     const own = new Map<string, string[]>();
     /** Records a read and checks it against `text`, the value that the production map returned. */
     const found = (key: string, text: string | undefined): void => {

@@ -11,9 +11,9 @@ import type { Execution } from './execution.ts';
 import { exploreAll, modesOf } from './explore.ts';
 import type { Mode } from './mode.ts';
 import type { Scenario } from './scenario.ts';
-import { blind, happened, last, oneOf, reader, told } from './scenario-parts.ts';
+import { blind, happened, last, oneOf, reader, resultOf } from './scenario-parts.ts';
 import { logFor, SteppedClient } from './stepped-client.ts';
-import type { Session, TransactionSpec } from './transaction-spec.ts';
+import type { TransactionApi, TransactionSpec } from './transaction-spec.ts';
 
 const log = suite('log anomalies');
 const inLong = inLongRun(log);
@@ -43,7 +43,7 @@ function increment(name: string, retries: number): TransactionSpec {
     name,
     keys: 'x',
     retries,
-    *body(s: Session) {
+    *body(s: TransactionApi) {
       const x = s.get('x') ?? 0;
       yield;
       s.set('x', x + 1);
@@ -56,11 +56,11 @@ explores(100, {
   transactions: [blind('T1', { x: 11 }), reader('T2', 'x')],
   expect(e) {
     const isLater = e.of('T2').call > e.of('T1').return;
-    const seen = told(e, 'T2');
+    const seen = resultOf(e, 'T2');
     if (isLater) oneOf(seen, ['11', 'nothing']);
     return `${isLater ? 'later' : 'meanwhile'}: ${seen}`;
   },
-  ends: {
+  outcomes: {
     none: ['later: 11', 'meanwhile: 11', 'meanwhile: 10'],
     kill: ['later: 11', 'meanwhile: 11', 'meanwhile: 10', 'meanwhile: nothing'],
   },
@@ -83,11 +83,11 @@ explores(850, {
     blind('T2', { x: 13 }),
   ],
   expect(e) {
-    oneOf(told(e, 'T1'), ['11,12,12', 'nothing']);
+    oneOf(resultOf(e, 'T1'), ['11,12,12', 'nothing']);
     oneOf(last(e, 'x'), ['10', '12', '13']);
     return e.of('T1').outcome;
   },
-  ends: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
+  outcomes: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
 });
 
 explores(1_000, {
@@ -116,7 +116,7 @@ explores(1_000, {
   expect(e) {
     return e.of('T1').outcome;
   },
-  ends: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
+  outcomes: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
 });
 
 explores(1_200, {
@@ -126,7 +126,7 @@ explores(1_200, {
     name,
     keys: 'xd',
     retries: 2,
-    *body(s: Session) {
+    *body(s: TransactionApi) {
       const isDone = s.get('d') !== undefined;
       yield;
       if (isDone) return;
@@ -140,7 +140,7 @@ explores(1_200, {
     assert.is(doers.length, 1);
     return doers[0].outcome === 'unfinished' ? 'done, and its client was not told' : 'done';
   },
-  ends: { none: ['done'], kill: ['done', 'done, and its client was not told'] },
+  outcomes: { none: ['done'], kill: ['done', 'done, and its client was not told'] },
   modes: modesOf('parts', 'coarse'),
 });
 
@@ -152,7 +152,7 @@ explores(140, {
     if (e.of('T1').outcome === 'committed') assert.is(last(e, 'x'), '11');
     return tokens > 1 ? 'it has moved' : 'it has not moved';
   },
-  ends: { none: ['it has moved', 'it has not moved'] },
+  outcomes: { none: ['it has moved', 'it has not moved'] },
 });
 
 explores(
@@ -178,7 +178,7 @@ explores(
       assert.ok(!isAbove || steps.includes('UNIT_FILL'), 'filled by the one that is above it');
       return isAbove ? 'filled' : 'above everything';
     },
-    ends: { none: ['no hole'], kill: ['no hole', 'filled', 'above everything'] },
+    outcomes: { none: ['no hole'], kill: ['no hole', 'filled', 'above everything'] },
   },
   inLong,
 );
@@ -208,13 +208,13 @@ explores(
     ],
     expect(e) {
       const t1 = e.of('T1');
-      const y = told(e, 'T3');
+      const y = resultOf(e, 'T3');
       oneOf(y, ['20', '21', 'nothing']);
       if (y === '21')
         assert.ok((e.happened(t1) && !e.happened(e.of('T2'))) || t1.result === undefined);
       return `${t1.outcome}, ${e.happened(t1) ? 'took effect' : 'did not'}`;
     },
-    ends: {
+    outcomes: {
       none: ['committed, took effect', 'conflict, did not'],
       kill: [
         'committed, took effect',
@@ -231,10 +231,10 @@ explores(260, {
   name: 'two streams: a transaction is in both objects at once',
   transactions: [blind('T1', { x: 11, y: 21 }), reader('T2', 'xy'), reader('T3', 'y')],
   expect(e) {
-    oneOf(told(e, 'T2'), ['10,20', '11,21', 'nothing']);
-    return told(e, 'T3');
+    oneOf(resultOf(e, 'T2'), ['10,20', '11,21', 'nothing']);
+    return resultOf(e, 'T3');
   },
-  ends: { none: ['20', '21'], kill: ['20', '21', 'nothing'] },
+  outcomes: { none: ['20', '21'], kill: ['20', '21', 'nothing'] },
 });
 
 explores(1_400, {
@@ -245,7 +245,7 @@ explores(1_400, {
     const first = e.programs.map(({ attempts }) => attempts[0].outcome);
     return first.includes('conflict') ? 'again' : last(e, 'x');
   },
-  ends: { none: ['12', 'again'], kill: ['11', '12', 'again'] },
+  outcomes: { none: ['12', 'again'], kill: ['11', '12', 'again'] },
   modes: modesOf('parts', 'coarse'),
 });
 
@@ -271,7 +271,7 @@ explores(
         ? 'conflict, with the value it had'
         : outcome;
     },
-    ends: {
+    outcomes: {
       none: ['committed', 'conflict', 'conflict, with the value it had'],
       kill: ['committed', 'conflict', 'conflict, with the value it had', 'unfinished'],
     },
@@ -300,7 +300,7 @@ explores(
       oneOf(last(e), ['10,20', '10,30', '11,21', '11,30', '11,31']);
       return e.of('T1').outcome;
     },
-    ends: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
+    outcomes: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
     modes: modesOf('coarse', 'whole'),
   },
   inLong,
@@ -338,7 +338,7 @@ explores(
     expect(e) {
       return `${e.of('T1').outcome}, ${e.of('C1').outcome}`;
     },
-    ends: {
+    outcomes: {
       none: ['committed, committed', 'conflict, committed'],
       kill: [
         'committed, committed',
@@ -365,7 +365,7 @@ explores(
       oneOf(last(e), ['10,20', '11,21']);
       return `${last(e)}, ${e.of('C1').outcome}`;
     },
-    ends: {
+    outcomes: {
       none: ['11,21, committed'],
       kill: ['11,21, committed', '11,21, unfinished', '10,20, committed'],
     },

@@ -8,7 +8,7 @@ import type { ListOperation } from '../checkers/list-transaction.ts';
 import { Attempt } from './attempt.ts';
 import type { Host } from './host.ts';
 import type { Grain } from './mode.ts';
-import { BodyAborts, type TransactionSpec } from './transaction-spec.ts';
+import { type TransactionSpec, VoluntaryAbort } from './transaction-spec.ts';
 
 const SUSPENDED = new Error('the body goes on later');
 
@@ -19,7 +19,7 @@ export class Program {
   readonly #grain: Grain;
   /** Returns the time in half steps. An odd value marks the end of a step. */
   readonly #now: () => number;
-  #go: (() => void) | undefined;
+  #resume: (() => void) | undefined;
 
   constructor(host: Host, spec: TransactionSpec, grain: Grain, now: () => number) {
     this.host = host;
@@ -33,15 +33,15 @@ export class Program {
     const { state, isAlive } = this.host.client;
     if (!isAlive) return 'ended';
     if (state !== 'idle') return state;
-    return this.#go === undefined ? 'ended' : 'due';
+    return this.#resume === undefined ? 'ended' : 'due';
   }
 
   step(): void {
     const { client } = this.host;
     client.served = 0;
     if (client.state !== 'idle') return client.step();
-    const go = this.#go;
-    this.#go = undefined;
+    const go = this.#resume;
+    this.#resume = undefined;
     go?.();
   }
 
@@ -50,7 +50,7 @@ export class Program {
     for (let number = 0; number <= retries; number++) {
       const attempt = new Attempt(this.spec, number);
       this.attempts.push(attempt);
-      await this.#turn();
+      await this.#waitForStep();
       attempt.call = this.#now();
       try {
         if (this.spec.act === undefined) await this.#attempt(attempt);
@@ -58,7 +58,7 @@ export class Program {
         attempt.outcome = 'committed';
       } catch (error) {
         attempt.code = error instanceof TangoError ? error.code : String(error);
-        if (error instanceof BodyAborts) attempt.outcome = 'aborted';
+        if (error instanceof VoluntaryAbort) attempt.outcome = 'aborted';
         else attempt.outcome = attempt.code === 'ERR_CONFLICT' ? 'conflict' : 'failed';
       }
       attempt.return = this.#now() + 1;
@@ -75,7 +75,7 @@ export class Program {
     const options = { stale: true, retries: 0, readOnly: isReadOnly };
     const isWhole = this.#grain === 'coarse' || this.#grain === 'whole';
     let yields = isWhole ? Number.POSITIVE_INFINITY : 0;
-    if (this.#grain === 'fine' || this.#grain === 'parts') await this.#turn();
+    if (this.#grain === 'fine' || this.#grain === 'parts') await this.#waitForStep();
     for (; ; yields++) {
       try {
         attempt.result = await views.transactions.transact(
@@ -86,7 +86,7 @@ export class Program {
       } catch (error) {
         if (error !== SUSPENDED) throw error;
       }
-      await this.#turn();
+      await this.#waitForStep();
     }
   }
 
@@ -110,9 +110,9 @@ export class Program {
     }
   }
 
-  #turn(): Promise<void> {
+  #waitForStep(): Promise<void> {
     return new Promise((go) => {
-      this.#go = go;
+      this.#resume = go;
     });
   }
 }

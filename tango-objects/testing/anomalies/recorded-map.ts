@@ -5,22 +5,22 @@
 
 import type { FrozenState, Restoring } from '../../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
-import { ON_TRIAL } from '../../../runtime/objects/records/log-reference.ts';
+import { SPECULATIVE_POSITION } from '../../../runtime/objects/records/log-reference.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 
-export interface Placed {
+export interface ValueAtPosition {
   readonly value: string;
   /** The position of the entry that set the value. */
   readonly position: number;
 }
 
-const NOTHING: readonly Placed[] = [];
+const NOTHING: readonly ValueAtPosition[] = [];
 
 export class RecordedMap extends TangoMap<string, string> {
-  #lists = new Map<string, Placed[]>();
+  #lists = new Map<string, ValueAtPosition[]>();
 
   /** Returns the key's values up to this view's position, without speculative changes. */
-  listOf(key: string): readonly Placed[] {
+  listOf(key: string): readonly ValueAtPosition[] {
     return this.#lists.get(key) ?? NOTHING;
   }
 
@@ -34,7 +34,7 @@ export class RecordedMap extends TangoMap<string, string> {
     const before = this.#versions();
     const result = super.apply(operation, at);
     const { position } = at;
-    if (position === ON_TRIAL) return result;
+    if (position === SPECULATIVE_POSITION) return result;
     for (const [key, { value, version }] of this.#versions()) {
       const was = before.get(key);
       if (was?.value === value && was.version === version) continue;
@@ -63,10 +63,10 @@ export class RecordedMap extends TangoMap<string, string> {
 
   protected override restoring(): Restoring {
     const map = super.restoring();
-    let lists: [string, Placed[]][] | undefined;
+    let lists: [string, ValueAtPosition[]][] | undefined;
     return {
       take: (slice) => {
-        if (lists === undefined) lists = slice as [string, Placed[]][];
+        if (lists === undefined) lists = slice as [string, ValueAtPosition[]][];
         else map.take(slice);
       },
       end: () => {

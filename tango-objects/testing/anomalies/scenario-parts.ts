@@ -1,13 +1,13 @@
 /** Building blocks of scenarios: simple transactions, and labels for their outcomes. */
 import type { Execution } from './execution.ts';
-import type { Session, TransactionSpec } from './transaction-spec.ts';
+import type { TransactionApi, TransactionSpec } from './transaction-spec.ts';
 
 /** Returns a transaction that sets keys in the given order without reading. */
 export function blind(name: string, changes: Record<string, number>): TransactionSpec {
   return {
     name,
     keys: Object.keys(changes).join(''),
-    *body(s: Session) {
+    *body(s: TransactionApi) {
       for (const [i, [key, value]] of Object.entries(changes).entries()) {
         if (i > 0) yield;
         s.set(key, value);
@@ -22,7 +22,7 @@ export function reader(name: string, keys: string): TransactionSpec {
     name,
     keys,
     isReadOnly: true,
-    *body(s: Session) {
+    *body(s: TransactionApi) {
       const values: (number | undefined)[] = [];
       for (const key of keys) {
         if (values.length > 0) yield;
@@ -34,7 +34,7 @@ export function reader(name: string, keys: string): TransactionSpec {
 }
 
 /** Scans all keys and returns the matching values. */
-export function valuesOf(s: Session, isWanted: (value: number) => boolean): number[] {
+export function valuesOf(s: TransactionApi, isWanted: (value: number) => boolean): number[] {
   return [...s.scan().values()].filter(isWanted);
 }
 
@@ -45,13 +45,13 @@ export function happened(e: Execution, names = ['T1', 'T2']): string {
 }
 
 /** Returns a transaction's result as text if its commit was acknowledged, and otherwise 'nothing'. */
-export function told(e: Execution, name: string): string {
+export function resultOf(e: Execution, name: string): string {
   const { outcome, result } = e.of(name);
   return outcome === 'committed' ? String(result) : 'nothing';
 }
 
 /** Returns the results of T1 and T2 if both commits were acknowledged, and otherwise 'not both'. */
-export function bothTold(e: Execution): string {
+export function bothResults(e: Execution): string {
   const isBoth = ['T1', 'T2'].every((name) => e.of(name).outcome === 'committed');
   return isBoth ? `${e.of('T1').result},${e.of('T2').result}` : 'not both';
 }

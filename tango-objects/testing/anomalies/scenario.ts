@@ -14,7 +14,7 @@ export interface Scenario {
    * The exact set of labels that must occur for each fault. A fault that is omitted uses the labels of
    * `none`.
    */
-  readonly ends: { readonly none: readonly string[] } & {
+  readonly outcomes: { readonly none: readonly string[] } & {
     readonly [fault in Fault]?: readonly string[];
   };
   /** The fault that the scenario is about. A short run uses only this fault. */

@@ -2,10 +2,10 @@
 import type { Views } from '../../../runtime/objects/views.ts';
 
 /** Thrown by a transaction to abort itself. None of its changes may ever become visible. */
-export class BodyAborts extends Error {}
+export class VoluntaryAbort extends Error {}
 
 /** The API of a transaction function. Keys are letters and values are numbers. */
-export interface Session {
+export interface TransactionApi {
   get(key: string): number | undefined;
   set(key: string, value: number): void;
   /** Returns the number of keys by adding the `size` of each object. */
@@ -30,12 +30,12 @@ export interface TransactionSpec {
   /** The number of retries after a conflict. The default is 0. */
   readonly retries?: number;
   /** Set to false to exempt the client from kills. */
-  readonly isMortal?: false;
+  readonly isKillable?: false;
   /**
    * The transaction function. It may be a generator, in which case other clients can run at each yield. It
    * is rerun from the start to resume.
    */
-  body(session: Session): unknown;
+  body(session: TransactionApi): unknown;
   /** An action that the client performs instead of a transaction. */
   act?(views: Views): Promise<unknown>;
 }

@@ -5,7 +5,7 @@ import { checkStrictSerializability } from '../checkers/strict-serializability.t
 import type { Attempt } from './attempt.ts';
 import type { Execution } from './execution.ts';
 import type { Host } from './host.ts';
-import type { Placed } from './recorded-map.ts';
+import type { ValueAtPosition } from './recorded-map.ts';
 
 export const INITIALLY = 'T0';
 
@@ -52,7 +52,7 @@ function checkOutcome(execution: Execution, attempt: Attempt, trims: boolean): v
 }
 
 /** Returns other transactions' changes to the attempt's read set since its snapshot. */
-function changesSince(execution: Execution, { name, reads, snapshot }: Attempt): Placed[] {
+function changesSince(execution: Execution, { name, reads, snapshot }: Attempt): ValueAtPosition[] {
   const keys = reads.has(undefined) ? [...execution.lists.keys()] : [...reads];
   return keys
     .flatMap((key) => execution.lists.get(key ?? '') ?? [])

@@ -6,12 +6,12 @@ import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
-import { type Calls, promisedCalls } from './async-calls.ts';
+import { asyncCalls, type Calls } from './async-calls.ts';
 
 const CALLS_MAX = 20_000;
 
-const LOOK_MS = 20;
-const LOOKS_MAX = 500;
+const POLL_MS = 20;
+const POLLS_MAX = 500;
 
 const calls = suite('promised calls');
 const logs = new OpenedLogs({ logBytes: 2 ** 25 });
@@ -53,7 +53,7 @@ async function starving(all: Readonly<Record<string, Calls>>): Promise<string[]>
 for (const link of LINKS) {
   calls(`async calls in a loop do not starve timers: ${link}`, async () => {
     const tango = await logs.open({ link });
-    const all = await promisedCalls(tango);
+    const all = await asyncCalls(tango);
     assert.equal(await starving(all), []);
     await tango.close();
     assert.equal(await starving(all), [], 'once the log is closed');
@@ -62,32 +62,33 @@ for (const link of LINKS) {
 
 inLongRun(calls)('async calls do not retain the async context of their callers', async () => {
   const contexts = new AsyncLocalStorage<object>();
-  const kept = new Map<string, WeakRef<object>>();
+  const retained = new Map<string, WeakRef<object>>();
   const inContext = <T>(name: string, call: () => T): T => {
     const context = { name };
-    kept.set(name, new WeakRef(context));
+    retained.set(name, new WeakRef(context));
     return contexts.run(context, call);
   };
   const tango = await inContext('open', () => logs.openWithThreads());
-  const all = await inContext('objects', () => promisedCalls(tango));
+  const all = await inContext('objects', () => asyncCalls(tango));
   for (const [name, methods] of Object.entries(all)) {
     for (const [method, call] of Object.entries(methods)) {
       await inContext(`${name}.${method}`, async () => call()).catch(() => {});
     }
   }
   // One-shot timers retain their context until they fire.
-  for (let look = 0; look < LOOKS_MAX && kept.size > 0; look++) {
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+  for (let poll = 0; poll < POLLS_MAX && retained.size > 0; poll++) {
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     heapBytes();
-    for (const [name, context] of kept) if (context.deref() === undefined) kept.delete(name);
+    for (const [name, context] of retained)
+      if (context.deref() === undefined) retained.delete(name);
   }
-  assert.equal([...kept.keys()], []);
+  assert.equal([...retained.keys()], []);
 });
 
 calls('every public async method is covered', async () => {
-  const all = await promisedCalls(await logs.open());
+  const all = await asyncCalls(await logs.open());
   const unknown: string[] = [];
-  for (const [name, methods] of declaredPromises()) {
+  for (const [name, methods] of declaredAsyncMethods()) {
     for (const method of methods) {
       if (!Object.hasOwn(all[name] ?? {}, method)) unknown.push(`${name}.${method}`);
     }
@@ -96,11 +97,11 @@ calls('every public async method is covered', async () => {
 });
 
 const DECLARED = /^(?:export )?(?:declare )?(?:abstract )?(?:class|interface) (\w+)/;
-const PROMISED =
+const ASYNC_METHOD =
   /^ {4}(\[?[\w.]+\]?)(?:<.*>)?\(.*\): .*\b(?:Promise|AsyncBodyRefused|AsyncIterable|AsyncGenerator)\b/;
 
 /** Returns the names of the public async methods, keyed by the declaring class or interface. */
-function declaredPromises(): Map<string, Set<string>> {
+function declaredAsyncMethods(): Map<string, Set<string>> {
   const read = (path: string): string =>
     readFileSync(new URL(`../../../${path}.d.ts`, import.meta.url), 'utf8');
   const found = new Map<string, Set<string>>();
@@ -124,7 +125,7 @@ function declaredIn(text: string): [name: string, methods: string[]][] {
   for (const line of text.replace(/\{\n(?: {8}.*\n)+ {4}\}/g, '{}').split('\n')) {
     const [, name] = DECLARED.exec(line) ?? [];
     if (name !== undefined) found.push([name, []]);
-    const [, method] = PROMISED.exec(line) ?? [];
+    const [, method] = ASYNC_METHOD.exec(line) ?? [];
     if (method !== undefined && !isInternal) found.at(-1)?.[1].push(method);
     if (line.includes('@internal')) isInternal = true;
     else if (!/^ *(?:\/\*\*|\*)/.test(line)) isInternal = false;

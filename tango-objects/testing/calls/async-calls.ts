@@ -7,7 +7,7 @@ import type { TangoSnapshot } from '../../tango-snapshot.ts';
 export type Calls = Readonly<Record<string, () => unknown>>;
 
 /** Returns the calls, keyed by the declaring class or interface. */
-export async function promisedCalls(tango: Tango): Promise<Record<string, Calls>> {
+export async function asyncCalls(tango: Tango): Promise<Record<string, Calls>> {
   const position = await tango.log.append(new Uint8Array(1));
   const closed = await attach(tango.handle);
   await closed.close();

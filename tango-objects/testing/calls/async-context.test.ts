@@ -7,7 +7,7 @@ import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts'
 import { within } from '../../../shared-memory/testing/within.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
-const LATEST_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 const REQUESTS = 40;
 /** Enough conflicts to include a backoff, which starts with the third conflict. */
 const CONFLICTS = 4;
@@ -22,19 +22,19 @@ for (const link of LINKS) {
   context(`every attempt of a transaction runs in the context of its caller: ${link}`, async () => {
     const tango = await logs.open({ link });
     const map = await tango.map<string, number>('m');
-    const its = await (await logs.attach(tango)).map<string, number>('m');
+    const otherMap = await (await logs.attach(tango)).map<string, number>('m');
     const seen: (number | undefined)[][] = Array.from({ length: REQUESTS }, () => []);
     const request = (i: number): Promise<void> =>
       tango.transact(() => {
         seen[i].push(requests.getStore());
         map.get('contended');
-        if (seen[i].length <= CONFLICTS) its.setSync('contended', i);
+        if (seen[i].length <= CONFLICTS) otherMap.setSync('contended', i);
         map.setSync('own', i);
       });
     const all = seen.map((_, i) => requests.run(i, request, i));
     // The synchronous call drives all earlier calls to completion.
     requests.run(-1, () => map.setSync('blocking', 1));
-    await within(LATEST_MS, 'all requests', Promise.all(all));
+    await within(TIMEOUT_MS, 'all requests', Promise.all(all));
     assert.equal(
       seen,
       seen.map((_, i) => Array.from({ length: CONFLICTS + 1 }, () => i)),
@@ -54,7 +54,7 @@ context('until() runs its callback in the context of its caller', async () => {
   );
   for (let i = 0; i < 10; i++) await requests.run(2, () => map.set('other', i));
   await requests.run(3, () => map.set('found', 1));
-  await within(LATEST_MS, 'it', found);
+  await within(TIMEOUT_MS, 'it', found);
   assert.equal([...seen], [1]);
 });
 
@@ -76,7 +76,7 @@ context('the signal of a lost lock fires in the context that requested the signa
     requests.run(2, () => hold.isHeld),
     false,
   );
-  assert.is(await within(LATEST_MS, 'the signal', heard), 1);
+  assert.is(await within(TIMEOUT_MS, 'the signal', heard), 1);
 });
 
 context.run();

@@ -109,7 +109,7 @@ function tangoCalls(tango: Tango): BadCall[] {
   ];
 }
 
-async function refusalOf(call: () => unknown): Promise<TangoError> {
+async function errorOf(call: () => unknown): Promise<TangoError> {
   try {
     await call();
   } catch (error) {
@@ -130,7 +130,7 @@ for (const [name, callsOf] of Object.entries({
     const calls = await callsOf(tango);
     const tail = tango.log.tailSync();
     for (const [argument, call] of calls) {
-      const error = await refusalOf(call);
+      const error = await errorOf(call);
       assert.is(error.code, 'ERR_INVALID_ARGUMENT', String(call));
       assert.ok(error.message.includes(argument), `${call}: ${error.message}`);
       assert.is(tango.log.tailSync(), tail, String(call));

@@ -116,7 +116,7 @@ inLongRun(work)(
 );
 
 /** An object that counts the calls of `checkpoint()`. */
-class Asked extends TangoObject<number> {
+class CountingObject extends TangoObject<number> {
   static count = 0;
   static isSlow = false;
   /** An offset that `apply()` adds to each change. A nonzero value makes views diverge. */
@@ -132,13 +132,13 @@ class Asked extends TangoObject<number> {
   }
 
   protected apply(value: number): void {
-    this.#value += value + Asked.error;
+    this.#value += value + CountingObject.error;
   }
 
   protected checkpoint(): unknown {
-    Asked.count++;
+    CountingObject.count++;
     const end = performance.now() + 1;
-    while (Asked.isSlow && performance.now() < end);
+    while (CountingObject.isSlow && performance.now() < end);
     return this.#value;
   }
 
@@ -150,29 +150,30 @@ class Asked extends TangoObject<number> {
 const OBJECTS = 400;
 const CHANGED = 20;
 
-async function openAsked(tango: Tango): Promise<Asked[]> {
+async function openCountingObjects(tango: Tango): Promise<CountingObject[]> {
   const names = Array.from({ length: OBJECTS }, (_, i) => `a${i}`);
-  return Promise.all(names.map((name) => tango.object(Asked, name)));
+  return Promise.all(names.map((name) => tango.object(CountingObject, name)));
 }
 
 inLongRun(work)('a checkpoint collects only a few object states per event-loop tick', async () => {
   const tango = await logs.open();
-  const all = await openAsked(tango);
+  const all = await openCountingObjects(tango);
   await Promise.all(all.map((one) => one.add(1)));
   let most = 0;
   let isOn = true;
-  let before = Asked.count;
-  const look = (): void => {
-    most = Math.max(most, Asked.count - before);
-    before = Asked.count;
-    if (isOn) setImmediate(look);
+  let before = CountingObject.count;
+  const poll = (): void => {
+    most = Math.max(most, CountingObject.count - before);
+    before = CountingObject.count;
+    if (isOn) setImmediate(poll);
   };
-  setImmediate(look);
-  Asked.isSlow = true;
+  setImmediate(poll);
+  CountingObject.isSlow = true;
   try {
     const ended = tango.checkpoint();
-    const begun = Asked.count;
-    while (Asked.count < begun + CHANGED) await new Promise((resolve) => setImmediate(resolve));
+    const begun = CountingObject.count;
+    while (CountingObject.count < begun + CHANGED)
+      await new Promise((resolve) => setImmediate(resolve));
     // These objects change during the collection, so their states must be collected before the change.
     for (let i = 0; i < CHANGED; i++) await all[OBJECTS - 1 - i].add(1);
     const covered = await ended;
@@ -183,13 +184,13 @@ inLongRun(work)('a checkpoint collects only a few object states per event-loop t
     const past = await tango.at(covered);
     let isMeanwhile = false;
     for (const { name, value } of all.slice(-CHANGED)) {
-      const then = (await past.object(Asked, name)).value;
+      const then = (await past.object(CountingObject, name)).value;
       assert.is(then, changes.get(name), name);
       isMeanwhile ||= then < value;
     }
     assert.ok(isMeanwhile, 'some have changed since the mark');
   } finally {
-    Asked.isSlow = false;
+    CountingObject.isSlow = false;
     isOn = false;
   }
   assert.ok(before >= OBJECTS / 2, 'all of them were asked');
@@ -200,20 +201,23 @@ work(
   'a mark makes views compute their digests incrementally, and all of them eventually',
   async () => {
     const tango = await logs.open();
-    const all = await openAsked(tango);
+    const all = await openCountingObjects(tango);
     const other = await logs.attach(tango);
-    const same = await openAsked(other);
+    const same = await openCountingObjects(other);
     await Promise.all(all.map((one) => one.add(1)));
     await other.sync();
-    Asked.error = 1;
+    CountingObject.error = 1;
     await all[OBJECTS - 1].add(1);
-    Asked.error = 0;
+    CountingObject.error = 0;
     assert.is(same[OBJECTS - 1].value, 2);
     const ended = tango.checkpoint();
     await ended;
-    const before = Asked.count;
+    const before = CountingObject.count;
     assert.is(same[0].value, 1);
-    assert.ok(Asked.count - before < OBJECTS / 2, `${Asked.count - before} at once`);
+    assert.ok(
+      CountingObject.count - before < OBJECTS / 2,
+      `${CountingObject.count - before} at once`,
+    );
     const end = Date.now() + 10_000;
     for (;;) {
       try {

@@ -52,7 +52,7 @@ async function useAll(logs: OpenedLogs, { tick }: Fakes): Promise<void> {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const map = await tango.map<string, number>('m');
-  const its = await other.map<string, number>('m');
+  const otherMap = await other.map<string, number>('m');
   const lock = await tango.lock('l');
   const hold = await lock.acquire();
 
@@ -61,7 +61,7 @@ async function useAll(logs: OpenedLogs, { tick }: Fakes): Promise<void> {
   const found = tango.until(() => map.get('a'));
   const taken = (await tango.queue<string>('q')).take();
   tick(HOUR_MS);
-  await its.set('a', 1);
+  await otherMap.set('a', 1);
   await (await other.queue<string>('q')).push('job');
   assert.is(await found, 1);
   assert.is(await taken, 'job');

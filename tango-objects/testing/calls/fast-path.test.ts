@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { DISK_FULL } from '../../../actors/sequencer.ts';
 import { ANY_STREAM } from '../../../runtime/objects/playback/precedence.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
-import { Right } from '../../../shared-memory/view-table.ts';
+import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { open, type Tango } from '../../tango.ts';
 import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
@@ -20,11 +20,11 @@ fastPath.after.each(() => logs.close());
 
 /** Makes changes until the fast path is open and the lane accepts a change. */
 async function untilFast(tango: Tango): Promise<void> {
-  const { fastPath: path, line, client } = viewsOf(tango);
+  const { fastPath: path, calls, client } = viewsOf(tango);
   const counter = await tango.counter('probe');
   await until('a change takes the fast path', () => {
     const [wasOpen, disturbed] = [
-      !line.isPending && path.tryOpen(),
+      !calls.isPending && path.tryOpen(),
       client.counters.disturbedAppends,
     ];
     counter.increaseSync(1);
@@ -39,25 +39,25 @@ const CAUSES: Readonly<Record<string, (tango: Tango) => Promise<unknown>>> = {
   },
   'priority of a thread that has succeeded': async (tango) => {
     const { precedence } = viewsOf(await logs.attach(tango));
-    precedence.hasLost(4, ANY_STREAM);
-    precedence.hasWon();
+    precedence.onConflict(4, ANY_STREAM);
+    precedence.onCommit();
   },
   'priority of a thread that has left': async (tango) => {
     const other = await logs.attach(tango);
-    viewsOf(other).precedence.hasLost(4, ANY_STREAM);
+    viewsOf(other).precedence.onConflict(4, ANY_STREAM);
     await other.close();
   },
   'a thread that never finishes catching up': async (tango) => {
     viewsOf(await logs.attach(tango)).precedence.askToCatchUp();
   },
   'a request for a checkpoint': async (tango) => {
-    viewsOf(tango).client.memory.views.ask(tango.log.tailSync());
+    viewsOf(tango).client.memory.views.requestCheckpoint(tango.log.tailSync());
   },
   'a checkpoint whose writer has left': async (tango) => {
     const other = await logs.attach(tango);
     const { memory, incarnation } = viewsOf(other).client;
-    memory.views.tryTake(Right.CHECKPOINT, incarnation, () => true);
-    memory.views.ask(tango.log.tailSync());
+    memory.views.tryLock(AdvisoryLock.CHECKPOINT, incarnation, () => true);
+    memory.views.requestCheckpoint(tango.log.tailSync());
     await other.close();
   },
   'a lost session': async (tango) => {
@@ -94,11 +94,11 @@ for (const [cause, bringAbout] of Object.entries(CAUSES)) {
 }
 
 fastPath('after a full disk', async () => {
-  const tango = await logs.openKept('later');
+  const tango = await logs.openOnDisk('later');
   await untilFast(tango);
   const { sequencer } = viewsOf(tango).client.memory;
-  sequencer.refuse(DISK_FULL);
-  await until('the journal finds free space', () => sequencer.refused() === 0);
+  sequencer.setRejectReason(DISK_FULL);
+  await until('the journal finds free space', () => sequencer.rejectReason() === 0);
   await untilFast(tango);
 });
 

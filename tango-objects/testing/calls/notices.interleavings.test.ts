@@ -22,11 +22,11 @@ import { Quiescence } from '../../../shared-memory/quiescence.ts';
 import { explore } from '../../../shared-memory/testing/interleavings/explorer.ts';
 import type { Program } from '../../../shared-memory/testing/interleavings/machine.ts';
 import { recording } from '../../../shared-memory/testing/interleavings/watched-memory.ts';
-import { hasBeaten } from '../../../shared-memory/view-table.ts';
-import { BareLink } from '../support/bare-link.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { hasHeartbeat } from '../../../shared-memory/view-table.ts';
+import { MinimalLink } from '../support/bare-link.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 
-const notices = chosen(suite('notices interleavings'));
+const notices = withCaseFilter(suite('notices interleavings'));
 
 const SIZES = {
   storageUnits: 1,
@@ -52,9 +52,9 @@ const EMPTY = {
 };
 
 /** Sets a condition. Returns false if the condition could not be set at that moment. */
-type Raise = (memory: LogMemory) => unknown;
+type SetCondition = (memory: LogMemory) => unknown;
 
-const CONDITIONS: Readonly<Record<string, Raise>> = {
+const CONDITIONS: Readonly<Record<string, SetCondition>> = {
   'a storage unit is sealed': (memory) => {
     unwatched(() => memory.unit(0)).slots.seal(EPOCH);
     new Quiescence(memory.threads).begin();
@@ -63,17 +63,18 @@ const CONDITIONS: Readonly<Record<string, Raise>> = {
     sequencer.seal(EPOCH);
     new Quiescence(threads).begin();
   },
-  'the disk refuses': ({ sequencer }) => sequencer.refuse(DISK_FULL),
+  'the disk refuses': ({ sequencer }) => sequencer.setRejectReason(DISK_FULL),
   'the log is closed': ({ threads }) => threads.markClosed(),
   'an object is dropped': ({ views }) => views.raiseDrops(1),
   'the session has ended': ({ views }) => {
     const beats = views.beats(WRITER);
-    return hasBeaten(beats) && views.endSession(WRITER, beats);
+    return hasHeartbeat(beats) && views.endSession(WRITER, beats);
   },
-  'another thread goes first': ({ views }) => views.goFirst(OTHER, ANY_STREAM, () => true),
-  'a checkpoint is asked for': ({ views }) => views.ask(1),
+  'another thread goes first': ({ views }) => views.takePriority(OTHER, ANY_STREAM, () => true),
+  'a checkpoint is asked for': ({ views }) => views.requestCheckpoint(1),
   // Use a single step, because each of the writer's lock attempts would otherwise add interleavings.
-  'the log has moved': ({ sequencer }) => sequencer.tryLock(MOVED) && sequencer.isLockedForEver(),
+  'the log has moved': ({ sequencer }) =>
+    sequencer.tryLock(MOVED) && sequencer.isLockedPermanently(),
 };
 
 /**
@@ -106,7 +107,7 @@ function fastPathOn(buffers: LogBuffers): FastPath {
     playback,
     compaction,
     limit: { isNear: () => false },
-    link: new BareLink(client, WRITER),
+    link: new MinimalLink(client, WRITER),
     gate: new OpenGate(memory.threads),
     directory: { drops: 0 },
     precedence: new Precedence(client, playback),
@@ -115,10 +116,10 @@ function fastPathOn(buffers: LogBuffers): FastPath {
 }
 
 /**
- * Builds the program that races a writer against `raise`. Adds the tail at which the writer was stopped to
+ * Builds the program that races a writer against `setCondition`. Adds the tail at which the writer was stopped to
  * `tails`.
  */
-function against(raise: Raise, tails: Set<number>): Program {
+function raceAgainst(setCondition: SetCondition, tails: Set<number>): Program {
   const { buffers, memory: after } = smallLog(SIZES);
   after.threads.claim(WRITER, WRITER + 1);
   return {
@@ -131,7 +132,9 @@ function against(raise: Raise, tails: Set<number>): Program {
       other: () => {
         const memory = unwatched(() => new LogMemory(buffers));
         const { sequencer } = memory;
-        return raise(memory) === false || sequencer.lockOwner() > 0 ? undefined : sequencer.tail();
+        return setCondition(memory) === false || sequencer.lockOwner() > 0
+          ? undefined
+          : sequencer.tail();
       },
     },
     atEnd(glance) {
@@ -143,10 +146,10 @@ function against(raise: Raise, tails: Set<number>): Program {
   };
 }
 
-for (const [what, raise] of Object.entries(CONDITIONS)) {
+for (const [what, setCondition] of Object.entries(CONDITIONS)) {
   notices(`no change takes the fast path once ${what}`, () => {
     const tails = new Set<number>();
-    explore(what, () => against(raise, tails), { kills: 1 });
+    explore(what, () => raceAgainst(setCondition, tails), { kills: 1 });
     assert.equal([...tails].sort(), [0, 1, 2], 'before, between and after the changes');
   });
 }

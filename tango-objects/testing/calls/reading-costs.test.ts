@@ -31,7 +31,7 @@ async function bytesCopied(body: () => unknown): Promise<number> {
 const COUNT = 5000;
 const VALUE = 'x'.repeat(50);
 /** The maximum bytes copied per value: its own span between two signposts, and the preceding span. */
-const A_VALUE_MAX = 4200;
+const BYTES_PER_VALUE_MAX = 4200;
 
 const WRITERS: readonly (readonly [string, (tango: Tango, set: (i: number) => void) => void])[] = [
   [
@@ -74,7 +74,7 @@ for (const [how, write] of WRITERS) {
         };
         readAll();
         const bytes = await bytesCopied(readAll);
-        assert.ok(bytes > 0 && bytes <= 2 * reads.length * A_VALUE_MAX, `copied: ${bytes}`);
+        assert.ok(bytes > 0 && bytes <= 2 * reads.length * BYTES_PER_VALUE_MAX, `copied: ${bytes}`);
       },
     );
   }
@@ -89,22 +89,22 @@ inLongRun(costs)('relocation reads each value of a transaction separately', asyn
   const before = tango.log.tailSync();
   const bytes = await bytesCopied(async () => tango.forget(await tango.checkpoint()));
   assert.is(tango.log.readSync(before - 1).kind, 'trimmed');
-  assert.ok(bytes > 0 && bytes <= 2 * COUNT * A_VALUE_MAX, `copied: ${bytes}`);
+  assert.ok(bytes > 0 && bytes <= 2 * COUNT * BYTES_PER_VALUE_MAX, `copied: ${bytes}`);
   assert.is(map.get(COUNT - 1), VALUE);
 });
 
 /** Resolves to the number of event-loop ticks while `body` runs. */
-async function turnsDuring(body: () => Promise<void>): Promise<number> {
-  let turns = 0;
+async function ticksDuring(body: () => Promise<void>): Promise<number> {
+  let ticks = 0;
   let isOver = false;
   const count = (): void => {
-    turns++;
+    ticks++;
     if (!isOver) setImmediate(count);
   };
   setImmediate(count);
   await body();
   isOver = true;
-  return turns;
+  return ticks;
 }
 
 /** Spins for longer than the library may block the event loop. */
@@ -132,13 +132,13 @@ inLongRun(costs)('iterating over history yields to the event loop', async () => 
   };
   for (const [what, iterate] of Object.entries(iterations)) {
     let steps = 0;
-    const turns = await turnsDuring(async () => {
+    const ticks = await ticksDuring(async () => {
       for await (const _ of iterate()) {
         work();
         steps++;
       }
     });
-    assert.ok(steps >= 20 && turns >= steps - 1, `${what}: ${steps} steps, ${turns} turns`);
+    assert.ok(steps >= 20 && ticks >= steps - 1, `${what}: ${steps} steps, ${ticks} turns`);
   }
 });
 
@@ -148,10 +148,10 @@ inLongRun(costs)('iterating over short ledger entries yields to the event loop',
   const all = Array.from({ length: COUNT }, () => ledgers.append(ledger, new Uint8Array(0)));
   await Promise.all(all);
   let count = 0;
-  const turns = await turnsDuring(async () => {
+  const ticks = await ticksDuring(async () => {
     for await (const _ of ledgers.entries(ledger)) count++;
   });
-  assert.ok(count === COUNT && turns >= COUNT / 500, `${count} entries, ${turns} turns`);
+  assert.ok(count === COUNT && ticks >= COUNT / 500, `${count} entries, ${ticks} turns`);
 });
 
 costs('reading one entry after each sync does not copy the list of pending entries', async () => {

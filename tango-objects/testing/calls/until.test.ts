@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
-const LATEST_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 
 const until = suite('until');
 const logs = new OpenedLogs({ logBytes: 1 << 20 });
@@ -15,15 +15,15 @@ for (const link of ['mailbox', 'direct'] as const) {
     const tango = await logs.open({ link });
     const other = await logs.attach(tango);
     const map = await tango.map<string, number>('m');
-    const its = await other.map<string, number>('m');
-    its.setSync('a', 1);
+    const otherView = await other.map<string, number>('m');
+    otherView.setSync('a', 1);
     assert.is(await tango.until(() => map.get('a')), 1);
     const found = tango.until(() => map.get('b'));
     const both = tango.until(() => (map.size >= 3 ? [...map.keys()] : undefined));
-    await its.set('b', 2);
-    assert.is(await within(LATEST_MS, 'b', found), 2);
-    its.setSync('c', 3);
-    assert.equal(await within(LATEST_MS, 'all', both), ['a', 'b', 'c']);
+    await otherView.set('b', 2);
+    assert.is(await within(TIMEOUT_MS, 'b', found), 2);
+    otherView.setSync('c', 3);
+    assert.equal(await within(TIMEOUT_MS, 'all', both), ['a', 'b', 'c']);
   });
 }
 
@@ -40,7 +40,7 @@ until('reruns a transaction until it returns a value', async () => {
     }),
   );
   await (await other.queue<string>('q')).push('one', 'two');
-  assert.is(await within(LATEST_MS, 'a job', job), 'one');
+  assert.is(await within(TIMEOUT_MS, 'a job', job), 'one');
   assert.equal([...taken], ['one']);
   assert.equal([...queue], ['two']);
 });
@@ -64,7 +64,7 @@ until('rejects when the signal aborts, the callback throws, or the log closes', 
   assert.instance(await thrown.catch((error: unknown) => error), RangeError);
   const closed = codeOf(() => tango.until(() => map.get('y')));
   await tango.close();
-  assert.is(await within(LATEST_MS, 'the end', closed), 'ERR_CLOSED');
+  assert.is(await within(TIMEOUT_MS, 'the end', closed), 'ERR_CLOSED');
 });
 
 until('many waits and appends can share a signal without a listener warning', async () => {
@@ -90,15 +90,15 @@ until('many waits and appends can share a signal without a listener warning', as
 until('yields to the event loop even if the log changes constantly', async () => {
   const tango = await logs.open({ link: 'direct' });
   const other = await logs.attach(tango);
-  const its = await other.register<number>('r');
+  const otherView = await other.register<number>('r');
   let isOver = false;
   setTimeout(() => {
     isOver = true;
   }, 1);
-  let looks = 0;
+  let polls = 0;
   const found = tango.until(() => {
-    if (++looks > 100_000) throw new RangeError('no other task has had a turn');
-    its.setSync(looks);
+    if (++polls > 100_000) throw new RangeError('no other task has had a turn');
+    otherView.setSync(polls);
     return isOver || undefined;
   });
   assert.is(await found, true);

@@ -36,7 +36,7 @@ interface Span {
  * Returns true if `take` accepts some order that respects real time. Operations for which `mayBeMissing` is
  * true may be omitted.
  */
-function someOrder<T extends Span, S>(
+function existsValidOrder<T extends Span, S>(
   left: readonly T[],
   state: S,
   mayBeMissing: (one: T) => boolean,
@@ -47,7 +47,7 @@ function someOrder<T extends Span, S>(
     const others = left.filter((other) => other !== one);
     if (others.some((other) => !mayBeMissing(other) && other.return < one.call)) return false;
     const after = take(state, one);
-    return after !== undefined && someOrder(others, after, mayBeMissing, take);
+    return after !== undefined && existsValidOrder(others, after, mayBeMissing, take);
   });
 }
 
@@ -96,18 +96,23 @@ class RealQueue implements RealObject<QueueInput> {
 }
 
 /** Checks linearizability by brute force. An object's state is represented by its inputs so far. */
-function fits<Input>(
+function isLinearizable<Input>(
   history: readonly Operation<Input>[],
   fresh: () => RealObject<Input>,
 ): boolean {
   type Spanned = Operation<Input> & Span;
   const isPending = (one: Spanned): boolean => one.return === Infinity;
-  return someOrder(history as Spanned[], [] as readonly Input[], isPending, (inputs, one) => {
-    const object = fresh();
-    for (const input of inputs) object.do(input);
-    const output = object.do(one.input);
-    return isPending(one) || output === one.output ? [...inputs, one.input] : undefined;
-  });
+  return existsValidOrder(
+    history as Spanned[],
+    [] as readonly Input[],
+    isPending,
+    (inputs, one) => {
+      const object = fresh();
+      for (const input of inputs) object.do(input);
+      const output = object.do(one.input);
+      return isPending(one) || output === one.output ? [...inputs, one.input] : undefined;
+    },
+  );
 }
 
 const small = fc.nat(2);
@@ -125,7 +130,7 @@ function checkObject<S, Input>(
   fresh: () => RealObject<Input>,
   input: fc.Arbitrary<Input>,
 ): void {
-  let refused = 0;
+  let rejected = 0;
   let accepted = 0;
   const step = fc.record({ input, stretch, fate });
   const steps = fc.array(step, { minLength: 1, maxLength: 6, size: 'max' });
@@ -143,13 +148,20 @@ function checkObject<S, Input>(
         return i === which % history.length ? { ...one, output: to as unknown } : one;
       });
       const found = checkLinearizability(model, changed.reverse());
-      assert.is(found.verdict, fits(changed, fresh) ? 'ok' : 'violation', found.explanation);
+      assert.is(
+        found.verdict,
+        isLinearizable(changed, fresh) ? 'ok' : 'violation',
+        found.explanation,
+      );
       if (found.verdict === 'ok') accepted++;
-      else refused++;
+      else rejected++;
     }),
     RUNS,
   );
-  assert.ok(accepted > 50 && refused > 50, `SEED=${SEED} accepted=${accepted} refused=${refused}`);
+  assert.ok(
+    accepted > 50 && rejected > 50,
+    `SEED=${SEED} accepted=${accepted} refused=${rejected}`,
+  );
 }
 
 fuzz('agrees with brute force on register histories', () => {
@@ -206,7 +218,7 @@ function isSerializable(transactions: readonly Transaction[]): boolean {
     .filter(({ outcome }) => outcome !== 'fail')
     .map((one) => (one.outcome === 'ok' ? one : { ...one, return: Infinity }));
   const mayBeMissing = (one: Transaction): boolean => one.outcome === 'unknown';
-  return someOrder(spans as (Transaction & Span)[], {} as Lists, mayBeMissing, transact);
+  return existsValidOrder(spans as (Transaction & Span)[], {} as Lists, mayBeMissing, transact);
 }
 
 const outcome = fc.constantFrom('ok', 'ok', 'ok', 'ok', 'fail', 'happened', 'did not happen');
@@ -251,13 +263,13 @@ function recorded(given: readonly Given[], isWeak: boolean): Transaction[] {
 }
 
 /** Describes a corruption of one read or one outcome. */
-const harm = fc.record({
+const corruption = fc.record({
   which: fc.nat(20),
   how: fc.constantFrom('shorter', 'longer', 'swapped', 'other', 'failed', 'empty'),
   extra: fc.nat(8),
 });
 
-function harmed(
+function corrupted(
   transactions: readonly Transaction[],
   { which, how, extra }: { readonly which: number; readonly how: string; readonly extra: number },
 ): Transaction[] {
@@ -300,11 +312,11 @@ fuzz('agrees with brute force on transaction histories', () => {
   let accepted = 0;
   const transactions = fc.array(transaction, { minLength: 1, maxLength: 6, size: 'max' });
   fc.assert(
-    fc.property(transactions, fc.array(harm, { maxLength: 2 }), (given, harms) => {
+    fc.property(transactions, fc.array(corruption, { maxLength: 2 }), (given, harms) => {
       const history = recorded(given, false);
       const good = checkStrictSerializability(history);
       assert.is(good.verdict, 'ok', good.explanation);
-      const changed = harms.reduce(harmed, recorded(given, true)).reverse();
+      const changed = harms.reduce(corrupted, recorded(given, true)).reverse();
       const found = checkStrictSerializability(changed);
       assert.is(found.verdict, isSerializable(changed) ? 'ok' : 'violation', found.explanation);
       found.anomalies.forEach(checkCycle);

@@ -4,7 +4,7 @@ import type { DependencyGraph } from './dependency-graph.ts';
 export class Components {
   readonly #graph: DependencyGraph;
   /** Each node's discovery number, or 0 if it has not been visited. */
-  readonly #met: Int32Array;
+  readonly #discovery: Int32Array;
   readonly #low: Int32Array;
   readonly #onStack: Uint8Array;
   /** The next edge to examine for each node. */
@@ -15,7 +15,7 @@ export class Components {
 
   constructor(graph: DependencyGraph) {
     this.#graph = graph;
-    this.#met = new Int32Array(graph.nodes);
+    this.#discovery = new Int32Array(graph.nodes);
     this.#low = new Int32Array(graph.nodes);
     this.#onStack = new Uint8Array(graph.nodes);
     this.#next = new Int32Array(graph.nodes);
@@ -33,30 +33,30 @@ export class Components {
     let count = 0;
     this.#areas++;
     for (const node of nodes) {
-      this.#met[node] = 0;
+      this.#discovery[node] = 0;
       this.#area[node] = this.#areas;
     }
-    const meet = (node: number): void => {
-      this.#met[node] = this.#low[node] = ++count;
+    const visit = (node: number): void => {
+      this.#discovery[node] = this.#low[node] = ++count;
       this.#onStack[node] = 1;
       this.#next[node] = this.#graph.firstOf[node];
       stack.push(node);
       path.push(node);
     };
     for (const root of nodes) {
-      if (this.#met[root] !== 0) continue;
-      meet(root);
+      if (this.#discovery[root] !== 0) continue;
+      visit(root);
       while (path.length > 0) {
         const node = path[path.length - 1];
-        const unmet = this.#advance(node, mask);
-        if (unmet >= 0) {
-          meet(unmet);
+        const unvisited = this.#advance(node, mask);
+        if (unvisited >= 0) {
+          visit(unvisited);
           continue;
         }
         path.pop();
         const above = path[path.length - 1];
         if (above !== undefined) this.#low[above] = Math.min(this.#low[above], this.#low[node]);
-        if (this.#low[node] !== this.#met[node]) continue;
+        if (this.#low[node] !== this.#discovery[node]) continue;
         const component = stack.splice(stack.lastIndexOf(node));
         for (const member of component) this.#onStack[member] = 0;
         if (component.length > 1) found.push(component);
@@ -72,9 +72,9 @@ export class Components {
       const edge = edgesOf[this.#next[node]++];
       const target = to[edge];
       if ((kinds[edge] & mask) === 0 || this.#area[target] !== this.#areas) continue;
-      if (this.#met[target] === 0) return target;
+      if (this.#discovery[target] === 0) return target;
       if (this.#onStack[target] === 1) {
-        this.#low[node] = Math.min(this.#low[node], this.#met[target]);
+        this.#low[node] = Math.min(this.#low[node], this.#discovery[target]);
       }
     }
     return -1;

@@ -20,7 +20,7 @@ export class CycleSearch {
   readonly #graph: DependencyGraph;
   readonly #components: Components;
   /** The edge by which the search reached each node. */
-  readonly #cameBy: Int32Array;
+  readonly #parentEdge: Int32Array;
   /** The number of the last search that visited each node. */
   readonly #visit: Int32Array;
   #visits = 0;
@@ -31,7 +31,7 @@ export class CycleSearch {
   constructor(graph: DependencyGraph) {
     this.#graph = graph;
     this.#components = new Components(graph);
-    this.#cameBy = new Int32Array(graph.nodes);
+    this.#parentEdge = new Int32Array(graph.nodes);
     this.#visit = new Int32Array(graph.nodes);
     this.#rank = new Int32Array(graph.nodes).fill(-1);
   }
@@ -122,13 +122,13 @@ export class CycleSearch {
         if ((kinds[edge] & mask) === 0 || this.#visit[target] === visit) continue;
         if (this.#rank[target] < 0 || this.#rank[target] >= ranks) continue;
         this.#visit[target] = visit;
-        this.#cameBy[target] = edge;
+        this.#parentEdge[target] = edge;
         if (target !== goal) {
           queue.push(target);
           continue;
         }
         const path = [edge];
-        while (from[path[0]] !== start) path.unshift(this.#cameBy[from[path[0]]]);
+        while (from[path[0]] !== start) path.unshift(this.#parentEdge[from[path[0]]]);
         return path;
       }
     }

@@ -40,7 +40,7 @@ export class DependencyGraph {
    * Each edge's index in the list order: the later value for ww and rw, the value read for wr, and the end
    * for UNREAD.
    */
-  readonly places: number[] = [];
+  readonly indexes: number[] = [];
   /**
    * A node's outgoing edges are in `edgesOf`, from index `firstOf[node]` up to but excluding `firstOf[node
    * + 1]`.
@@ -62,7 +62,7 @@ export class DependencyGraph {
     this.to.push(to);
     this.kinds.push(kind);
     this.lists.push(list);
-    this.places.push(place);
+    this.indexes.push(place);
   }
 
   #addList(history: ListHistory, list: ListOfKey, number: number): void {
@@ -94,7 +94,7 @@ export class DependencyGraph {
     this.#addUnread(history, list, number, endReaders);
   }
 
-  #addUnread(history: ListHistory, list: ListOfKey, number: number, readers: number[]): void {
+  #addUnread(history: ListHistory, list: ListOfKey, number, readers: number[]): void {
     if (list.appends.size === list.inOrder.size || readers.length === 0) return;
     const unread = new Set<number>();
     for (const [value, { transaction }] of list.appends) {

@@ -9,22 +9,22 @@ import type { Model, Operation } from './operation.ts';
 const linearizability = suite('linearizability');
 
 /** An operation's input, output, call time and return time. Without a return time, it never returned. */
-type Line<Input> = readonly [input: Input, output: unknown, call: number, end?: number];
+type Row<Input> = readonly [input: Input, output: unknown, call: number, end?: number];
 
-function historyOf<Input>(lines: readonly Line<Input>[]): Operation<Input>[] {
+function historyOf<Input>(lines: readonly Row<Input>[]): Operation<Input>[] {
   return lines.map(([input, output, call, end = Infinity], client) => {
     return { input, output, call, return: end, client };
   });
 }
 
-function accepts<S, I>(model: Model<S, I>, ...lines: Line<I>[]): void {
+function accepts<S, I>(model: Model<S, I>, ...lines: Row<I>[]): void {
   const result = checkLinearizability(model, historyOf(lines));
   assert.is(result.verdict, 'ok', result.explanation);
 }
 
-function refuses<S, I>(
+function rejects<S, I>(
   model: Model<S, I>,
-  ...lines: Line<I>[]
+  ...lines: Row<I>[]
 ): LinearizabilityViolation<I, unknown> {
   const result = checkLinearizability(model, historyOf(lines));
   assert.is(result.verdict, 'violation', result.explanation);
@@ -46,7 +46,7 @@ linearizability('accepts an empty history', () => {
 
 linearizability('rejects a stale read unless it overlaps the write', () => {
   accepts(registerModel(0), [set(1), undefined, 0, 10], [get, 0, 5, 20]);
-  refuses(registerModel(0), [set(1), undefined, 0, 10], [get, 0, 11, 20]);
+  rejects(registerModel(0), [set(1), undefined, 0, 10], [get, 0, 11, 20]);
 });
 
 linearizability('treats a return and a call at the same time as concurrent', () => {
@@ -58,28 +58,28 @@ linearizability('treats a return and a call at the same time as concurrent', () 
 linearizability('rejects non-monotonic reads, but accepts concurrent reads in either order', () => {
   const write = [set(1), undefined, 0, 100] as const;
   accepts(registerModel(0), write, [get, 1, 10, 30], [get, 0, 20, 40]);
-  refuses(registerModel(0), write, [get, 1, 10, 20], [get, 0, 30, 40]);
+  rejects(registerModel(0), write, [get, 1, 10, 20], [get, 0, 30, 40]);
 });
 
 linearizability('rejects a read of a value that is written later or never', () => {
   accepts(registerModel(), [get, 'a', 0, 10], [set('a'), undefined, 10, 20]);
-  refuses(registerModel(), [get, 'a', 0, 10], [set('a'), undefined, 11, 20]);
-  refuses(registerModel(), [get, 'b', 0, 10], [set('a'), undefined, 5, 20]);
+  rejects(registerModel(), [get, 'a', 0, 10], [set('a'), undefined, 11, 20]);
+  rejects(registerModel(), [get, 'b', 0, 10], [set('a'), undefined, 5, 20]);
 });
 
 linearizability('rejects two successful compareAndSet calls with the same expected value', () => {
   accepts(registerModel(0), [swap(0, 1), true, 0, 10], [swap(0, 2), false, 0, 10]);
-  refuses(registerModel(0), [swap(0, 1), true, 0, 10], [swap(0, 2), true, 0, 10]);
-  refuses(registerModel(0), [swap(0, 1), false, 0, 10], [swap(0, 2), false, 0, 10]);
+  rejects(registerModel(0), [swap(0, 1), true, 0, 10], [swap(0, 2), true, 0, 10]);
+  rejects(registerModel(0), [swap(0, 1), false, 0, 10], [swap(0, 2), false, 0, 10]);
   accepts(registerModel({ a: [1] }), [swap({ a: [1] }, 1), true, 0, 1], [get, 1, 2, 3]);
 });
 
 linearizability('rejects a lost counter update', () => {
   accepts(counterModel(), [add(1), 1, 0, 10], [add(2), 3, 0, 10], [get, 3, 11, 12]);
   accepts(counterModel(), [add(1), 3, 0, 10], [add(2), 2, 0, 10], [get, 3, 11, 12]);
-  refuses(counterModel(), [add(1), 1, 0, 10], [add(2), 2, 0, 10]);
-  refuses(counterModel(), [add(1), 1, 0, 10], [add(2), 3, 0, 10], [get, 1, 11, 12]);
-  refuses(counterModel(), [add(1), 3, 0, 10], [add(2), 2, 11, 12]);
+  rejects(counterModel(), [add(1), 1, 0, 10], [add(2), 2, 0, 10]);
+  rejects(counterModel(), [add(1), 1, 0, 10], [add(2), 3, 0, 10], [get, 1, 11, 12]);
+  rejects(counterModel(), [add(1), 3, 0, 10], [add(2), 2, 11, 12]);
 });
 
 linearizability(
@@ -89,10 +89,10 @@ linearizability(
     accepts(registerModel(0), pending, [get, 0, 20, 30]);
     accepts(registerModel(0), pending, [get, 1, 20, 30]);
     accepts(registerModel(0), pending, [get, 0, 20, 30], [get, 1, 40, 50]);
-    refuses(registerModel(0), pending, [get, 1, 20, 30], [get, 0, 40, 50]);
-    refuses(registerModel(0), pending, [get, 1, 0, 9]);
+    rejects(registerModel(0), pending, [get, 1, 20, 30], [get, 0, 40, 50]);
+    rejects(registerModel(0), pending, [get, 1, 0, 9]);
     accepts(registerModel(0), pending, [get, 1, 0, 10]);
-    refuses(
+    rejects(
       registerModel(0),
       pending,
       [set(2), undefined, 20, 30],
@@ -106,7 +106,7 @@ linearizability('lets an operation that never returned take effect at most once'
   const pending = [add(1), undefined, 0] as const;
   accepts(counterModel(), pending, [get, 1, 20, 30], [get, 1, 40, 50]);
   accepts(counterModel(), pending, pending, [get, 1, 20, 30], [get, 2, 40, 50]);
-  refuses(counterModel(), pending, [get, 1, 20, 30], [get, 2, 40, 50]);
+  rejects(counterModel(), pending, [get, 1, 20, 30], [get, 2, 40, 50]);
   accepts(counterModel(), pending, [add(5), 6, 0, 9]);
   accepts(counterModel(), pending, [add(5), 5, 0, 9]);
 });
@@ -116,7 +116,7 @@ linearizability('backtracks to reorder operations that never returned', () => {
   const second = [swap(1, 2), undefined, 0] as const;
   const third = [swap(0, 2), undefined, 0] as const;
   accepts(registerModel(0), third, first, second, [get, 1, 5, 6], [get, 2, 7, 8]);
-  refuses(registerModel(0), third, first, second, [get, 2, 5, 6], [get, 1, 7, 8]);
+  rejects(registerModel(0), third, first, second, [get, 2, 5, 6], [get, 1, 7, 8]);
 });
 
 linearizability('rejects lost, duplicated and reordered queue items', () => {
@@ -127,13 +127,13 @@ linearizability('rejects lost, duplicated and reordered queue items', () => {
   accepts(queueModel(), ...both, [dequeue, 'a', 40, 50], [dequeue, 'b', 60, 70]);
   accepts(queueModel(), ...both, [dequeue, 'b', 40, 60], [dequeue, 'a', 50, 70]);
   accepts(queueModel(), ...both, [dequeue, undefined, 0, 5], [dequeue, 'a', 40, 50]);
-  refuses(queueModel(), ...both, [dequeue, 'a', 40, 50], [dequeue, undefined, 60, 70]);
-  refuses(queueModel(), ...both, [dequeue, 'a', 40, 50], [dequeue, 'a', 60, 70]);
-  refuses(queueModel(), ...both, [dequeue, 'b', 40, 50], [dequeue, 'a', 60, 70]);
-  refuses(queueModel(), ...both, [dequeue, 'c', 40, 50]);
+  rejects(queueModel(), ...both, [dequeue, 'a', 40, 50], [dequeue, undefined, 60, 70]);
+  rejects(queueModel(), ...both, [dequeue, 'a', 40, 50], [dequeue, 'a', 60, 70]);
+  rejects(queueModel(), ...both, [dequeue, 'b', 40, 50], [dequeue, 'a', 60, 70]);
+  rejects(queueModel(), ...both, [dequeue, 'c', 40, 50]);
   const pending = [dequeue, undefined, 35] as const;
   accepts(queueModel(), ...both, pending, [dequeue, 'b', 40, 50]);
-  refuses(queueModel(), ...both, pending, [dequeue, 'b', 40, 50], [dequeue, 'a', 60, 70]);
+  rejects(queueModel(), ...both, pending, [dequeue, 'b', 40, 50], [dequeue, 'a', 60, 70]);
 });
 
 linearizability('checks each map key separately and reports the failing key', () => {
@@ -151,11 +151,11 @@ linearizability('checks each map key separately and reports the failing key', ()
   ] as const;
   accepts(mapModel(), ...good, [{ type: 'delete', ...b }, false, 35, 36]);
   accepts(mapModel(), ...good, [{ type: 'has', ...b }, false, 35, 36]);
-  const violation = refuses(mapModel(), ...good, [{ type: 'delete', ...b }, true, 35, 36]);
+  const violation = rejects(mapModel(), ...good, [{ type: 'delete', ...b }, true, 35, 36]);
   assert.is(violation.partition, 'b');
   assert.is(violation.partitions, 2);
-  refuses(mapModel(), ...good, [{ type: 'setIfAbsent', ...a, value: 3 }, true, 35, 36]);
-  refuses(mapModel(), ...good, [{ type: 'get', ...a }, 2, 35, 36]);
+  rejects(mapModel(), ...good, [{ type: 'setIfAbsent', ...a, value: 3 }, true, 35, 36]);
+  rejects(mapModel(), ...good, [{ type: 'get', ...a }, 2, 35, 36]);
 });
 
 linearizability('distinguishes keys that have the same string form', () => {
@@ -166,13 +166,13 @@ linearizability('distinguishes keys that have the same string form', () => {
     [{ type: 'get', key: { of: [1] } }, undefined, 4, 5],
   ] as const;
   accepts(mapModel(), ...lines);
-  refuses(mapModel(), ...lines, [{ type: 'get', key: '1' }, 'number', 4, 5]);
+  rejects(mapModel(), ...lines, [{ type: 'get', key: '1' }, 'number', 4, 5]);
 });
 
 linearizability(
   'explains a violation with the longest valid order and the operations that cannot follow it',
   () => {
-    const violation = refuses(
+    const violation = rejects(
       registerModel(0),
       [set(1), undefined, 0, 10],
       [set(2), undefined, 20, 30],
@@ -205,7 +205,7 @@ There the state is 2, and one of these had to be next; none can:
 );
 
 linearizability('reports the longest valid order rather than the first dead end', () => {
-  const violation = refuses(
+  const violation = rejects(
     registerModel(0),
     [set(1), undefined, 0, 10],
     [set(2), undefined, 0, 10],
@@ -223,7 +223,7 @@ linearizability('reports the longest valid order rather than the first dead end'
 });
 
 linearizability('returns unknown when the step budget is exhausted', () => {
-  const lines: Line<ReturnType<typeof add>>[] = [];
+  const lines: Row<ReturnType<typeof add>>[] = [];
   for (let i = 0; i < 14; i++) lines.push([add(2 ** i), 2 ** i, 0, 100]);
   const history = historyOf(lines);
   const result = checkLinearizability(counterModel(), history, { stepsMax: 10 });
@@ -233,11 +233,11 @@ linearizability('returns unknown when the step budget is exhausted', () => {
 });
 
 linearizability('returns unknown and names the partition that exceeded its budget', () => {
-  const hard = Array.from({ length: 30 }, (_, i): Line<object> => {
+  const hard = Array.from({ length: 30 }, (_, i): Row<object> => {
     return [{ type: 'setIfAbsent', key: 'hard', value: i }, i === 29, 0, 100];
   });
-  const easy: Line<object> = [{ type: 'get', key: 'easy' }, undefined, 0, 1];
-  const check = (lines: Line<object>[], stepsMax: number) => {
+  const easy: Row<object> = [{ type: 'get', key: 'easy' }, undefined, 0, 1];
+  const check = (lines: Row<object>[], stepsMax: number) => {
     return checkLinearizability(mapModel() as Model<unknown, object>, historyOf(lines), {
       stepsMax,
     });
@@ -246,13 +246,13 @@ linearizability('returns unknown and names the partition that exceeded its budge
   assert.is(result.verdict, 'unknown');
   assert.is('partition' in result && result.partition, 'hard');
   assert.is(check([...hard, easy], 1000).verdict, 'ok');
-  const wrong: Line<object> = [{ type: 'get', key: 'easy' }, 1, 0, 1];
+  const wrong: Row<object> = [{ type: 'get', key: 'easy' }, 1, 0, 1];
   assert.is(check([...hard, wrong], 20).verdict, 'violation');
 });
 
 linearizability('prunes equivalent orders of many concurrent operations', () => {
   const sets = IS_LONG ? 18 : 15;
-  const lines: Line<ReturnType<typeof set> | typeof get>[] = [];
+  const lines: Row<ReturnType<typeof set> | typeof get>[] = [];
   for (let i = 0; i < sets; i++) lines.push([set(1), undefined, 0, 100]);
   const history = historyOf([...lines, [get, 2, 101, 102]]);
   // These operations have 2^sets subsets, but sets! orders.

@@ -12,7 +12,7 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import { LinearizationSearch, type Placed, type SearchResult } from './linearization-search.ts';
 import type { Model, Operation } from './operation.ts';
-import { inWords, valueKey } from './value-key.ts';
+import { formatValue, valueKey } from './value-key.ts';
 
 export interface LinearizabilityOptions {
   /** The maximum number of model steps for all partitions together. The default is 4,000,000. */
@@ -29,7 +29,7 @@ interface Checked {
 }
 
 /** A candidate for the next operation whose output does not match the model. */
-export interface Misfit<Input, Output> {
+export interface Mismatch<Input, Output> {
   readonly operation: Operation<Input, Output>;
   /** The model's output at that point. */
   readonly expected: Output;
@@ -42,7 +42,7 @@ export interface LinearizabilityViolation<Input, Output> extends Checked {
   /** The longest valid order found in the partition. */
   readonly prefix: readonly Operation<Input, Output>[];
   /** The candidates to follow the prefix, none of which is valid. */
-  readonly misfits: readonly Misfit<Input, Output>[];
+  readonly misfits: readonly Mismatch<Input, Output>[];
 }
 
 /** An inconclusive result: the budget was too small for the partition, or the test has too many clients. */
@@ -57,8 +57,8 @@ export type LinearizabilityResult<Input, Output = unknown> =
   | LinearizabilityUnknown;
 
 const STEPS_MAX = 4_000_000;
-const PREFIX_IN_WORDS_MAX = 10;
-const MISFITS_IN_WORDS_MAX = 20;
+const PREFIX_SHOWN_MAX = 10;
+const MISMATCHES_SHOWN_MAX = 20;
 
 interface Partition<Input, Output> {
   readonly name: unknown;
@@ -149,22 +149,22 @@ function explain<State, Input, Output>(
   partition: Partition<Input, Output>,
   { last }: SearchResult<State, Input, Output>,
   prefix: readonly Operation<Input, Output>[],
-  misfits: readonly Misfit<Input, Output>[],
+  misfits: readonly Mismatch<Input, Output>[],
 ): string {
   const returned = partition.operations.filter((one) => one.return !== Infinity).length;
   const pending = partition.operations.length - returned;
-  const skipped = prefix.length - PREFIX_IN_WORDS_MAX;
+  const skipped = prefix.length - PREFIX_SHOWN_MAX;
   const state = last === undefined ? model.init() : last.state;
   return [
     `not linearizable${nameOf(partition)}: no order of the operations gives what they gave.`,
     `The longest that does has ${last?.returned ?? 0} of the ${returned} that returned:`,
     ...(skipped > 0 ? [`  … ${skipped} before these`] : []),
-    ...prefix.slice(-PREFIX_IN_WORDS_MAX).map((operation) => `  ${inOneLine(model, operation)}`),
-    `There the state is ${inWords(state)}, and one of these had to be next; none can:`,
-    ...misfits.slice(0, MISFITS_IN_WORDS_MAX).map(({ operation, expected }) => {
-      return `  ${inOneLine(model, operation)}; it would give ${inWords(expected)} here`;
+    ...prefix.slice(-PREFIX_SHOWN_MAX).map((operation) => `  ${formatOperation(model, operation)}`),
+    `There the state is ${formatValue(state)}, and one of these had to be next; none can:`,
+    ...misfits.slice(0, MISMATCHES_SHOWN_MAX).map(({ operation, expected }) => {
+      return `  ${formatOperation(model, operation)}; it would give ${formatValue(expected)} here`;
     }),
-    ...(misfits.length > MISFITS_IN_WORDS_MAX ? [`  … of ${misfits.length}`] : []),
+    ...(misfits.length > MISMATCHES_SHOWN_MAX ? [`  … of ${misfits.length}`] : []),
     ...(pending > 0 ? [`Operations that never returned do not help; there are ${pending}.`] : []),
   ].join('\n');
 }
@@ -183,16 +183,16 @@ function explainUnknown<State, Input, Output>(
 }
 
 function nameOf({ name }: Partition<unknown, unknown>): string {
-  return name === undefined ? '' : ` in partition ${inWords(name)}`;
+  return name === undefined ? '' : ` in partition ${formatValue(name)}`;
 }
 
-function inOneLine<State, Input, Output>(
+function formatOperation<State, Input, Output>(
   model: Model<State, Input, Output>,
   operation: Operation<Input, Output>,
 ): string {
   const { client, input, output, call, return: end } = operation;
   const who = client === undefined ? '' : `${client}: `;
-  const what = model.describe?.(input) ?? inWords(input);
+  const what = model.describe?.(input) ?? formatValue(input);
   if (end === Infinity) return `${who}${what}, called at ${call}, never returned`;
-  return `${who}${what} gave ${inWords(output)}, from ${call} to ${end}`;
+  return `${who}${what} gave ${formatValue(output)}, from ${call} to ${end}`;
 }

@@ -102,7 +102,7 @@ export class LinearizationSearch<State, Input, Output> {
         pendingIndex = 0;
         continue;
       }
-      this.#keepLongest(at);
+      this.#recordLongest(at);
       const undone = this.#last;
       if (undone === undefined) return this.#result('violation');
       this.#undo(undone);
@@ -189,7 +189,7 @@ export class LinearizationSearch<State, Input, Output> {
   }
 
   /** Records the current order if it is the longest so far. The first order found wins a tie. */
-  #keepLongest(node: number): void {
+  #recordLongest(node: number): void {
     const first = this.#candidates.length === 0;
     if (!first && this.#returnedSoFar() <= (this.#longest?.returned ?? 0)) return;
     this.#longest = this.#last;

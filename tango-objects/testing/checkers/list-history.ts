@@ -5,7 +5,7 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import type { DirectAnomaly } from './anomaly.ts';
 import type { ListKey, ListValue, Transaction } from './list-transaction.ts';
-import { inWords } from './value-key.ts';
+import { formatValue } from './value-key.ts';
 
 export interface Append {
   readonly transaction: number;
@@ -54,9 +54,10 @@ export class ListHistory {
     for (const [i, { outcome }] of transactions.entries()) {
       if (outcome !== 'ok') continue;
       this.happened[i] = 1;
-      this.#takeIn(i);
+      this.#processTransaction(i);
     }
-    for (let i = this.#waiting.pop(); i !== undefined; i = this.#waiting.pop()) this.#takeIn(i);
+    for (let i = this.#waiting.pop(); i !== undefined; i = this.#waiting.pop())
+      this.#processTransaction(i);
   }
 
   nameOf(transaction: number): string {
@@ -70,7 +71,7 @@ export class ListHistory {
       const { key, value } = operation;
       const list = this.#list(key);
       if (list.appends.has(value)) {
-        const text = `each value once in a list was expected: key=${inWords(key)}, value=${inWords(value)}`;
+        const text = `each value once in a list was expected: key=${formatValue(key)}, value=${formatValue(value)}`;
         throw new TangoError('ERR_INVALID_ARGUMENT', text);
       }
       const previous = latest.get(list);
@@ -95,7 +96,7 @@ export class ListHistory {
    * Processes a transaction's reads, stripping its own appends. The first read of a list is recorded; later
    * reads must match it.
    */
-  #takeIn(i: number): void {
+  #processTransaction(i: number): void {
     const appended = new Map<ListKey, ListValue[]>();
     const found = new Map<ListKey, readonly ListValue[]>();
     for (const operation of this.#transactions[i].operations) {
@@ -111,22 +112,34 @@ export class ListHistory {
       const own = appended.get(key) ?? NOTHING;
       const rest = values.length - own.length;
       if (rest < 0 || own.some((value, at) => values[rest + at] !== value)) {
-        this.#internal(i, key, `read ${show(values)} after it had appended ${show(own)}`);
+        this.#internal(
+          i,
+          key,
+          `read ${formatList(values)} after it had appended ${formatList(own)}`,
+        );
         continue;
       }
       const others = own.length === 0 ? values : values.slice(0, rest);
       const before = found.get(key);
       if (before === undefined) found.set(key, others);
       else if (before.length !== rest || others.some((value, at) => before[at] !== value)) {
-        this.#internal(i, key, `found ${show(others)} where it had found ${show(before)}`);
+        this.#internal(
+          i,
+          key,
+          `found ${formatList(others)} where it had found ${formatList(before)}`,
+        );
       }
     }
     for (const [key, values] of found) {
       const own = appended.get(key)?.find((value) => values.includes(value));
       if (own !== undefined) {
-        this.#internal(i, key, `read ${show(values)} and appended ${inWords(own)} only later`);
+        this.#internal(
+          i,
+          key,
+          `read ${formatList(values)} and appended ${formatValue(own)} only later`,
+        );
       }
-      this.#takeInRead(i, this.#list(key), values);
+      this.#processRead(i, this.#list(key), values);
     }
   }
 
@@ -134,22 +147,22 @@ export class ListHistory {
     this.#report('internal', [i], key, `${this.nameOf(i)} ${what}`);
   }
 
-  #takeInRead(i: number, list: ListOfKey, values: readonly ListValue[]): void {
+  #processRead(i: number, list: ListOfKey, values: readonly ListValue[]): void {
     const { order } = list;
     const common = Math.min(order.length, values.length);
     let same = 0;
     while (same < common && order[same] === values[same]) same++;
     if (same < common) {
       const why =
-        `${this.nameOf(i)} read ${show(values)} and ${this.nameOf(list.orderReader)} ${show(order)}: ` +
+        `${this.nameOf(i)} read ${formatList(values)} and ${this.nameOf(list.orderReader)} ${formatList(order)}: ` +
         'neither is how the other begins';
       this.#report('incompatible-order', [i, list.orderReader], list.key, why);
       const seen = new Set(values.slice(0, same));
-      for (const value of values.slice(same)) this.#takeInValue(i, list, values, value, seen);
+      for (const value of values.slice(same)) this.#processValue(i, list, values, value, seen);
     } else {
       if (values.length > order.length) {
         for (const value of values.slice(same)) {
-          this.#takeInValue(i, list, values, value, list.inOrder);
+          this.#processValue(i, list, values, value, list.inOrder);
           order.push(value);
         }
         list.orderReader = i;
@@ -160,12 +173,12 @@ export class ListHistory {
     const last = list.appends.get(values[values.length - 1]);
     if (last === undefined || last.isLast || last.transaction === i) return;
     const writer = this.nameOf(last.transaction);
-    const why = `${this.nameOf(i)} read ${show(values)}, but ${writer} appended more after that`;
+    const why = `${this.nameOf(i)} read ${formatList(values)}, but ${writer} appended more after that`;
     this.#report('G1b', [i, last.transaction], list.key, why);
   }
 
   /** Checks a value that no earlier read had at this index. `seen` holds the values that precede it. */
-  #takeInValue(
+  #processValue(
     i: number,
     list: ListOfKey,
     values: readonly ListValue[],
@@ -173,24 +186,25 @@ export class ListHistory {
     seen: Set<ListValue>,
   ): void {
     const { key } = list;
-    const read = `${this.nameOf(i)} read ${show(values)}`;
-    if (seen.has(value)) this.#report('duplicate', [i], key, `${read}: ${inWords(value)} twice`);
+    const read = `${this.nameOf(i)} read ${formatList(values)}`;
+    if (seen.has(value))
+      this.#report('duplicate', [i], key, `${read}: ${formatValue(value)} twice`);
     seen.add(value);
     const append = list.appends.get(value);
     if (append === undefined) {
-      const why = `${read}, but no transaction appended ${inWords(value)}`;
+      const why = `${read}, but no transaction appended ${formatValue(value)}`;
       this.#report('garbage-read', [i], key, why);
       return;
     }
     const { transaction: writer, previous } = append;
     if (previous !== undefined && !seen.has(previous)) {
-      const order = `${inWords(previous)} before ${inWords(value)}`;
+      const order = `${formatValue(previous)} before ${formatValue(value)}`;
       const why = `${read}, but ${this.nameOf(writer)} appended ${order}`;
       this.#report('incompatible-order', [i, writer], key, why);
     }
     const { outcome } = this.#transactions[writer];
     if (outcome === 'fail') {
-      const why = `${read}, but ${this.nameOf(writer)}, which appended ${inWords(value)}, failed`;
+      const why = `${read}, but ${this.nameOf(writer)}, which appended ${formatValue(value)}, failed`;
       this.#report('G1a', [i, writer], key, why);
     } else if (this.happened[writer] === 0) {
       this.happened[writer] = 1;
@@ -200,7 +214,7 @@ export class ListHistory {
 }
 
 /** Formats a list by its last values, which identify the version that was read. */
-export function show(values: readonly ListValue[]): string {
-  const shown = values.slice(-6).map((value) => inWords(value));
+export function formatList(values: readonly ListValue[]): string {
+  const shown = values.slice(-6).map((value) => formatValue(value));
   return `[${values.length > 6 ? `… ${values.length - 6} more, ` : ''}${shown.join(', ')}]`;
 }

@@ -1,6 +1,6 @@
 /** Sequential models of a register, a counter, a map and a queue, for checkLinearizability. */
 import type { Model } from './operation.ts';
-import { inWords, isSameValue, valueKey } from './value-key.ts';
+import { formatValue, isSameValue, valueKey } from './value-key.ts';
 
 export type RegisterInput =
   | { readonly type: 'get' }
@@ -91,5 +91,5 @@ export function queueModel(): Model<readonly unknown[], QueueInput> {
 
 /** Formats an input as a call in source code. */
 function describe({ type, ...given }: { readonly type: string }): string {
-  return `${type}(${Object.values(given).map(inWords).join(', ')})`;
+  return `${type}(${Object.values(given).map(formatValue).join(', ')})`;
 }

@@ -14,9 +14,9 @@
 import type { Anomaly, CycleAnomaly, Dependency } from './anomaly.ts';
 import { CycleSearch } from './dependency-cycles.ts';
 import { DependencyGraph, REALTIME, UNREAD, WR, WW } from './dependency-graph.ts';
-import { ListHistory, show } from './list-history.ts';
+import { formatList, ListHistory } from './list-history.ts';
 import type { ListValue, Transaction } from './list-transaction.ts';
-import { inWords } from './value-key.ts';
+import { formatValue } from './value-key.ts';
 
 export interface StrictSerializabilityResult {
   readonly verdict: 'ok' | 'violation';
@@ -50,7 +50,7 @@ export function checkStrictSerializability(
   const history = new ListHistory(transactions, (type, indices, key, why) => {
     anomalyCount++;
     if (anomalies.filter((one) => one.type === type).length >= OF_ONE_KIND_MAX) return;
-    const explanation = `${type} of list ${inWords(key)}: ${why}`;
+    const explanation = `${type} of list ${formatValue(key)}: ${why}`;
     const involved = [...new Set(indices)].map((i) => transactions[i]);
     anomalies.push({ type, transactions: involved, dependencies: [], explanation });
   });
@@ -100,7 +100,7 @@ class Explainer {
     const explanation = [
       `${type}: each of these had to come before the next, and the last before the first`,
       ...dependencies.map((one) => `  ${one.kind}: ${one.why}`),
-      ...short.map(({ from }) => `  ${this.#inOneLine(from)}`),
+      ...short.map(({ from }) => `  ${this.#formatTransaction(from)}`),
     ].join('\n');
     return { type, transactions: dependencies.map(({ from }) => from), dependencies, explanation };
   }
@@ -125,12 +125,12 @@ class Explainer {
    */
   #shortened(steps: readonly Step[]): Step[] {
     const start = steps.findIndex(({ kind }) => kind !== REALTIME);
-    const turned = [...steps.slice(start), ...steps.slice(0, start)];
-    const short: Step[] = [turned[0]];
-    for (let i = 1; i < turned.length; ) {
-      const { from } = turned[i];
-      const far = turned.findLastIndex(({ to }, at) => at >= i && this.#returnedBefore(from, to));
-      short.push(far < 0 ? turned[i] : { kind: REALTIME, edge: -1, from, to: turned[far].to });
+    const rotated = [...steps.slice(start), ...steps.slice(0, start)];
+    const short: Step[] = [rotated[0]];
+    for (let i = 1; i < rotated.length; ) {
+      const { from } = rotated[i];
+      const far = rotated.findLastIndex(({ to }, at) => at >= i && this.#returnedBefore(from, to));
+      short.push(far < 0 ? rotated[i] : { kind: REALTIME, edge: -1, from, to: rotated[far].to });
       i = Math.max(far, i) + 1;
     }
     return short;
@@ -149,19 +149,19 @@ class Explainer {
       const why = `${one} returned at ${ends.from.return}, before ${other} was called at ${ends.to.call}`;
       return { kind: 'realtime', ...ends, why };
     }
-    const { lists, places } = this.#graph;
+    const { lists, indexes } = this.#graph;
     const list = this.#history.lists[lists[edge]];
     const { order, orderReader } = list;
-    const place = places[edge];
-    const name = `list ${inWords(list.key)}`;
-    const value = inWords(order[place]);
+    const place = indexes[edge];
+    const name = `list ${formatValue(list.key)}`;
+    const value = formatValue(order[place]);
     const shown = orderReader < 0 ? '' : `as ${this.#history.nameOf(orderReader)} read it`;
     switch (kind) {
       case WW: {
         const before = order.findLast((one, at) => {
           return at < place && list.appends.get(one)?.transaction === from;
         });
-        const why = `${one} appended ${inWords(before)} to ${name}, ${other} ${value} after it, ${shown}`;
+        const why = `${one} appended ${formatValue(before)} to ${name}, ${other} ${value} after it, ${shown}`;
         return { kind: 'ww', ...ends, why };
       }
       case WR: {
@@ -169,11 +169,11 @@ class Explainer {
         return { kind: 'wr', ...ends, why };
       }
       default: {
-        const found = show(this.#readOf(from, list.reads, order));
+        const found = formatList(this.#readOf(from, list.reads, order));
         const what =
           place < order.length
             ? `${value}, which ${other} appended next, ${shown}`
-            : `${inWords(this.#unreadOf(to, lists[edge]))}, which ${other} appended and no read shows`;
+            : `${formatValue(this.#unreadOf(to, lists[edge]))}, which ${other} appended and no read shows`;
         return { kind: 'rw', ...ends, why: `${one} read ${name} as ${found}, without ${what}` };
       }
     }
@@ -192,12 +192,12 @@ class Explainer {
     return undefined;
   }
 
-  #inOneLine(index: number): string {
+  #formatTransaction(index: number): string {
     const { operations, outcome, call, return: end } = this.#transactions[index];
     const shown = operations.map((one) => {
-      const key = inWords(one.key);
-      if (one.type === 'append') return `append ${inWords(one.value)} to ${key}`;
-      return one.values === undefined ? `read ${key}` : `read ${key} as ${show(one.values)}`;
+      const key = formatValue(one.key);
+      if (one.type === 'append') return `append ${formatValue(one.value)} to ${key}`;
+      return one.values === undefined ? `read ${key}` : `read ${key} as ${formatList(one.values)}`;
     });
     const name = this.#history.nameOf(index);
     return `${name} (${outcome}, from ${call} to ${end}): ${shown.join('; ')}`;

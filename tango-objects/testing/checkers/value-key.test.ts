@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inWords, isSameValue, valueKey } from './value-key.ts';
+import { formatValue, isSameValue, valueKey } from './value-key.ts';
 
 const valueKeys = suite('value key');
 
@@ -14,7 +14,7 @@ const DIFFERENT = [
 valueKeys('gives different values different keys', () => {
   for (const [i, one] of DIFFERENT.entries()) {
     for (const [j, other] of DIFFERENT.entries()) {
-      const what = `${inWords(one)} and ${inWords(other)}`;
+      const what = `${formatValue(one)} and ${formatValue(other)}`;
       assert.is(valueKey(one) === valueKey(other), i === j, what);
       assert.is(isSameValue(one, other), i === j, what);
     }
@@ -36,7 +36,7 @@ valueKeys('gives equal values the same key', () => {
   ];
   for (const [one, other] of pairs) {
     assert.is(valueKey(one), valueKey(other));
-    assert.ok(isSameValue(one, other), inWords(one));
+    assert.ok(isSameValue(one, other), formatValue(one));
   }
 });
 

@@ -33,7 +33,7 @@ export function isSameValue(one: unknown, other: unknown): boolean {
 }
 
 /** Formats a value on one line, truncating long values. */
-export function inWords(value: unknown): string {
+export function formatValue(value: unknown): string {
   const options = { breakLength: Infinity, compact: true, depth: 4, maxArrayLength: 8 };
   return inspect(value, { ...options, maxStringLength: 60 });
 }
@@ -49,6 +49,6 @@ function objectKey(value: object): string {
 }
 
 function notAValue(value: unknown): TangoError {
-  const text = `primitives, arrays, bytes and plain objects were expected: value=${inWords(value)}`;
+  const text = `primitives, arrays, bytes and plain objects were expected: value=${formatValue(value)}`;
   return new TangoError('ERR_INVALID_ARGUMENT', text);
 }

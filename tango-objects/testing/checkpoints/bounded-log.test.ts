@@ -16,13 +16,13 @@ import { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.
 import { Follower } from '../../../runtime/objects/playback/follower.ts';
 import { IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
-import { Right } from '../../../shared-memory/view-table.ts';
+import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
-const bounded = chosen(suite('bounded log'));
+const bounded = withCaseFilter(suite('bounded log'));
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -36,7 +36,12 @@ type Values = TangoMap<number, Uint8Array>;
  * Sets `count` values over `keys` keys and resolves to the number of rejections, which must all be
  * ERR_LOG_FULL.
  */
-async function refused(map: Values, count: number, keys: number, bytes: number): Promise<number> {
+async function countRejected(
+  map: Values,
+  count: number,
+  keys: number,
+  bytes: number,
+): Promise<number> {
   let refusals = 0;
   for (let i = 0; i < count; i++) {
     try {
@@ -56,7 +61,7 @@ function checkFull(error: unknown): void {
 }
 
 /** Checks that the rejected changes had no effect and that the log still works. */
-async function goesOn(tango: Tango, map: Values): Promise<void> {
+async function checkStillWorks(tango: Tango, map: Values): Promise<void> {
   const other = await logs.attach(tango);
   const same: Values = await other.map('m');
   assert.equal([...same.keys()], [...map.keys()]);
@@ -80,7 +85,7 @@ interface Shape {
 }
 
 /** Workloads whose state fits. Each test writes more bytes in total than the log can hold. */
-const BEARABLE: readonly Shape[] = [
+const FITTING: readonly Shape[] = [
   { logBytes: 8 * MIB, keys: 1, bytes: 1e6 },
   { logBytes: 8 * MIB, keys: 1, bytes: 2_300_000 },
   { logBytes: 8 * MIB, keys: 20, bytes: 1e5 },
@@ -94,7 +99,7 @@ const BEARABLE: readonly Shape[] = [
   { logBytes: 256 * KIB, keys: 60, bytes: 60, entryBytesMax: 64 },
 ];
 
-const TOO_MUCH: readonly Shape[] = [
+const TOO_LARGE: readonly Shape[] = [
   { logBytes: 8 * MIB, keys: 1, bytes: 4e6 },
   { logBytes: 8 * MIB, keys: 50, bytes: 1e5 },
   { logBytes: 8 * MIB, keys: 1, bytes: 9e6 },
@@ -118,25 +123,25 @@ function chosenFor(link: LinkKind, shapes: readonly Shape[]): readonly Shape[] {
 }
 
 for (const link of LINKS) {
-  for (const { keys, bytes, ...options } of chosenFor(link, BEARABLE)) {
+  for (const { keys, bytes, ...options } of chosenFor(link, FITTING)) {
     bounded(
       `${named({ keys, bytes, ...options })} can be overwritten indefinitely, ${link}`,
       async () => {
         const tango = await logs.open({ ...options, link });
         const map: Values = await tango.map('m');
         const count = Math.ceil((1.3 * options.logBytes) / bytes);
-        assert.is(await refused(map, count, keys, bytes), 0);
+        assert.is(await countRejected(map, count, keys, bytes), 0);
         assert.is(map.size, Math.min(keys, count));
-        await goesOn(tango, map);
+        await checkStillWorks(tango, map);
       },
     );
   }
-  for (const { keys, bytes, ...options } of chosenFor(link, TOO_MUCH)) {
+  for (const { keys, bytes, ...options } of chosenFor(link, TOO_LARGE)) {
     bounded(`${named({ keys, bytes, ...options })} are rejected, ${link}`, async () => {
       const tango = await logs.open({ ...options, link });
       const map: Values = await tango.map('m');
-      assert.ok((await refused(map, keys + 3, keys, bytes)) > 0);
-      await goesOn(tango, map);
+      assert.ok((await countRejected(map, keys + 3, keys, bytes)) > 0);
+      await checkStillWorks(tango, map);
     });
   }
 }
@@ -145,12 +150,12 @@ for (const link of LINKS) {
   bounded(`values can be deleted one by one from a full log, ${link}`, async () => {
     const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link });
     const map: Values = await tango.map('m');
-    assert.ok((await refused(map, 200, 200, 3000)) > 0);
+    assert.ok((await countRejected(map, 200, 200, 3000)) > 0);
     const held = map.size;
     assert.ok(held * 3000 > 0.35 * MIB, `${held} values`);
     for (const key of map.keys()) assert.is(await map.delete(key), true);
     assert.is(map.size, 0);
-    assert.is(await refused(map, held - 5, 200, 3000), 0, 'and as many again');
+    assert.is(await countRejected(map, held - 5, 200, 3000), 0, 'and as many again');
   });
 }
 
@@ -163,7 +168,7 @@ bounded('rejects only the changes of a tick that exceed the limit', async () => 
   for (const outcome of outcomes) if (outcome.status === 'rejected') checkFull(outcome.reason);
   assert.ok(done < 200);
   assert.is(map.size, done);
-  await goesOn(tango, map);
+  await checkStillWorks(tango, map);
 });
 
 inLongRun(bounded)(
@@ -204,12 +209,12 @@ inLongRun(bounded)('two threads can write large values concurrently', async () =
   const map: Values = await tango.map('m');
   const same: Values = await other.map('m');
   const refusals = await Promise.all([
-    refused(map, 8, 1, 1e6),
-    refused(same, 8, 1, 1e6),
-    refused(map, 8, 1, 5e4),
+    countRejected(map, 8, 1, 1e6),
+    countRejected(same, 8, 1, 1e6),
+    countRejected(map, 8, 1, 5e4),
   ]);
   assert.equal(refusals, [0, 0, 0]);
-  await goesOn(tango, map);
+  await checkStillWorks(tango, map);
 });
 
 for (const link of LINKS) {
@@ -219,14 +224,14 @@ for (const link of LINKS) {
       const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link });
       const map: Values = await tango.map('m');
       const keys = Math.floor((0.45 * MIB) / 1040);
-      assert.is(await refused(map, keys, keys, 1000), 0);
+      assert.is(await countRejected(map, keys, keys, 1000), 0);
       const writers = [tango, await logs.attach(tango), await logs.attach(tango)];
       for (let round = 0; round < (IS_LONG ? 40 : 4); round++) {
         const changes = writers.map(async (writer, i) => {
           const own: Values = await writer.map('m');
           const key = (i * 97 + round * 31) % keys;
           await writer.transact(() => own.setSync(key, own.get(key) as Uint8Array));
-          return refused(own, 60, keys, 1000);
+          return countRejected(own, 60, keys, 1000);
         });
         assert.equal(await Promise.all(changes), [0, 0, 0]);
         const joining = await logs.attach(tango);
@@ -249,7 +254,7 @@ bounded('warns once before rejecting any change', async () => {
     assert.equal(codes, ['TANGO_NEARLY_FULL']);
     const { bytes, bytesMax } = tango.stats().states;
     assert.ok(bytes > 0.8 * bytesMax && bytesMax === Math.floor(0.45 * MIB), `${bytes} bytes`);
-    await refused(map, 5, 1000, 1000);
+    await countRejected(map, 5, 1000, 1000);
     assert.is(codes.length, 1);
   } finally {
     process.off('warning', noted);
@@ -261,14 +266,14 @@ inLongRun(bounded)(
   async () => {
     const full = async (tango: Tango): Promise<Values> => {
       const map: Values = await tango.map('m');
-      assert.is(await refused(map, 400, 400, 1000), 0);
+      assert.is(await countRejected(map, 400, 400, 1000), 0);
       while ((await codeOf(() => tango.log.append(new Uint8Array(4096)))) === 'none');
       return map;
     };
     const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: LINKS.at(-1) });
     const map = await full(tango);
-    assert.is(await refused(map, 100, 400, 1000), 0);
-    await goesOn(tango, map);
+    assert.is(await countRejected(map, 100, 400, 1000), 0);
+    await checkStillWorks(tango, map);
     // An earlier version may have left a store in this state.
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-full-'));
     try {
@@ -278,7 +283,7 @@ inLongRun(bounded)(
       await before.close();
       const after = await logs.openWithThreads(kept);
       const same: Values = await after.map('m');
-      assert.is(await refused(same, 100, 400, 1000), 0);
+      assert.is(await countRejected(same, 100, 400, 1000), 0);
       assert.is(same.size, 400);
       await after.close();
     } finally {
@@ -345,13 +350,13 @@ inLongRun(bounded)('a state above the limit can be checkpointed and shrunk', asy
   const swelling = await tango.object(Swelling, 's');
   const map: Values = await tango.map('m');
   await swelling.grow(2 * MIB);
-  assert.ok((await refused(map, 350, 5, 3000)) > 0);
+  assert.ok((await countRejected(map, 350, 5, 3000)) > 0);
   assert.is(await codeOf(() => tango.checkpoint()), 'none');
   assert.is(await codeOf(() => swelling.grow(3 * MIB)), 'ERR_LOG_FULL');
   assert.is(swelling.bytes, 2 * MIB);
   await swelling.grow(0);
-  assert.is(await refused(map, 500, 5, 3000), 0);
-  await goesOn(tango, map);
+  assert.is(await countRejected(map, 500, 5, 3000), 0);
+  await checkStillWorks(tango, map);
 });
 
 bounded('rejects a new object that would not fit in the next checkpoint', async () => {
@@ -372,9 +377,9 @@ inLongRun(bounded)(
     const other = await logs.attach(one);
     const maps = [await one.map<number, number>('a'), await other.map<number, number>('b')];
     const { free } = LogSpace.prototype;
-    let looks = 0;
+    let checks = 0;
     LogSpace.prototype.free = function (...args) {
-      looks++;
+      checks++;
       return free.apply(this, args);
     };
     try {
@@ -383,7 +388,7 @@ inLongRun(bounded)(
       LogSpace.prototype.free = free;
     }
     assert.ok(one.stats().log.units[0].watermark > 30_000, 'the log is trimmed again and again');
-    assert.ok(looks < 15_000, `looks at the room: ${looks}`);
+    assert.ok(checks < 15_000, `looks at the room: ${checks}`);
   },
 );
 
@@ -399,8 +404,8 @@ inLongRun(bounded)(
       for (let i = 0; i < 20_000; i++) map.setSync(i, 'x'.repeat(100));
       await tango.checkpoint();
       const { views } = new LogMemory(tango.handle.buffers);
-      while (views.owner(Right.CHECKPOINT) === 0) counter.increaseSync();
-      await until('the checkpoint ends', () => views.owner(Right.CHECKPOINT) === 0);
+      while (views.owner(AdvisoryLock.CHECKPOINT) === 0) counter.increaseSync();
+      await until('the checkpoint ends', () => views.owner(AdvisoryLock.CHECKPOINT) === 0);
     } finally {
       Follower.prototype.begin = begin;
     }

@@ -11,7 +11,7 @@ import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/che
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 import {
   attachScripted,
@@ -21,13 +21,13 @@ import {
   updateOf,
 } from '../support/scripted-tango.ts';
 
-const rules = chosen(suite('checkpoint rules'));
+const rules = withCaseFilter(suite('checkpoint rules'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, compaction: false, link: 'direct' });
 const [A, B, C] = [FIRST_OBJECT_ID, FIRST_OBJECT_ID + 1, FIRST_OBJECT_ID + 2];
 
 rules.after.each(() => logs.close());
 
-interface World {
+interface Fixture {
   readonly tango: Tango;
   /** Hosts object a and writes the checkpoints. */
   readonly keeper: ScriptedTango;
@@ -36,7 +36,7 @@ interface World {
   readonly eager: () => number;
 }
 
-async function world(options: OpenOptions = {}): Promise<World> {
+async function setUp(options: OpenOptions = {}): Promise<Fixture> {
   const tango = await logs.open(options);
   await tango.counter('a');
   const b = await tango.counter('b');
@@ -49,7 +49,7 @@ async function world(options: OpenOptions = {}): Promise<World> {
 }
 
 /** Resolves to the value of object b on a new client without cached verdicts. */
-async function late(tango: Tango, names: readonly string[] = []): Promise<number> {
+async function onNewClient(tango: Tango, names: readonly string[] = []): Promise<number> {
   forgetVerdicts(tango);
   const other = await logs.attach(tango);
   for (const name of names) await other.counter(name);
@@ -71,11 +71,11 @@ async function inFeed(tango: Tango, from: number): Promise<number> {
 }
 
 /** Asserts that every kind of reader finds the same sum in object b. */
-async function agreeOn(expected: number, { tango, eager }: World): Promise<void> {
+async function assertAllAgree(expected: number, { tango, eager }: Fixture): Promise<void> {
   forgetVerdicts(tango);
   assert.is(eager(), expected, 'a thread that has played all of it');
-  assert.is(await late(tango, ['a']), expected, 'one that begins now');
-  assert.is(await late(tango), expected, 'one that hosts b alone');
+  assert.is(await onNewClient(tango, ['a']), expected, 'one that begins now');
+  assert.is(await onNewClient(tango), expected, 'one that hosts b alone');
   assert.is(await inHistory(tango), expected, 'history');
 }
 
@@ -84,18 +84,18 @@ function isTrimmed(tango: Tango, position: number): boolean {
 }
 
 rules('a checkpoint stores the states at its mark, regardless of later entries', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer } = all;
   writer.write(updateOf(A, 1), updateOf(B, 1));
   keeper.aroundMark({ after: () => writer.write(updateOf(A, 10), updateOf(B, 10)) });
   await keeper.forget(await keeper.checkpoint());
-  await agreeOn(11, all);
+  await assertAllAgree(11, all);
   const other = await logs.attach(tango);
   assert.is((await other.counter('a')).value, 11);
 });
 
 rules('a checkpoint includes an object that is created just before the mark', async () => {
-  const { tango, keeper, writer } = await world();
+  const { tango, keeper, writer } = await setUp();
   keeper.aroundMark({
     before: () => {
       writer.write(updateOf(DIRECTORY_ID, { name: 'young', type: 'counter' }, 'young'));
@@ -112,7 +112,7 @@ rules('a checkpoint includes an object that is created just before the mark', as
 rules(
   'a commit after a checkpoint with a snapshot from below its limit aborts in every thread',
   async () => {
-    const all = await world();
+    const all = await setUp();
     const { tango, keeper, writer, eager } = all;
     eager();
     const before = tango.log.tailSync();
@@ -123,14 +123,14 @@ rules(
     // A commit on an object that not every thread hosts, and a commit that depends on it.
     writer.write(commitOf(before, readOf(A, 'y'), updateOf(A, 1, 'z')));
     writer.write(commitOf(covered, readOf(A, 'z'), updateOf(B, 100)));
-    await agreeOn(110, all);
+    await assertAllAgree(110, all);
     assert.is(await inFeed(tango, before), 110);
     assert.is(await inFeed(tango, covered), 110);
   },
 );
 
 rules('a transaction that commits right after the mark does not prevent a trim', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer } = all;
   writer.write(updateOf(A, 1, 'x'));
   const snapshot = tango.log.tailSync();
@@ -143,25 +143,25 @@ rules('a transaction that commits right after the mark does not prevent a trim',
   });
   await keeper.forget(await keeper.checkpoint());
   assert.ok(isTrimmed(tango, snapshot - 1));
-  await agreeOn(1, all);
+  await assertAllAgree(1, all);
 });
 
 rules('a large record with parts below the limit has no effect', async () => {
-  const all = await world();
+  const all = await setUp();
   const { keeper, writer } = all;
   const update = updateOf(B, 1, 'x');
   const parts = writer.writeParts(update);
   const covered = await keeper.checkpoint();
-  writer.writeNaming(update, parts);
-  await agreeOn(0, all);
+  writer.writeLargeRecord(update, parts);
+  await assertAllAgree(0, all);
   await keeper.forget(covered);
-  await agreeOn(0, all);
+  await assertAllAgree(0, all);
 });
 
 rules(
   'a commit that precedes the record of a checkpoint is judged without it, even after the mark',
   async () => {
-    const all = await world();
+    const all = await setUp();
     const { tango, keeper, writer, eager } = all;
     const before = tango.log.tailSync();
     writer.write(updateOf(A, 1, 'x'));
@@ -173,33 +173,33 @@ rules(
       },
     });
     const covered = await keeper.checkpoint();
-    await agreeOn(1, all);
+    await assertAllAgree(1, all);
     assert.is(await inFeed(tango, before), 1);
     // The snapshot was not announced. The entries that the commit depends on remain until the next checkpoint
     // covers it.
     await keeper.forget(covered);
     assert.not(isTrimmed(tango, before));
-    await agreeOn(1, all);
+    await assertAllAgree(1, all);
     await keeper.forget(await keeper.checkpoint());
     assert.ok(isTrimmed(tango, before));
-    await agreeOn(1, all);
+    await assertAllAgree(1, all);
   },
 );
 
 rules('a large record between a mark and its record keeps its parts', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer, eager } = all;
   const update = updateOf(B, 1, 'x');
   const parts = writer.writeParts(update);
-  keeper.aroundMark({ after: () => writer.writeNaming(update, parts) });
+  keeper.aroundMark({ after: () => writer.writeLargeRecord(update, parts) });
   await keeper.forget(await keeper.checkpoint());
   assert.not(isTrimmed(tango, parts[0]));
   assert.is(eager(), 1);
-  await agreeOn(1, all);
+  await assertAllAgree(1, all);
 });
 
 rules('a held snapshot is not trimmed, and its transaction can commit', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer } = all;
   const snapshot = tango.log.tailSync();
   writer.write(updateOf(A, 1, 'x'));
@@ -210,12 +210,12 @@ rules('a held snapshot is not trimmed, and its transaction can commit', async ()
   assert.not(isTrimmed(tango, snapshot));
   writer.write(commitOf(snapshot, readOf(A, 'y'), updateOf(B, 1)));
   writer.write(commitOf(snapshot, readOf(A, 'x'), updateOf(B, 10)));
-  await agreeOn(1, all);
+  await assertAllAgree(1, all);
   assert.is(await inFeed(tango, snapshot), 1);
 });
 
 rules('a position that is held after the checkpoint is not trimmed', async () => {
-  const { tango, keeper, writer } = await world();
+  const { tango, keeper, writer } = await setUp();
   for (let i = 0; i < 5; i++) writer.write(updateOf(A, 1));
   const covered = await keeper.checkpoint();
   writer.hold(covered - 3);
@@ -227,7 +227,7 @@ rules('a position that is held after the checkpoint is not trimmed', async () =>
 });
 
 rules('a checkpoint lists the aborted commits among the retained entries', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer } = all;
   const before = tango.log.tailSync();
   writer.write(updateOf(A, 1, 'x'));
@@ -241,55 +241,55 @@ rules('a checkpoint lists the aborted commits among the retained entries', async
   assert.ok(isTrimmed(tango, before));
   writer.write(commitOf(snapshot, readOf(A, 'y'), updateOf(B, 1)));
   writer.write(commitOf(snapshot, readOf(A, 'z'), updateOf(B, 10)));
-  await agreeOn(1, all);
+  await assertAllAgree(1, all);
 });
 
 rules('a large record among the retained entries keeps its parts', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer } = all;
   const update = updateOf(A, 1, 'x');
   const parts = writer.writeParts(update);
   const snapshot = tango.log.tailSync();
-  writer.writeNaming(update, parts);
+  writer.writeLargeRecord(update, parts);
   writer.hold(snapshot);
   await keeper.forget(await keeper.checkpoint());
   assert.not(isTrimmed(tango, parts[0]));
   writer.write(commitOf(snapshot, readOf(A, 'x'), updateOf(B, 1)));
   writer.write(commitOf(snapshot, readOf(A, 'y'), updateOf(B, 10)));
-  await agreeOn(10, all);
+  await assertAllAgree(10, all);
 });
 
 rules('an aborted large record needs no parts', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer } = all;
   const before = tango.log.tailSync();
   writer.write(updateOf(A, 1, 'x'));
   const large = commitOf(before, readOf(A, 'x'), updateOf(A, 1, 'y'));
   const parts = writer.writeParts(large);
   const snapshot = tango.log.tailSync();
-  const at = writer.writeNaming(large, parts);
+  const at = writer.writeLargeRecord(large, parts);
   writer.hold(snapshot);
   await keeper.forget(await keeper.checkpoint());
   assert.ok(isTrimmed(tango, parts[1]), 'it keeps nothing');
   assert.not(isTrimmed(tango, at));
   writer.write(commitOf(snapshot, readOf(A, 'y'), updateOf(B, 1)));
   writer.write(commitOf(snapshot, readOf(A, 'u'), updateOf(B, 10)));
-  await agreeOn(11, all);
+  await assertAllAgree(11, all);
   assert.is(await inFeed(tango, at), 11);
   // A thread that starts from this checkpoint writes the next checkpoint.
   forgetVerdicts(tango);
   const other = await logs.attach(tango);
   await other.counter('a');
   await other.checkpoint();
-  await agreeOn(11, all);
+  await assertAllAgree(11, all);
 });
 
 rules('a view past the mark learns the aborted commits from the record ahead', async () => {
-  const { tango, writer } = await world();
+  const { tango, writer } = await setUp();
   const onlyB = await (await logs.attach(tango)).counter('b');
   const before = writer.write(updateOf(A, 1, 'x'));
   const large = commitOf(before, readOf(A, 'x'), updateOf(A, 1, 'y'));
-  const at = writer.writeNaming(large, writer.writeParts(large));
+  const at = writer.writeLargeRecord(large, writer.writeParts(large));
   assert.is(onlyB.value, 0);
   const covered = writer.write(commitOf(at, readOf(A, 'y'), updateOf(B, 1)));
   writer.writeCheckpoint({ covered, limit: at, limitBefore: 0, aborted: [[at, 0]] }, []);
@@ -299,7 +299,7 @@ rules('a view past the mark learns the aborted commits from the record ahead', a
 });
 
 rules('the limit of a checkpoint still applies after the next mark', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer, eager } = all;
   const before = tango.log.tailSync();
   writer.write(updateOf(A, 1, 'x'));
@@ -315,12 +315,12 @@ rules('the limit of a checkpoint still applies after the next mark', async () =>
   assert.ok(at >= second);
   assert.is(eager(), 0);
   writer.write(commitOf(at, readOf(A, 'z'), updateOf(B, 10)));
-  await agreeOn(10, all);
+  await assertAllAgree(10, all);
   assert.is(await inFeed(tango, second), 10);
 });
 
 rules('the next checkpoint carries the limit of a trimmed checkpoint', async () => {
-  const { tango, keeper, writer, eager } = await world();
+  const { tango, keeper, writer, eager } = await setUp();
   const before = tango.log.tailSync();
   writer.write(updateOf(A, 1, 'x'));
   await keeper.checkpoint();
@@ -343,7 +343,7 @@ rules('the next checkpoint carries the limit of a trimmed checkpoint', async () 
 rules(
   'the limit of a trimmed checkpoint applies to commits that the next checkpoint does not list',
   async () => {
-    const { tango, keeper, writer, eager } = await world();
+    const { tango, keeper, writer, eager } = await setUp();
     const before = tango.log.tailSync();
     writer.write(updateOf(A, 1, 'x'));
     await keeper.checkpoint();
@@ -367,7 +367,7 @@ rules(
 );
 
 rules('historical commits are decided by the checkpoints of their time', async () => {
-  const { tango, keeper, writer } = await world();
+  const { tango, keeper, writer } = await setUp();
   const before = writer.write(updateOf(A, 1, 'x'));
   const committed = writer.write(commitOf(before, readOf(A, 'y'), updateOf(B, 1)));
   await keeper.checkpoint();
@@ -382,7 +382,7 @@ rules('historical commits are decided by the checkpoints of their time', async (
 });
 
 /** Simulates another thread that checkpoints everything and trims what the checkpoint replaces. */
-function overtake({ tango, writer }: World, b: number): void {
+function overtake({ tango, writer }: Fixture, b: number): void {
   const covered = tango.log.tailSync();
   const index = { covered, limit: covered, limitBefore: 0, aborted: [] };
   writer.writeCheckpoint(index, [
@@ -394,16 +394,16 @@ function overtake({ tango, writer }: World, b: number): void {
 }
 
 rules('a checkpoint that is overtaken before its mark is played is retried', async () => {
-  const all = await world();
+  const all = await setUp();
   const { keeper, writer } = all;
   writer.write(updateOf(A, 1), updateOf(B, 1));
   keeper.aroundMark({ after: () => overtake(all, 1) });
   await keeper.forget(await keeper.checkpoint());
-  await agreeOn(1, all);
+  await assertAllAgree(1, all);
 });
 
 rules('a checkpoint that is overtaken while it reads is retried', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer } = all;
   writer.hold(tango.log.tailSync());
   writer.write(updateOf(A, 1), updateOf(B, 1));
@@ -414,13 +414,13 @@ rules('a checkpoint that is overtaken while it reads is retried', async () => {
   };
   keeper.aroundMark({ after: () => queueMicrotask(afterMark) });
   await keeper.forget(await keeper.checkpoint());
-  await agreeOn(2, all);
+  await assertAllAgree(2, all);
 });
 
 rules(
   'a checkpoint lists commit outcomes from the limit in force, even if retained parts are lower',
   async () => {
-    const { tango, keeper, writer, eager } = await world();
+    const { tango, keeper, writer, eager } = await setUp();
     const before = tango.log.tailSync();
     writer.write(updateOf(A, 1, 'q'));
     const large = updateOf(A, 1, 'large');
@@ -435,7 +435,7 @@ rules(
     });
     await keeper.checkpoint();
     const at = writer.write(commitOf(early, readOf(A, 'x'), updateOf(B, 10)));
-    keeper.aroundMark({ after: () => writer.writeNaming(large, parts) });
+    keeper.aroundMark({ after: () => writer.writeLargeRecord(large, parts) });
     writer.hold(await keeper.checkpoint());
     forgetVerdicts(tango);
     // The large record's parts lower this checkpoint's limit to below the first checkpoint.
@@ -470,7 +470,7 @@ class Journal extends TangoObject<string> {
 }
 
 rules('a partly played view is reset before it restores a complete recorded history', async () => {
-  const { tango, keeper } = await world();
+  const { tango, keeper } = await setUp();
   const other = await logs.attach(tango);
   const journal = await tango.object(Journal, 'j');
   const lagging = await other.object(Journal, 'j');
@@ -488,7 +488,7 @@ rules('a partly played view is reset before it restores a complete recorded hist
 rules(
   'a view finds a checkpoint wherever the next checkpoint and its trim overtake it',
   async () => {
-    const { tango, keeper, writer } = await world();
+    const { tango, keeper, writer } = await setUp();
     const counter = await keeper.counter('a');
     let [sum, limitBefore, loadsLeft] = [0, 0, 0];
     const compact = (): void => {

@@ -10,10 +10,10 @@ import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
-const checkpoints = chosen(suite('checkpoints'));
+const checkpoints = withCaseFilter(suite('checkpoints'));
 
 const KIB = 1024;
 const logs = new OpenedLogs({ logBytes: 1024 * KIB, compaction: false });

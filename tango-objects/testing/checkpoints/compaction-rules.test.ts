@@ -4,10 +4,10 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
-const rules = chosen(suite('compaction rules'));
+const rules = withCaseFilter(suite('compaction rules'));
 
 const LOG_BYTES = 256 * 1024;
 const VALUE_BYTES = 2000;

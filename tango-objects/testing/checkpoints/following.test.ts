@@ -10,9 +10,9 @@ import { EntryReader } from '../../../shared-memory/entry-reader.ts';
 import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
-import { Right, ViewTable } from '../../../shared-memory/view-table.ts';
+import { AdvisoryLock, ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
@@ -22,13 +22,13 @@ const MANY = 20_000;
 const PLAYED_MAX = 8192;
 const ROUNDS_MAX = 20;
 
-const following = chosen(suite('following'));
+const following = withCaseFilter(suite('following'));
 const logs = new OpenedLogs({ logBytes: 16 * MIB, link: 'direct' });
 
 following.after.each(() => logs.close());
 
 /** Resolves to the number of entry lookups while `body` runs. */
-async function looks(body: () => unknown): Promise<number> {
+async function countLookups(body: () => unknown): Promise<number> {
   const { find } = EntryReader.prototype;
   let count = 0;
   EntryReader.prototype.find = function (...args) {
@@ -44,7 +44,7 @@ async function looks(body: () => unknown): Promise<number> {
 }
 
 /** Resolves to the number of times that a thread offers states to another thread while `body` runs. */
-async function statesGiven(body: () => unknown): Promise<number> {
+async function countOfferedStates(body: () => unknown): Promise<number> {
   const { offer } = ViewTable.prototype;
   let given = 0;
   ViewTable.prototype.offer = function (thread, mark, position) {
@@ -61,31 +61,31 @@ async function statesGiven(body: () => unknown): Promise<number> {
 
 /** Resolves to the number of checkpoints started while `body` runs. */
 async function checkpointsOf(body: () => unknown): Promise<number> {
-  const { tryTake } = ViewTable.prototype;
+  const { tryLock } = ViewTable.prototype;
   let taken = 0;
-  ViewTable.prototype.tryTake = function (right, ...rest) {
-    const isTaken = tryTake.call(this, right, ...rest);
-    if (isTaken && right === Right.CHECKPOINT) taken++;
+  ViewTable.prototype.tryLock = function (right, ...rest) {
+    const isTaken = tryLock.call(this, right, ...rest);
+    if (isTaken && right === AdvisoryLock.CHECKPOINT) taken++;
     return isTaken;
   };
   try {
     await body();
   } finally {
-    ViewTable.prototype.tryTake = tryTake;
+    ViewTable.prototype.tryLock = tryLock;
   }
   return taken;
 }
 
-async function two(): Promise<[Tango, Tango]> {
+async function openTwo(): Promise<[Tango, Tango]> {
   const one = await logs.open();
   return [one, await logs.attach(one)];
 }
 
 following('does not read the entries of objects that the thread has not opened', async () => {
-  const [one, other] = await two();
+  const [one, other] = await openTwo();
   const [own, foreign] = [await one.map('own'), await other.map('foreign')];
   own.setSync('x', 0);
-  const seen = await looks(() => {
+  const seen = await countLookups(() => {
     for (let i = 0; i < ENTRIES; i++) {
       foreign.setSync('x', i);
       one.transactSync(() => own.setSync('x', (own.get('x') as number) + 1));
@@ -97,7 +97,7 @@ following('does not read the entries of objects that the thread has not opened',
 });
 
 following('a write-only thread stays at the tail of the log', async () => {
-  const [one, other] = await two();
+  const [one, other] = await openTwo();
   const [map, same] = [await one.map('m'), await other.map('m')];
   for (let i = 0; i < ENTRIES; i++) {
     same.setSync('x', i);
@@ -105,7 +105,7 @@ following('a write-only thread stays at the tail of the log', async () => {
     if (i === ENTRIES / 2) await other.checkpoint();
   }
   assert.is(one.stats().views.position, one.log.tailSync());
-  assert.is(await looks(() => map.get('x')), 0);
+  assert.is(await countLookups(() => map.get('x')), 0);
 });
 
 following('an idle thread does not fall far behind', async () => {
@@ -131,10 +131,10 @@ following('an idle thread does not fall far behind', async () => {
 inLongRun(following)(
   'the writer of a checkpoint receives the states of objects that other threads write',
   async () => {
-    const [one, other] = await two();
+    const [one, other] = await openTwo();
     const [own, foreign] = [await one.map('own'), await other.map('foreign')];
     const count = 3 * MANY;
-    const given = await statesGiven(async () => {
+    const given = await countOfferedStates(async () => {
       // Write each key for a while and never again, so that an outdated state would lack the later keys.
       for (let i = 0; i < count; i++) {
         await Promise.all([own.set(i >> 6, i), foreign.set(i >> 6, i)]);
@@ -163,7 +163,7 @@ following(
     await others[0].checkpoint();
     // The other two threads jump to the checkpoint and skip the first thread's writes.
     for (const other of others) await other.sync();
-    const given = await statesGiven(async () => {
+    const given = await countOfferedStates(async () => {
       let isOver = false;
       const checkpoint = one.checkpoint().then(() => {
         isOver = true;
@@ -177,10 +177,10 @@ following(
 );
 
 following('a closed client does not write a requested checkpoint', async () => {
-  const [one, other] = await two();
+  const [one, other] = await openTwo();
   const map = await other.map('m');
   await other.close();
-  new LogMemory(one.handle.buffers).views.ask(2 ** 40);
+  new LogMemory(one.handle.buffers).views.requestCheckpoint(2 ** 40);
   const taken = await checkpointsOf(async () => {
     assert.is(await codeOf(() => map.setSync('x', 1)), 'ERR_CLOSED');
   });
@@ -190,15 +190,18 @@ following('a closed client does not write a requested checkpoint', async () => {
 inLongRun(following)(
   'after many writes to an on-disk log, other threads have little to play',
   async () => {
-    const one = await logs.openKept('later');
+    const one = await logs.openOnDisk('later');
     const other = await logs.attach(one);
     const [map, same] = [await one.map('m'), await other.map('m')];
     for (let i = 0; i < MANY; i++) same.setSync('x', i);
     await until('a checkpoint', () => other.stats().all.checkpoints > 0);
-    assert.ok((await looks(() => map.get('x'))) < PLAYED_MAX, 'the first read of another thread');
+    assert.ok(
+      (await countLookups(() => map.get('x'))) < PLAYED_MAX,
+      'the first read of another thread',
+    );
     assert.is(map.get('x'), MANY - 1);
     const third = await logs.attach(one);
-    assert.ok((await looks(() => third.map('m'))) < PLAYED_MAX, 'a thread that joins');
+    assert.ok((await countLookups(() => third.map('m'))) < PLAYED_MAX, 'a thread that joins');
     assert.is((await third.map('m')).get('x'), MANY - 1);
   },
 );
@@ -215,7 +218,7 @@ following('threads that attach while another thread writes share a checkpoint', 
     for (let i = 0; i < MANY; i++) map.setSync('x', i);
     const others = await Promise.all([1, 2, 3, 4].map(() => logs.attach(one)));
     let taken = 0;
-    const seen = await looks(async () => {
+    const seen = await countLookups(async () => {
       taken = await checkpointsOf(async () => {
         let opened = 0;
         for (const other of others) other.map('m').then(() => opened++);
@@ -230,7 +233,7 @@ following('threads that attach while another thread writes share a checkpoint', 
 });
 
 following('a thread that is never idle still publishes its statistics', async () => {
-  const [one, other] = await two();
+  const [one, other] = await openTwo();
   const [map, same] = [await one.map('m'), await other.map('m')];
   const isShown = (before: number): boolean => other.stats().all.appends > before + 2 * ENTRIES;
   const start = other.stats().all.appends;
@@ -243,7 +246,7 @@ following('a thread that is never idle still publishes its statistics', async ()
 });
 
 /** Waits for many times the longest polling interval. */
-const sometime = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 400));
+const waitManyPolls = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 400));
 
 for (const where of ['in memory', 'on disk']) {
   following(
@@ -251,12 +254,12 @@ for (const where of ['in memory', 'on disk']) {
     async () => {
       const options = { logBytes: Infinity, entryBytesMax: 2 ** 16 };
       const one = await (where === 'on disk'
-        ? logs.openKept('later', options)
+        ? logs.openOnDisk('later', options)
         : logs.openWithThreads({ ...options, directory: undefined, durability: undefined }));
       const map = await one.map('m');
       const setting = (mebibytes: number) => async () => {
         for (let i = 0; i < 256 * mebibytes; i++) map.setSync('x', new Uint8Array(4000));
-        await sometime();
+        await waitManyPolls();
       };
       assert.is(await checkpointsOf(setting(3)), 0);
       assert.is(await checkpointsOf(setting(2)), 1);
@@ -265,23 +268,23 @@ for (const where of ['in memory', 'on disk']) {
 }
 
 inLongRun(following)('a thread stops polling after the owner closes the log', async () => {
-  const [one, other] = await two();
+  const [one, other] = await openTwo();
   await other.map('m');
   await one.close();
-  await sometime();
+  await waitManyPolls();
   assert.is(await codeOf(() => other.sync()), 'ERR_CLOSED');
-  let looks = 0;
+  let countLookups = 0;
   const { tail } = SequencerMemory.prototype;
   SequencerMemory.prototype.tail = function () {
-    looks++;
+    countLookups++;
     return tail.call(this);
   };
   try {
-    await sometime();
+    await waitManyPolls();
   } finally {
     SequencerMemory.prototype.tail = tail;
   }
-  assert.is(looks, 0);
+  assert.is(countLookups, 0);
 });
 
 following('a view that fails to catch up is not retried in a tight loop', async () => {
@@ -294,7 +297,7 @@ following('a view that fails to catch up is not retried in a tight loop', async 
   const follower = new Follower(client, { position: 0, isOpening: false, sync, tend: () => {} });
   follower.begin();
   await until('the first attempt', () => tries > 0);
-  await sometime();
+  await waitManyPolls();
   follower.end();
   assert.ok(tries < 5, `tries: ${tries}`);
 });

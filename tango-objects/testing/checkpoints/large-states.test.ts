@@ -6,9 +6,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { detachedObject } from '../../../runtime/objects/base/detached-binding.ts';
 import {
+  concatPieces,
   encodeFrozen,
   type FrozenState,
-  joinedPieces,
   lowestOfState,
   RecordedHistory,
   StateReader,
@@ -24,7 +24,7 @@ import { OpenedLogs } from '../support/opened-logs.ts';
 const ELEMENTS = IS_LONG ? 60_000 : 30_000;
 const PER_CHANGE = 1000;
 /** The minimum number of event-loop ticks during such an operation, even on the fastest machine. */
-const TURNS_MIN = 5;
+const TICKS_MIN = 5;
 /** Enlarges the elements of queues and lists, so that encoding them takes a while. */
 const PADDING = Array.from({ length: 20 }, (_, i) => i);
 
@@ -194,16 +194,16 @@ async function fill(kind: Kind, tango: Tango): Promise<void> {
 }
 
 /** Resolves to the number of event-loop ticks until `done` settles. */
-async function turnsUntil(done: Promise<unknown>): Promise<number> {
-  let turns = 0;
+async function ticksUntil(done: Promise<unknown>): Promise<number> {
+  let ticks = 0;
   let isDone = false;
   const end = (): void => {
     isDone = true;
   };
   done.then(end, end);
-  for (; !isDone; turns++) await new Promise((resolve) => setImmediate(resolve));
+  for (; !isDone; ticks++) await new Promise((resolve) => setImmediate(resolve));
   await done;
-  return turns;
+  return ticks;
 }
 
 for (const [name, kind] of someOf(Object.entries(KINDS), 1)) {
@@ -221,14 +221,14 @@ for (const [name, kind] of someOf(Object.entries(KINDS), 1)) {
         await new Promise((resolve) => setImmediate(resolve));
       }
     })();
-    const turnsWritten = await turnsUntil(written);
+    const ticksWriting = await ticksUntil(written);
     await changed;
-    assert.ok(turnsWritten >= TURNS_MIN, `the loop turns meanwhile: ${turnsWritten}`);
+    assert.ok(ticksWriting >= TICKS_MIN, `the loop turns meanwhile: ${ticksWriting}`);
     const expected = await kind.elements(tango);
     const late = await logs.attach(tango);
     const opened = kind.elements(late);
-    const turnsOpened = await turnsUntil(opened);
-    assert.ok(turnsOpened >= TURNS_MIN, `and while it is restored: ${turnsOpened}`);
+    const ticksOpening = await ticksUntil(opened);
+    assert.ok(ticksOpening >= TICKS_MIN, `and while it is restored: ${ticksOpening}`);
     assert.equal(await opened, expected);
     // The writer's view is intact, and so is the next checkpoint.
     await kind.change(tango, 7);
@@ -246,8 +246,8 @@ inLongRun(large)('a view catches up incrementally, and a read can interrupt it',
   await fill(KINDS.map, tango);
   const late = await logs.attach(tango);
   const opened = KINDS.map.elements(late);
-  const turns = await turnsUntil(opened);
-  assert.ok(turns >= TURNS_MIN, `the loop turns meanwhile: ${turns}`);
+  const ticks = await ticksUntil(opened);
+  assert.ok(ticks >= TICKS_MIN, `the loop turns meanwhile: ${ticks}`);
   assert.equal(await opened, await KINDS.map.elements(tango));
   const map = await tango.map<string, number>('map', { indexes: { mod } });
   const same = await late.map<string, number>('map', { indexes: { mod } });
@@ -257,8 +257,8 @@ inLongRun(large)('a view catches up incrementally, and a read can interrupt it',
   };
   await setMany();
   // A few large entries.
-  const turnsToTail = await turnsUntil(late.sync());
-  assert.ok(turnsToTail >= TURNS_MIN, `nor does it stand still for those: ${turnsToTail}`);
+  const ticksToTail = await ticksUntil(late.sync());
+  assert.ok(ticksToTail >= TICKS_MIN, `nor does it stand still for those: ${ticksToTail}`);
   await setMany();
   const synced = late.sync();
   await new Promise((resolve) => setImmediate(resolve));
@@ -285,10 +285,10 @@ class Journal extends TangoObject<string> {
   }
 
   /** The number of lines at each call of `checkpoint()`. */
-  readonly told: number[] = [];
+  readonly checkpointSizes: number[] = [];
 
   protected checkpoint(): unknown {
-    this.told.push(this.#lines.length);
+    this.checkpointSizes.push(this.#lines.length);
     return this.#lines;
   }
 
@@ -333,8 +333,8 @@ large('does not call checkpoint() on a restored view before its next change', as
   await journal.add('three');
   assert.equal(late.lines, ['one', 'two', 'three']);
   assert.ok(
-    late.told.every((lines) => lines === 0),
-    `lines: ${late.told}`,
+    late.checkpointSizes.every((lines) => lines === 0),
+    `lines: ${late.checkpointSizes}`,
   );
 });
 
@@ -409,7 +409,7 @@ large('slices are decoded correctly however the state is split into pieces', () 
     [[], Number.POSITIVE_INFINITY],
     [many, 78],
   ] as const) {
-    const state = joinedPieces(encodeFrozen({ slices, references }, 'a state'));
+    const state = concatPieces(encodeFrozen({ slices, references }, 'a state'));
     assert.is(lowestOfState(state), lowest);
     for (const bytes of [1, 2, 3, 7, 64, 1000, state.length]) {
       assert.equal(readInPieces(state, bytes), slices, `${bytes} bytes each`);
@@ -418,7 +418,7 @@ large('slices are decoded correctly however the state is split into pieces', () 
   }
   // With this many pieces, recopying the earlier pieces for each new piece would take too long.
   const whole = [new Uint8Array(2 << 20).fill(1)];
-  assert.equal(readInPieces(joinedPieces(encodeFrozen({ slices: whole }, 'a state')), 16), whole);
+  assert.equal(readInPieces(concatPieces(encodeFrozen({ slices: whole }, 'a state')), 16), whole);
 });
 
 function readInPieces(state: Uint8Array, bytes: number): unknown[] {

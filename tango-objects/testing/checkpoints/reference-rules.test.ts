@@ -17,11 +17,11 @@ import { updateOf as encodedUpdate } from '../../../runtime/objects/records/reco
 import { RELOCATE } from '../../map/map-operation.ts';
 import type { TangoLogMap } from '../../map/tango-log-map.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted, type ScriptedTango, updateOf } from '../support/scripted-tango.ts';
 
-const rules = chosen(suite('reference rules'));
+const rules = withCaseFilter(suite('reference rules'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, compaction: false, link: 'direct' });
 const M = FIRST_OBJECT_ID;
 const SET = 0;
@@ -31,7 +31,7 @@ rules.after.each(() => logs.close());
 
 type TextMap = TangoLogMap<string, string>;
 
-interface World {
+interface Fixture {
   readonly tango: Tango;
   /** The map on a client that plays every entry promptly. */
   readonly map: TextMap;
@@ -40,7 +40,7 @@ interface World {
   readonly writer: ScriptedTango;
 }
 
-async function world(): Promise<World> {
+async function setUp(): Promise<Fixture> {
   const tango = await logs.open();
   const map = await tango.map<string, string>('m', { values: 'log' });
   const [keeper, writer] = [await attachScripted(tango.handle), await attachScripted(tango.handle)];
@@ -63,7 +63,10 @@ function isTrimmed(tango: Tango, position: number): boolean {
 }
 
 /** Asserts that a live view, a new view and a historical view all contain these values. */
-async function agreeOn(expected: Record<string, string>, { tango, map }: World): Promise<void> {
+async function assertAllAgree(
+  expected: Record<string, string>,
+  { tango, map }: Fixture,
+): Promise<void> {
   const late = await (await logs.attach(tango)).map<string, string>('m', { values: 'log' });
   const past = await (await tango.at(tango.log.tailSync())).map('m', { values: 'log' });
   for (const one of [map, late, past]) assert.equal(Object.fromEntries(one), expected);
@@ -73,7 +76,7 @@ async function agreeOn(expected: Record<string, string>, { tango, map }: World):
 rules(
   'values set in one tick and in one transaction are each read from their own location',
   async () => {
-    const all = await world();
+    const all = await setUp();
     const { tango, map, keeper } = all;
     const other = await tango.map<string, string>('other', { values: 'log' });
     const counter = await tango.counter('c');
@@ -95,34 +98,34 @@ rules(
       if (counter.value === 2) map.setSync('f', 'F');
     });
     const expected = { a: 'A', b: 'B', c: 'C', d: 'D', e: 'E', f: 'F' };
-    await agreeOn(expected, all);
+    await assertAllAgree(expected, all);
     const tail = tango.log.tailSync();
     await keeper.forget(await keeper.checkpoint());
     assert.ok(isTrimmed(tango, tail - 1));
-    await agreeOn(expected, all);
+    await assertAllAgree(expected, all);
     assert.equal([...other], [['b', 'not here']]);
   },
 );
 
 rules('a value in parts is readable, and its parts are retained', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, map, keeper, writer } = all;
   const large = 'x'.repeat(20_000);
   const set = setOf('large', large);
   const parts = writer.writeParts(set);
-  keeper.aroundMark({ before: () => writer.writeNaming(set, parts) });
+  keeper.aroundMark({ before: () => writer.writeLargeRecord(set, parts) });
   await keeper.forget(await keeper.checkpoint());
   // The record arrived after the relocation pass, and its parts are far below it.
   assert.not(isTrimmed(tango, parts[0]));
   assert.is(map.get('large'), large);
-  await agreeOn({ large }, all);
+  await assertAllAgree({ large }, all);
   await keeper.forget(await keeper.checkpoint());
   assert.ok(isTrimmed(tango, parts[0]));
-  await agreeOn({ large }, all);
+  await assertAllAgree({ large }, all);
 });
 
 rules('a value that is set while it is moved keeps the new value', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, map, keeper, writer } = all;
   map.setSync('a', 'old');
   map.setSync('b', 'b');
@@ -137,36 +140,36 @@ rules('a value that is set while it is moved keeps the new value', async () => {
   // The new value has not been relocated.
   assert.not(isTrimmed(tango, at));
   assert.ok(isTrimmed(tango, at - 1));
-  await agreeOn({ a: 'new', b: 'b' }, all);
+  await assertAllAgree({ a: 'new', b: 'b' }, all);
   await keeper.forget(await keeper.checkpoint());
   assert.ok(isTrimmed(tango, at));
-  await agreeOn({ a: 'new', b: 'b' }, all);
+  await assertAllAgree({ a: 'new', b: 'b' }, all);
   assert.is(map.versionOf('a'), at, 'a move is no change');
 });
 
 rules('a value that is deleted while it is moved stays deleted', async () => {
-  const all = await world();
+  const all = await setUp();
   const { map, keeper, writer } = all;
   map.setSync('a', 'A');
   map.setSync('b', 'B');
   keeper.aroundAppend(M, { before: () => writer.write(updateOf(M, [DELETE, 'a'], 'a')) });
   await keeper.forget(await keeper.checkpoint());
-  await agreeOn({ b: 'B' }, all);
+  await assertAllAgree({ b: 'B' }, all);
 });
 
 rules('a relocation does not overwrite a key that was deleted and set again', async () => {
-  const all = await world();
+  const all = await setUp();
   const { map, keeper, writer } = all;
   map.setSync('a', 'old');
   keeper.aroundAppend(M, {
     before: () => writer.write(updateOf(M, [DELETE, 'a'], 'a'), setOf('a', 'new')),
   });
   await keeper.forget(await keeper.checkpoint());
-  await agreeOn({ a: 'new' }, all);
+  await assertAllAgree({ a: 'new' }, all);
 });
 
 rules('only the first of two relocations of a value takes effect', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, map, keeper, writer } = all;
   const at = writer.write(setOf('a', 'A'));
   let first = 0;
@@ -179,23 +182,23 @@ rules('only the first of two relocations of a value takes effect', async () => {
   assert.ok(isTrimmed(tango, at));
   assert.not(isTrimmed(tango, first), 'the second one has changed nothing');
   assert.is(map.versionOf('a'), at);
-  await agreeOn({ a: 'A' }, all);
+  await assertAllAgree({ a: 'A' }, all);
 });
 
 rules('a thread that relocates values and dies before the mark changes nothing', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, map, keeper, writer } = all;
   const at = writer.write(setOf('a', 'A'));
   writer.write(relocationOf('a', 'A', at));
   await keeper.forget(tango.log.tailSync());
   assert.not(isTrimmed(tango, at));
-  await agreeOn({ a: 'A' }, all);
+  await assertAllAgree({ a: 'A' }, all);
   map.setSync('a', 'B');
-  await agreeOn({ a: 'B' }, all);
+  await assertAllAgree({ a: 'B' }, all);
 });
 
 rules('a split relocation with parts below a limit has no effect', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, keeper, writer } = all;
   let at = 0;
   let parts: readonly number[] = [];
@@ -207,14 +210,14 @@ rules('a split relocation with parts below a limit has no effect', async () => {
   });
   const covered = await keeper.checkpoint();
   assert.ok(parts[0] < covered);
-  writer.writeNaming(relocationOf('a', 'A', at), parts);
+  writer.writeLargeRecord(relocationOf('a', 'A', at), parts);
   await keeper.forget(tango.log.tailSync());
   assert.not(isTrimmed(tango, at));
-  await agreeOn({ a: 'A' }, all);
+  await assertAllAgree({ a: 'A' }, all);
 });
 
 rules('a value set between the move and the mark is not trimmed, even by forget()', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, map, keeper, writer } = all;
   map.setSync('a', 'A');
   const before = tango.log.tailSync();
@@ -230,11 +233,11 @@ rules('a value set between the move and the mark is not trimmed, even by forget(
   await keeper.forget(covered);
   assert.ok(isTrimmed(tango, at - 1));
   assert.not(isTrimmed(tango, at));
-  await agreeOn({ b: 'B' }, all);
+  await assertAllAgree({ b: 'B' }, all);
 });
 
 rules('a lagging view finds values that were relocated and trimmed', async () => {
-  const { tango, map, keeper } = await world();
+  const { tango, map, keeper } = await setUp();
   const other = await logs.attach(tango);
   const lagging = await other.map<string, string>('m', { values: 'log' });
   for (const key of ['a', 'b', 'c']) map.setSync(key, key);
@@ -252,7 +255,7 @@ rules('a lagging view finds values that were relocated and trimmed', async () =>
 
 for (const run of ['transact', 'transactSync'] as const) {
   rules(`a transaction whose snapshot loses a value to a trim begins again, ${run}`, async () => {
-    const { tango, map, keeper, writer } = await world();
+    const { tango, map, keeper, writer } = await setUp();
     const at = writer.write(setOf('a', 'A'));
     map.setSync('b', 'B');
     assert.is(map.get('b'), 'B');
@@ -278,7 +281,7 @@ for (const run of ['transact', 'transactSync'] as const) {
 }
 
 rules('a transaction that lost a value to a trim holds what it may read on the retry', async () => {
-  const { tango, map, keeper, writer } = await world();
+  const { tango, map, keeper, writer } = await setUp();
   const at = writer.write(setOf('a', 'A'));
   const second = writer.write(setOf('b', 'B'));
   let runs = 0;
@@ -298,7 +301,7 @@ rules('a transaction that lost a value to a trim holds what it may read on the r
 });
 
 rules('a manual trim of a referenced value causes ERR_TRIMMED for that value only', async () => {
-  const { map, keeper, writer } = await world();
+  const { map, keeper, writer } = await setUp();
   const at = writer.write(setOf('a', 'A'));
   writer.write(setOf('b', 'B'));
   assert.is(map.get('b'), 'B');
@@ -311,7 +314,7 @@ rules('a manual trim of a referenced value causes ERR_TRIMMED for that value onl
 });
 
 rules('a move conflicts with nothing and does not appear in feeds', async () => {
-  const { tango, map, writer } = await world();
+  const { tango, map, writer } = await setUp();
   const at = writer.write(setOf('a', 'A'));
   let runs = 0;
   const before = tango.log.tailSync();
@@ -323,15 +326,15 @@ rules('a move conflicts with nothing and does not appear in feeds', async () => 
     map.setSync('b', `${size}${a}`);
   });
   assert.equal([runs, map.get('b')], [1, '1A']);
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   for await (const { updates } of tango.changes({ from: before, to: tango.log.tailSync() })) {
-    told.push(...updates.map(({ operation }) => operation));
+    reported.push(...updates.map(({ operation }) => operation));
   }
-  assert.equal(told, [{ set: 'b', value: '1A' }]);
+  assert.equal(reported, [{ set: 'b', value: '1A' }]);
 });
 
 rules('a historical view reads retained values and throws for trimmed values', async () => {
-  const { tango, map, keeper } = await world();
+  const { tango, map, keeper } = await setUp();
   map.setSync('a', 'old');
   const before = tango.log.tailSync();
   map.setSync('a', 'new');
@@ -397,7 +400,7 @@ class Lines extends TangoObject<readonly [line: string, was?: number]> {
 rules(
   'a thread that does not know the class trims nothing that the object may refer to',
   async () => {
-    const { tango, keeper } = await world();
+    const { tango, keeper } = await setUp();
     const lines = await tango.object(Lines, 'l');
     const before = tango.log.tailSync();
     await lines.add('a');

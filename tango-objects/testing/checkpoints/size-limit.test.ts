@@ -12,11 +12,11 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
-import { Right } from '../../../shared-memory/view-table.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
-const sizeLimit = chosen(suite('size limit'));
+const sizeLimit = withCaseFilter(suite('size limit'));
 
 const MIB = 2 ** 20;
 const SMALL = { logBytes: MIB / 4, entryBytesMax: 4096, link: 'direct' } as const;
@@ -162,7 +162,7 @@ sizeLimit('another thread takes over from a blocked checkpoint writer', async ()
   const map = await tango.map('m');
   const { views, threads, sizes } = new LogMemory((await logs.attach(tango)).handle.buffers);
   assert.ok(
-    views.tryTake(Right.CHECKPOINT, threads.incarnation(sizes.actorThreads + 1), () => true),
+    views.tryLock(AdvisoryLock.CHECKPOINT, threads.incarnation(sizes.actorThreads + 1), () => true),
   );
   for (let i = 0; i < 600; i++) await map.set(i % 10, VALUE);
   assert.ok(tango.stats().thread.checkpoints > 0);
@@ -212,9 +212,9 @@ sizeLimit('credits each shift in a batch with the size of its own element', asyn
   for (const length of [3000, 100, 500, 1000]) await queue.push('x'.repeat(length));
   await fill(() => queue.push(VALUE));
   const { usage } = new LogMemory(tango.handle.buffers);
-  const before = usage.moment().growth;
+  const before = usage.snapshot().growth;
   await Promise.all([queue.shift(), queue.shift(), queue.shift(), queue.shift()]);
-  const credited = before - usage.moment().growth;
+  const credited = before - usage.snapshot().growth;
   assert.ok(Math.abs(credited - 4600) < 50, `credited=${credited}`);
 });
 

@@ -12,10 +12,10 @@ import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer
 import { smallLog } from '../../../runtime/testing/simulation/small-log.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
 import { open, type Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
 
-const checkpoints = chosen(suite('stream checkpoints'));
+const checkpoints = withCaseFilter(suite('stream checkpoints'));
 
 checkpoints('writes no stream checkpoint before the sequencer of a store is built', () => {
   const { memory } = smallLog({

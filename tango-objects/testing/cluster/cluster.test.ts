@@ -24,7 +24,7 @@ let etcd: EtcdCluster;
 let prefixes = 0;
 const opened: Tango[] = [];
 
-function place() {
+function newEtcdOptions() {
   return { endpoints: etcd.endpoints, prefix: `test${++prefixes}`, timeoutMs: 3000 };
 }
 
@@ -34,8 +34,8 @@ async function opening(options: OpenOptions): Promise<Tango> {
   return tango;
 }
 
-async function two(options: OpenOptions = {}): Promise<[Tango, Tango]> {
-  const all = { ...options, etcd: place() };
+async function openTwo(options: OpenOptions = {}): Promise<[Tango, Tango]> {
+  const all = { ...options, etcd: newEtcdOptions() };
   return [await opening(all), await opening(all)];
 }
 
@@ -56,7 +56,7 @@ if (ETCD_VERSION === undefined) {
 }
 
 test('objects and transactions work across processes and threads', async () => {
-  const [one, other] = await two();
+  const [one, other] = await openTwo();
   const [here, there] = [await one.map<string, number>('m'), await other.map<string, number>('m')];
   const thread = await attach(other.handle);
   opened.unshift(thread);
@@ -79,7 +79,7 @@ test('objects and transactions work across processes and threads', async () => {
 });
 
 test('a read does not wait for a change in flight', async () => {
-  const [one] = await two();
+  const [one] = await openTwo();
   const map = await one.map('m');
   await map.set('x', 1);
   const change = map.set('x', 2);
@@ -89,7 +89,7 @@ test('a read does not wait for a change in flight', async () => {
 });
 
 inLongRun(test)('a lock is released when its process closes the log', async () => {
-  const [one, other] = await two({ sessionTimeoutMs: SESSION_MS });
+  const [one, other] = await openTwo({ sessionTimeoutMs: SESSION_MS });
   const [lock, same] = [await one.lock('l'), await other.lock('l')];
   const { token } = await lock.acquire();
   assert.is(await same.tryAcquire(), undefined);
@@ -99,7 +99,7 @@ inLongRun(test)('a lock is released when its process closes the log', async () =
 });
 
 test('loses nothing when the gateway is killed and replaced', async () => {
-  const [one, other] = await two();
+  const [one, other] = await openTwo();
   const map = await one.map<number, number>('m');
   let told = 0;
   let isOver = false;
@@ -128,7 +128,7 @@ test('loses nothing when the gateway is killed and replaced', async () => {
 inLongRun(test)(
   'a gateway that starts after etcd was restored from a backup rejects the diverged log',
   async () => {
-    const [one] = await two();
+    const [one] = await openTwo();
     const map = await one.map('m');
     await etcd.save();
     await map.set('a', 'lost');
@@ -145,7 +145,7 @@ inLongRun(test)(
 inLongRun(test)(
   'a new gateway does not execute requests that were sent to its dead predecessor',
   async () => {
-    const [one] = await two();
+    const [one] = await openTwo();
     const acknowledged: string[] = [];
     let isOver = false;
     const write = async (writer: number): Promise<void> => {
@@ -156,24 +156,24 @@ inLongRun(test)(
       }
     };
     const writers = Array.from({ length: 32 }, (_, writer) => write(writer));
-    const goesOn = (): Promise<void> => {
+    const waitForProgress = (): Promise<void> => {
       const before = acknowledged.length;
       return until('appends succeed', () => acknowledged.length > before + 100);
     };
     for (let i = 0; i < 3; i++) {
-      await goesOn();
+      await waitForProgress();
       // Requests now wait for the next gateway, and their memory is reused before that gateway starts.
       const stalled = one.stall('gateway', 60_000);
-      let [seen, looks] = [0, 0];
+      let [seen, idlePolls] = [0, 0];
       await until('appends have stopped', () => {
-        looks = seen === acknowledged.length ? looks + 1 : 0;
+        idlePolls = seen === acknowledged.length ? idlePolls + 1 : 0;
         seen = acknowledged.length;
-        return looks > 50;
+        return idlePolls > 50;
       });
       await one.kill('gateway');
       await stalled;
     }
-    await goesOn();
+    await waitForProgress();
     isOver = true;
     await Promise.all(writers);
     const found = new Map<string, number>();
@@ -196,7 +196,7 @@ inLongRun(test)(
 );
 
 inLongRun(test)('calls time out when neither the gateway nor etcd is available', async () => {
-  const [one] = await two();
+  const [one] = await openTwo();
   const append = (): Promise<unknown> => one.log.append(Buffer.from('x'));
   await append();
   const [member] = etcd.members;
@@ -219,7 +219,7 @@ inLongRun(test)('calls time out when neither the gateway nor etcd is available',
 
 inLongRun(test)('rejects changes but serves reads after the log is deleted from etcd', async () => {
   const admin = new EtcdAdmin({ endpoints: etcd.endpoints });
-  const [one] = await two();
+  const [one] = await openTwo();
   const map = await one.map('m');
   await map.set('x', 1);
   await admin.deleteAll(`test${prefixes}/`);
@@ -243,7 +243,7 @@ test('a running log migrates to etcd together with concurrent changes', async ()
     while ((await codeOf(() => same.set(told, told))) === 'none') told++;
   })();
   const position = own.log.tailSync();
-  const moved = await own.migrate({ etcd: place() });
+  const moved = await own.migrate({ etcd: newEtcdOptions() });
   opened.push(moved);
   await writing;
   assert.is(await codeOf(() => map.set(1, 1)), 'ERR_CLOSED');
@@ -261,7 +261,7 @@ inLongRun(test)(
     const own = await open({ ...SMALL, directory });
     await (await own.map('m')).set('x', 1);
     await own.close();
-    const options = { directory, etcd: place() };
+    const options = { directory, etcd: newEtcdOptions() };
     for (const value of [1, 2]) {
       const tango = await open({ ...SMALL, ...options });
       const map = await tango.map<string, number>('m');
@@ -278,24 +278,24 @@ inLongRun(test)(
 );
 
 inLongRun(test)('a failed migration changes nothing', async () => {
-  const [one] = await two();
+  const [one] = await openTwo();
   await one.sync();
   const taken = { endpoints: etcd.endpoints, prefix: `test${prefixes}` };
   const own = await opening({});
   const map = await own.map('m');
   assert.is(await codeOf(() => own.migrate({ etcd: taken })), 'ERR_INVALID_ARGUMENT');
   await map.set('x', 1);
-  assert.is(await codeOf(() => one.migrate({ etcd: place() })), 'ERR_UNSUPPORTED');
+  assert.is(await codeOf(() => one.migrate({ etcd: newEtcdOptions() })), 'ERR_UNSUPPORTED');
 });
 
 test('rejects invalid and unsupported options', async () => {
-  const taken = place();
+  const taken = newEtcdOptions();
   await opening({ etcd: taken });
   const wrong: [OpenOptions, string][] = [
     [{ etcd: taken, logBytes: 2 * 2 ** 20 }, 'ERR_INVALID_ARGUMENT'],
-    [{ etcd: { ...place(), prefix: '' } }, 'ERR_INVALID_ARGUMENT'],
-    [{ etcd: place(), entryBytesMax: 2 ** 21, logBytes: 2 ** 24 }, 'ERR_INVALID_ARGUMENT'],
-    [{ etcd: place(), sequencer: false }, 'ERR_UNSUPPORTED'],
+    [{ etcd: { ...newEtcdOptions(), prefix: '' } }, 'ERR_INVALID_ARGUMENT'],
+    [{ etcd: newEtcdOptions(), entryBytesMax: 2 ** 21, logBytes: 2 ** 24 }, 'ERR_INVALID_ARGUMENT'],
+    [{ etcd: newEtcdOptions(), sequencer: false }, 'ERR_UNSUPPORTED'],
   ];
   for (const [options, code] of wrong) {
     assert.is(await codeOf(() => open({ ...SMALL, ...options })), code, JSON.stringify(options));

@@ -46,7 +46,7 @@ async function openAt(prefix: string, options: OpenOptions = {}): Promise<Tango>
   return logs.add(await open({ actorThreads: 1, ...options, etcd }));
 }
 
-async function refusal(call: Promise<unknown>): Promise<string> {
+async function errorOf(call: Promise<unknown>): Promise<string> {
   const error = await call.then(
     () => undefined,
     (cause: TangoError) => cause,
@@ -82,7 +82,7 @@ test('upgrades a format 1 log without loss once no older process is alive', asyn
   const tail = await makeFormat1('old');
   await admin.put('old/log/live/7', '');
   const before = await contentsOf('old');
-  assert.match(await refusal(openAt('old')), /^ERR_UNSUPPORTED: .* Stop all such processes/);
+  assert.match(await errorOf(openAt('old')), /^ERR_UNSUPPORTED: .* Stop all such processes/);
   assert.equal(await contentsOf('old'), before);
   await admin.delete('old/log/live/7');
 
@@ -155,9 +155,9 @@ for (const [i, [what, write]] of Object.entries(LATER).entries()) {
     await until('the end of the log', async () => {
       return (await codeOf(() => tango.sync())) !== 'none';
     });
-    assert.match(await refusal(tango.sync()), expected);
-    assert.match(await refusal(tango.log.append(new Uint8Array(1))), expected);
-    assert.match(await refusal(openAt(prefix)), expected);
+    assert.match(await errorOf(tango.sync()), expected);
+    assert.match(await errorOf(tango.log.append(new Uint8Array(1))), expected);
+    assert.match(await errorOf(openAt(prefix)), expected);
   });
 }
 

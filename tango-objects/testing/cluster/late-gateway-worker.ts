@@ -6,7 +6,7 @@ import { extname } from 'node:path';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
-import { blockUntilTold, unblock } from '../../../shared-memory/testing/block.ts';
+import { blockUntilNotified, unblock } from '../../../shared-memory/testing/block.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { attach, open } from '../../tango.ts';
 
@@ -34,7 +34,7 @@ async function owner(): Promise<void> {
   other.once('message', (isHeld) => parentPort?.postMessage(isHeld));
   await tango.kill('gateway');
   parentPort?.postMessage('killed');
-  blockUntilTold(taken);
+  blockUntilNotified(taken);
   await until('the next gateway', () => tango.stats().cluster?.isCutOff === false);
   unblock(served);
 }
@@ -43,7 +43,7 @@ async function holder(given: TangoHandle): Promise<void> {
   const tango = await attach(given);
   const hold = await (await tango.lock('l')).acquire();
   parentPort?.postMessage('has it');
-  blockUntilTold(served);
+  blockUntilNotified(served);
   parentPort?.postMessage(hold.isHeld);
 }
 

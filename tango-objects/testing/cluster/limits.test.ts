@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
-import { Link } from '../../../runtime/cluster/testing/link.ts';
+import { FaultyProxy } from '../../../runtime/cluster/testing/link.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
@@ -85,12 +85,12 @@ test('a larger logBytes raises the limit in running processes, and Infinity remo
 });
 
 test('a disconnected process learns the new limit when it reconnects', async () => {
-  const link = await Link.to(cluster.endpoints[0]);
+  const link = await FaultyProxy.to(cluster.endpoints[0]);
   const away = await openWith({ logBytes: MIB, etcd: { endpoints: [link.url], prefix: 'away' } });
   link.cut();
   await openAt('away', { logBytes: 2 * MIB });
   assert.is(limitIn(away), MIB);
-  link.mend();
+  link.restore();
   await until('the new limit', () => limitIn(away) === 2 * MIB);
   await away.close();
   await link.close();

@@ -31,7 +31,7 @@ export class ListTransactions {
   readonly #map: TangoMap<string, number[]>;
   readonly #random: Random;
   readonly #client: number;
-  readonly #tell: (note: Note) => void;
+  readonly #report: (note: Note) => void;
   #number = 0;
 
   private constructor(
@@ -39,13 +39,13 @@ export class ListTransactions {
     map: TangoMap<string, number[]>,
     random: Random,
     client: number,
-    tell: (note: Note) => void,
+    report: (note: Note) => void,
   ) {
     this.#tango = tango;
     this.#map = map;
     this.#random = random;
     this.#client = client;
-    this.#tell = tell;
+    this.#report = report;
   }
 
   /** @param client A unique client number. */
@@ -53,11 +53,11 @@ export class ListTransactions {
     tango: Tango,
     random: Random,
     client: number,
-    tell: (note: Note) => void,
+    report: (note: Note) => void,
   ): Promise<ListTransactions> {
     for (;;) {
       try {
-        return new ListTransactions(tango, await tango.map('lists'), random, client, tell);
+        return new ListTransactions(tango, await tango.map('lists'), random, client, report);
       } catch (error) {
         checkIsFault(error);
       }
@@ -81,7 +81,7 @@ export class ListTransactions {
     const body = (): void => {
       const operations = planned.flatMap((one) => this.#do(one.list, one.appends, one.value));
       // Report the transaction BEFORE it can take effect.
-      this.#tell({ ...note, call, operations });
+      this.#report({ ...note, call, operations });
     };
     let outcome: Transaction['outcome'] = 'ok';
     try {
@@ -91,7 +91,7 @@ export class ListTransactions {
       outcome = error.position === undefined ? 'fail' : 'unknown';
     }
     const end = outcome === 'unknown' ? {} : { return: monotonicMs() };
-    this.#tell({ ...note, outcome, ...end });
+    this.#report({ ...note, outcome, ...end });
   }
 
   #do(list: string, appends: boolean, value: number): readonly ListOperation[] {

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
-import { blockUntilTold } from '../../../shared-memory/testing/block.ts';
+import { blockUntilNotified } from '../../../shared-memory/testing/block.ts';
 import { attach } from '../../tango.ts';
 import { codeOf } from '../support/opened-logs.ts';
 
@@ -13,7 +13,7 @@ export interface LockWriterData {
    * If set, the worker blocks until this buffer is signalled. Otherwise it makes a change when it receives
    * a message.
    */
-  readonly told?: SharedArrayBuffer;
+  readonly unblockSignal?: SharedArrayBuffer;
 }
 
 export interface AfterStall {
@@ -22,16 +22,16 @@ export interface AfterStall {
   readonly codes: readonly string[];
 }
 
-async function run({ handle, lock, told }: LockWriterData): Promise<void> {
+async function run({ handle, lock, unblockSignal }: LockWriterData): Promise<void> {
   const tango = await attach(handle);
   const map = await tango.map<string, string>('changes');
   const hold = await (await tango.lock(lock)).acquire();
   parentPort?.postMessage(hold.token);
-  if (told === undefined) {
+  if (unblockSignal === undefined) {
     await once(parentPort!, 'message');
     await map.set('relies on the lock', 'holder');
   } else {
-    blockUntilTold(told);
+    blockUntilNotified(unblockSignal);
     const refused = codeOf(() => map.set('relies on the lock', 'stalled'));
     const { isHeld } = hold;
     const codes = [await refused, await codeOf(() => map.set('does not', 'stalled'))];

@@ -18,10 +18,10 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { block, unblock } from '../../../shared-memory/testing/block.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, Tango } from '../../tango.ts';
-import type { LockOrder } from '../sessions/lock-worker.ts';
+import type { LockWorkerConfig } from '../sessions/lock-worker.ts';
 import type { AfterStall, LockWriterData } from './lock-writer-worker.ts';
 
-const LATEST_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 /** Several times the time needed to detect a thread's death. */
 const SLOW_MS = 500;
 const SHAPE = { logBytes: 2 ** 22, entryBytesMax: 4096, backpointers: 4 };
@@ -38,7 +38,7 @@ lostLocks.after.each(async () => {
 });
 
 /** Opens two owners of one log. `around` can instrument the first owner's `ClusterLog`. */
-async function two(
+async function openTwo(
   sessionTimeoutMs: number,
   around = (_log: ClusterLog): void => {},
 ): Promise<readonly Tango[]> {
@@ -55,7 +55,7 @@ async function two(
 /** Starts a worker and resolves with its first message. */
 async function start(
   file: keyof typeof FILES,
-  workerData: LockOrder | LockWriterData,
+  workerData: LockWorkerConfig | LockWriterData,
 ): Promise<{ readonly worker: Worker; readonly first: unknown }> {
   const url = new URL(`${FILES[file]}${extname(import.meta.url)}`, import.meta.url);
   const worker = new Worker(url, { workerData });
@@ -64,31 +64,40 @@ async function start(
 }
 
 async function messageOf(worker: Worker): Promise<unknown> {
-  const [message] = await within(LATEST_MS, 'a message', once(worker, 'message'));
+  const [message] = await within(TIMEOUT_MS, 'a message', once(worker, 'message'));
   return message;
 }
 
 const nothing = (): SharedArrayBuffer => new SharedArrayBuffer(4);
 
-async function dies([one, other]: readonly Tango[]): Promise<void> {
-  const order: LockOrder = { handle: one.handle, lock: 'l', what: 'hold', shared: nothing() };
+async function checkDeadHolder([one, other]: readonly Tango[]): Promise<void> {
+  const order: LockWorkerConfig = {
+    handle: one.handle,
+    lock: 'l',
+    what: 'hold',
+    shared: nothing(),
+  };
   const { worker, first } = await start('lock', order);
   const lock = await other.lock('l');
   assert.is(await lock.tryAcquire(), undefined);
   const next = lock.acquire();
   await worker.terminate();
-  const { token } = await within(LATEST_MS, 'the lock of a dead thread', next);
+  const { token } = await within(TIMEOUT_MS, 'the lock of a dead thread', next);
   assert.ok(token > Number(first));
 }
 
-async function standsStill([one, other]: readonly Tango[]): Promise<void> {
-  const told = nothing();
-  const { worker, first } = await start('writer', { handle: one.handle, lock: 's', told });
+async function checkStalledHolder([one, other]: readonly Tango[]): Promise<void> {
+  const unblockSignal = nothing();
+  const { worker, first } = await start('writer', {
+    handle: one.handle,
+    lock: 's',
+    unblockSignal: unblockSignal,
+  });
   const lock = await other.lock('s');
-  const hold = await within(LATEST_MS, 'the lock of a stalled thread', lock.acquire());
+  const hold = await within(TIMEOUT_MS, 'the lock of a stalled thread', lock.acquire());
   assert.ok(hold.token > Number(first));
   const after = messageOf(worker);
-  unblock(told);
+  unblock(unblockSignal);
   const { isHeld, codes } = (await after) as AfterStall;
   assert.equal([isHeld, ...codes], [false, 'ERR_SESSION_EXPIRED', 'none']);
   const map = await other.map('changes');
@@ -97,19 +106,19 @@ async function standsStill([one, other]: readonly Tango[]): Promise<void> {
   assert.ok(hold.isHeld, 'it belongs to the next one');
 }
 
-lostLocks('releases the lock of a dead thread', async () => dies(await two(300)));
+lostLocks('releases the lock of a dead thread', async () => checkDeadHolder(await openTwo(300)));
 
 lostLocks('releases the lock of a stalled thread and rejects its next change', async () => {
-  await standsStill(await two(300));
+  await checkStalledHolder(await openTwo(300));
 });
 
-async function diesWithChange(isElsewhere: boolean): Promise<void> {
+async function checkDeathWithChangeInFlight(isElsewhere: boolean): Promise<void> {
   let isSlow = false;
   let sent = (): void => {};
   const isSent = new Promise<void>((resolve) => {
     sent = resolve;
   });
-  const [one, other] = await two(300, (log) => {
+  const [one, other] = await openTwo(300, (log) => {
     const append = log.append.bind(log);
     log.append = async (...batch) => {
       if (isSlow) {
@@ -127,21 +136,21 @@ async function diesWithChange(isElsewhere: boolean): Promise<void> {
   await until('the request is queued', () => lock.waiting === 1);
   isSlow = true;
   worker.postMessage('change it');
-  await within(LATEST_MS, 'the change', isSent);
+  await within(TIMEOUT_MS, 'the change', isSent);
   await worker.terminate();
-  await within(LATEST_MS, 'the lock of a dead thread', hold);
+  await within(TIMEOUT_MS, 'the lock of a dead thread', hold);
   assert.is((await next.map('changes')).get('relies on the lock'), 'holder');
 }
 
 for (const where of ['in another process', 'in the same process']) {
   lostLocks(
     `no thread ${where} acquires a lock before the changes of its dead holder are in the log`,
-    () => diesWithChange(where === 'in another process'),
+    () => checkDeathWithChangeInFlight(where === 'in another process'),
   );
 }
 
 inLongRun(lostLocks)('appends nothing from a thread after its death was announced', async () => {
-  const [one, other] = await two(300);
+  const [one, other] = await openTwo(300);
   const { worker, first } = await start('writer', { handle: one.handle, lock: 'l' });
   const { token, writer = 0 } = (await other.lock('l')).holder ?? {};
   assert.is(token, first);
@@ -156,7 +165,7 @@ inLongRun(lostLocks)('appends nothing from a thread after its death was announce
   await until('the thread slot is free', () => threads.incarnation(place) === 0);
   await start('lock', { handle: one.handle, lock: 'next', what: 'hold', shared: nothing() });
   assert.ok(threads.tenant(place) > writer, 'the next thread has its place');
-  await within(LATEST_MS, 'the lock of a dead thread', (await other.lock('l')).acquire());
+  await within(TIMEOUT_MS, 'the lock of a dead thread', (await other.lock('l')).acquire());
   assert.equal([...(await other.map('changes')).keys()], []);
 });
 
@@ -164,7 +173,7 @@ inLongRun(lostLocks)(
   'a live thread keeps its lock while other threads in its process start and exit',
   async () => {
     const sessionTimeoutMs = 1000;
-    const [one, other] = await two(sessionTimeoutMs);
+    const [one, other] = await openTwo(sessionTimeoutMs);
     const order = { handle: one.handle, shared: nothing() };
     const { first } = await start('lock', { ...order, lock: 'kept', what: 'hold' });
     const kept = await other.lock('kept');
@@ -178,14 +187,14 @@ inLongRun(lostLocks)(
     for (let i = 0; monotonicMs() < endMs; i++) {
       const { worker } = await start('lock', { ...order, lock: `${i}`, what: 'hold' });
       await worker.terminate();
-      await within(LATEST_MS, 'the lock of a dead thread', (await other.lock(`${i}`)).acquire());
+      await within(TIMEOUT_MS, 'the lock of a dead thread', (await other.lock(`${i}`)).acquire());
     }
     isOver = true;
     await loading;
     await other.sync();
     assert.is(kept.holder?.token, first);
     await workers[0].terminate();
-    await within(LATEST_MS, 'the lock that was kept', next);
+    await within(TIMEOUT_MS, 'the lock that was kept', next);
   },
 );
 
@@ -198,8 +207,8 @@ inLongRun(inEtcd)('releases the locks of dead and stalled threads over real etcd
     etcd: { endpoints: etcd.endpoints, prefix: 'p' },
   };
   for (let i = 0; i < 2; i++) opened.push(await open(options));
-  await dies(opened);
-  await standsStill(opened);
+  await checkDeadHolder(opened);
+  await checkStalledHolder(opened);
   await Promise.all(workers.splice(0).map((worker) => worker.terminate()));
   await Promise.all(opened.splice(0).map((tango) => tango.close()));
   await etcd.stop();

@@ -11,7 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
-import { type Break, BreakingLink } from '../../../runtime/cluster/testing/breaking-link.ts';
+import { type Break, BreakingProxy } from '../../../runtime/cluster/testing/breaking-link.ts';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
@@ -44,18 +44,18 @@ let admin: EtcdAdmin;
 let folder: string;
 let cases = 0;
 
-class Scene {
+class Fixture {
   readonly prefix = `move${++cases}`;
   readonly directory = join(folder, this.prefix);
-  readonly link: BreakingLink;
+  readonly link: BreakingProxy;
 
-  private constructor(link: BreakingLink) {
+  private constructor(link: BreakingProxy) {
     this.link = link;
   }
 
-  static async begin(...breaks: Break[]): Promise<Scene> {
+  static async begin(...breaks: Break[]): Promise<Fixture> {
     const served = () => delay(SERVED_MS);
-    return new Scene(await BreakingLink.to(etcd.endpoints[0], breaks, served));
+    return new Fixture(await BreakingProxy.to(etcd.endpoints[0], breaks, served));
   }
 
   get etcd() {
@@ -121,14 +121,14 @@ for (const [step, at] of Object.entries(STEPS)) {
     const define = at === LAST_STEP && arrives ? test : inLongRun(test);
 
     define(`survives a process death ${when}`, async () => {
-      const scene = await Scene.begin({ at, arrives });
-      const broken = scene.link.broken();
-      const options = { ...SMALL, directory: scene.directory };
+      const fixture = await Fixture.begin({ at, arrives });
+      const broken = fixture.link.broken();
+      const options = { ...SMALL, directory: fixture.directory };
       const program = `
         import { open } from ${JSON.stringify(new URL('../../tango.js', import.meta.url))};
         const own = await open(${JSON.stringify(options)});
         await (await own.map('m')).set('x', 1);
-        await own.migrate({ etcd: ${JSON.stringify(scene.overLink)} });
+        await own.migrate({ etcd: ${JSON.stringify(fixture.overLink)} });
       `;
       const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
         stdio: 'ignore',
@@ -137,96 +137,96 @@ for (const [step, at] of Object.entries(STEPS)) {
       const ended = once(child, 'exit');
       child.kill('SIGKILL');
       await ended;
-      await scene.check(1);
+      await fixture.check(1);
     });
 
     inLongRun(test)(`survives an etcd outage ${when}`, async () => {
-      const scene = await Scene.begin({ at, arrives });
-      await moveOver(scene);
+      const fixture = await Fixture.begin({ at, arrives });
+      await moveOver(fixture);
     });
   }
 }
 
 inLongRun(test)('survives a second etcd outage after the copy was rolled back', async () => {
-  const scene = await Scene.begin(
+  const fixture = await Fixture.begin(
     { at: LAST_STEP, arrives: false },
     // The end key of the prefix's range, which identifies the request for all its keys.
     { at: `move${cases + 1}0`, arrives: true },
   );
-  await moveOver(scene, 2);
+  await moveOver(fixture, 2);
 });
 
 /** Migrates a running log over a link that is repaired after each break. */
-async function moveOver(scene: Scene, breaks = 1): Promise<void> {
-  const own = await open({ ...SMALL, directory: scene.directory });
+async function moveOver(fixture: Fixture, breaks = 1): Promise<void> {
+  const own = await open({ ...SMALL, directory: fixture.directory });
   let last = await increment(own, 0);
   const mending = (async () => {
     for (let i = 0; i < breaks; i++) {
-      await scene.link.broken();
+      await fixture.link.broken();
       await delay(OUTAGE_MS);
-      scene.link.mend();
+      fixture.link.restore();
     }
   })();
   let moved: Tango | undefined;
   const code = await codeOf(async () => {
-    moved = await own.migrate({ etcd: scene.overLink });
+    moved = await own.migrate({ etcd: fixture.overLink });
   });
   await mending;
   const hasMoved = moved !== undefined || code === 'ERR_CLOSED';
-  assert.is(await scene.isInCluster(), hasMoved, code);
+  assert.is(await fixture.isInCluster(), hasMoved, code);
   if (hasMoved) assert.is(await codeOf(() => own.map('m')), 'ERR_CLOSED');
   else last = await increment(own, last);
   if (moved !== undefined) last = await increment(moved, last);
   await Promise.all([own.close(), moved?.close()]);
-  await scene.check(last);
+  await fixture.check(last);
 }
 
 inLongRun(test)(
   'can be closed while etcd does not answer the last step of a migration',
   async () => {
-    const scene = await Scene.begin({ at: LAST_STEP, arrives: false });
-    const own = await open({ ...SMALL, directory: scene.directory });
+    const fixture = await Fixture.begin({ at: LAST_STEP, arrives: false });
+    const own = await open({ ...SMALL, directory: fixture.directory });
     const last = await increment(own, 0);
-    const broken = scene.link.broken();
-    const code = codeOf(() => own.migrate({ etcd: scene.overLink }));
+    const broken = fixture.link.broken();
+    const code = codeOf(() => own.migrate({ etcd: fixture.overLink }));
     await broken;
     await own.close();
     // Only the cluster knows whether the migration completed.
-    assert.is(await codeOf(() => open({ directory: scene.directory })), 'ERR_UNSUPPORTED');
+    assert.is(await codeOf(() => open({ directory: fixture.directory })), 'ERR_UNSUPPORTED');
     assert.is(await code, 'ERR_CLOSED');
-    await scene.check(last);
+    await fixture.check(last);
   },
 );
 
 inLongRun(test)('the migrating thread never blocks', async () => {
-  const scene = await Scene.begin({ at: LAST_STEP, arrives: true });
-  const own = await open({ ...SMALL, directory: scene.directory });
+  const fixture = await Fixture.begin({ at: LAST_STEP, arrives: true });
+  const own = await open({ ...SMALL, directory: fixture.directory });
   const map = await own.map<string, number>('m');
   await map.set('x', 1);
-  const broken = scene.link.broken();
-  const moving = own.migrate({ etcd: scene.overLink });
+  const broken = fixture.link.broken();
+  const moving = own.migrate({ etcd: fixture.overLink });
   await broken;
   assert.throws(() => map.setSync('x', 2), /this thread is blocked while it migrates the log/);
   const change = codeOf(() => map.set('x', 3));
   assert.is(map.get('x'), 1);
-  scene.link.mend();
+  fixture.link.restore();
   const moved = await moving;
   // If the read had waited for this change, the change would have settled before the migration finished.
   assert.is(await change, 'ERR_CLOSED');
   await moved.close();
-  await scene.check(1);
+  await fixture.check(1);
 });
 
 inLongRun(test)(
   'reports that the log has moved if it then cannot be opened in the cluster',
   async () => {
-    const scene = await Scene.begin({ at: OPENING, arrives: false });
-    const own = await open({ ...SMALL, directory: scene.directory });
-    const error = await own.migrate({ etcd: scene.overLink }).catch((one) => one);
+    const fixture = await Fixture.begin({ at: OPENING, arrives: false });
+    const own = await open({ ...SMALL, directory: fixture.directory });
+    const error = await own.migrate({ etcd: fixture.overLink }).catch((one) => one);
     assert.is(error.code, 'ERR_CLOSED');
     assert.match(error.message, /the log has moved.*open it with `etcd`/);
     assert.instance(error.cause, TangoError);
-    await scene.check(0);
+    await fixture.check(0);
   },
 );
 

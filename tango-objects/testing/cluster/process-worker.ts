@@ -10,7 +10,7 @@ import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 import { attach, open, type Tango } from '../../tango.ts';
 import { ListTransactions, type Note } from './list-transactions.ts';
 
-export interface ProcessOrder {
+export interface ProcessConfig {
   readonly etcd: EtcdOptions;
   /** The two threads use this client number and the next. */
   readonly client: number;
@@ -21,16 +21,16 @@ export interface ProcessOrder {
 
 export const OPTIONS = { logBytes: 4 * 2 ** 20, sessionTimeoutMs: 3000, actorThreads: 1 };
 
-interface ThreadData extends ProcessOrder {
+interface ThreadData extends ProcessConfig {
   readonly handle: TangoHandle;
 }
 
-if (isMainThread) process.once('message', (order) => void ownerRuns(order as ProcessOrder));
-else void threadRuns(workerData as ThreadData);
+if (isMainThread) process.once('message', (config) => void runOwner(config as ProcessConfig));
+else void runThread(workerData as ThreadData);
 
-async function ownerRuns(order: ProcessOrder): Promise<void> {
-  const tango = await open({ ...OPTIONS, etcd: order.etcd });
-  const data: ThreadData = { ...order, client: order.client + 1, handle: tango.handle };
+async function runOwner(config: ProcessConfig): Promise<void> {
+  const tango = await open({ ...OPTIONS, etcd: config.etcd });
+  const data: ThreadData = { ...config, client: config.client + 1, handle: tango.handle };
   const worker = new Worker(new URL(import.meta.url), { workerData: data });
   const ended = new Promise((resolve) => worker.once('exit', resolve));
   let isStopping = false;
@@ -39,13 +39,13 @@ async function ownerRuns(order: ProcessOrder): Promise<void> {
     worker.postMessage('stop');
   });
   process.send?.('runs');
-  await run(tango, order, () => isStopping);
+  await run(tango, config, () => isStopping);
   await ended;
   await tango.close();
   process.disconnect();
 }
 
-async function threadRuns(data: ThreadData): Promise<void> {
+async function runThread(data: ThreadData): Promise<void> {
   const tango = await attach(data.handle);
   let isStopping = false;
   parentPort?.once('message', () => {
@@ -55,11 +55,11 @@ async function threadRuns(data: ThreadData): Promise<void> {
   await tango.close();
 }
 
-async function run(tango: Tango, order: ProcessOrder, isOver: () => boolean): Promise<void> {
-  const { client, seed, folder } = order;
-  const tell = (note: Note): void => {
+async function run(tango: Tango, config: ProcessConfig, isOver: () => boolean): Promise<void> {
+  const { client, seed, folder } = config;
+  const report = (note: Note): void => {
     appendFileSync(`${folder}/${client}`, `${JSON.stringify(note)}\n`);
   };
   const random = new Random(seed, `client ${client}`);
-  await (await ListTransactions.open(tango, random, client, tell)).run(isOver);
+  await (await ListTransactions.open(tango, random, client, report)).run(isOver);
 }

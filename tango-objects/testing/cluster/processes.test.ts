@@ -19,20 +19,20 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../tango.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
 import { historyOf, type Note } from './list-transactions.ts';
-import { OPTIONS, type ProcessOrder } from './process-worker.ts';
+import { OPTIONS, type ProcessConfig } from './process-worker.ts';
 
 const FAULTS = amount('CLUSTER_FAULTS', { short: 0, long: 15 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const ENTRY = new URL(`./process-worker${extname(import.meta.url)}`, import.meta.url);
 const PROCESSES = 2;
 /** The total number of acknowledged transactions between two faults. */
-const BETWEEN = 30;
+const TRANSACTIONS_BETWEEN_FAULTS = 30;
 const DEADLINE_MS = 60_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 const processes = suite('processes that share a log in etcd');
 
-class Scene {
+class Fixture {
   readonly random = new Random(SEED);
   readonly folder = mkdtempSync(join(tmpdir(), 'tangolog-cluster-'));
   readonly etcd: EtcdCluster;
@@ -50,7 +50,7 @@ class Scene {
   async start(place: number): Promise<void> {
     const child = fork(ENTRY, { execArgv: [] });
     this.#children[place] = child;
-    const order: ProcessOrder = {
+    const order: ProcessConfig = {
       etcd: this.options,
       client: (this.#clients += 2),
       seed: SEED,
@@ -89,11 +89,11 @@ class Scene {
       const isOk = ({ outcome }: Note): boolean => outcome === 'ok';
       return this.notes().filter(isOk).length;
     };
-    const wanted = acknowledged() + BETWEEN;
+    const wanted = acknowledged() + TRANSACTIONS_BETWEEN_FAULTS;
     const reached = async (): Promise<void> => {
-      while (acknowledged() < wanted) await new Promise((done) => setTimeout(done, LOOK_MS));
+      while (acknowledged() < wanted) await new Promise((done) => setTimeout(done, POLL_MS));
     };
-    await within(DEADLINE_MS, `${BETWEEN} transactions`, reached());
+    await within(DEADLINE_MS, `${TRANSACTIONS_BETWEEN_FAULTS} transactions`, reached());
   }
 
   end(): void {
@@ -102,18 +102,18 @@ class Scene {
   }
 }
 
-async function disturb(scene: Scene, number: number): Promise<void> {
-  const { random, etcd } = scene;
+async function injectFault(fixture: Fixture, number: number): Promise<void> {
+  const { random, etcd } = fixture;
   const place = random.below(PROCESSES);
   const member = etcd.members[number % 3];
   const next = etcd.members[(number + 1) % 3];
   const kind = random.below(8);
   if (kind === 0) {
-    await scene.kill(place);
-    await scene.start(place);
+    await fixture.kill(place);
+    await fixture.start(place);
   } else if (kind === 1) {
     member.pause();
-    await scene.work();
+    await fixture.work();
     member.resume();
   } else if (kind === 2) {
     await Promise.all([member.kill(), next.kill()]);
@@ -121,7 +121,7 @@ async function disturb(scene: Scene, number: number): Promise<void> {
   } else {
     // The members are killed in rotation, so the leader is among them.
     await member.kill();
-    await scene.work();
+    await fixture.work();
     await member.start();
   }
 }
@@ -132,20 +132,20 @@ if (ETCD_VERSION === undefined) {
   (FAULTS > 0 ? processes : processes.skip)(
     `transactions are strictly serializable and none is lost: SEED=${SEED}`,
     async () => {
-      const scene = new Scene(await EtcdCluster.start({ members: 3 }));
+      const fixture = new Fixture(await EtcdCluster.start({ members: 3 }));
       try {
-        for (let place = 0; place < PROCESSES; place++) await scene.start(place);
+        for (let place = 0; place < PROCESSES; place++) await fixture.start(place);
         for (let i = 0; i < FAULTS; i++) {
-          await scene.work();
-          await disturb(scene, i);
+          await fixture.work();
+          await injectFault(fixture, i);
         }
-        await scene.work();
-        await scene.stop();
-        const tango = await open({ ...OPTIONS, etcd: scene.options });
+        await fixture.work();
+        await fixture.stop();
+        const tango = await open({ ...OPTIONS, etcd: fixture.options });
         const lists = await tango.map<string, number[]>('lists');
         const values = new Set([...lists].flatMap(([, list]) => list));
         await tango.close();
-        const history = historyOf(scene.notes());
+        const history = historyOf(fixture.notes());
         const { verdict, explanation, happened } = checkStrictSerializability(history);
         assert.is(verdict, 'ok', explanation);
         assert.ok(happened > history.length / 2, 'most of them take place');
@@ -157,8 +157,8 @@ if (ETCD_VERSION === undefined) {
           }
         }
       } finally {
-        scene.end();
-        await scene.etcd.stop();
+        fixture.end();
+        await fixture.etcd.stop();
       }
     },
   );

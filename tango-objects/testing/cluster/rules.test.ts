@@ -139,7 +139,7 @@ inLongRun(rules)(
 rules('throws rather than give a thread an incarnation number of another process', async () => {
   const [{ tango }] = await processes(1, 0);
   const { threads } = new LogMemory(tango.handle.buffers);
-  threads.numberFrom(firstIncarnation(2) - 2);
+  threads.setLastIncarnation(firstIncarnation(2) - 2);
   assert.is(await codeOf(() => attach(tango.handle)), 'ERR_TOO_MANY_THREADS');
 });
 

@@ -33,23 +33,25 @@ async function join(cluster: MemoryCluster, random: Random): Promise<Process> {
   const tango = await openInThread(Tango, OPTIONS, log);
   const clients: ListTransactions[] = [];
   const notes: Note[] = [];
-  const tell = (note: Note): unknown => notes.push(note);
+  const report = (note: Note): unknown => notes.push(note);
   for (const lane of [1, 2]) {
     const client = 2 * log.process + lane;
-    clients.push(await ListTransactions.open(tango, random.fork(`client ${client}`), client, tell));
+    clients.push(
+      await ListTransactions.open(tango, random.fork(`client ${client}`), client, report),
+    );
   }
   return { log, tango, clients, notes };
 }
 
 /** Injects temporary faults into a process: lease expiries and disconnections. */
-async function disturb({ log }: Process, random: Random): Promise<void> {
-  const rest = (): Promise<void> => new Promise((done) => setTimeout(done, 100 * random.next()));
+async function injectFaults({ log }: Process, random: Random): Promise<void> {
+  const sleep = (): Promise<void> => new Promise((done) => setTimeout(done, 100 * random.next()));
   for (let i = 0; i < 3; i++) {
-    await rest();
+    await sleep();
     if (random.chance(0.5)) await log.lapse();
     else {
       log.cutOff();
-      await rest();
+      await sleep();
       log.reconnect();
     }
   }
@@ -70,7 +72,7 @@ async function run(seed: number): Promise<void> {
     const work = (process: Process): Promise<unknown> =>
       Promise.all(process.clients.map((client) => client.run((done) => done === TRANSACTIONS)));
     const first = processes.map(work);
-    if (random.chance(0.7)) first.push(disturb(processes[1], random.fork('faults')));
+    if (random.chance(0.7)) first.push(injectFaults(processes[1], random.fork('faults')));
     // A third process joins late.
     processes.push(await join(cluster, random));
     await Promise.all([...first, work(processes[2])]);

@@ -8,24 +8,24 @@ import { Caller, type ObjectContract } from './object-contract.ts';
 
 const LOG_BYTES = 128 * 2 ** 20;
 
-export class CaseWorld {
+export class ContractFixture {
   readonly tango: Tango;
   /** A second client. With LONG=1 it uses the other kind of link. */
   readonly other: Tango;
   /** A counter that a transaction increments so that it has a change to commit. */
-  readonly witness: TangoCounter;
+  readonly commitCounter: TangoCounter;
   readonly #logs: OpenedLogs;
   #names = 0;
 
-  private constructor(logs: OpenedLogs, tango: Tango, other: Tango, witness: TangoCounter) {
+  private constructor(logs: OpenedLogs, tango: Tango, other: Tango, commitCounter: TangoCounter) {
     this.#logs = logs;
     this.tango = tango;
     this.other = other;
-    this.witness = witness;
+    this.commitCounter = commitCounter;
   }
 
   /** @param place Options that select where the log is stored. The default is in memory. */
-  static async open(place: OpenOptions = {}): Promise<CaseWorld> {
+  static async open(place: OpenOptions = {}): Promise<ContractFixture> {
     const logs = new OpenedLogs();
     const tango = await logs.open({
       ...place,
@@ -34,7 +34,7 @@ export class CaseWorld {
       link: 'direct',
     });
     const other = logs.add(await attach(tango.handle, { link: LINKS.at(-1) }));
-    return new CaseWorld(logs, tango, other, await tango.counter('witness'));
+    return new ContractFixture(logs, tango, other, await tango.counter('witness'));
   }
 
   close(): Promise<void> {

@@ -2,12 +2,12 @@
  * Checks a contract's conflict table. Each cell pairs a call in a transaction with a concurrent call by
  * another client.
  */
-import type { CaseWorld } from './case-world.ts';
+import type { ContractFixture } from './case-world.ts';
 import {
   type Call,
   type Conflicts,
   expectSame,
-  inWords,
+  formatCall,
   ModelCaller,
   type ObjectContract,
 } from './object-contract.ts';
@@ -19,10 +19,13 @@ interface Pair {
   readonly conflicts: boolean;
 }
 
-export async function findsConflicts(contract: ObjectContract, world: CaseWorld): Promise<void> {
+export async function checkConflicts(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+): Promise<void> {
   const wrong: string[] = [];
   for (const pair of contract.conflicts.flatMap(pairsOf)) {
-    const found = await tryPair(contract, world, pair);
+    const found = await tryPair(contract, fixture, pair);
     if (found !== undefined) wrong.push(found);
   }
   if (wrong.length > 0) throw new Error(wrong.join('\n'));
@@ -31,25 +34,26 @@ export async function findsConflicts(contract: ObjectContract, world: CaseWorld)
 /** Resolves to a message if the transaction needed an unexpected number of attempts. */
 async function tryPair(
   contract: ObjectContract,
-  world: CaseWorld,
+  fixture: ContractFixture,
   { given, inBody, meanwhile, conflicts }: Pair,
 ): Promise<string | undefined> {
-  const { tango } = world;
-  const [one, two] = await world.openTwo(contract);
+  const { tango } = fixture;
+  const [one, two] = await fixture.openTwo(contract);
   const model = new ModelCaller(contract);
-  for (const before of given) expectSame(one.callSync(before), model.call(before), inWords(before));
+  for (const before of given)
+    expectSame(one.callSync(before), model.call(before), formatCall(before));
   let runs = 0;
   const result = tango.transactSync(() => {
     const found = one.callSync(inBody);
     if (++runs === 1) two.callSync(meanwhile);
     // A transaction without changes never conflicts.
-    world.witness.addSync(1);
+    fixture.commitCounter.addSync(1);
     return found;
   });
-  const words = `${inWords(inBody)} with ${inWords(meanwhile)} meanwhile`;
+  const words = `${formatCall(inBody)} with ${formatCall(meanwhile)} meanwhile`;
   const expected = conflicts ? 2 : 1;
   if (runs !== expected) {
-    const before = given.map(inWords).join(', ');
+    const before = given.map(formatCall).join(', ');
     return `after ${before}: ${words}: attempts=${runs}, expected=${expected}`;
   }
   // With or without a conflict, the result is as if the transaction had run at its commit point.
@@ -64,7 +68,9 @@ function pairsOf({ given, meanwhile, inBody }: Conflicts): Pair[] {
   return inBody.flatMap(([one, marks]) => {
     const marked = [...marks];
     if (marked.length !== meanwhile.length || !/^[x.]*$/.test(marks)) {
-      throw new Error(`${inWords(one)}: x or . for each call of meanwhile was expected: ${marks}`);
+      throw new Error(
+        `${formatCall(one)}: x or . for each call of meanwhile was expected: ${marks}`,
+      );
     }
     return meanwhile.map((other, i): Pair => {
       return { given, inBody: one, meanwhile: other, conflicts: marked[i] === 'x' };

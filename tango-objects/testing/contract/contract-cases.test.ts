@@ -8,25 +8,25 @@ import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { guarded } from '../../base/stored-value.ts';
-import { CaseWorld } from './case-world.ts';
+import { freezeOrCopy } from '../../base/stored-value.ts';
+import { ContractFixture } from './case-world.ts';
 import { CONTRACT_CASES } from './contract-cases.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
-type Sums = Map<unknown, unknown>;
+type Entries = Map<unknown, unknown>;
 type Operation = readonly [key: unknown, value: unknown];
 
 /** A correct key-value object. It guards the values that it returns against accidental mutation. */
-class Right extends TangoObject<Operation> {
+class Correct extends TangoObject<Operation> {
   static readonly typeName: string = 'right';
-  protected held: Sums = new Map();
+  protected held: Entries = new Map();
 
   get(key: unknown): unknown {
-    return this.query(() => guarded(this.held.get(key)), key);
+    return this.query(() => freezeOrCopy(this.held.get(key)), key);
   }
 
   entries(): unknown[] {
-    return this.query(() => Array.from(this.held, ([key, value]) => [guarded(key), value]));
+    return this.query(() => Array.from(this.held, ([key, value]) => [freezeOrCopy(key), value]));
   }
 
   /** Resolves to the previous value. */
@@ -53,12 +53,12 @@ class Right extends TangoObject<Operation> {
   }
 
   protected restore(state: unknown): void {
-    this.held = state as Sums;
+    this.held = state as Entries;
   }
 }
 
-class RightModel {
-  readonly held: Sums = new Map();
+class CorrectModel {
+  readonly held: Entries = new Map();
 
   get(key: unknown): unknown {
     return this.held.get(key);
@@ -76,10 +76,10 @@ class RightModel {
 }
 
 const key = fc.constantFrom('a', 'b');
-const right: ObjectContract<Right, RightModel> = {
+const correctContract: ObjectContract<Correct, CorrectModel> = {
   name: 'right',
-  type: Right,
-  model: RightModel,
+  type: Correct,
+  model: CorrectModel,
   observe: (one) => [...one.entries()],
   calls: fc.oneof(call('set', key, fc.nat({ max: 9 })), call('get', key)),
   conflicts: [
@@ -107,26 +107,26 @@ const right: ObjectContract<Right, RightModel> = {
   ],
 };
 
-class TellsWhatIsThere extends Right {
+class ReturnsNewValue extends Correct {
   protected override apply(operation: Operation, at: ApplyContext): unknown {
     super.apply(operation, at);
     return operation[1];
   }
 }
 
-class ReadsWithoutPlayback extends Right {
+class ReadsWithoutPlayback extends Correct {
   override get(wanted: unknown): unknown {
     return this.held.get(wanted);
   }
 }
 
-class ReadsAnotherKey extends Right {
+class ReadsAnotherKey extends Correct {
   override get(wanted: unknown): unknown {
     return this.query(() => this.held.get(wanted), 'another');
   }
 }
 
-class ChangesTheWhole extends Right {
+class ChangesWholeObject extends Correct {
   override set(wanted: unknown, value: unknown): Promise<unknown> {
     return this.update([wanted, value]);
   }
@@ -136,7 +136,7 @@ class ChangesTheWhole extends Right {
   }
 }
 
-class ForgetsInCheckpoints extends Right {
+class ForgetsInCheckpoints extends Correct {
   protected override checkpoint(): unknown {
     return new Map([...this.held].slice(1));
   }
@@ -149,19 +149,19 @@ class ForgetsInCheckpoints extends Right {
   }
 }
 
-class StaysOnTrial extends Right {
+class NeverRollsBack extends Correct {
   protected override tryOut(): () => void {
     return () => {};
   }
 }
 
 /** State that all views in this thread wrongly share. */
-const shared: Sums = new Map();
-class SharesItsState extends Right {
+const shared: Entries = new Map();
+class SharesItsState extends Correct {
   protected override held = shared;
 }
 
-class DependsOnTheView extends Right {
+class DependsOnTheView extends Correct {
   readonly #number = views++;
 
   protected override apply([wanted, value]: Operation, at: ApplyContext): unknown {
@@ -170,32 +170,32 @@ class DependsOnTheView extends Right {
 }
 let views = 0;
 
-class AppendsAnyway extends Right {
+class AppendsAnyway extends Correct {
   protected override hasEffect(): boolean {
     return true;
   }
 }
 
-class LosesChanges extends Right {
+class LosesChanges extends Correct {
   protected override hasEffect([wanted]: Operation): boolean {
     return !this.held.has(wanted);
   }
 }
 
-class KeepsJson extends Right {
+class StoresJson extends Correct {
   override setSync(wanted: unknown, value: unknown): unknown {
     return super.setSync(wanted, JSON.parse(JSON.stringify([value]))[0]);
   }
 }
 
-class AppendsFirst extends Right {
+class AppendsFirst extends Correct {
   override setSync(wanted: unknown, value: unknown): unknown {
     super.setSync('under way', true);
     return super.setSync(wanted, value);
   }
 }
 
-class RefusesInApply extends Right {
+class ThrowsWrongCode extends Correct {
   override setSync(wanted: unknown, value: unknown): unknown {
     try {
       return super.setSync(wanted, value);
@@ -205,7 +205,7 @@ class RefusesInApply extends Right {
   }
 }
 
-class KeysOfAnySize extends Right {
+class KeysOfAnySize extends Correct {
   override setSync(wanted: unknown, value: unknown): unknown {
     return this.updateSync([wanted, value], []);
   }
@@ -215,13 +215,13 @@ class KeysOfAnySize extends Right {
   }
 }
 
-class DescribesByChance extends Right {
+class DescribesNondeterministically extends Correct {
   static calls = 0;
-  static readonly describe = (): number => DescribesByChance.calls++;
+  static readonly describe = (): number => DescribesNondeterministically.calls++;
 }
 
 /** An export treats this object as a map, so its checkpoint and its changes are exported differently. */
-class PassesForAMap extends Right {
+class PosesAsMap extends Correct {
   static override readonly typeName = 'map';
 }
 
@@ -239,58 +239,64 @@ const [
   REFUSED,
   LARGE,
 ] = Object.keys(CONTRACT_CASES);
-const WRONG: readonly (readonly [caseName: string, type: typeof Right, message: RegExp])[] = [
-  [MODEL, TellsWhatIsThere, /what set\(.*\) gives/],
-  [MODEL, StaysOnTrial, /the object|gives|the body/],
+const WRONG: readonly (readonly [caseName: string, type: typeof Correct, message: RegExp])[] = [
+  [MODEL, ReturnsNewValue, /what set\(.*\) gives/],
+  [MODEL, NeverRollsBack, /the object|gives|the body/],
   [REPLAY, ForgetsInCheckpoints, /a view that begins from a checkpoint/],
   [CONVERGES, ReadsWithoutPlayback, /gives/],
   [CONVERGES, DependsOnTheView, /client \d|gives|the body/],
   [HISTORY, SharesItsState, /position/],
-  [FEED, DescribesByChance, /the feed of the other client/],
-  [LISTED, PassesForAMap, /its lines|apply|restore/],
+  [FEED, DescribesNondeterministically, /the feed of the other client/],
+  [LISTED, PosesAsMap, /its lines|apply|restore/],
   [CONFLICTS, ReadsAnotherKey, /get\('a'\) with set\('a', 2\) meanwhile: attempts=1, expected=2/],
-  [CONFLICTS, ChangesTheWhole, /get\('a'\) with set\('b', 2\) meanwhile: attempts=2, expected=1/],
-  [TRIAL, StaysOnTrial, /the object, once a body has thrown|the body/],
+  [
+    CONFLICTS,
+    ChangesWholeObject,
+    /get\('a'\) with set\('b', 2\) meanwhile: attempts=2, expected=1/,
+  ],
+  [TRIAL, NeverRollsBack, /the object, once a body has thrown|the body/],
   [NOTHING, AppendsAnyway, /the entries that set\(.*\) appends/],
   [NOTHING, LosesChanges, /the entries that set\(.*\) appends|gives/],
-  [VALUES, KeepsJson, /the value/],
+  [VALUES, StoresJson, /the value/],
   [REFUSED, AppendsFirst, /the tail/],
-  [REFUSED, RefusesInApply, /the codes of a/],
+  [REFUSED, ThrowsWrongCode, /the codes of a/],
   [LARGE, KeysOfAnySize, /the codes of a key/],
 ];
 
 const contract = suite('contract');
 const DRAW = { seed: Number(process.env.SEED ?? 1), runs: 20, shrinks: false };
-let world: CaseWorld;
+let fixture: ContractFixture;
 
 contract.before(async () => {
-  world = await CaseWorld.open();
+  fixture = await ContractFixture.open();
 });
-contract.after(() => world.close());
+contract.after(() => fixture.close());
 
-async function expectFound(
+async function expectCaught(
   name: string,
-  wrong: Partial<ObjectContract<Right, RightModel>>,
+  wrong: Partial<ObjectContract<Correct, CorrectModel>>,
   message: RegExp,
 ): Promise<void> {
-  await CONTRACT_CASES[name]({ ...right, ...wrong }, world, DRAW).then(
+  await CONTRACT_CASES[name]({ ...correctContract, ...wrong }, fixture, DRAW).then(
     () => assert.unreachable('the case has passed'),
     (error: Error) => assert.match(error.message, message),
   );
 }
 
 for (const [name, type, message] of WRONG) {
-  contract(`${type.name} is caught by: ${name}`, () => expectFound(name, { type }, message));
+  contract(`${type.name} is caught by: ${name}`, () => expectCaught(name, { type }, message));
 }
 
 for (const [name, check] of Object.entries(CONTRACT_CASES)) {
-  contract(`a correct object passes: ${name}`, () => check(right, world, DRAW));
+  contract(`a correct object passes: ${name}`, () => check(correctContract, fixture, DRAW));
 }
 
 contract('rejects a conflict table without exactly one valid mark per pair', async () => {
   for (const marks of ['x', 'xy', 'x.x']) {
-    const conflicts = [{ ...right.conflicts[0], inBody: [[['get', 'a'], marks]] as const }];
-    await expectFound(CONFLICTS, { conflicts }, /x or \. for each call/);
+    const conflicts = [
+      { ...correctContract.conflicts[0], inBody: [[['get', 'a'], marks]] as const },
+    ];
+    await expectCaught(CONFLICTS, { conflicts }, /x or \. for each call/);
   }
 });
 

@@ -1,22 +1,22 @@
 /** The cases that every object must pass. A failing case throws an error that lists the calls involved. */
 import fc from 'fast-check';
 import type { Fields } from '../../export/class-lines.ts';
-import { fieldsOf } from '../../export/json-lines.ts';
+import { parseLine } from '../../export/json-lines.ts';
 import type { Tango } from '../../tango.ts';
-import type { CaseWorld } from './case-world.ts';
-import { findsConflicts } from './conflict-case.ts';
+import type { ContractFixture } from './case-world.ts';
+import { checkConflicts } from './conflict-case.ts';
 import {
   Caller,
   expectSame,
-  inWords,
+  formatCall,
   ModelCaller,
   type ObjectContract,
 } from './object-contract.ts';
-import { type Step, stepsOf, take } from './steps.ts';
-import { keepsValues, refusesWhatCannotBeEncoded, takesLargeValues } from './value-cases.ts';
+import { runStep, type Step, stepsOf } from './steps.ts';
+import { checkLargeValues, checkRejectsUnencodable, checkValuesRoundTrip } from './value-cases.ts';
 
 /** Options for generating random call sequences. */
-export interface Draw {
+export interface RandomOptions {
   readonly seed: number;
   readonly runs: number;
   /** Whether to shrink a failing sequence. */
@@ -25,64 +25,80 @@ export interface Draw {
 
 export type ContractCase = (
   contract: ObjectContract,
-  world: CaseWorld,
-  draw: Draw,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
 ) => Promise<void>;
 
 /** The cases, keyed by test name. */
 export const CONTRACT_CASES: Readonly<Record<string, ContractCase>> = {
-  'does what its model does, outside of transactions and within': followsModel,
-  'a view that is opened late is what the live one is, from the log or a checkpoint': replays,
-  'two views that change it in turns are the same at the same position': converges,
-  'is in history what it was at each position': remembers,
-  'a feed tells of each step that changes it, and of no body that throws': tells,
-  'is listed and exported alike from the log and from a checkpoint': exportsAlike,
-  'conflicts where it says so, and nowhere else': findsConflicts,
-  'a body that throws leaves the view as it was': takesBack,
-  'a call that changes nothing appends nothing': appendsOnlyChanges,
-  'values and keys come back as they went in': keepsValues,
-  'what cannot be encoded is refused before anything is appended': refusesWhatCannotBeEncoded,
-  'takes large values, and refuses a key of 1 MB': takesLargeValues,
+  'does what its model does, outside of transactions and within': checkMatchesModel,
+  'a view that is opened late is what the live one is, from the log or a checkpoint': checkReplay,
+  'two views that change it in turns are the same at the same position': checkConvergence,
+  'is in history what it was at each position': checkHistory,
+  'a feed tells of each step that changes it, and of no body that throws': checkFeed,
+  'is listed and exported alike from the log and from a checkpoint': checkExport,
+  'conflicts where it says so, and nowhere else': checkConflicts,
+  'a body that throws leaves the view as it was': checkRollback,
+  'a call that changes nothing appends nothing': checkNoOpsAppendNothing,
+  'values and keys come back as they went in': checkValuesRoundTrip,
+  'what cannot be encoded is refused before anything is appended': checkRejectsUnencodable,
+  'takes large values, and refuses a key of 1 MB': checkLargeValues,
 };
 
 const STEPS_MAX = 12;
 
-async function followsModel(contract: ObjectContract, world: CaseWorld, draw: Draw) {
-  await forSteps(contract, draw, async (steps) => {
-    const caller = await world.openOne(contract);
-    const model = await takeAll(caller, new ModelCaller(contract), steps);
+async function checkMatchesModel(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
+) {
+  await forSteps(contract, randomOptions, async (steps) => {
+    const caller = await fixture.openOne(contract);
+    const model = await runSteps(caller, new ModelCaller(contract), steps);
     expectSame(caller.observe(), model.observe(), 'the object at the end');
   });
 }
 
-async function replays(contract: ObjectContract, world: CaseWorld, draw: Draw) {
-  const { tango } = world;
-  await forSteps(contract, { ...draw, runs: Math.ceil(draw.runs / 3) }, async (steps) => {
-    const caller = await world.openOne(contract);
-    const { name } = caller;
-    const half = Math.ceil(steps.length / 2);
-    let model = await takeAll(caller, new ModelCaller(contract), steps.slice(0, half));
-    const expectLate = (how: string): Promise<void> => {
-      return world.withLateClient(async (client) => {
-        const late = await Caller.open(contract, client, name);
-        expectSame(late.observe(), model.observe(), `a view that begins ${how}`);
-      });
-    };
-    await expectLate('from the log');
-    await tango.forget(await tango.checkpoint());
-    await expectLate('from a checkpoint');
-    model = await takeAll(caller, model, steps.slice(half));
-    await expectLate('from a checkpoint and the log behind it');
-    expectSame(caller.observe(), model.observe(), 'the live view');
-  });
+async function checkReplay(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
+) {
+  const { tango } = fixture;
+  await forSteps(
+    contract,
+    { ...randomOptions, runs: Math.ceil(randomOptions.runs / 3) },
+    async (steps) => {
+      const caller = await fixture.openOne(contract);
+      const { name } = caller;
+      const half = Math.ceil(steps.length / 2);
+      let model = await runSteps(caller, new ModelCaller(contract), steps.slice(0, half));
+      const expectLate = (how: string): Promise<void> => {
+        return fixture.withLateClient(async (client) => {
+          const late = await Caller.open(contract, client, name);
+          expectSame(late.observe(), model.observe(), `a view that begins ${how}`);
+        });
+      };
+      await expectLate('from the log');
+      await tango.forget(await tango.checkpoint());
+      await expectLate('from a checkpoint');
+      model = await runSteps(caller, model, steps.slice(half));
+      await expectLate('from a checkpoint and the log behind it');
+      expectSame(caller.observe(), model.observe(), 'the live view');
+    },
+  );
 }
 
-async function converges(contract: ObjectContract, world: CaseWorld, draw: Draw) {
-  await forSteps(contract, draw, async (steps) => {
-    const callers = await world.openTwo(contract);
+async function checkConvergence(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
+) {
+  await forSteps(contract, randomOptions, async (steps) => {
+    const callers = await fixture.openTwo(contract);
     let model = new ModelCaller(contract);
     for (const [i, step] of steps.entries()) {
-      model = await take(callers[i % 2], model, step);
+      model = await runStep(callers[i % 2], model, step);
       // Compare only after every fourth step, so that in the other steps the call itself must catch up with
       // the log.
       if (i % 4 < 3 && i < steps.length - 1) continue;
@@ -95,96 +111,132 @@ async function converges(contract: ObjectContract, world: CaseWorld, draw: Draw)
   });
 }
 
-async function remembers(contract: ObjectContract, world: CaseWorld, draw: Draw) {
-  const { tango } = world;
+async function checkHistory(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
+) {
+  const { tango } = fixture;
   const { type, options } = contract;
-  await forSteps(contract, { ...draw, runs: Math.ceil(draw.runs / 2) }, async (steps) => {
-    const caller = await world.openOne(contract);
-    const states: [position: number, state: unknown][] = [];
-    const note = (): void => {
-      states.push([tango.log.tailSync(), caller.observe()]);
-    };
-    let model = new ModelCaller(contract);
-    note();
-    for (const step of steps) {
-      model = await take(caller, model, step);
+  await forSteps(
+    contract,
+    { ...randomOptions, runs: Math.ceil(randomOptions.runs / 2) },
+    async (steps) => {
+      const caller = await fixture.openOne(contract);
+      const states: [position: number, state: unknown][] = [];
+      const note = (): void => {
+        states.push([tango.log.tailSync(), caller.observe()]);
+      };
+      let model = new ModelCaller(contract);
       note();
-    }
-    for (const [position, state] of states) {
-      const past = await (await tango.at(position)).object(type, caller.name, options);
-      expectSame(contract.observe(past), state, `the object at position ${position}`);
-    }
-  });
+      for (const step of steps) {
+        model = await runStep(caller, model, step);
+        note();
+      }
+      for (const [position, state] of states) {
+        const past = await (await tango.at(position)).object(type, caller.name, options);
+        expectSame(contract.observe(past), state, `the object at position ${position}`);
+      }
+    },
+  );
 }
 
-async function tells(contract: ObjectContract, world: CaseWorld, draw: Draw) {
-  await forSteps(contract, { ...draw, runs: Math.ceil(draw.runs / 3) }, async (steps) => {
-    const [caller, other] = await world.openTwo(contract);
-    let model = new ModelCaller(contract);
-    for (const step of steps) {
-      const [before, from] = [model.copy(), await caller.tango.sync()];
-      model = await take(caller, model, step);
-      const told = await feedOf(caller.tango, caller.name, from);
-      expectSame(await feedOf(other.tango, other.name, from), told, 'the feed of the other client');
-      if (!model.isLike(before))
-        expectSame(told.length > 0, true, 'whether the feed tells a change');
-      if (step.how.startsWith('transact') && step.end === 'throws')
-        expectSame(told, [], 'the feed');
-    }
-  });
+async function checkFeed(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
+) {
+  await forSteps(
+    contract,
+    { ...randomOptions, runs: Math.ceil(randomOptions.runs / 3) },
+    async (steps) => {
+      const [caller, other] = await fixture.openTwo(contract);
+      let model = new ModelCaller(contract);
+      for (const step of steps) {
+        const [before, from] = [model.copy(), await caller.tango.sync()];
+        model = await runStep(caller, model, step);
+        const operations = await feedOf(caller.tango, caller.name, from);
+        expectSame(
+          await feedOf(other.tango, other.name, from),
+          operations,
+          'the feed of the other client',
+        );
+        if (!model.hasSameState(before))
+          expectSame(operations.length > 0, true, 'whether the feed tells a change');
+        if (step.how.startsWith('transact') && step.end === 'throws')
+          expectSame(operations, [], 'the feed');
+      }
+    },
+  );
 }
 
 /** Importing the exported lines is tested in cli/store-tools/contracts.test.ts. */
-async function exportsAlike(contract: ObjectContract, world: CaseWorld, draw: Draw) {
-  const { tango, other } = world;
-  await forSteps(contract, { ...draw, runs: Math.ceil(draw.runs / 8) }, async (steps) => {
-    const [caller] = await world.openTwo(contract);
-    const { name } = caller;
-    const listed = async (client: Tango) =>
-      (await client.objects()).find(({ object }) => object === name);
-    await takeAll(caller, new ModelCaller(contract), steps);
-    const info = await listed(tango);
-    // Locks are not listed as separate objects.
-    expectSame(info?.class, contract.type.keeper ? undefined : contract.type.typeName, 'its class');
-    if (info === undefined) return;
-    const lines = await exportOf(tango, [name]);
-    await tango.forget(await tango.checkpoint());
-    const { bytes = 0, elements } = (await listed(other)) ?? {};
-    expectSame([bytes > 0, elements], [true, info.elements], 'its size after a checkpoint');
-    // An application's class is exported as bytes: its changes before the checkpoint, and its state
-    // afterwards.
-    if (!('state' in lines[0])) expectSame(await exportOf(other, [name]), lines, 'its lines');
-  });
+async function checkExport(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
+) {
+  const { tango, other } = fixture;
+  await forSteps(
+    contract,
+    { ...randomOptions, runs: Math.ceil(randomOptions.runs / 8) },
+    async (steps) => {
+      const [caller] = await fixture.openTwo(contract);
+      const { name } = caller;
+      const listed = async (client: Tango) =>
+        (await client.objects()).find(({ object }) => object === name);
+      await runSteps(caller, new ModelCaller(contract), steps);
+      const info = await listed(tango);
+      // Locks are not listed as separate objects.
+      expectSame(
+        info?.class,
+        contract.type.keeper ? undefined : contract.type.typeName,
+        'its class',
+      );
+      if (info === undefined) return;
+      const lines = await exportOf(tango, [name]);
+      await tango.forget(await tango.checkpoint());
+      const { bytes = 0, elements } = (await listed(other)) ?? {};
+      expectSame([bytes > 0, elements], [true, info.elements], 'its size after a checkpoint');
+      // An application's class is exported as bytes: its changes before the checkpoint, and its state
+      // afterwards.
+      if (!('state' in lines[0])) expectSame(await exportOf(other, [name]), lines, 'its lines');
+    },
+  );
 }
 
 /** Returns the operations on an object from position `from` onwards. */
 export async function feedOf(tango: Tango, name: string, from: number): Promise<unknown[]> {
-  const told: unknown[] = [];
+  const operations: unknown[] = [];
   for await (const { updates } of tango.changes({
     objects: [name],
     from,
     to: await tango.sync(),
   })) {
-    for (const { operation } of updates) told.push(operation);
+    for (const { operation } of updates) operations.push(operation);
   }
-  return told;
+  return operations;
 }
 
 /** Returns the exported lines, except the first and the last. */
 export async function exportOf(tango: Tango, objects?: string[]): Promise<Fields[]> {
   const lines: Fields[] = [];
-  for await (const line of tango.export({ objects })) lines.push(fieldsOf(line));
+  for await (const line of tango.export({ objects })) lines.push(parseLine(line));
   return lines.slice(1, -1);
 }
 
-async function takesBack(contract: ObjectContract, world: CaseWorld, draw: Draw) {
-  const { log } = world.tango;
-  await forSteps(contract, draw, async ([last, ...steps]) => {
-    const caller = await world.openOne(contract);
-    const model = await takeAll(caller, new ModelCaller(contract), steps);
+async function checkRollback(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
+) {
+  const { log } = fixture.tango;
+  await forSteps(contract, randomOptions, async ([last, ...steps]) => {
+    const caller = await fixture.openOne(contract);
+    const model = await runSteps(caller, new ModelCaller(contract), steps);
     const tail = log.tailSync();
     for (const how of ['transact', 'transactSync'] as const) {
-      await take(caller, model, { ...last, how, end: 'throws' });
+      await runStep(caller, model, { ...last, how, end: 'throws' });
       expectSame(caller.observe(), model.observe(), 'the object, once a body has thrown');
     }
     expectSame(log.tailSync(), tail, 'the tail, once a body has thrown');
@@ -194,38 +246,46 @@ async function takesBack(contract: ObjectContract, world: CaseWorld, draw: Draw)
   });
 }
 
-async function appendsOnlyChanges(contract: ObjectContract, world: CaseWorld, draw: Draw) {
-  const { log } = world.tango;
-  await forSteps(contract, draw, async (steps) => {
+async function checkNoOpsAppendNothing(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
+) {
+  const { log } = fixture.tango;
+  await forSteps(contract, randomOptions, async (steps) => {
     // Alternate between the clients, so that a call may depend on a change that the other client made.
-    const callers = await world.openTwo(contract);
+    const callers = await fixture.openTwo(contract);
     const model = new ModelCaller(contract);
     for (const [i, { how, calls }] of steps.entries()) {
       const caller = callers[i % 2];
       for (const one of calls.filter((each) => !caller.isComposed(each))) {
         const [before, tail] = [model.copy(), log.tailSync()];
         const result = await caller.callAlone(one, how);
-        expectSame(result, model.call(one), `what ${inWords(one)} gives`);
-        const isChange = !model.isLike(before) || contract.sets?.(one, result) === true;
+        expectSame(result, model.call(one), `what ${formatCall(one)} gives`);
+        const isChange = !model.hasSameState(before) || contract.sets?.(one, result) === true;
         const appended = log.tailSync() - tail;
-        expectSame(appended, isChange ? 1 : 0, `the entries that ${inWords(one)} appends, ${how}`);
+        expectSame(
+          appended,
+          isChange ? 1 : 0,
+          `the entries that ${formatCall(one)} appends, ${how}`,
+        );
       }
     }
   });
 }
 
-async function takeAll<O extends object>(
+async function runSteps<O extends object>(
   caller: Caller<O>,
   model: ModelCaller,
   steps: readonly Step[],
 ): Promise<ModelCaller> {
-  for (const step of steps) model = await take(caller, model, step);
+  for (const step of steps) model = await runStep(caller, model, step);
   return model;
 }
 
 async function forSteps(
   contract: ObjectContract,
-  { seed, runs, shrinks }: Draw,
+  { seed, runs, shrinks }: RandomOptions,
   check: (steps: readonly Step[]) => Promise<void>,
 ): Promise<void> {
   const property = fc.asyncProperty(stepsOf(contract.calls, STEPS_MAX), check);

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { checkLinearizability } from '../checkers/linearizability.ts';
 import type { Operation } from '../checkers/operation.ts';
 import { valueKey } from '../checkers/value-key.ts';
-import { ObjectClient, type ObjectClientOptions } from '../stress/object-client.ts';
+import { StressClient, type StressClientOptions } from '../stress/object-client.ts';
 import type { ClientRecord } from '../stress/object-history.ts';
 import { CONTRACTS } from './contracts.ts';
 import { type Call, Caller, linearizabilityModel } from './object-contract.ts';
@@ -24,23 +24,23 @@ const SYNC_CHANCE = 0.3;
 const SEED_MAX = 2 ** 31;
 const STEPS_MAX = 400_000;
 
-interface Used {
+interface OpenContract {
   readonly name: string;
   readonly caller: Caller<object>;
   readonly calls: readonly Call[];
 }
 
-export class ContractClient extends ObjectClient {
-  readonly #used: readonly Used[];
+export class ContractClient extends StressClient {
+  readonly #used: readonly OpenContract[];
 
-  private constructor(options: ObjectClientOptions, used: readonly Used[]) {
+  private constructor(options: StressClientOptions, used: readonly OpenContract[]) {
     super(options);
     this.#used = used;
   }
 
-  static async open(options: ObjectClientOptions): Promise<ContractClient> {
+  static async open(options: StressClientOptions): Promise<ContractClient> {
     const { tango, round, random } = options;
-    const used: Used[] = [];
+    const used: OpenContract[] = [];
     for (const contract of CONTRACTS) {
       const { name } = contract;
       const caller = await Caller.open(contract, tango, `${name} ${round}`);
@@ -65,7 +65,7 @@ export class ContractClient extends ObjectClient {
 }
 
 /** Checks each contract's history for linearizability. Returns a message for each history that fails. */
-export function wrongCalls(records: readonly ClientRecord[]): string[] {
+export function findCallViolations(records: readonly ClientRecord[]): string[] {
   return CONTRACTS.flatMap((contract) => {
     const history = records.flatMap((record): Operation<Call>[] => {
       const { contract: name, call } = record.input as PlannedContractCall;

@@ -10,36 +10,45 @@ import * as assert from 'uvu/assert';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { killStress } from '../stress/kill-stress.ts';
 import type { ClientRecord } from '../stress/object-history.ts';
-import { type PlannedContractCall, wrongCalls } from './contract-client.ts';
+import { findCallViolations, type PlannedContractCall } from './contract-client.ts';
 import { CONTRACTS } from './contracts.ts';
-import { PLACES, Places } from './places.ts';
+import { LOCATIONS, LogLocations } from './places.ts';
 
 /** The number of rounds for each storage location. */
 const ROUNDS = amount('ROUNDS', { short: 0, long: 1 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
-const AGAIN = `SEED=${SEED} ROUNDS=${ROUNDS} node ${process.argv[1]}`;
+const REPRO_COMMAND = `SEED=${SEED} ROUNDS=${ROUNDS} node ${process.argv[1]}`;
 /** Keeps each round's history short enough for the linearizability search. */
-const CALLS_A_ROUND = 80 * CONTRACTS.length;
+const CALLS_PER_ROUND = 80 * CONTRACTS.length;
 
 const stress = suite('contract stress');
-const places = new Places();
+const places = new LogLocations();
 
 stress.after(() => places.close());
 
 /** A short run omits these tests unless `ROUNDS` is set. */
 const ifAny = ROUNDS > 0 ? stress : () => {};
 
-for (const place of PLACES) {
+for (const place of LOCATIONS) {
   ifAny(
     `calls from four threads are linearizable despite kills, ${place}, rounds: ${ROUNDS}`,
     async () => {
       const log = await places.newLog(place);
-      const options = { seed: SEED, again: AGAIN, clients: 4, lanes: 1, killEveryMs: 60, log };
+      const options = {
+        seed: SEED,
+        reproCommand: REPRO_COMMAND,
+        clients: 4,
+        lanes: 1,
+        killEveryMs: 60,
+        log,
+      };
       const calls: Record<string, number> = {};
       await killStress(options, async (one) => {
         for (let round = 1; round <= ROUNDS; round++) {
-          const { records, digests } = await one.round('contracts', { operations: CALLS_A_ROUND });
-          assert.equal(wrongCalls(records), []);
+          const { records, digests } = await one.round('contracts', {
+            operations: CALLS_PER_ROUND,
+          });
+          assert.equal(findCallViolations(records), []);
           assert.is(new Set(digests).size, 1, 'all views are the same');
           for (const { input, outcome } of records) {
             const { contract } = input as PlannedContractCall;
@@ -47,7 +56,7 @@ for (const place of PLACES) {
           }
         }
       });
-      console.log(`  ${AGAIN}\n  ${JSON.stringify(calls)}`);
+      console.log(`  ${REPRO_COMMAND}\n  ${JSON.stringify(calls)}`);
       for (const { name } of CONTRACTS)
         assert.ok(calls[name] > 0, `calls of each contract: ${name}`);
     },
@@ -70,15 +79,16 @@ stress('detects a non-linearizable call for any contract', () => {
   const later = { call: 30, return: 40 };
   const set = record('map', ['set', 'a', 1]);
   const keys = record('map', ['keys'], { ...later, output: ['a'] });
-  assert.equal(wrongCalls([set, keys]), []);
-  assert.match(wrongCalls([set, { ...keys, output: [] }]).join(), /^map, violation: .*/);
+  assert.equal(findCallViolations([set, keys]), []);
+  assert.match(findCallViolations([set, { ...keys, output: [] }]).join(), /^map, violation: .*/);
   const killed: ClientRecord = { ...set, outcome: 'unknown', return: Infinity };
-  for (const output of [['a'], []]) assert.equal(wrongCalls([killed, { ...keys, output }]), []);
+  for (const output of [['a'], []])
+    assert.equal(findCallViolations([killed, { ...keys, output }]), []);
   const failed: ClientRecord = { ...set, outcome: 'fail' };
-  assert.is(wrongCalls([failed, keys]).length, 1);
+  assert.is(findCallViolations([failed, keys]).length, 1);
   const next = record('counter', ['next'], { output: 0 });
-  assert.equal(wrongCalls([next, { ...next, ...later, output: 1 }]), []);
-  assert.is(wrongCalls([next, { ...next, ...later }]).length, 1, 'a number twice');
+  assert.equal(findCallViolations([next, { ...next, ...later, output: 1 }]), []);
+  assert.is(findCallViolations([next, { ...next, ...later }]).length, 1, 'a number twice');
 });
 
 stress.run();

@@ -3,8 +3,8 @@ import { randomInt } from 'node:crypto';
 import { suite, type Test } from 'uvu';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { chosen } from '../support/chosen-cases.ts';
-import { CaseWorld } from './case-world.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
+import { ContractFixture } from './case-world.ts';
 import { CONTRACT_CASES } from './contract-cases.ts';
 import type { ObjectContract } from './object-contract.ts';
 
@@ -14,17 +14,17 @@ const SEED = Number(process.env.SEED ?? randomInt(1_000_000));
 const CASE_MS_MAX = 60_000 + 1000 * RUNS;
 
 export function contractSuite(contract: ObjectContract): Test {
-  const cases = chosen(suite(contract.name));
-  let world: CaseWorld;
+  const cases = withCaseFilter(suite(contract.name));
+  let fixture: ContractFixture;
   cases.before(async () => {
-    world = await CaseWorld.open();
+    fixture = await ContractFixture.open();
   });
-  cases.after(() => world.close());
+  cases.after(() => fixture.close());
   for (const [name, check] of Object.entries(CONTRACT_CASES)) {
     cases(`${contract.name}: ${name}`, async () => {
       const draw = { seed: SEED, runs: RUNS, shrinks: true };
       try {
-        await within(CASE_MS_MAX, name, check(contract, world, draw));
+        await within(CASE_MS_MAX, name, check(contract, fixture, draw));
       } catch (error) {
         const again = `SEED=${SEED} RUNS=${RUNS} CASE='${contract.name}: ${name}' node ${process.argv[1]}`;
         const text = error instanceof Error ? error.message : String(error);

@@ -7,7 +7,7 @@ import { attach } from 'tangolog';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 
-export interface HolderOrder {
+export interface HolderConfig {
   readonly handle: TangoHandle;
   readonly link: LinkKind;
   readonly permits: number;
@@ -15,12 +15,12 @@ export interface HolderOrder {
    * The 1-based number of the job that the worker never finishes. It posts that job's key and continues
    * with other jobs.
    */
-  readonly keeps: number;
+  readonly stuckJob: number;
   /** The maximum number of jobs to start. */
   readonly jobsMax: number;
 }
 
-async function run({ handle, link, permits, keeps, jobsMax }: HolderOrder): Promise<void> {
+async function run({ handle, link, permits, stuckJob, jobsMax }: HolderConfig): Promise<void> {
   const tango = await attach(handle, { link });
   const jobs = await tango.jobs('jobs');
   const tokens = await tango.map<string, number[]>('tokens');
@@ -33,7 +33,7 @@ async function run({ handle, link, permits, keeps, jobsMax }: HolderOrder): Prom
       const number = ++begun;
       if (number === jobsMax) stop.abort();
       await using hold = await lock.acquire();
-      if (number === keeps) await new Promise(() => parentPort?.postMessage(job.key));
+      if (number === stuckJob) await new Promise(() => parentPort?.postMessage(job.key));
       const finish = (): void => {
         tokens.updateSync(job.key, (before = []) => [...before, hold.token]);
         job.finishSync();
@@ -44,4 +44,4 @@ async function run({ handle, link, permits, keeps, jobsMax }: HolderOrder): Prom
   );
 }
 
-void run(workerData as HolderOrder);
+void run(workerData as HolderConfig);

@@ -133,7 +133,7 @@ export const ledgersContract: ObjectContract<TangoLedgers, LedgersModel> = {
       name: 'entry',
       put: (one) => ['write', one],
       found: (ledgers) => ledgers.read(0)[0],
-      refuses: (one) => !(one instanceof Uint8Array),
+      rejects: (one) => !(one instanceof Uint8Array),
     },
   ],
 };

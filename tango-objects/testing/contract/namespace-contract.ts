@@ -16,7 +16,7 @@ interface ModelNode {
   readonly deletes: number;
 }
 
-interface Look {
+interface NodeStat {
   readonly version: number;
   readonly cversion: number;
   readonly numChildren: number;
@@ -92,7 +92,7 @@ class NamespaceModel {
     return this.node(path).data;
   }
 
-  look(path: string): Look | undefined {
+  look(path: string): NodeStat | undefined {
     const node = this.nodes.get(path);
     if (node === undefined) return undefined;
     const { version, creates, deletes } = node;
@@ -111,7 +111,7 @@ function failure(code: TangoErrorCode): TangoError {
   return new TangoError(code, 'by the model');
 }
 
-function lookAt(namespace: TangoNamespace, path: string): Look | undefined {
+function statOf(namespace: TangoNamespace, path: string): NodeStat | undefined {
   const stat = namespace.exists(path);
   if (stat === undefined) return undefined;
   const { version, cversion, numChildren } = stat;
@@ -121,7 +121,7 @@ function lookAt(namespace: TangoNamespace, path: string): Look | undefined {
 function observed(one: TangoNamespace | NamespaceModel, path: string): unknown[] {
   const isModel = one instanceof NamespaceModel;
   const data = isModel ? one.data(path) : one.get(path).data;
-  const look = isModel ? one.look(path) : lookAt(one, path);
+  const look = isModel ? one.look(path) : statOf(one, path);
   const names = one.children(path);
   return [path, data, look, names.map((name) => observed(one, path.replace(/\/?$/, `/${name}`)))];
 }
@@ -160,7 +160,7 @@ export const namespaceContract: ObjectContract<TangoNamespace, NamespaceModel> =
       namespace.setSync(one, data, expected).version,
     has: (one: string) => namespace.exists(one) !== undefined,
     data: (one: string) => namespace.get(one).data,
-    look: (one: string) => lookAt(namespace, one),
+    look: (one: string) => statOf(namespace, one),
   }),
   conflicts: [
     {

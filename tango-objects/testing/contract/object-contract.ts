@@ -19,7 +19,7 @@ import type { Model } from '../checkers/operation.ts';
 export type Call = readonly [method: string, ...args: unknown[]];
 
 /** How calls are made. `turn` starts all of them asynchronously in one event-loop tick. */
-export type How = 'sync' | 'promise' | 'turn' | 'transact' | 'transactSync';
+export type CallStyle = 'sync' | 'promise' | 'turn' | 'transact' | 'transactSync';
 
 /**
  * A conflict table. Starting from the `given` state, every pair of `inBody` and `meanwhile` calls is
@@ -35,14 +35,14 @@ export interface Conflicts {
 }
 
 /** A slot in which the object stores application values, such as a map's keys or a map's values. */
-export interface Holder<O> {
+export interface ValueSlot<O> {
   readonly name: string;
   /** Returns the change that stores `value` in this slot of an empty object. */
   put(value: unknown): Call;
   /** Returns the slot's content. `value` is a copy of the value that was stored. */
   found(object: O, value: unknown): unknown;
   /** Returns true if the object must reject this value with ERR_INVALID_ARGUMENT. */
-  refuses?(value: unknown): boolean;
+  rejects?(value: unknown): boolean;
   /** True if the slot holds keys, whose size is limited. */
   readonly isKey?: true;
 }
@@ -72,7 +72,7 @@ export interface ObjectContract<O extends object = object, M extends object = ob
    */
   composed?(object: O): Readonly<Record<string, (...args: never[]) => unknown>>;
   readonly conflicts: readonly Conflicts[];
-  readonly holders?: readonly Holder<O>[];
+  readonly holders?: readonly ValueSlot<O>[];
 }
 
 /** The result of a call that threw one of the contract's error codes. */
@@ -115,7 +115,7 @@ export class Caller<O extends object> {
   call([method, ...args]: Call): Promise<unknown> {
     const { tango, object } = this;
     const composed = this.#composed(method, args);
-    return settled(this.#contract, async () => {
+    return captureErrorAsync(this.#contract, async () => {
       if (composed !== undefined) return await tango.transact(composed);
       return await invoke(object, method, args);
     });
@@ -125,14 +125,14 @@ export class Caller<O extends object> {
   callSync([method, ...args]: Call): unknown {
     const { tango, object } = this;
     const composed = this.#composed(method, args);
-    return ended(this.#contract, () => {
+    return captureError(this.#contract, () => {
       if (composed !== undefined) return tango.transactSync(composed);
       return invoke(object, this.#isChange(method) ? `${method}Sync` : method, args);
     });
   }
 
   /** Makes a single call in the way that `how` specifies. */
-  async callAlone(one: Call, how: How): Promise<unknown> {
+  async callAlone(one: Call, how: CallStyle): Promise<unknown> {
     if (how === 'transact') return await this.tango.transact(() => this.callSync(one));
     if (how === 'transactSync') return this.tango.transactSync(() => this.callSync(one));
     return how === 'sync' ? this.callSync(one) : await this.call(one);
@@ -175,7 +175,7 @@ export class ModelCaller {
   }
 
   call([method, ...args]: Call): unknown {
-    return ended(this.#contract, () => invoke(this.#model, method, args));
+    return captureError(this.#contract, () => invoke(this.#model, method, args));
   }
 
   observe(): unknown {
@@ -187,7 +187,7 @@ export class ModelCaller {
     return serialize({ ...this.#model }).toString('latin1');
   }
 
-  isLike(other: ModelCaller): boolean {
+  hasSameState(other: ModelCaller): boolean {
     return isSame({ ...this.#model }, { ...other.#model });
   }
 
@@ -207,12 +207,12 @@ export function linearizabilityModel(contract: ObjectContract): Model<ModelCalle
       return { state, output: state.call(one) };
     },
     key: (state) => state.key(),
-    describe: inWords,
+    describe: formatCall,
   };
 }
 
 /** Formats a call as source code. */
-export function inWords([method, ...args]: Call): string {
+export function formatCall([method, ...args]: Call): string {
   return `${method}(${args.map((one) => inspect(one, { breakLength: Infinity })).join(', ')})`;
 }
 
@@ -238,7 +238,10 @@ function isIterator(value: unknown): value is IterableIterator<unknown> {
   return typeof value === 'object' && value !== null && 'next' in value && Symbol.iterator in value;
 }
 
-async function settled(contract: ObjectContract, work: () => Promise<unknown>): Promise<unknown> {
+async function captureErrorAsync(
+  contract: ObjectContract,
+  work: () => Promise<unknown>,
+): Promise<unknown> {
   try {
     return await work();
   } catch (error) {
@@ -246,7 +249,7 @@ async function settled(contract: ObjectContract, work: () => Promise<unknown>): 
   }
 }
 
-function ended(contract: ObjectContract, work: () => unknown): unknown {
+function captureError(contract: ObjectContract, work: () => unknown): unknown {
   try {
     return work();
   } catch (error) {

@@ -5,14 +5,14 @@ import { suite } from 'uvu';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import { CONTRACTS } from './contracts.ts';
 import {
   type Call,
   Caller,
   expectSame,
-  inWords,
+  formatCall,
   ModelCaller,
   type ObjectContract,
 } from './object-contract.ts';
@@ -23,11 +23,11 @@ const SEED = Number(process.env.SEED ?? randomInt(1_000_000));
 const CLIENTS = 3;
 
 /** One action of a client. The next client performs `meanwhile` just before the call with index `at`. */
-interface Act {
+interface Action {
   readonly isTransaction: boolean;
   readonly calls: readonly Call[];
   readonly at: number;
-  readonly meanwhile: readonly Act[];
+  readonly meanwhile: readonly Action[];
 }
 
 /** Calls that took effect atomically, and their results. */
@@ -36,13 +36,13 @@ interface Committed {
   readonly results: readonly unknown[];
 }
 
-const overlap = chosen(suite('overlap'));
+const overlap = withCaseFilter(suite('overlap'));
 const logs = new OpenedLogs({ logBytes: 2 ** 26, compaction: false, link: 'direct' });
 
-function actOf(calls: fc.Arbitrary<Call>, client: number): fc.Arbitrary<Act> {
+function actionOf(calls: fc.Arbitrary<Call>, client: number): fc.Arbitrary<Action> {
   const isFirst = client === 0;
-  const inner = client + 1 < CLIENTS ? actOf(calls, client + 1) : undefined;
-  return fc.record<Act>({
+  const inner = client + 1 < CLIENTS ? actionOf(calls, client + 1) : undefined;
+  return fc.record<Action>({
     isTransaction: isFirst ? fc.constant(true) : fc.boolean(),
     calls: fc.array(calls, { minLength: 1, maxLength: 3 }),
     at: fc.nat(3),
@@ -71,24 +71,24 @@ class Client {
     this.#committed = committed;
   }
 
-  do(act: Act): void {
+  do(act: Action): void {
     if (act.isTransaction) return this.#transact(act);
     for (const call of act.calls) {
       this.#committed.push({ calls: [call], results: [this.#caller.callSync(call)] });
     }
   }
 
-  #transact({ calls, at, meanwhile }: Act): void {
+  #transact({ calls, at, meanwhile }: Action): void {
     const results: unknown[] = [];
     let runs = 0;
     this.#caller.tango.transactSync(() => {
       const isFirst = ++runs === 1;
       results.length = 0;
       for (const [i, call] of calls.entries()) {
-        if (isFirst && i === at) this.#let(meanwhile);
+        if (isFirst && i === at) this.#runInterleaved(meanwhile);
         results.push(this.#caller.callSync(call));
       }
-      if (isFirst && at >= calls.length) this.#let(meanwhile);
+      if (isFirst && at >= calls.length) this.#runInterleaved(meanwhile);
       // A read-only transaction takes effect at its snapshot. This blind write moves that point to the
       // commit without adding conflicts.
       this.#witness.setSync(0, 0);
@@ -96,7 +96,7 @@ class Client {
     this.#committed.push({ calls, results });
   }
 
-  #let(meanwhile: readonly Act[]): void {
+  #runInterleaved(meanwhile: readonly Action[]): void {
     for (const act of meanwhile) this.#next?.do(act);
   }
 }
@@ -106,7 +106,7 @@ async function run(
   given: readonly Call[],
   clients: readonly Tango[],
   name: string,
-  acts: readonly Act[],
+  acts: readonly Action[],
 ): Promise<void> {
   const committed: Committed[] = [];
   const callers: Caller<object>[] = [];
@@ -116,13 +116,13 @@ async function run(
     callers.push(caller);
     first = new Client(caller, await tango.map('witness'), first, committed);
   }
-  const begin: Act = { isTransaction: false, calls: given, at: 0, meanwhile: [] };
+  const begin: Action = { isTransaction: false, calls: given, at: 0, meanwhile: [] };
   for (const act of [begin, ...acts]) first?.do(act);
   const model = new ModelCaller(contract);
   for (const { calls, results } of committed) {
     for (const [i, call] of calls.entries()) {
-      const history = committed.map((one) => one.calls.map(inWords).join(', ')).join(' · ');
-      expectSame(results[i], model.call(call), `what ${inWords(call)} gives in ${history}`);
+      const history = committed.map((one) => one.calls.map(formatCall).join(', ')).join(' · ');
+      expectSame(results[i], model.call(call), `what ${formatCall(call)} gives in ${history}`);
     }
   }
   for (const caller of callers) expectSame(caller.observe(), model.observe(), 'the object');
@@ -132,7 +132,7 @@ for (const contract of CONTRACTS) {
   overlap(`overlapping transactions are serializable: ${contract.name}`, async () => {
     const tango = await logs.open();
     const clients = [tango, await logs.attach(tango), await logs.attach(tango)];
-    const acts = fc.array(actOf(contract.calls, 0), { minLength: 1, maxLength: 4 });
+    const acts = fc.array(actionOf(contract.calls, 0), { minLength: 1, maxLength: 4 });
     const begins = fc.constantFrom(...contract.conflicts.map(({ given }) => given));
     let names = 0;
     const property = fc.asyncProperty(begins, acts, (given, one) =>

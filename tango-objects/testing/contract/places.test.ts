@@ -15,15 +15,15 @@ import type { JobChange } from '../../jobs/job-operation.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { TangoLock } from '../../lock/tango-lock.ts';
 import { attach, type Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
-import { CaseWorld } from './case-world.ts';
+import { ContractFixture } from './case-world.ts';
 import { CONTRACT_CASES, exportOf, feedOf } from './contract-cases.ts';
 import { CONTRACTS } from './contracts.ts';
-import type { HolderOrder } from './holder-worker.ts';
+import type { HolderConfig } from './holder-worker.ts';
 import { Caller, expectSame, ModelCaller } from './object-contract.ts';
-import { PLACES, Places } from './places.ts';
-import { stepsOf, take } from './steps.ts';
+import { LOCATIONS, LogLocations } from './places.ts';
+import { runStep, stepsOf } from './steps.ts';
 
 const SEED = Number(process.env.SEED ?? 1);
 const RUNS = Number(process.env.RUNS ?? 1);
@@ -31,20 +31,20 @@ const RUNS = Number(process.env.RUNS ?? 1);
  * Every change waits for the disk here, so only a subset runs by default. With `RUNS=` set, all objects run
  * all cases.
  */
-const IS_WHOLE = process.env.RUNS !== undefined;
-const OBJECTS = CONTRACTS.filter(({ name }) => IS_WHOLE || /map|jobs|lock/.test(name));
+const IS_FULL_RUN = process.env.RUNS !== undefined;
+const OBJECTS = CONTRACTS.filter(({ name }) => IS_FULL_RUN || /map|jobs|lock/.test(name));
 const CASES = Object.entries(CONTRACT_CASES).filter(
-  ([name]) => IS_WHOLE || !/values|conflicts/.test(name),
+  ([name]) => IS_FULL_RUN || !/values|conflicts/.test(name),
 );
 /** The number of kills on each link. */
 const KILLS = Number(process.env.KILLS ?? 2);
-const JOBS_A_THREAD = 20;
-const JOBS = 2 * KILLS * JOBS_A_THREAD + 10;
+const JOBS_PER_THREAD = 20;
+const JOBS = 2 * KILLS * JOBS_PER_THREAD + 10;
 const PERMITS = 3;
 const WAIT_MS_MAX = 120_000;
 const WORKER = new URL(`./holder-worker${extname(import.meta.url)}`, import.meta.url);
 
-const all = chosen(suite('places'));
+const all = withCaseFilter(suite('places'));
 const test = inLongRun(all);
 const logs = new OpenedLogs({
   logBytes: 2 ** 26,
@@ -52,7 +52,7 @@ const logs = new OpenedLogs({
   compaction: false,
   link: 'direct',
 });
-const places = new Places();
+const places = new LogLocations();
 
 all.after.each(() => logs.close());
 all.after(() => places.close());
@@ -69,21 +69,21 @@ async function twoClients(place: string): Promise<Tango[]> {
   return [tango, await logs.openWithThreads({ ...options, link: 'mailbox' })];
 }
 
-for (const place of PLACES.slice(1)) {
+for (const place of LOCATIONS.slice(1)) {
   test(`objects satisfy their contracts ${place}, SEED=${SEED}`, async () => {
-    const world = await CaseWorld.open(await places.newLog(place));
+    const fixture = await ContractFixture.open(await places.newLog(place));
     try {
       // Iterate over the cases first, so that the large values come last and are not in any checkpoint.
       for (const [name, check] of CASES) {
         for (const contract of OBJECTS) {
-          const checked = check(contract, world, { seed: SEED, runs: RUNS, shrinks: false });
+          const checked = check(contract, fixture, { seed: SEED, runs: RUNS, shrinks: false });
           await within(WAIT_MS_MAX, 'its end', checked).catch((cause: Error) => {
             throw new Error(`${contract.name}: ${name}: ${cause.message}`, { cause });
           });
         }
       }
     } finally {
-      await world.close();
+      await fixture.close();
     }
   });
 
@@ -101,13 +101,13 @@ for (const place of PLACES.slice(1)) {
       for (const [i, step] of steps.entries()) {
         await clients[i % 2].sync();
         expectSame(callers[i % 2].observe(), model.observe(), `${name} before step ${i}`);
-        model = await take(callers[i % 2], model, step);
+        model = await runStep(callers[i % 2], model, step);
       }
     }
   });
 }
 
-for (const place of PLACES) {
+for (const place of LOCATIONS) {
   test(`a feed reports the time at which a cleared range was evaluated, ${place}`, async () => {
     const [tango, other] = await twoClients(place);
     const map = await tango.sortedMap<number, number>('map');
@@ -117,9 +117,9 @@ for (const place of PLACES) {
       map.clearSync({ offset: 1, limit: 1 });
     });
     const feed = (await feedOf(other, 'map', 0)) as { now: number }[];
-    const told = feed.find((operation) => 'clearRange' in operation)!;
-    assert.equal(told, { clearRange: { offset: 1, limit: 1 }, now: told.now });
-    assert.ok(told.now >= before && told.now <= Date.now());
+    const reported = feed.find((operation) => 'clearRange' in operation)!;
+    assert.equal(reported, { clearRange: { offset: 1, limit: 1 }, now: reported.now });
+    assert.ok(reported.now >= before && reported.now <= Date.now());
     assert.equal([...(await other.sortedMap('map')).keys()], [2, 4]);
   });
 
@@ -131,10 +131,10 @@ for (const place of PLACES) {
     const keys = Array.from({ length: JOBS }, (_, i) => `job ${i}`).sort();
     await Promise.all(keys.map((key) => jobs.add(0, { key, backoffMs: 1, retries: 1000 })));
     const from = await tango.sync();
-    const kept = await Promise.all(clients.map((one, seat) => killHolders(one, seat, keys)));
+    const heldJobs = await Promise.all(clients.map((one, seat) => killHolders(one, seat, keys)));
 
-    const its = await other.jobs('jobs');
-    await its.add('fails', { key: 'fails', retries: 1, backoffMs: 1 });
+    const otherJobs = await other.jobs('jobs');
+    await otherJobs.add('fails', { key: 'fails', retries: 1, backoffMs: 1 });
     await tango.sync();
     const work = jobs.work(async (job) => {
       if (job.data === 'fails') throw new Error('as always');
@@ -150,12 +150,12 @@ for (const place of PLACES) {
     const used = [...tokens.values()].flat();
     assert.equal([used.length, new Set(used).size], [JOBS, JOBS], 'once each, with its own token');
     await other.sync();
-    assert.equal(its.stats(), { waiting: 0, running: 0, failed: 1, lateMs: 0 });
+    assert.equal(otherJobs.stats(), { waiting: 0, running: 0, failed: 1, lateMs: 0 });
 
-    const told = (await feedOf(other, 'jobs', from)) as JobChange[];
-    assert.equal(told.flatMap((one) => ('finish' in one ? one.finish : [])).sort(), keys);
-    const back = told.flatMap((one) => ('giveBack' in one ? one.giveBack : []));
-    for (const { key, position } of kept.flat()) {
+    const reported = (await feedOf(other, 'jobs', from)) as JobChange[];
+    assert.equal(reported.flatMap((one) => ('finish' in one ? one.finish : [])).sort(), keys);
+    const back = reported.flatMap((one) => ('giveBack' in one ? one.giveBack : []));
+    for (const { key, position } of heldJobs.flat()) {
       const past = await other.at(position);
       const running = (await past.object(TangoJobs, 'jobs')).list('running');
       assert.ok(running.some((job) => job.key === key) && back.includes(key), key);
@@ -172,19 +172,19 @@ for (const place of PLACES) {
  * job.
  */
 async function killHolders(tango: Tango, seat: number, keys: readonly string[]) {
-  const kept: { key: string; position: number }[] = [];
+  const heldJobs: { key: string; position: number }[] = [];
   for (let i = 0; i < KILLS; i++) {
-    const workerData: HolderOrder = {
+    const workerData: HolderConfig = {
       handle: tango.handle,
       link: seat === 0 ? 'direct' : 'mailbox',
       permits: PERMITS,
-      keeps: 1 + ((SEED + 3 * i + seat) % 10),
-      jobsMax: JOBS_A_THREAD,
+      stuckJob: 1 + ((SEED + 3 * i + seat) % 10),
+      jobsMax: JOBS_PER_THREAD,
     };
     const worker = new Worker(WORKER, { workerData });
     try {
       const [key] = await within(WAIT_MS_MAX, 'a job and a permit', once(worker, 'message'));
-      kept.push({ key, position: await tango.sync() });
+      heldJobs.push({ key, position: await tango.sync() });
       // The next thread starts from this checkpoint.
       const [lines, objects] = await Promise.all([
         exportOf(tango),
@@ -202,7 +202,7 @@ async function killHolders(tango: Tango, seat: number, keys: readonly string[]) 
       await worker.terminate();
     }
   }
-  return kept;
+  return heldJobs;
 }
 
 all.run();

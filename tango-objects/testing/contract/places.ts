@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 
-export const PLACES = [
+export const LOCATIONS = [
   'in memory',
   'on disk',
   ...(ETCD_VERSION === undefined ? [] : ['over etcd']),
 ];
 
-export class Places {
+export class LogLocations {
   #folder: string | undefined;
   #etcd: EtcdCluster | undefined;
   #logs = 0;

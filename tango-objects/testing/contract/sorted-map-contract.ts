@@ -127,7 +127,7 @@ export const sortedMapContract: ObjectContract<TangoSortedMap, SortedMapModel> =
     },
   ],
   holders: (mapContract.holders ?? []).map((holder) => {
-    return holder.isKey ? { ...holder, refuses: (one) => !isOrdered(one) } : holder;
+    return holder.isKey ? { ...holder, rejects: (one) => !isOrdered(one) } : holder;
   }),
 };
 

@@ -5,29 +5,29 @@ import fc from 'fast-check';
 import {
   type Call,
   type Caller,
+  type CallStyle,
   expectSame,
-  type How,
-  inWords,
+  formatCall,
   type ModelCaller,
 } from './object-contract.ts';
 
 export interface Step {
-  readonly how: How;
+  readonly how: CallStyle;
   readonly calls: readonly Call[];
   /** In a transaction, the calls from this index onwards run in a nested transaction. */
   readonly nestedFrom: number;
   readonly end: 'returns' | 'nested throws' | 'throws';
 }
 
-const CALLS_A_STEP_MAX = 5;
+const CALLS_PER_STEP_MAX = 5;
 const ABANDONED = new Error('the body gives up');
 
 export function stepsOf(calls: fc.Arbitrary<Call>, maxLength: number): fc.Arbitrary<Step[]> {
   const step = fc.record<Step>(
     {
       how: fc.constantFrom('sync', 'promise', 'turn', 'transact', 'transactSync'),
-      calls: fc.array(calls, { minLength: 1, maxLength: CALLS_A_STEP_MAX }),
-      nestedFrom: fc.nat({ max: CALLS_A_STEP_MAX }),
+      calls: fc.array(calls, { minLength: 1, maxLength: CALLS_PER_STEP_MAX }),
+      nestedFrom: fc.nat({ max: CALLS_PER_STEP_MAX }),
       end: fc.constantFrom('returns', 'returns', 'nested throws', 'throws'),
     },
     { noNullPrototype: true },
@@ -36,7 +36,7 @@ export function stepsOf(calls: fc.Arbitrary<Call>, maxLength: number): fc.Arbitr
 }
 
 /** Runs a step and resolves to the updated model. Throws if a call's result differs from the model's. */
-export async function take<O extends object>(
+export async function runStep<O extends object>(
   caller: Caller<O>,
   model: ModelCaller,
   step: Step,
@@ -66,7 +66,7 @@ async function transact<O extends object>(
   const { end } = step;
   let after = model;
   const body = (): void => {
-    after = inBody(caller, model, step);
+    after = runInTransaction(caller, model, step);
     if (end === 'throws') throw ABANDONED;
   };
   try {
@@ -82,17 +82,17 @@ async function transact<O extends object>(
  * Runs the transaction function, comparing object and model after each call. Returns the model as it is if
  * the transaction commits.
  */
-function inBody<O extends object>(
+function runInTransaction<O extends object>(
   caller: Caller<O>,
   model: ModelCaller,
   { calls, nestedFrom, end }: Step,
 ): ModelCaller {
   const outer = model.copy();
-  for (const one of calls.slice(0, nestedFrom)) callInBody(caller, outer, one);
+  for (const one of calls.slice(0, nestedFrom)) callInTransaction(caller, outer, one);
   const inner = outer.copy();
   try {
     caller.tango.transactSync(() => {
-      for (const one of calls.slice(nestedFrom)) callInBody(caller, inner, one);
+      for (const one of calls.slice(nestedFrom)) callInTransaction(caller, inner, one);
       if (end === 'nested throws') throw ABANDONED;
     });
   } catch (error) {
@@ -103,11 +103,15 @@ function inBody<O extends object>(
   return inner;
 }
 
-function callInBody<O extends object>(caller: Caller<O>, model: ModelCaller, one: Call): void {
+function callInTransaction<O extends object>(
+  caller: Caller<O>,
+  model: ModelCaller,
+  one: Call,
+): void {
   expectResult(one, caller.callSync(one), model);
-  expectSame(caller.observe(), model.observe(), `the body, after ${inWords(one)}`);
+  expectSame(caller.observe(), model.observe(), `the body, after ${formatCall(one)}`);
 }
 
 function expectResult(one: Call, result: unknown, model: ModelCaller): void {
-  expectSame(result, model.call(one), `what ${inWords(one)} gives`);
+  expectSame(result, model.call(one), `what ${formatCall(one)} gives`);
 }

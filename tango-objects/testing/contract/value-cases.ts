@@ -3,8 +3,8 @@ import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../support/opened-logs.ts';
-import type { CaseWorld } from './case-world.ts';
-import { Caller, expectSame, type Holder, type ObjectContract } from './object-contract.ts';
+import type { ContractFixture } from './case-world.ts';
+import { Caller, expectSame, type ObjectContract, type ValueSlot } from './object-contract.ts';
 
 /** Factories, so that the expected value is independent of the stored value. */
 const VALUES: readonly (() => unknown)[] = [
@@ -38,7 +38,7 @@ const VALUES: readonly (() => unknown)[] = [
 ];
 
 /** Values that are read back as an equivalent but different value. */
-const TAKEN_FOR: readonly (readonly [make: () => unknown, expected: () => unknown])[] = [
+const NORMALIZED_VALUES: readonly (readonly [make: () => unknown, expected: () => unknown])[] = [
   [() => Object.assign(Object.create(null), { a: 1 }), () => ({ a: 1 })],
   [
     () => runInNewContext('({ a: [new Map([[1, new Date(2)]])] })'),
@@ -50,7 +50,7 @@ class Instance {
   readonly isInstance = true;
 }
 
-const REFUSED: readonly (() => unknown)[] = [
+const UNENCODABLE: readonly (() => unknown)[] = [
   () => () => 1,
   () => Symbol('symbol'),
   () => new Instance(),
@@ -63,16 +63,19 @@ const REFUSED: readonly (() => unknown)[] = [
 
 const MB = 1_000_000;
 const LARGE = IS_LONG ? 10 * MB : MB;
-const REFUSED_CODE = 'ERR_INVALID_ARGUMENT';
+const REJECTION_CODE = 'ERR_INVALID_ARGUMENT';
 
-export async function keepsValues(contract: ObjectContract, world: CaseWorld): Promise<void> {
-  const { tango } = world;
+export async function checkValuesRoundTrip(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+): Promise<void> {
+  const { tango } = fixture;
   const checks: (readonly [name: string, check: (object: object) => void])[] = [];
-  const put = async (holder: Holder<object>, make: () => unknown, expected = make) => {
-    const caller = await world.openOne(strict(contract));
+  const put = async (holder: ValueSlot<object>, make: () => unknown, expected = make) => {
+    const caller = await fixture.openOne(strict(contract));
     const tail = tango.log.tailSync();
-    if (holder.refuses?.(make())) {
-      await expectRefused(caller, holder, make());
+    if (holder.rejects?.(make())) {
+      await expectRejected(caller, holder, make());
       expectSame(tango.log.tailSync(), tail, 'the tail');
       return;
     }
@@ -92,7 +95,7 @@ export async function keepsValues(contract: ObjectContract, world: CaseWorld): P
   };
   for (const holder of contract.holders ?? []) {
     for (const make of VALUES) await put(holder, make);
-    for (const [make, expected] of TAKEN_FOR) await put(holder, make, expected);
+    for (const [make, expected] of NORMALIZED_VALUES) await put(holder, make, expected);
     // As in a `Map`, the key -0 becomes 0.
     await put(
       holder,
@@ -101,7 +104,7 @@ export async function keepsValues(contract: ObjectContract, world: CaseWorld): P
     );
   }
   await tango.forget(await tango.checkpoint());
-  await world.withLateClient(async (late) => {
+  await fixture.withLateClient(async (late) => {
     for (const [name, check] of checks) check((await Caller.open(contract, late, name)).object);
   });
 }
@@ -120,28 +123,31 @@ function changeInPlace(value: unknown): void {
     Reflect.set(value, Object.keys(value)[0] ?? 'changed', 'changed');
 }
 
-export async function refusesWhatCannotBeEncoded(
+export async function checkRejectsUnencodable(
   contract: ObjectContract,
-  world: CaseWorld,
+  fixture: ContractFixture,
 ): Promise<void> {
-  const { log } = world.tango;
-  const caller = await world.openOne(strict(contract));
+  const { log } = fixture.tango;
+  const caller = await fixture.openOne(strict(contract));
   const [state, tail] = [caller.observe(), log.tailSync()];
   for (const holder of contract.holders ?? []) {
-    for (const make of REFUSED) await expectRefused(caller, holder, make());
+    for (const make of UNENCODABLE) await expectRejected(caller, holder, make());
   }
   expectSame(log.tailSync(), tail, 'the tail');
   expectSame(caller.observe(), state, 'the object');
 }
 
-export async function takesLargeValues(contract: ObjectContract, world: CaseWorld): Promise<void> {
-  const { log } = world.tango;
+export async function checkLargeValues(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+): Promise<void> {
+  const { log } = fixture.tango;
   for (const holder of contract.holders ?? []) {
-    const [one, two] = await world.openTwo(strict(contract));
+    const [one, two] = await fixture.openTwo(strict(contract));
     if (holder.isKey) {
       const tail = log.tailSync();
-      await expectRefused(one, holder, 'k'.repeat(MB));
-      await expectRefused(one, holder, new Uint8Array(MB));
+      await expectRejected(one, holder, 'k'.repeat(MB));
+      await expectRejected(one, holder, new Uint8Array(MB));
       expectSame(log.tailSync(), tail, 'the tail');
       continue;
     }
@@ -158,9 +164,9 @@ function strict(contract: ObjectContract): ObjectContract {
 }
 
 /** Checks that the async, synchronous and transactional forms of the change all reject the value. */
-async function expectRefused(
+async function expectRejected(
   caller: Caller<object>,
-  holder: Holder<object>,
+  holder: ValueSlot<object>,
   value: unknown,
 ): Promise<void> {
   const change = holder.put(value);
@@ -173,7 +179,7 @@ async function expectRefused(
   const what = `the codes of a ${holder.name} that cannot be, ${inspect(value).slice(0, 50)}`;
   expectSame(
     codes,
-    codes.map(() => REFUSED_CODE),
+    codes.map(() => REJECTION_CODE),
     what,
   );
 }

@@ -7,19 +7,19 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { journalThread } from '../../../actors/placement.ts';
 import { JOURNAL_ENDED } from '../../../actors/sequencer.ts';
-import { Pen } from '../../../shared-memory/journal-lock.ts';
+import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
-import { rest, until } from '../../../shared-memory/testing/within.ts';
+import { sleep, until } from '../../../shared-memory/testing/within.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { attach, open, type Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, viewsOf } from '../support/opened-logs.ts';
 
 const CHANGES = 100;
 /** Longer than the time that the other actor threads get to stop. */
 const SLOW_SYNC_MS = 2500;
 
-const closing = chosen(suite('closing a log on disk'));
+const closing = withCaseFilter(suite('closing a log on disk'));
 let directory = '';
 
 closing.before.each(() => {
@@ -46,10 +46,10 @@ async function storedChanges(): Promise<number> {
  * releases it.
  */
 async function blockWrites(tango: Tango): Promise<(next?: number) => void> {
-  const { journalPen, threads, sizes } = new LogMemory(tango.handle.buffers);
+  const { writeLock, threads, sizes } = new LogMemory(tango.handle.buffers);
   const owner = threads.incarnation(sizes.actorThreads);
-  await until('the write lock is free', () => journalPen.pass(Pen.FREE, owner));
-  return (next = Pen.FREE) => void journalPen.pass(owner, next);
+  await until('the write lock is free', () => writeLock.transfer(WriteLockState.FREE, owner));
+  return (next = WriteLockState.FREE) => void writeLock.transfer(owner, next);
 }
 
 closing('close() waits for a disk that takes seconds', async () => {
@@ -57,7 +57,7 @@ closing('close() waits for a disk that takes seconds', async () => {
   const release = await blockWrites(tango);
   await write(tango);
   void tango.stall('journal', SLOW_SYNC_MS);
-  await rest(100);
+  await sleep(100);
   release();
   await tango.close();
   assert.is(await storedChanges(), CHANGES);
@@ -74,7 +74,7 @@ for (const timeoutMs of [0, undefined]) {
     const release = await blockWrites(tango);
     const drained = jobs.drain({ timeoutMs }).then(() => 'drained');
     if (timeoutMs === undefined) finish?.();
-    const first = await Promise.race([drained, rest(200).then(() => 'waiting')]);
+    const first = await Promise.race([drained, sleep(200).then(() => 'waiting')]);
     release();
     await drained;
     finish?.();
@@ -117,7 +117,7 @@ async function leaveHole(tango: Tango) {
   tango.log.appendSync(new Uint8Array(1));
   const { slots } = memory.unit(map.chainOf(hole)[0]);
   const assertFilled = (): void => {
-    assert.is(slots.look(map.addressOf(hole)), SlotOutcome.JUNK, 'the hole is filled');
+    assert.is(slots.stateOf(map.addressOf(hole)), SlotOutcome.JUNK, 'the hole is filled');
     assert.is(sequencer.durableMark(), sequencer.tail());
   };
   return { sealHead: () => slots.seal(map.epoch), assertFilled };
@@ -154,7 +154,7 @@ closing(
     await until('a thread has exited', () =>
       others.some((thread) => threads.state(thread) !== ThreadState.ALIVE),
     );
-    const refused = sequencer.refused();
+    const refused = sequencer.rejectReason();
     await closed;
     assert.is(refused, JOURNAL_ENDED);
   },
@@ -168,7 +168,7 @@ closing('close() of an attached thread waits until its changes are durable', asy
   const tail = other.log.tailSync();
   const { sequencer } = new LogMemory(tango.handle.buffers);
   const markAtClose = other.close().then(() => sequencer.durableMark());
-  await rest(50);
+  await sleep(50);
   release();
   assert.ok((await markAtClose) >= tail, 'the changes are durable');
 });
@@ -178,7 +178,7 @@ closing('close() of an attached thread rejects if the disk fails, but still deta
   const [writer, reader] = [await attach(tango.handle), await attach(tango.handle)];
   const release = await blockWrites(tango);
   await write(writer);
-  release(Pen.SYNC_FAILED);
+  release(WriteLockState.SYNC_FAILED);
   assert.is(await codeOf(() => writer.close()), 'ERR_DISK_FAILED');
   assert.is(await codeOf(() => reader.close()), 'none', 'it has changed nothing');
   await until('both threads have detached', () => tango.stats().attached === 1);

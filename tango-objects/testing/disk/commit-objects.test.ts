@@ -81,15 +81,15 @@ async function durably<T>(tango: Tango, what: string, call: () => T): Promise<Aw
 
 for (const link of LINKS) {
   commitObjects(`objects are created, changed and dropped durably, ${link}`, async () => {
-    const tango = await logs.openKept('later', { link });
+    const tango = await logs.openOnDisk('later', { link });
     for (const [index, [open, calls]] of OBJECTS.entries()) {
       for (const suffix of ['', 'Sync']) {
         const name = `object ${index}${suffix}`;
         const object = await durably(tango, `creating ${name}`, () => open(tango, name));
         const methods = object as Record<string, (...args: unknown[]) => unknown>;
         for (const [method, ...args] of calls) {
-          const twin = method + suffix in methods ? method + suffix : method;
-          await durably(tango, `${twin} of ${name}`, () => methods[twin](...args));
+          const variant = method + suffix in methods ? method + suffix : method;
+          await durably(tango, `${variant} of ${name}`, () => methods[variant](...args));
         }
         await durably(tango, `dropping ${name}`, () => tango.drop(name));
       }
@@ -97,7 +97,7 @@ for (const link of LINKS) {
   });
 
   commitObjects(`ledgers, locks and moved nodes are changed durably, ${link}`, async () => {
-    const tango = await logs.openKept('later', { link });
+    const tango = await logs.openOnDisk('later', { link });
     const ledgers = await tango.ledgers('ledgers', COMMIT);
     const ledger = await durably(tango, 'create', () => ledgers.create());
     await durably(tango, 'append', () => ledgers.append(ledger, BYTE));

@@ -18,20 +18,20 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { codeOf } from '../support/opened-logs.ts';
 
-const keptLog = suite('a log that is kept');
+const diskLog = suite('a log that is kept');
 const opened: Tango[] = [];
 let directory = '';
 
-keptLog.before.each(() => {
+diskLog.before.each(() => {
   directory = mkdtempSync(join(tmpdir(), 'tangolog-kept-'));
 });
 
-keptLog.after.each(async () => {
+diskLog.after.each(async () => {
   for (const tango of opened.splice(0)) await tango.close();
   rmSync(directory, { recursive: true });
 });
 
-async function openIt(options: Parameters<typeof open>[0] = {}): Promise<Tango> {
+async function openStoreLog(options: Parameters<typeof open>[0] = {}): Promise<Tango> {
   const tango = await open({ directory, ...options });
   opened.push(tango);
   return tango;
@@ -52,8 +52,8 @@ const UNCLOSED = `const { open } = await import(process.argv[1]);
   process.once('beforeExit', () => void map.set('last', 'made at the end'));
   for (let i = 0; i < 50; i++) void map.set(i, 'x'.repeat(50_000));`;
 
-inLongRun(keptLog)('opens on a full disk, even if it has to free space', async () => {
-  const first = await openIt({ logBytes: 2 ** 20 });
+inLongRun(diskLog)('opens on a full disk, even if it has to free space', async () => {
+  const first = await openStoreLog({ logBytes: 2 ** 20 });
   const map = await first.map<string, unknown>('numbers');
   await map.set('one', 1);
   await map.set('much', new Uint8Array(60_000));
@@ -76,28 +76,28 @@ inLongRun(keptLog)('opens on a full disk, even if it has to free space', async (
   assert.is(stdout, '1 ERR_DISK_FULL\n');
 });
 
-keptLog(
+diskLog(
   "persists all changes of a program that exits without close(), with durability 'later'",
   async () => {
     const { href } = new URL(`../../../index${extname(import.meta.url)}`, import.meta.url);
     const args = ['--input-type=module', '-e', UNCLOSED, href, directory];
     const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
     assert.is(status, 0, stderr);
-    const map = await (await openIt()).map<number | string, string>('numbers');
+    const map = await (await openStoreLog()).map<number | string, string>('numbers');
     assert.is(map.size, 51);
     assert.is(map.get('last'), 'made at the end');
   },
 );
 
-keptLog('restores entries at the same positions and preserves trims', async () => {
-  const first = await openIt();
+diskLog('restores entries at the same positions and preserves trims', async () => {
+  const first = await openStoreLog();
   assert.equal(readdirSync(directory).sort(), ['lock', 'log']);
   const told = [];
   for (const text of ['-', 'a', 'b', 'c']) told.push(await first.log.append(bytes(text)));
   await first.log.trimPrefix(told[1]);
   await first.close();
   assert.equal(readdirSync(directory), ['log']);
-  const { log } = await openIt();
+  const { log } = await openStoreLog();
   const texts = [];
   for (const position of told) {
     const entry = await log.read(position);
@@ -107,17 +107,17 @@ keptLog('restores entries at the same positions and preserves trims', async () =
   assert.ok((await log.append(bytes('d'))) > told[3]);
 });
 
-inLongRun(keptLog)(
+inLongRun(diskLog)(
   'does not show the locks or ephemeral nodes of an earlier process, even in the first read',
   async () => {
-    const tango = await openIt();
+    const tango = await openStoreLog();
     const namespace = await tango.namespace('n');
     await namespace.create('/leader', 'me', { ephemeral: true });
     const hold = await (await tango.lock('l')).acquire();
     // A backup has the same content as the store of a killed process.
     const copy = join(directory, 'copy');
     await tango.backup(copy);
-    const next = await openIt({ directory: copy });
+    const next = await openStoreLog({ directory: copy });
     assert.is((await next.namespace('n')).exists('/leader'), undefined);
     assert.is((await next.lock('l')).holder, undefined);
     assert.ok(hold.isHeld);
@@ -125,8 +125,8 @@ inLongRun(keptLog)(
 );
 
 for (const isSync of [true, false]) {
-  inLongRun(keptLog)(`trims persist across a reopen: ${isSync ? 'sync' : 'async'}`, async () => {
-    const tango = await openIt();
+  inLongRun(diskLog)(`trims persist across a reopen: ${isSync ? 'sync' : 'async'}`, async () => {
+    const tango = await openStoreLog();
     const { log } = tango;
     for (let i = 0; i < 10; i++) await log.append(bytes(`${i}`));
     if (isSync) {
@@ -137,7 +137,7 @@ for (const isSync of [true, false]) {
       await log.trim(5);
     }
     await tango.close();
-    const next = await openIt();
+    const next = await openStoreLog();
     const kinds = await Promise.all([2, 3, 4, 5, 6].map((at) => next.log.read(at)));
     assert.equal(
       kinds.map(({ kind }) => kind),
@@ -146,19 +146,19 @@ for (const isSync of [true, false]) {
   });
 }
 
-inLongRun(keptLog)('rejects a trim of entries that objects need', async () => {
-  const tango = await openIt();
+inLongRun(diskLog)('rejects a trim of entries that objects need', async () => {
+  const tango = await openStoreLog();
   const map = await tango.map<string, number>('numbers');
   await map.set('one', 1);
   const code = await codeOf(() => tango.log.trimPrefixSync(tango.log.tailSync()));
   assert.is(code, 'ERR_UNSUPPORTED');
   await tango.close();
-  const again = await (await openIt()).map<string, number>('numbers');
+  const again = await (await openStoreLog()).map<string, number>('numbers');
   assert.is(again.get('one'), 1);
 });
 
-inLongRun(keptLog)('continues when the journal thread dies while callers wait for it', async () => {
-  const tango = await openIt();
+inLongRun(diskLog)('continues when the journal thread dies while callers wait for it', async () => {
+  const tango = await openStoreLog();
   const map = await tango.map<number, number>('numbers');
   const told: Promise<unknown>[] = [];
   for (let key = 0; key < 300; key++) {
@@ -168,14 +168,14 @@ inLongRun(keptLog)('continues when the journal thread dies while callers wait fo
   }
   await Promise.all(told);
   await tango.close();
-  const again = await (await openIt()).map<number, number>('numbers');
+  const again = await (await openStoreLog()).map<number, number>('numbers');
   assert.is(again.size, 300);
 });
 
-inLongRun(keptLog)(
+inLongRun(diskLog)(
   'does not deadlock if the owner blocks while the journal thread needs a restart',
   async () => {
-    const tango = await openIt();
+    const tango = await openStoreLog();
     const map = await tango.map<number, number>('numbers');
     await tango.kill('journal');
     const code = await codeOf(() => map.setSync(1, 1));
@@ -185,10 +185,10 @@ inLongRun(keptLog)(
   },
 );
 
-inLongRun(keptLog)(
+inLongRun(diskLog)(
   'throws immediately if a call would wait for a journal that only the caller can restart',
   async () => {
-    const tango = await openIt({ durability: 'later' });
+    const tango = await openStoreLog({ durability: 'later' });
     const map = await tango.map<string, number>('numbers');
     const killed = tango.kill('journal');
     const code = await codeOf(() => {
@@ -201,8 +201,8 @@ inLongRun(keptLog)(
   },
 );
 
-inLongRun(keptLog)('a synchronous trim throws instead of waiting for a dead journal', async () => {
-  const tango = await openIt({ durability: 'later' });
+inLongRun(diskLog)('a synchronous trim throws instead of waiting for a dead journal', async () => {
+  const tango = await openStoreLog({ durability: 'later' });
   await tango.kill('journal');
   const position = tango.log.appendSync(bytes('one'));
   assert.is(await codeOf(() => tango.log.trimSync(position)), 'ERR_ACTOR_EXITED');
@@ -210,10 +210,10 @@ inLongRun(keptLog)('a synchronous trim throws instead of waiting for a dead jour
   assert.is((await tango.log.read(position)).kind, 'trimmed');
 });
 
-inLongRun(keptLog)(
+inLongRun(diskLog)(
   'close() ends a blocked call in another thread even if the journal has died',
   async () => {
-    const tango = await openIt();
+    const tango = await openStoreLog();
     const worker = await AttachedWorker.start(tango.handle);
     const load = worker.call('loadSync', 8);
     await tango.kill('journal');
@@ -223,19 +223,19 @@ inLongRun(keptLog)(
   },
 );
 
-inLongRun(keptLog)('close() waits for a backup that is just starting', async () => {
-  const tango = await openIt();
+inLongRun(diskLog)('close() waits for a backup that is just starting', async () => {
+  const tango = await openStoreLog();
   const ended = codeOf(() => tango.backup(join(directory, 'copy')));
   await tango.close();
   assert.is(await ended, 'none');
   assert.equal(readdirSync(join(directory, 'copy')), ['log']);
 });
 
-inLongRun(keptLog)('keeps its directory when the working directory changes', async () => {
+inLongRun(diskLog)('keeps its directory when the working directory changes', async () => {
   const before = process.cwd();
   process.chdir(directory);
   try {
-    const tango = await openIt({ directory: 'store' });
+    const tango = await openStoreLog({ directory: 'store' });
     process.chdir(before);
     await tango.kill('journal');
     await (await tango.map<string, number>('numbers')).set('one', 1);
@@ -245,8 +245,8 @@ inLongRun(keptLog)('keeps its directory when the working directory changes', asy
   }
 });
 
-keptLog('resolves calls in call order', async () => {
-  const map = await (await openIt()).map<number, number>('numbers');
+diskLog('resolves calls in call order', async () => {
+  const map = await (await openStoreLog()).map<number, number>('numbers');
   const ended: number[] = [];
   const changes: Promise<unknown>[] = [];
   for (let i = 0; i < 500; i++) {
@@ -259,8 +259,8 @@ keptLog('resolves calls in call order', async () => {
   assert.equal(ended, [...changes.keys()]);
 });
 
-inLongRun(keptLog)('reports disk statistics', async () => {
-  const tango = await openIt();
+inLongRun(diskLog)('reports disk statistics', async () => {
+  const tango = await openStoreLog();
   const sizeOfFile = () => statSync(join(directory, 'log')).size;
   assert.is(told(tango).recovered?.positions, 0);
   assert.is(told(tango).fileBytes, sizeOfFile());
@@ -271,12 +271,12 @@ inLongRun(keptLog)('reports disk statistics', async () => {
   assert.ok(syncs > 0 && written > 0 && slowestSyncMs > 0);
   assert.is(fileBytes, sizeOfFile());
   await tango.close();
-  const again = told(await openIt());
+  const again = told(await openStoreLog());
   assert.ok((again.recovered?.positions ?? 0) > position && again.recovered?.cutBytes === 0);
 });
 
 for (const isKept of someOf([true, false], 1)) {
-  keptLog(`a backup of a log ${isKept ? 'on disk' : 'in memory'} opens as a store`, async () => {
+  diskLog(`a backup of a log ${isKept ? 'on disk' : 'in memory'} opens as a store`, async () => {
     const source = await open(isKept ? { directory: join(directory, 'source') } : {});
     opened.push(source);
     const map = await source.map<number, string>('numbers');
@@ -284,11 +284,11 @@ for (const isKept of someOf([true, false], 1)) {
     await source.checkpoint();
     await source.log.append(bytes('after the checkpoint'));
     const copy = join(directory, 'copy');
-    const underWay = source.backup(copy);
+    const backup = source.backup(copy);
     for (let i = 0; i < 50; i++) void map.set(-1, `${i}`);
-    const end = await underWay;
+    const end = await backup;
     assert.is(await codeOf(() => source.backup(copy)), 'ERR_INVALID_ARGUMENT');
-    const restored = await openIt({ directory: copy });
+    const restored = await openStoreLog({ directory: copy });
     const there = await restored.map<number, string>('numbers');
     const then = await (await source.at(end)).map<number, string>('numbers');
     assert.equal([...there], [...then]);
@@ -312,35 +312,35 @@ function losePositions(count: number): void {
   file.close();
 }
 
-inLongRun(keptLog)('has free space regardless of how often its process was killed', async () => {
-  const first = await openIt({ logBytes: 2 ** 20 });
+inLongRun(diskLog)('has free space regardless of how often its process was killed', async () => {
+  const first = await openStoreLog({ logBytes: 2 ** 20 });
   await (await first.map<string, number>('numbers')).set('one', 1);
   const { slots } = new LogMemory(first.handle.buffers).unit(0);
   await first.close();
   for (let times = 0; times < 1 + Number(IS_LONG); times++) {
     losePositions(Math.floor(slots.count * 0.6));
-    const tango = await openIt();
+    const tango = await openStoreLog();
     assert.is((await tango.map<string, number>('numbers')).get('one'), 1);
     await tango.close();
   }
 });
 
 for (const durability of someOf(['later', 'commit'] as const, 1)) {
-  inLongRun(keptLog)(`close() waits for a pending flush and backup: ${durability}`, async () => {
-    const tango = await openIt({ durability });
+  inLongRun(diskLog)(`close() waits for a pending flush and backup: ${durability}`, async () => {
+    const tango = await openStoreLog({ durability });
     const map = await tango.map<string, number>('numbers');
     await map.set('one', 1);
     const copy = join(directory, 'copy');
     const calls = [tango.flush(), tango.backup(copy)];
     await tango.close();
     await within(DEADLINE_MS, 'what was called before close()', Promise.all(calls));
-    const there = await (await openIt({ directory: copy })).map<string, number>('numbers');
+    const there = await (await openStoreLog({ directory: copy })).map<string, number>('numbers');
     assert.is(there.get('one'), 1);
   });
 }
 
-keptLog('rejects unsafe trims, reconfigurations and backups', async () => {
-  const tango = await openIt();
+diskLog('rejects unsafe trims, reconfigurations and backups', async () => {
+  const tango = await openStoreLog();
   await (await tango.map<string, number>('numbers')).set('one', 1);
   const withoutObjects = () => tango.log.trimPrefixSync(tango.log.tailSync());
   assert.is(await codeOf(withoutObjects), 'ERR_UNSUPPORTED');
@@ -350,10 +350,10 @@ keptLog('rejects unsafe trims, reconfigurations and backups', async () => {
   assert.is(await codeOf(() => tango.backup('')), 'ERR_INVALID_ARGUMENT');
 });
 
-inLongRun(keptLog)(
+inLongRun(diskLog)(
   'can be reopened with larger sizes, and rejects options that do not fit its entries',
   async () => {
-    const first = await openIt({ logBytes: 2 ** 20, entryBytesMax: 1000 });
+    const first = await openStoreLog({ logBytes: 2 ** 20, entryBytesMax: 1000 });
     const position = await first.log.append(bytes('small'));
     const entries = Array.from({ length: 300 }, () => first.log.append(new Uint8Array(900)));
     const filling = (await Promise.all(entries)).sort((a, b) => a - b);
@@ -364,13 +364,13 @@ inLongRun(keptLog)(
     await first.log.trim(last);
     await first.close();
     for (const options of [{ entryBytesMax: 999 }, { backpointers: 8 }]) {
-      const code = await codeOf(() => openIt(options));
+      const code = await codeOf(() => openStoreLog(options));
       assert.is(code, 'ERR_INVALID_ARGUMENT');
     }
-    const larger = await openIt({ logBytes: 2 ** 23, entryBytesMax: 100_000 });
+    const larger = await openStoreLog({ logBytes: 2 ** 23, entryBytesMax: 100_000 });
     await larger.log.append(new Uint8Array(100_000));
     await larger.close();
-    const { log } = await openIt();
+    const { log } = await openStoreLog();
     const entry = await log.read(position);
     assert.is(entry.kind === 'data' && Buffer.from(entry.payload).toString(), 'small');
     const kinds = await Promise.all(
@@ -389,4 +389,4 @@ function told(tango: Tango): DiskStats {
   return tango.stats().disk as DiskStats;
 }
 
-keptLog.run();
+diskLog.run();

@@ -5,26 +5,26 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { Pen } from '../../../shared-memory/journal-lock.ts';
+import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { rest, until, within } from '../../../shared-memory/testing/within.ts';
+import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const ROUNDS = 5;
 const DEADLINE_MS = 10_000;
 
-const keptResults = chosen(suite('kept results'));
+const durableResults = withCaseFilter(suite('kept results'));
 const logs = new OpenedLogs();
 const directory = mkdtempSync(join(tmpdir(), 'tangolog-results-'));
 
-keptResults.after(async () => {
+durableResults.after(async () => {
   await logs.close();
   rmSync(directory, { recursive: true });
 });
 
-keptResults('a lock passes to the next holder only after the release is durable', async () => {
+durableResults('a lock passes to the next holder only after the release is durable', async () => {
   const tango = await logs.openWithThreads({ directory, logBytes: 2 ** 20, entryBytesMax: 4096 });
   const [first, second] = [await tango.lock('l'), await (await logs.attach(tango)).lock('l')];
   const { sequencer } = new LogMemory(tango.handle.buffers);
@@ -42,7 +42,7 @@ keptResults('a lock passes to the next holder only after the release is durable'
   }
 });
 
-inLongRun(keptResults)(
+inLongRun(durableResults)(
   'until() ends its wait only after the data that it found is durable',
   async () => {
     const options = { directory: join(directory, 'until'), logBytes: 2 ** 20, entryBytesMax: 4096 };
@@ -68,18 +68,18 @@ const SMALL = { logBytes: 2 ** 24, entryBytesMax: 4096 };
 
 /** Holds the write lock while `calls` runs, so that nothing reaches the disk. */
 async function withoutDisk<T>(tango: Tango, calls: () => Promise<T>): Promise<T> {
-  const { journalPen, threads, sizes } = new LogMemory(tango.handle.buffers);
+  const { writeLock, threads, sizes } = new LogMemory(tango.handle.buffers);
   const owner = threads.incarnation(sizes.actorThreads);
-  await until('the write lock is free', () => journalPen.pass(Pen.FREE, owner));
+  await until('the write lock is free', () => writeLock.transfer(WriteLockState.FREE, owner));
   try {
     return await within(DEADLINE_MS, 'calls that need no disk', calls());
   } finally {
-    journalPen.pass(owner, Pen.FREE);
+    writeLock.transfer(owner, WriteLockState.FREE);
   }
 }
 
 for (const link of LINKS) {
-  keptResults(`no object opened with 'later' waits for the disk, ${link}`, async () => {
+  durableResults(`no object opened with 'later' waits for the disk, ${link}`, async () => {
     const tango = await logs.openWithThreads({ ...SMALL, link, directory: join(directory, link) });
     const [map, sorted, inLog, counter, register, set, list, queue, jobs, nodes, ledgers, lock] =
       await Promise.all([
@@ -116,7 +116,7 @@ for (const link of LINKS) {
 }
 
 for (const durability of ['commit', 'later'] as const) {
-  keptResults(
+  durableResults(
     `object and call options determine what waits for the disk in a '${durability}' log`,
     async () => {
       const options = { ...SMALL, durability, directory: join(directory, durability) };
@@ -124,7 +124,7 @@ for (const durability of ['commit', 'later'] as const) {
       const [soon, sure] = [await tango.map('soon', LATER), await tango.map('sure', COMMIT)];
       const plain = await tango.map('plain');
       assert.is(await tango.map('plain', { durability: undefined }), plain);
-      const told: string[] = [];
+      const resolved: string[] = [];
       const all = await withoutDisk(tango, async () => {
         soon.setSync('due', 1, { ttlMs: 1 });
         for (const end = Date.now() + 2; Date.now() < end; );
@@ -146,10 +146,10 @@ for (const durability of ['commit', 'later'] as const) {
           ),
           [durability === 'commit' ? 'waits: as the log' : 'as the log']: plain.set(1, 1),
         });
-        const ended = calls.map(([name, call]) => call.then(() => told.push(name)));
+        const ended = calls.map(([name, call]) => call.then(() => resolved.push(name)));
         const early = calls.map(([name]) => name).filter((name) => !name.startsWith('waits'));
-        await until('the early results', () => early.every((name) => told.includes(name)));
-        assert.equal(told.sort(), early.sort());
+        await until('the early results', () => early.every((name) => resolved.includes(name)));
+        assert.equal(resolved.sort(), early.sort());
         return ended;
       });
       await within(DEADLINE_MS, 'the other results', Promise.all(all));
@@ -157,47 +157,53 @@ for (const durability of ['commit', 'later'] as const) {
   );
 }
 
-keptResults("watches, exports and backups wait for the disk, also in a 'later' log", async () => {
-  const options = { ...SMALL, ...LATER, directory: join(directory, 'leaving') };
-  const tango = await logs.openWithThreads(options);
-  const nodes = await tango.namespace('nodes');
-  const ended: string[] = [];
-  const all = await withoutDisk(tango, async () => {
-    const [waiting, buffered] = [nodes.watch('/a').next(), nodes.watch('/a')];
-    const once = nodes.watchOnce('/a', 'exists');
-    await nodes.create('/a');
-    const calls = Object.entries({
-      waiting,
-      buffered: buffered.next(),
-      once,
-      export: tango.export()[Symbol.asyncIterator]().next(),
-      backup: tango.backup(join(directory, 'leaving-copy')),
-    }).map(([name, call]) => call.then(() => ended.push(name)));
-    await rest(200);
-    assert.equal(ended, [], 'nothing leaves the process before it is on disk');
-    return calls;
-  });
-  await within(DEADLINE_MS, 'the results', Promise.all(all));
-});
+durableResults(
+  "watches, exports and backups wait for the disk, also in a 'later' log",
+  async () => {
+    const options = { ...SMALL, ...LATER, directory: join(directory, 'leaving') };
+    const tango = await logs.openWithThreads(options);
+    const nodes = await tango.namespace('nodes');
+    const ended: string[] = [];
+    const all = await withoutDisk(tango, async () => {
+      const [waiting, buffered] = [nodes.watch('/a').next(), nodes.watch('/a')];
+      const once = nodes.watchOnce('/a', 'exists');
+      await nodes.create('/a');
+      const calls = Object.entries({
+        waiting,
+        buffered: buffered.next(),
+        once,
+        export: tango.export()[Symbol.asyncIterator]().next(),
+        backup: tango.backup(join(directory, 'leaving-copy')),
+      }).map(([name, call]) => call.then(() => ended.push(name)));
+      await sleep(200);
+      assert.equal(ended, [], 'nothing leaves the process before it is on disk');
+      return calls;
+    });
+    await within(DEADLINE_MS, 'the results', Promise.all(all));
+  },
+);
 
-keptResults('an export and a backup recover changes that a failed disk did not store', async () => {
-  const tango = await open({ ...SMALL, ...LATER, directory: join(directory, 'failed') });
-  const map = await tango.map('map');
-  const { journalPen } = new LogMemory(tango.handle.buffers);
-  await withoutDisk(tango, async () => {
-    map.setSync('last', 'rescued');
-    journalPen.pass(journalPen.holder(), Pen.SYNC_FAILED);
-  });
-  let lines = '';
-  for await (const line of tango.export()) lines += line;
-  assert.match(lines, 'rescued');
-  const copy = { directory: join(directory, 'failed-copy') };
-  await tango.backup(copy.directory);
-  assert.is(await codeOf(() => tango.close()), 'ERR_DISK_FAILED');
-  assert.is((await (await logs.openWithThreads(copy)).map('map')).get('last'), 'rescued');
-});
+durableResults(
+  'an export and a backup recover changes that a failed disk did not store',
+  async () => {
+    const tango = await open({ ...SMALL, ...LATER, directory: join(directory, 'failed') });
+    const map = await tango.map('map');
+    const { writeLock } = new LogMemory(tango.handle.buffers);
+    await withoutDisk(tango, async () => {
+      map.setSync('last', 'rescued');
+      writeLock.transfer(writeLock.holder(), WriteLockState.SYNC_FAILED);
+    });
+    let lines = '';
+    for await (const line of tango.export()) lines += line;
+    assert.match(lines, 'rescued');
+    const copy = { directory: join(directory, 'failed-copy') };
+    await tango.backup(copy.directory);
+    assert.is(await codeOf(() => tango.close()), 'ERR_DISK_FAILED');
+    assert.is((await (await logs.openWithThreads(copy)).map('map')).get('last'), 'rescued');
+  },
+);
 
-keptResults('rejects an unknown durability and creates no object', async () => {
+durableResults('rejects an unknown durability and creates no object', async () => {
   const tango = await logs.open({ logBytes: 2 ** 20 });
   const never = { durability: 'never' } as never;
   for (const kind of ['map', 'sortedMap', 'counter', 'jobs', 'lock'] as const) {
@@ -208,27 +214,31 @@ keptResults('rejects an unknown durability and creates no object', async () => {
   assert.is(await (await tango.counter('x', COMMIT)).add(1), 1, 'in memory it changes nothing');
 });
 
-keptResults(
+durableResults(
   'a caller can write the file directly, and the next process finds the change',
   async () => {
     const options = { ...SMALL, directory: join(directory, 'own') };
     const tango = await logs.openWithThreads(options);
     const counter = await tango.counter('c');
-    const { journalPen, sequencer } = new LogMemory(tango.handle.buffers);
+    const { writeLock, sequencer } = new LogMemory(tango.handle.buffers);
     await until('a change without a message', () => {
       const { received } = tango.stats().thread;
-      const wasOffered = journalPen.isOffered;
+      const wasOffered = writeLock.isAvailable;
       counter.addSync(1);
       assert.is(sequencer.durableMark(), tango.log.tailSync());
       return wasOffered && tango.stats().thread.received === received;
     });
-    await until('the write lock is free', () => journalPen.pass(Pen.FREE, Pen.DROPPED));
+    await until('the write lock is free', () =>
+      writeLock.transfer(WriteLockState.FREE, WriteLockState.DROPPED),
+    );
     const sum = counter.addSync(1);
-    await until('the write lock is free', () => journalPen.pass(Pen.FREE, Pen.SYNC_FAILED));
+    await until('the write lock is free', () =>
+      writeLock.transfer(WriteLockState.FREE, WriteLockState.SYNC_FAILED),
+    );
     assert.is(await codeOf(() => counter.add(1)), 'ERR_DISK_FAILED');
     await tango.close();
     assert.is((await (await logs.openWithThreads(options)).counter('c')).value, sum);
   },
 );
 
-keptResults.run();
+durableResults.run();

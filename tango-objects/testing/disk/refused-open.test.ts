@@ -28,12 +28,12 @@ const MADE = { logBytes: 16 * MIB, entryBytesMax: 2 ** 15, storageUnits: 2, repl
 const LARGER = { entryBytesMax: 2 ** 16 };
 const KEYS = 300;
 
-const refusedOpen = suite('refused open');
+const rejectedOpen = suite('refused open');
 
 let folder = '';
 let directory = '';
 
-refusedOpen.before(async () => {
+rejectedOpen.before(async () => {
   folder = mkdtempSync(join(tmpdir(), 'tangolog-refused-'));
   directory = join(folder, 'store');
   const made = join(folder, 'made');
@@ -44,26 +44,26 @@ refusedOpen.before(async () => {
   setFormat(made, 1);
 });
 
-refusedOpen.before.each(() => {
+rejectedOpen.before.each(() => {
   rmSync(directory, { recursive: true, force: true });
   cpSync(join(folder, 'made'), directory, { recursive: true });
 });
 
-refusedOpen.after(() => rmSync(folder, { recursive: true }));
+rejectedOpen.after(() => rmSync(folder, { recursive: true }));
 
 function openWith(options: OpenOptions): Promise<Tango> {
   return open({ directory, ...options });
 }
 
 /** Fails in the last step of `open()`, when the threads are already running. */
-class RefusedTango extends Tango {
+class FailingTango extends Tango {
   constructor(parts: TangoParts) {
     super(parts);
     throw new TangoError('ERR_OUT_OF_MEMORY', 'no memory for the views');
   }
 }
 
-interface Refusal {
+interface Rejection {
   readonly code: string;
   prepare?(): void;
   open(more: OpenOptions): Promise<unknown>;
@@ -72,7 +72,7 @@ interface Refusal {
 const INVALID = 'ERR_INVALID_ARGUMENT';
 const ETCD = { endpoints: ['127.0.0.1:1'], prefix: 'p' };
 
-const REFUSALS: Readonly<Record<string, Refusal>> = {
+const REJECTIONS: Readonly<Record<string, Rejection>> = {
   'a wrong option': { code: INVALID, open: (more) => openWith({ ...more, holeFillMs: 0 }) },
   'other backpointers': { code: INVALID, open: (more) => openWith({ ...more, backpointers: 8 }) },
   'a log that is too small': {
@@ -93,7 +93,7 @@ const REFUSALS: Readonly<Record<string, Refusal>> = {
   },
   'a failure in the last step': {
     code: 'ERR_OUT_OF_MEMORY',
-    open: (more) => openAs(RefusedTango, { ...more, directory }),
+    open: (more) => openAs(FailingTango, { ...more, directory }),
   },
   damage: {
     code: 'ERR_CORRUPT',
@@ -135,8 +135,8 @@ const REFUSALS: Readonly<Record<string, Refusal>> = {
   },
 };
 
-for (const [reason, { code, prepare, open }] of Object.entries(REFUSALS)) {
-  refusedOpen(`changes nothing after ${reason}`, async () => {
+for (const [reason, { code, prepare, open }] of Object.entries(REJECTIONS)) {
+  rejectedOpen(`changes nothing after ${reason}`, async () => {
     prepare?.();
     const before = digestsIn(directory);
     for (const more of [{}, LARGER]) {
@@ -146,14 +146,14 @@ for (const [reason, { code, prepare, open }] of Object.entries(REFUSALS)) {
   });
 }
 
-refusedOpen('creates no store in an empty directory', async () => {
+rejectedOpen('creates no store in an empty directory', async () => {
   rmSync(join(directory, 'log'));
   const signal = abortedAtNextThread();
   assert.is(await codeOf(() => openWith({ ...MADE, signal })), 'ERR_ABORTED');
   assert.equal(readdirSync(directory), []);
 });
 
-refusedOpen('a successful open upgrades the format, and backups use the new format', async () => {
+rejectedOpen('a successful open upgrades the format, and backups use the new format', async () => {
   const tango = await openWith({});
   assert.is(formatIn(directory), FORMAT, 'earlier versions refuse it');
   await tango.backup(join(folder, 'backup'));
@@ -170,7 +170,7 @@ async function sizesAfter(options: OpenOptions): Promise<OpenOptions> {
   return { logBytes, entryBytesMax, storageUnits, replicas };
 }
 
-refusedOpen('records larger sizes and ignores smaller sizes in the same open', async () => {
+rejectedOpen('records larger sizes and ignores smaller sizes in the same open', async () => {
   const smaller = { logBytes: 15 * MIB, storageUnits: 1, replicas: 1 };
   assert.equal(await sizesAfter({ ...smaller, ...LARGER }), { ...MADE, ...LARGER });
   const wider = { ...MADE, ...LARGER, storageUnits: 4 };
@@ -180,4 +180,4 @@ refusedOpen('records larger sizes and ignores smaller sizes in the same open', a
   assert.equal(await sizesAfter({ replicas: 1 }), larger);
 });
 
-refusedOpen.run();
+rejectedOpen.run();

@@ -38,7 +38,7 @@ replacedStore.after.each(async () => {
   rmSync(folder, { recursive: true });
 });
 
-async function openIt(path = directory): Promise<Tango> {
+async function openStore(path = directory): Promise<Tango> {
   const tango = await open({ directory: path, logBytes: 2 ** 20, entryBytesMax: 4096 });
   opened.push(tango);
   return tango;
@@ -65,7 +65,7 @@ for (const [event, [happen, left]] of Object.entries(EVENTS)) {
     const isShort = event === 'a backup is copied over it' && !isRestarted;
     const define = isShort ? replacedStore : inLongRun(replacedStore);
     define(`rejects changes once ${event}${more}`, async () => {
-      const tango = await openIt();
+      const tango = await openStore();
       const map = await tango.map<string, string>('m');
       await map.set('key', 'backup');
       await tango.backup(backup);
@@ -73,16 +73,16 @@ for (const [event, [happen, left]] of Object.entries(EVENTS)) {
       happen();
       if (isRestarted) await tango.kill('journal');
       for (let i = 0; i < 2; i++) {
-        const told = map.set('key', 'lost').then(
+        const outcome = map.set('key', 'lost').then(
           () => 'acknowledged',
           ({ code, message }) => `${code}: ${message}`,
         );
-        const text = await within(DEADLINE_MS, 'an answer', told);
+        const text = await within(DEADLINE_MS, 'an answer', outcome);
         assert.match(text, /^ERR_DISK_FAILED: the store was deleted or replaced/);
       }
       assert.ok(map.has('key'), 'reads go on');
       await tango.close();
-      const next = await (await openIt()).map<string, string>('m');
+      const next = await (await openStore()).map<string, string>('m');
       assert.is(next.get('key'), left);
     });
   }
@@ -95,13 +95,13 @@ inLongRun(replacedStore)(
     for (const name of ['first', 'second']) {
       mkdirSync(join(folder, name));
       symlinkSync(join(folder, name), link);
-      const map = await (await openIt(link)).map<string, string>('m');
+      const map = await (await openStore(link)).map<string, string>('m');
       await map.set('name', name);
       unlinkSync(link);
       await map.set('name', `${name} again`);
     }
     for (const tango of opened.splice(0)) await tango.close();
-    const first = await (await openIt(join(folder, 'first'))).map<string, string>('m');
+    const first = await (await openStore(join(folder, 'first'))).map<string, string>('m');
     assert.is(first.get('name'), 'first again');
   },
 );

@@ -12,13 +12,13 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { BatchReader } from '../../../runtime/journal/batch.ts';
-import { placeOf } from '../../../runtime/journal/segments.ts';
+import { segmentOffset } from '../../../runtime/journal/segments.ts';
 import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
 import { readHeader } from '../../../runtime/journal/store-shape.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import {
   assertBytes,
@@ -36,7 +36,7 @@ const STEPS = amount('STEPS', { short: 240, long: 1500 });
 const WINDOW_STEPS = 110;
 const WORKER = new URL(`./window-worker${extname(import.meta.url)}`, import.meta.url);
 
-const window = chosen(suite('the window on a store'));
+const window = withCaseFilter(suite('the window on a store'));
 const logs = new OpenedLogs({ durability: 'later' });
 let folder = '';
 
@@ -212,7 +212,7 @@ window('a damaged checkpoint record affects only the history that depends on it'
   await tango.close();
   // Without its first header the whole segment is lost. It holds the third checkpoint.
   const bytes = readFileSync(storeFile());
-  const start = placeOf(0, 0);
+  const start = segmentOffset(0, 0);
   const offset = bytes.indexOf('<entry 149>');
   bytes[offset - ((offset - start) % (2 * MIB)) + 20] ^= 0xff;
   writeFileSync(storeFile(), bytes);
@@ -283,7 +283,7 @@ window(
     const read = (into: Uint8Array, offset: number): number => bytes.copy(into, 0, offset);
     const { id, backpointers, segmentBytes } = readHeader({ read }, STORE_NAME).shape;
     const batches = new BatchReader(new Uint8Array(bytes), id, backpointers);
-    const first = batches.headerAt(placeOf(1, segmentBytes), Number.POSITIVE_INFINITY);
+    const first = batches.headerAt(segmentOffset(1, segmentBytes), Number.POSITIVE_INFINITY);
     assert.ok(first!.bytes < segmentBytes / 8, 'open() verifies the first batch of every segment');
     assert.ok(first!.hasNoTrims, 'readers need not search for trims');
   },

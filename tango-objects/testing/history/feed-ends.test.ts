@@ -32,7 +32,7 @@ async function endless(
 }
 
 /** Waits long enough for a feed to poll several times. */
-async function turns(): Promise<void> {
+async function waitTicks(): Promise<void> {
   for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
@@ -42,7 +42,7 @@ feeds('return() ends a waiting feed and every pending next()', async () => {
   for (const [name, feed] of Object.entries(all)) {
     const iterator = feed[Symbol.asyncIterator]();
     const waiting = [iterator.next(), iterator.next()];
-    await turns();
+    await waitTicks();
     assert.equal(await within(DEADLINE_MS, name, iterator.return!()), DONE, name);
     assert.equal(await within(DEADLINE_MS, name, Promise.all(waiting)), [DONE, DONE], name);
     assert.equal(await iterator.next(), DONE, name);
@@ -56,7 +56,7 @@ feeds('a Readable made from a feed can be destroyed while it waits', async () =>
     for (const reason of [undefined, new Error('enough')]) {
       const stream = Readable.from(feed).resume();
       const closed = finished(stream).catch(() => {});
-      await turns();
+      await waitTicks();
       stream.destroy(reason);
       await within(DEADLINE_MS, name, closed);
     }
@@ -64,7 +64,7 @@ feeds('a Readable made from a feed can be destroyed while it waits', async () =>
 });
 
 /** Loops over each feed and resolves to the error codes, or 'none', with which the loops end. */
-function ends(all: Record<string, AsyncIterable<unknown>>): Promise<string[]> {
+function endCodes(all: Record<string, AsyncIterable<unknown>>): Promise<string[]> {
   const loops = Object.values(all).map((feed) =>
     codeOf(async () => {
       for await (const _ of feed);
@@ -75,8 +75,8 @@ function ends(all: Record<string, AsyncIterable<unknown>>): Promise<string[]> {
 
 feeds('an abort signal ends a feed with ERR_ABORTED', async () => {
   const abort = new AbortController();
-  const ended = ends(await endless(await logs.open(), abort.signal));
-  await turns();
+  const ended = endCodes(await endless(await logs.open(), abort.signal));
+  await waitTicks();
   abort.abort();
   assert.equal(new Set(await ended), new Set(['ERR_ABORTED']));
   assert.equal(getEventListeners(abort.signal, 'abort').length, 0);
@@ -86,9 +86,9 @@ feeds('close() ends endless feeds without an error in every thread', async () =>
   const tango = await logs.open();
   const attached = await logs.attach(tango);
   await tango.log.append(new Uint8Array(1));
-  const ended = [ends(await endless(tango)), ends(await endless(attached))];
+  const ended = [endCodes(await endless(tango)), endCodes(await endless(attached))];
   const past = tango.log.entries()[Symbol.asyncIterator]();
-  await turns();
+  await waitTicks();
   await tango.close();
   assert.equal(new Set((await Promise.all(ended)).flat()), new Set(['none']));
   assert.is(await codeOf(() => past.next()), 'ERR_CLOSED', 'there is more to deliver');
@@ -96,8 +96,8 @@ feeds('close() ends endless feeds without an error in every thread', async () =>
 
 feeds('feeds fail with ERR_CLOSED if the owner thread is lost', async () => {
   const attached = await logs.attach(await logs.open());
-  const ended = ends(await endless(attached));
-  await turns();
+  const ended = endCodes(await endless(attached));
+  await waitTicks();
   attached.ownerClosed();
   assert.equal(new Set(await ended), new Set(['ERR_CLOSED']));
 });

@@ -11,7 +11,7 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { collectGarbage } from '../support/heap-bytes.ts';
 import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
@@ -20,7 +20,7 @@ const DEADLINE_MS = 30_000;
 const ROUNDS = 4;
 const KEYS = 10;
 
-const history = chosen(suite('historyBytes'));
+const history = withCaseFilter(suite('historyBytes'));
 const logs = new OpenedLogs({ historyBytes: 0 });
 
 history.after.each(() => logs.close());
@@ -171,7 +171,7 @@ function trimCases(place: string, open: Open): void {
 
 for (const cases of [trimCases, readerCases]) {
   cases('in memory', (options) => logs.open(options));
-  cases('on disk', (options) => logs.openKept('later', options));
+  cases('on disk', (options) => logs.openOnDisk('later', options));
 }
 
 history(

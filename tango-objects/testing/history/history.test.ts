@@ -4,11 +4,11 @@ import * as assert from 'uvu/assert';
 import type { Change } from '../../../runtime/objects/history/change-feed.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 10_000;
-const history = chosen(suite('history'));
+const history = withCaseFilter(suite('history'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, compaction: false, link: 'direct' });
 
 history.after.each(() => logs.close());
@@ -163,15 +163,15 @@ history(
       map.clear(),
     ]);
     const to = tango.log.tailSync();
-    const told = await all(tango.changes({ from, to }));
+    const delivered = await all(tango.changes({ from, to }));
     assert.equal(
-      told.map(({ updates }) => updates.map(({ object, keys }) => [object, ...keys])),
+      delivered.map(({ updates }) => updates.map(({ object, keys }) => [object, ...keys])),
       [[['m', 'a']], [['c']], [['m', 'a'], ['m', 'b'], ['c']], [['m']]],
     );
-    assert.equal(told[1].updates[0].operation, 2);
-    for (const [i, { position, index }] of told.entries()) {
+    assert.equal(delivered[1].updates[0].operation, 2);
+    for (const [i, { position, index }] of delivered.entries()) {
       const rest = await all(tango.changes({ from: { position, index: index + 1 }, to }));
-      assert.equal(rest, told.slice(i + 1));
+      assert.equal(rest, delivered.slice(i + 1));
     }
     const ofCounter = await all(tango.changes({ from, to, objects: ['c'] }));
     assert.is(ofCounter.length, 2);

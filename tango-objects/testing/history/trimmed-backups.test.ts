@@ -11,14 +11,14 @@ import { trimBelow, trimEntry } from '../../../runtime/log/asked-trim.ts';
 import { AFTER_PAUSE, type Procedure } from '../../../runtime/log/procedure.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { open, type Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 /** Enough for several batches of a backup. */
 const ENTRIES = 300;
 const PADDING = 'x'.repeat(3000);
 
-const backups = chosen(suite('backups and trims'));
+const backups = withCaseFilter(suite('backups and trims'));
 const logs = new OpenedLogs({ logBytes: 2 ** 23, entryBytesMax: 4096, compaction: false });
 let directory = '';
 

@@ -4,12 +4,12 @@ import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 
-const trimmed = chosen(suite('trimmed feeds'));
+const trimmed = withCaseFilter(suite('trimmed feeds'));
 const logs = new OpenedLogs({ logBytes: 4 << 20, compaction: false });
 
 trimmed.after.each(() => logs.close());
@@ -95,24 +95,24 @@ trimmed(
     const tango = await logs.open();
     const other = await logs.attach(tango);
     const map = await tango.map<string, number>('m');
-    const its = await other.map<string, number>('m');
+    const otherMap = await other.map<string, number>('m');
     for (const [round, isTogether] of [false, true, false].entries()) {
       const positions: number[] = [];
       await map.set('first', round);
-      assert.is(its.get('first'), round);
+      assert.is(otherMap.get('first'), round);
       for (let i = 0; i < 10; i++) positions.push(await tango.log.append(Buffer.from('x')));
       // The commit that follows has a snapshot below the trimmed entries.
       const feed = tango.changes()[Symbol.asyncIterator]();
       if (isTogether) await tango.log.trimPrefix(positions[9] + 1);
       else for (const position of positions) await tango.log.trim(position);
       await tango.transact(() => map.setSync('second', (map.get('first') ?? 0) + 1));
-      assert.is(its.get('second'), round + 1);
+      assert.is(otherMap.get('second'), round + 1);
       assert.is((await next(feed)).updates[0].keys[0], 'second');
     }
     const ofObjects = tango.log.tailSync();
     await map.set('third', 3);
     assert.is(await codeOf(() => tango.log.trim(ofObjects)), 'ERR_UNSUPPORTED');
-    assert.is(its.get('third'), 3);
+    assert.is(otherMap.get('third'), 3);
   },
 );
 
@@ -147,9 +147,9 @@ for (const isEarly of [false, true]) {
       await other.drop('before');
       const after = await other.register<number>('after');
       // The directory change is below the feed's start, and this client's views have not played it.
-      const told = early ?? follow(tango.log.tailSync());
+      const delivered = early ?? follow(tango.log.tailSync());
       for (let i = 0; i < 10; i++) await after.set(i);
-      assert.is((await told).updates[0].object, 'after');
+      assert.is((await delivered).updates[0].object, 'after');
     },
   );
 }

@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { attach, type Job, type Tango, type TangoHandle } from 'tangolog';
-import { rest, within } from '../../../shared-memory/testing/within.ts';
+import { sleep, within } from '../../../shared-memory/testing/within.ts';
 
-const LATEST_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 
 /**
  * What the function does with a job, named by the job's data.
@@ -16,7 +16,7 @@ const LATEST_MS = 20_000;
  */
 export type Behaviour = 'waits' | 'polls' | 'blocks' | 'throws' | 'exits' | 'outlasts';
 
-export interface ThreadOrder {
+export interface ThreadConfig {
   readonly handle: TangoHandle;
   readonly names: readonly string[];
   readonly concurrency: number;
@@ -32,15 +32,15 @@ export class JobThread {
   readonly exited: Promise<unknown>;
 
   constructor({ handle }: Pick<Tango, 'handle'>, names = ['jobs'], concurrency = 1) {
-    const order: ThreadOrder = { handle, names, concurrency };
+    const order: ThreadConfig = { handle, names, concurrency };
     this.worker = new Worker(new URL(import.meta.url), { workerData: { order } });
     this.worker.on('message', (message: string) => this.messages.push(message));
     this.exited = new Promise((resolve) => this.worker.once('exit', resolve));
   }
 
-  async says(message: string, times = 1): Promise<void> {
+  async waitForMessage(message: string, times = 1): Promise<void> {
     while (this.messages.filter((one) => one === message).length < times) {
-      await within(LATEST_MS, message, once(this.worker, 'message'));
+      await within(TIMEOUT_MS, message, once(this.worker, 'message'));
     }
   }
 }
@@ -65,12 +65,12 @@ export function workInNestedPool(tango: Tango, begun: Int32Array): Promise<unkno
 
 /** A pool task that never returns. */
 export async function waitForever(): Promise<never> {
-  for (;;) await rest(LATEST_MS);
+  for (;;) await sleep(TIMEOUT_MS);
 }
 
 async function behave(job: Job<Behaviour>, report: (message: string) => void): Promise<void> {
   report('begun');
-  if (job.data === 'outlasts') return void (await rest(100));
+  if (job.data === 'outlasts') return void (await sleep(100));
   if (job.data === 'exits') process.exit(1);
   if (job.data === 'throws') {
     process.once('exit', () => {
@@ -85,7 +85,7 @@ async function behave(job: Job<Behaviour>, report: (message: string) => void): P
   throw job.signal.reason;
 }
 
-async function main({ handle, names, concurrency }: ThreadOrder): Promise<void> {
+async function main({ handle, names, concurrency }: ThreadConfig): Promise<void> {
   const report = (message: string): void => parentPort?.postMessage(message);
   const tango = await attach(handle);
   const all = await Promise.all(names.map((name) => tango.jobs<Behaviour>(name)));
@@ -98,4 +98,4 @@ async function main({ handle, names, concurrency }: ThreadOrder): Promise<void> 
   );
 }
 
-if (!isMainThread && workerData?.order !== undefined) void main(workerData.order as ThreadOrder);
+if (!isMainThread && workerData?.order !== undefined) void main(workerData.order as ThreadConfig);

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { Link } from '../../../runtime/cluster/testing/link.ts';
+import { FaultyProxy } from '../../../runtime/cluster/testing/link.ts';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
@@ -17,18 +17,18 @@ import { until, within } from '../../../shared-memory/testing/within.ts';
 import { classOfLine } from '../../export/classes.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { Tango } from '../../tango.ts';
-import { PLACES, Places } from '../contract/places.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { LOCATIONS, LogLocations } from '../contract/places.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { JobThread } from './job-threads.ts';
 
-const LATEST_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 const DAY = 86_400_000;
 
-const test = chosen(suite('jobs with faults'));
+const test = withCaseFilter(suite('jobs with faults'));
 const longTest = inLongRun(test);
 const logs = new OpenedLogs({ logBytes: 2 ** 23, actorThreads: 1 });
-const places = new Places();
+const places = new LogLocations();
 const threads: JobThread[] = [];
 const { now } = Date;
 
@@ -63,29 +63,32 @@ test('a busy thread aborts a job that is deleted, deleted in a transaction, or d
     await jobs.add(data, { key: `${key}` });
   }
   const thread = start(tango);
-  await thread.says('begun');
+  await thread.waitForMessage('begun');
   await jobs.delete('0');
-  await thread.says('begun', 2);
+  await thread.waitForMessage('begun', 2);
   await tango.transact(() => jobs.deleteSync('1'));
-  await thread.says('begun', 3);
+  await thread.waitForMessage('begun', 3);
   await tango.drop('jobs');
-  await thread.says('rejected with ERR_DROPPED');
+  await thread.waitForMessage('rejected with ERR_DROPPED');
   const codes = thread.messages.filter((message) => message.startsWith('ERR'));
   assert.equal(codes, ['ERR_SESSION_EXPIRED', 'ERR_SESSION_EXPIRED', 'ERR_DROPPED']);
 });
 
 test('a function that subscribes to its signal after a deletion receives the abort', async () => {
   const tango = await logs.open();
-  const [jobs, its] = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
+  const [jobs, otherJobs] = [
+    await tango.jobs('jobs'),
+    await (await logs.attach(tango)).jobs('jobs'),
+  ];
   await jobs.add('x');
   const stop = new AbortController();
   const run = async (job: Job): Promise<void> => {
     stop.abort();
     if (job.signal.aborted) return;
-    its.deleteSync(job.key);
+    otherJobs.deleteSync(job.key);
     await once(job.signal, 'abort');
   };
-  await within(LATEST_MS, 'the abort', jobs.work(run, { signal: stop.signal }));
+  await within(TIMEOUT_MS, 'the abort', jobs.work(run, { signal: stop.signal }));
   assert.is(jobs.stats().running, 0);
 });
 
@@ -108,33 +111,39 @@ test('a deletion that is rolled back aborts nothing', async () => {
 
 test('a job that learns of its deletion in a transaction is aborted, too', async () => {
   const tango = await logs.open({ link: 'direct' });
-  const [jobs, its] = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
+  const [jobs, otherJobs] = [
+    await tango.jobs('jobs'),
+    await (await logs.attach(tango)).jobs('jobs'),
+  ];
   const key = await jobs.add('x');
   const stop = new AbortController();
   let found: unknown;
   const run = async (job: Job): Promise<void> => {
     const { signal } = job;
     stop.abort();
-    await its.delete(key);
+    await otherJobs.delete(key);
     const code = await codeOf(() => tango.transact(() => job.finishSync()));
     if (!signal.aborted) await once(signal, 'abort');
     found = [code, jobs.stats().failed];
   };
-  await within(LATEST_MS, 'the work', jobs.work(run, { signal: stop.signal }));
+  await within(TIMEOUT_MS, 'the work', jobs.work(run, { signal: stop.signal }));
   assert.equal(found, ['ERR_SESSION_EXPIRED', 0]);
 });
 
 for (const link of LINKS) {
   test(`a job that is deleted at any step of its take does not start: ${link}`, async () => {
     const tango = await logs.open({ link });
-    const [jobs, its] = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
+    const [jobs, otherJobs] = [
+      await tango.jobs('jobs'),
+      await (await logs.attach(tango)).jobs('jobs'),
+    ];
     for (let steps = 0; steps < 30; steps++) {
-      const key = await its.add('x');
+      const key = await otherJobs.add('x');
       const stop = new AbortController();
       let [isDeleted, isLate] = [false, false];
       const work = jobs.work(() => void (isLate = isDeleted), { signal: stop.signal });
       for (let i = 0; i < steps; i++) await undefined;
-      isDeleted = its.deleteSync(key);
+      isDeleted = otherJobs.deleteSync(key);
       await sleep(2);
       stop.abort();
       await work;
@@ -143,7 +152,7 @@ for (const link of LINKS) {
   });
 }
 
-if (PLACES.includes('over etcd')) {
+if (LOCATIONS.includes('over etcd')) {
   longTest('a job is aborted when another process deletes it', async () => {
     const options = await places.newLog('over etcd');
     const [one, other] = [await logs.openWithThreads(options), await logs.openWithThreads(options)];
@@ -156,7 +165,7 @@ if (PLACES.includes('over etcd')) {
 
   longTest('a job is aborted while its process is cut off, and runs again afterwards', async () => {
     const { etcd } = await places.newLog('over etcd');
-    const link = await Link.to(etcd!.endpoints[0]);
+    const link = await FaultyProxy.to(etcd!.endpoints[0]);
     try {
       const options = { etcd: { ...etcd!, endpoints: [link.url] }, sessionTimeoutMs: 2000 };
       const tango = await logs.openWithThreads(options);
@@ -168,7 +177,7 @@ if (PLACES.includes('over etcd')) {
       link.cut();
       await until('the abort', () => signals[0].aborted);
       assert.is(signals[0].reason.code, 'ERR_SESSION_EXPIRED');
-      link.mend();
+      link.restore();
       await until('the job is done', () => signals.length > 1 && jobs.stats().running === 0);
       await tango.close();
     } finally {
@@ -181,7 +190,7 @@ longTest('a thread keeps its job when it loses its session', async () => {
   const tango = await logs.openWithThreads({ sessionTimeoutMs: 100 });
   const jobs = await tango.jobs('jobs');
   await jobs.add('blocks');
-  await start(tango).says('begun');
+  await start(tango).waitForMessage('begun');
   await sleep(500);
   assert.equal(
     jobs.list('running').map(({ attempt }) => attempt),
@@ -216,7 +225,7 @@ longTest('jobs whose threads have died together are isolated instead of failed',
   for (const _ of [1, 2]) await (await client.jobs('jobs')).add('blocks', { retries: 0 });
   await client.close();
   const both = [start(tango), start(tango)];
-  for (const thread of both) await thread.says('begun');
+  for (const thread of both) await thread.waitForMessage('begun');
   // A blocked thread cannot recover the jobs of the thread that dies first.
   await Promise.all(both.map(({ worker }) => worker.terminate()));
   await until('both threads are dead', () => tango.stats().attached === 1);
@@ -233,7 +242,7 @@ test('isolated jobs run alone although other jobs keep coming', async () => {
   const jobs = await tango.jobs<string>('jobs');
   for (const _ of [1, 2]) await jobs.add('waits', { retries: 0 });
   const thread = start(tango, ['jobs'], 2);
-  await thread.says('begun', 2);
+  await thread.waitForMessage('begun', 2);
   let active = 0;
   let beside = 0;
   const run = async ({ data }: Job<string>): Promise<void> => {
@@ -264,7 +273,7 @@ test('isolated jobs run although the only thread has a job that never ends', asy
   const mail = await tango.jobs('mail');
   for (const _ of [1, 2]) await mail.add('waits', { retries: 0 });
   const thread = start(tango, ['mail'], 2);
-  await thread.says('begun', 2);
+  await thread.waitForMessage('begun', 2);
   await thread.worker.terminate();
   await until('the recovery', () => mail.stats().waiting === 2);
   const attempts: number[] = [];
@@ -305,7 +314,7 @@ test('an error after the finish is listed and published, and the job does not ru
   const tango = await logs.open();
   const jobs = await tango.jobs<string>('jobs');
   const events: TangoEvents['job-failed'][] = [];
-  const hear = (event: unknown): number => events.push(event as TangoEvents['job-failed']);
+  const onEvent = (event: unknown): number => events.push(event as TangoEvents['job-failed']);
   const ways: Record<string, (job: Job) => unknown> = {
     sync: (job) => job.finishSync(),
     awaited: (job) => tango.transact(() => job.finishSync()),
@@ -313,7 +322,7 @@ test('an error after the finish is listed and published, and the job does not ru
   };
   for (const key of Object.keys(ways)) await jobs.add(key, { key, backoffMs: 0 });
   const signals: AbortSignal[] = [];
-  subscribe('tangolog:job-failed', hear);
+  subscribe('tangolog:job-failed', onEvent);
   try {
     void jobs.work(async (job) => {
       signals.push(job.signal);
@@ -322,7 +331,7 @@ test('an error after the finish is listed and published, and the job does not ru
     });
     await until('all errors', () => events.length === 3);
   } finally {
-    unsubscribe('tangolog:job-failed', hear);
+    unsubscribe('tangolog:job-failed', onEvent);
   }
   assert.equal(
     jobs.list('failed').map(({ data, error }) => [data, error]),
@@ -339,7 +348,7 @@ test('an error after the finish is listed and published, and the job does not ru
 });
 
 test("a 'commit' object in a 'later' log starts and finishes jobs only once that is durable", async () => {
-  const tango = await logs.openKept('later');
+  const tango = await logs.openOnDisk('later');
   const jobs = await tango.jobs('jobs', { durability: 'commit' });
   const { sequencer } = new LogMemory(tango.handle.buffers);
   const lags: number[] = [];
@@ -372,7 +381,7 @@ test("work() rejects if the disk fails before a job's result is durable", async 
     rmSync(directory!, { recursive: true });
   };
   const code = codeOf(() => jobs.work(run, { signal: stop.signal }));
-  assert.is(await within(LATEST_MS, 'the end of the work', code), 'ERR_DISK_FAILED');
+  assert.is(await within(TIMEOUT_MS, 'the end of the work', code), 'ERR_DISK_FAILED');
 });
 
 async function exported(tango: Tango): Promise<Record<string, unknown>[]> {
@@ -389,8 +398,8 @@ test('an export carries successors, schedules and isolation, and an import resto
   ];
   const tango = await logs.open();
   const jobLines = classOfLine('jobs', {});
-  const target = await jobLines.begin(tango, 'jobs');
-  for (const line of lines) target.take(line, Date.now());
+  const target = await jobLines.beginImport(tango, 'jobs');
+  for (const line of lines) target.importLine(line, Date.now());
   const line = { key: 'd', data: 0, dueAt: 0 };
   const next = { data: 0, dueAt: 0 };
   const bad = [
@@ -402,7 +411,7 @@ test('an export carries successors, schedules and isolation, and an import resto
   ];
   for (const fields of bad)
     assert.throws(
-      () => target.take({ ...line, ...fields }, Date.now()),
+      () => target.importLine({ ...line, ...fields }, Date.now()),
       /next|dueAt|isolated|delayMs/,
     );
   await tango.checkpoint();
@@ -428,7 +437,7 @@ test('an unknown operation fails reads, work(), feeds and exports', async () => 
   ];
   for (const call of calls) {
     const error = await within(
-      LATEST_MS,
+      TIMEOUT_MS,
       'the error',
       (async () => call())().then(
         () => ({}),

@@ -10,19 +10,19 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { PLACES, Places } from '../contract/places.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { LOCATIONS, LogLocations } from '../contract/places.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { type Behaviour, JobThread } from './job-threads.ts';
 
-const LATEST_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 const TASKS = new URL('./job-threads.js', import.meta.url);
-const HAS_ETCD = PLACES.includes('over etcd');
+const HAS_ETCD = LOCATIONS.includes('over etcd');
 
-const test = chosen(suite('jobs at shutdown'));
+const test = withCaseFilter(suite('jobs at shutdown'));
 const longTest = inLongRun(test);
 const logs = new OpenedLogs({ logBytes: 2 ** 23, actorThreads: 1 });
-const places = new Places();
+const places = new LogLocations();
 const threads: JobThread[] = [];
 
 test.after.each(async () => {
@@ -42,7 +42,7 @@ async function add(tango: Tango, behaviours: readonly Behaviour[], name = 'jobs'
 async function start(tango: Tango, count = 1, names = ['jobs']): Promise<JobThread> {
   const thread = new JobThread(tango, names, count);
   threads.push(thread);
-  await thread.says('begun', count * names.length);
+  await thread.waitForMessage('begun', count * names.length);
   return thread;
 }
 
@@ -72,8 +72,8 @@ for (const [name, place, more] of STORES) {
       start(tango, 1, ['jobs', 'second']),
       start(tango, 1, ['third']),
     ]);
-    await within(LATEST_MS, 'the close', tango.close());
-    await waiting.says('ended');
+    await within(TIMEOUT_MS, 'the close', tango.close());
+    await waiting.waitForMessage('ended');
     assert.equal(waiting.messages, ['begun', 'begun', 'ERR_CLOSED', 'ERR_CLOSED', 'ended']);
     const again = await logs.openWithThreads(options);
     for (const object of ['jobs', 'second', 'third']) {
@@ -93,7 +93,7 @@ for (const [name, place, more] of STORES) {
         const work = jobs.work(() => sleep(begun++ % 3), { concurrency: 8 });
         await until('some jobs have begun', () => begun > 10 + round);
         await tango.close();
-        await within(LATEST_MS, 'the end of the work', work);
+        await within(TIMEOUT_MS, 'the end of the work', work);
       }
       const [attempts, failed] = await outcome(await logs.openWithThreads(options));
       assert.equal([Math.max(0, ...attempts), failed], [0, 0]);
@@ -117,7 +117,7 @@ for (const link of LINKS) {
       if (steps > 20) await sleep(steps - 20);
       starts = signals.length;
       await client.close();
-      await within(LATEST_MS, 'the end of the work', work);
+      await within(TIMEOUT_MS, 'the end of the work', work);
       assert.equal(
         signals.map(({ aborted }) => aborted),
         Array(starts).fill(true),
@@ -135,14 +135,14 @@ test('a job that throws the reason of the signal of work() loses no attempt', as
   let begun = 0;
   const run = async ({ data }: { data: string }): Promise<void> => {
     begun++;
-    if (data === 'aborts') await sleep(LATEST_MS, undefined, { signal: stop.signal });
+    if (data === 'aborts') await sleep(TIMEOUT_MS, undefined, { signal: stop.signal });
     await once(stop.signal, 'abort');
     if (data === 'fails') throw new Error('unrelated');
   };
   const work = jobs.work(run, { concurrency: 3, signal: stop.signal });
   await until('all jobs have begun', () => begun === 3);
   stop.abort();
-  await within(LATEST_MS, 'the end of the work', work);
+  await within(TIMEOUT_MS, 'the end of the work', work);
   assert.equal(await outcome(tango), [[0], 1]);
   assert.is(jobs.list('failed')[0].data, 'fails');
 });
@@ -160,8 +160,8 @@ test('a close that follows a crash does not refund the attempt', async () => {
   const options = await places.newLog('on disk');
   const tango = await logs.openWithThreads(options);
   await add(tango, ['throws']);
-  await (await start(tango)).says('exiting');
-  await within(LATEST_MS, 'the close', tango.close());
+  await (await start(tango)).waitForMessage('exiting');
+  await within(TIMEOUT_MS, 'the close', tango.close());
   assert.equal(await outcome(await logs.openWithThreads(options)), [[], 1]);
 });
 
@@ -178,7 +178,7 @@ test("a pool's close releases the jobs of its threads", async () => {
   const tango = await logs.openWithThreads();
   await add(tango, ['waits']);
   const { pool } = await startPool(tango);
-  await within(LATEST_MS, 'the close', pool.close({ drain: false }));
+  await within(TIMEOUT_MS, 'the close', pool.close({ drain: false }));
   assert.equal(await outcome(tango), [[0], 0]);
 });
 
@@ -186,7 +186,7 @@ test("a pool's close releases the jobs in the pools of its threads", async () =>
   const tango = await logs.openWithThreads();
   await add(tango, ['waits']);
   const { pool } = await startPool(tango, 'workInNestedPool');
-  await within(LATEST_MS, 'the close', pool.close({ drain: false }));
+  await within(TIMEOUT_MS, 'the close', pool.close({ drain: false }));
   assert.equal(await outcome(tango), [[0], 0]);
 });
 
@@ -198,7 +198,7 @@ test('closing the log costs no attempt to a job that awaits a task of a pool', a
   const jobs = await tango.jobs('jobs');
   const work = jobs.work(({ signal }) => pool.run('waitForever', undefined, { signal }));
   await until('the task has begun', () => pool.stats().running === 1);
-  await within(LATEST_MS, 'the close', Promise.all([tango.close(), work]));
+  await within(TIMEOUT_MS, 'the close', Promise.all([tango.close(), work]));
   assert.equal(await outcome(await logs.openWithThreads(options)), [[0], 0]);
 });
 
@@ -212,11 +212,11 @@ for (const stop of ['close', 'owner close'] as const) {
     const work = jobs.work(async (job) => {
       await job.finish();
       signal = job.signal;
-      await sleep(LATEST_MS, undefined, { signal });
+      await sleep(TIMEOUT_MS, undefined, { signal });
     });
     await until('the job has finished', () => signal !== undefined);
     await (stop === 'close' ? client : tango).close();
-    await within(LATEST_MS, 'the end of the work', work);
+    await within(TIMEOUT_MS, 'the end of the work', work);
     assert.is(signal?.reason.code, 'ERR_CLOSED');
     if (stop === 'close') assert.equal(await outcome(tango), [[], 0]);
   });
@@ -227,7 +227,7 @@ longTest("a pool's close releases the job of a blocked thread, and no other job"
   await add(tango, ['blocks', 'waits']);
   const { pool, result } = await startPool(tango);
   await start(tango);
-  await within(LATEST_MS, 'the close', pool.close({ timeoutMs: 1 }));
+  await within(TIMEOUT_MS, 'the close', pool.close({ timeoutMs: 1 }));
   const jobs = await tango.jobs('jobs');
   const found = [jobs.list('waiting'), jobs.list('running')].flat();
   assert.equal(
@@ -242,7 +242,7 @@ longTest('closing the log aborts the jobs of its pools, and their tasks return',
   const tango = await logs.openWithThreads(options);
   await add(tango, ['waits']);
   const { result } = await startPool(tango);
-  await within(LATEST_MS, 'the close', tango.close());
+  await within(TIMEOUT_MS, 'the close', tango.close());
   assert.equal(await result, ['ERR_CLOSED']);
   assert.equal(await outcome(await logs.openWithThreads(options)), [[0], 0]);
 });
@@ -267,8 +267,8 @@ if (HAS_ETCD) {
     await until('the job has begun', () => signal !== undefined);
     const { etcd } = await places.newLog('over etcd');
     const moved = logs.add(await tango.migrate({ etcd: etcd! }));
-    await within(LATEST_MS, 'the end of the work', work);
-    await thread.says('ended');
+    await within(TIMEOUT_MS, 'the end of the work', work);
+    await thread.waitForMessage('ended');
     assert.equal([signal?.reason.code, thread.messages[1]], ['ERR_CLOSED', 'ERR_CLOSED']);
     assert.equal(await outcome(moved), [[0, 0], 0]);
   });
@@ -297,9 +297,9 @@ test('drain() rejects, and an idle work() resolves, when the owner closes', asyn
   await until('the job has begun', () => finish !== undefined);
   const drained = jobs.drain().catch((error) => error.code);
   await tango.close();
-  assert.is(await within(LATEST_MS, 'the end of drain()', drained), 'ERR_CLOSED');
+  assert.is(await within(TIMEOUT_MS, 'the end of drain()', drained), 'ERR_CLOSED');
   finish?.();
-  await within(LATEST_MS, 'the end of the work', work);
+  await within(TIMEOUT_MS, 'the end of the work', work);
 });
 
 test.run();

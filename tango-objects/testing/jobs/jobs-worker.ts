@@ -3,7 +3,7 @@ import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { attach } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 
-export interface JobsOrder {
+export interface JobsWorkerConfig {
   readonly handle: TangoHandle;
   /**
    * 'count' increments the job's key in a map, in the transaction that finishes the job. 'hold' never
@@ -13,7 +13,7 @@ export interface JobsOrder {
   readonly concurrency: number;
 }
 
-async function run({ handle, what, concurrency }: JobsOrder): Promise<void> {
+async function run({ handle, what, concurrency }: JobsWorkerConfig): Promise<void> {
   const tango = await attach(handle);
   const jobs = await tango.jobs<string>('jobs');
   const done = await tango.map<string, number>('done');
@@ -38,4 +38,4 @@ async function run({ handle, what, concurrency }: JobsOrder): Promise<void> {
   await tango.close();
 }
 
-if (!isMainThread) void run(workerData as JobsOrder);
+if (!isMainThread) void run(workerData as JobsWorkerConfig);

@@ -14,25 +14,29 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { TangoJobs } from '../../jobs/tango-jobs.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
-import type { JobsOrder } from './jobs-worker.ts';
+import type { JobsWorkerConfig } from './jobs-worker.ts';
 
-const LATEST_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 const JOBS = amount('JOBS', { short: 600, long: 100_000 });
 const KILLS = amount('KILLS', { short: 2, long: 100 });
 
-const suiteOf = chosen(suite('jobs'));
+const test = withCaseFilter(suite('jobs'));
 const logs = new OpenedLogs({ logBytes: 2 ** 26 });
 const workers: Worker[] = [];
 
-suiteOf.after.each(async () => {
+test.after.each(async () => {
   await Promise.all(workers.splice(0).map((worker) => worker.terminate()));
   await logs.close();
 });
 
-async function start(tango: Tango, what: JobsOrder['what'], concurrency = 4): Promise<Worker> {
-  const order: JobsOrder = { handle: tango.handle, what, concurrency };
+async function start(
+  tango: Tango,
+  what: JobsWorkerConfig['what'],
+  concurrency = 4,
+): Promise<Worker> {
+  const order: JobsWorkerConfig = { handle: tango.handle, what, concurrency };
   const worker = new Worker(new URL('./jobs-worker.js', import.meta.url), { workerData: order });
   workers.push(worker);
   await once(worker, 'message');
@@ -48,11 +52,11 @@ async function workUntil<T>(
   const stop = new AbortController();
   const work = jobs.work(run, { signal: stop.signal, concurrency: 3 });
   try {
-    await within(LATEST_MS, 'the jobs', done());
+    await within(TIMEOUT_MS, 'the jobs', done());
   } finally {
     stop.abort();
   }
-  await within(LATEST_MS, 'the end of the work', work);
+  await within(TIMEOUT_MS, 'the end of the work', work);
 }
 
 const isEmpty = (jobs: Pick<TangoJobs, 'stats'>) => (): true | undefined => {
@@ -61,7 +65,7 @@ const isEmpty = (jobs: Pick<TangoJobs, 'stats'>) => (): true | undefined => {
 };
 
 for (const link of LINKS) {
-  suiteOf(`a job's changes commit with the transaction that finishes it: ${link}`, async () => {
+  test(`a job's changes commit with the transaction that finishes it: ${link}`, async () => {
     const tango = await logs.open({ link });
     const jobs = await tango.jobs<number>('jobs');
     const sums = await tango.map<string, number>('sums');
@@ -101,46 +105,43 @@ async function assertRejects(call: () => Promise<unknown>): Promise<void> {
   );
 }
 
-suiteOf(
-  'a job that is deleted while it runs is lost, and its transaction has no effect',
-  async () => {
-    const tango = await logs.open();
-    const jobs = await tango.jobs<string>('jobs');
-    const map = await tango.map<string, number>('map');
-    const key = await jobs.add('x');
-    let code = '';
-    await workUntil(
-      jobs,
-      async (job) => {
-        assert.ok(await jobs.delete(key));
-        if (!job.signal.aborted) await within(LATEST_MS, 'its signal', once(job.signal, 'abort'));
-        code = await codeOf(() =>
-          tango.transact(() => {
-            map.setSync('k', 1);
-            job.finishSync();
-          }),
-        );
-      },
-      () => tango.until(() => code || undefined),
-    );
-    assert.equal([code, map.size, jobs.stats().running], ['ERR_SESSION_EXPIRED', 0, 0]);
-  },
-);
+test('a job that is deleted while it runs is lost, and its transaction has no effect', async () => {
+  const tango = await logs.open();
+  const jobs = await tango.jobs<string>('jobs');
+  const map = await tango.map<string, number>('map');
+  const key = await jobs.add('x');
+  let code = '';
+  await workUntil(
+    jobs,
+    async (job) => {
+      assert.ok(await jobs.delete(key));
+      if (!job.signal.aborted) await within(TIMEOUT_MS, 'its signal', once(job.signal, 'abort'));
+      code = await codeOf(() =>
+        tango.transact(() => {
+          map.setSync('k', 1);
+          job.finishSync();
+        }),
+      );
+    },
+    () => tango.until(() => code || undefined),
+  );
+  assert.equal([code, map.size, jobs.stats().running], ['ERR_SESSION_EXPIRED', 0, 0]);
+});
 
-suiteOf('a worker that loses the race for a job checks its signal again', async () => {
+test('a worker that loses the race for a job checks its signal again', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
-  const [jobs, its] = [await tango.jobs<number>('jobs'), await other.jobs<number>('jobs')];
+  const [jobs, otherJobs] = [await tango.jobs<number>('jobs'), await other.jobs<number>('jobs')];
   for (let round = 0; round < 30; round++) {
     const stop = new AbortController();
-    const work = [jobs, its].map((one) => one.work(() => {}, { signal: stop.signal }));
+    const work = [jobs, otherJobs].map((one) => one.work(() => {}, { signal: stop.signal }));
     await Promise.all([1, 2, 3].map((data) => jobs.add(data)));
     stop.abort();
-    await within(LATEST_MS, 'the end of the work', Promise.all(work));
+    await within(TIMEOUT_MS, 'the end of the work', Promise.all(work));
   }
 });
 
-suiteOf('a job may throw any value', async () => {
+test('a job may throw any value', async () => {
   const tango = await logs.open();
   const jobs = await tango.jobs<string>('jobs');
   await jobs.add('x', { retries: 0 });
@@ -151,7 +152,7 @@ suiteOf('a job may throw any value', async () => {
   assert.is(jobs.list('failed')[0].error, 'an error without a text');
 });
 
-suiteOf('another thread takes over the jobs of a killed thread', async () => {
+test('another thread takes over the jobs of a killed thread', async () => {
   const tango = await logs.openWithThreads();
   const jobs = await tango.jobs<string>('jobs');
   await jobs.add('x', { key: 'k', backoffMs: 1 });
@@ -165,35 +166,35 @@ suiteOf('another thread takes over the jobs of a killed thread', async () => {
   assert.is(attempt, 2);
 });
 
-suiteOf('close() releases running jobs, and drain() waits for them', async () => {
+test('close() releases running jobs, and drain() waits for them', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
-  const [jobs, its] = [await tango.jobs<string>('jobs'), await other.jobs<string>('jobs')];
+  const [jobs, otherJobs] = [await tango.jobs<string>('jobs'), await other.jobs<string>('jobs')];
   await jobs.add('x');
   let begun: Job<string> | undefined;
-  const work = its.work((job) => {
+  const work = otherJobs.work((job) => {
     begun = job;
     return once(job.signal, 'abort');
   });
   await within(
-    LATEST_MS,
+    TIMEOUT_MS,
     'a job',
     tango.until(() => jobs.stats().running || undefined),
   );
   await within(
-    LATEST_MS,
+    TIMEOUT_MS,
     'its delivery',
     tango.until(() => begun),
   );
-  await its.drain({ timeoutMs: 20 });
+  await otherJobs.drain({ timeoutMs: 20 });
   assert.is(jobs.stats().running, 1);
   await other.close();
-  await within(LATEST_MS, 'the end of the work', work);
+  await within(TIMEOUT_MS, 'the end of the work', work);
   assert.ok(String(begun?.signal.reason).includes('the log is closed'));
   await tango.sync();
   const [back] = jobs.list('waiting');
   assert.is(back.attempt, 0);
-  await within(LATEST_MS, 'nothing', jobs.drain());
+  await within(TIMEOUT_MS, 'nothing', jobs.drain());
   const stop = new AbortController();
   const idle = jobs.work(() => assert.unreachable(), { signal: stop.signal });
   await sleep(30);
@@ -201,7 +202,7 @@ suiteOf('close() releases running jobs, and drain() waits for them', async () =>
   await idle;
 });
 
-suiteOf('jobs survive a restart', async () => {
+test('jobs survive a restart', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-jobs-'));
   try {
     const before = await logs.openWithThreads({ directory });
@@ -226,7 +227,7 @@ suiteOf('jobs survive a restart', async () => {
   }
 });
 
-suiteOf(`every job takes effect exactly once, KILLS=${KILLS} JOBS=${JOBS}`, async () => {
+test(`every job takes effect exactly once, KILLS=${KILLS} JOBS=${JOBS}`, async () => {
   const tango = await logs.openWithThreads();
   const jobs = await tango.jobs<string>('jobs');
   const done = await tango.map<string, number>('done');
@@ -240,11 +241,11 @@ suiteOf(`every job takes effect exactly once, KILLS=${KILLS} JOBS=${JOBS}`, asyn
   for (let kill = 0; kill < KILLS; kill++) {
     const left = JOBS * (1 - (kill + 1) / (KILLS + 1));
     const hasCome = (): true | undefined => jobs.stats().waiting <= left || undefined;
-    await within(LATEST_MS, 'progress', tango.until(hasCome));
+    await within(TIMEOUT_MS, 'progress', tango.until(hasCome));
     await all[kill % 2].terminate();
     all[kill % 2] = await start(tango, 'count');
   }
-  await within(10 * LATEST_MS, 'all jobs', tango.until(isEmpty(jobs)));
+  await within(10 * TIMEOUT_MS, 'all jobs', tango.until(isEmpty(jobs)));
   assert.is(done.size, JOBS);
   for (const [key, times] of done.entries()) assert.is(times, 1, key);
   assert.equal(
@@ -253,7 +254,7 @@ suiteOf(`every job takes effect exactly once, KILLS=${KILLS} JOBS=${JOBS}`, asyn
   );
 });
 
-suiteOf('rejects invalid arguments before appending anything', async () => {
+test('rejects invalid arguments before appending anything', async () => {
   const tango = await logs.open();
   const jobs = await tango.jobs<unknown>('jobs');
   const bad: (() => unknown)[] = [
@@ -281,4 +282,4 @@ suiteOf('rejects invalid arguments before appending anything', async () => {
   }
 });
 
-suiteOf.run();
+test.run();

@@ -32,7 +32,7 @@ async function fill(tango: Tango): Promise<void> {
   for (let i = 0; i < 100; i++) await map.set(i, 'x'.repeat(MEGABYTE / 100));
 }
 
-function shows(tango: Tango, megabytes: number): Promise<void> {
+function waitUntilReported(tango: Tango, megabytes: number): Promise<void> {
   const isShown = () =>
     Math.round((10 * gauge(tango, 'memory_used_bytes')) / MEGABYTE) === 10 * megabytes;
   return until(`${megabytes} MB are shown`, isShown);
@@ -81,12 +81,12 @@ for (const compaction of [undefined, false] as const) {
       const other = await logs.attach(tango);
       await fill(other);
       const tail = tango.log.tailSync();
-      await shows(tango, 1);
+      await waitUntilReported(tango, 1);
       assert.ok((await tango.objects())[0].bytes > MEGABYTE);
       assert.is(tango.log.tailSync(), tail);
       await other.checkpoint();
       await (await other.map('map')).clear();
-      await shows(tango, 0);
+      await waitUntilReported(tango, 0);
       assert.ok((await tango.objects())[0].bytes < 100);
       await fill(other);
       await until('stats() includes the data', () => tango.stats().states.bytes > MEGABYTE);
@@ -108,7 +108,7 @@ metrics(
       for (let round = 0; round < 2; round++) {
         const tango = await logs.openWithThreads({ directory });
         assert.ok(gauge(tango, 'memory_used_bytes') > MEGABYTE);
-        await shows(tango, 1);
+        await waitUntilReported(tango, 1);
         await tango.forget(await tango.checkpoint());
         await tango.close();
       }
@@ -144,7 +144,7 @@ metrics(
     tango.transactSync(() => {
       map.setSync('in a body', tango.stats().memory.limit);
     });
-    await shows(tango, 1);
+    await waitUntilReported(tango, 1);
     assert.is(early.memory.used, 0);
     assert.match(inspect(tango.stats()), /memory: \{ used: \d{7}, limit/);
     await tango.close();

@@ -15,28 +15,28 @@ import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { Copies } from '../../../runtime/objects/history/copies.ts';
-import type { PastWorld } from '../../../runtime/objects/history/history.ts';
+import type { HistoryContext } from '../../../runtime/objects/history/history.ts';
 import { countChanges } from '../../../runtime/stats/object-figures.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { TangoLogMap } from '../../map/tango-log-map.ts';
 import type { ExportOptions, Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
-const LATEST_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 const MARKUP = '"><img src=x>&';
 
-const cases = chosen(suite('watching'));
+const cases = withCaseFilter(suite('watching'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, actorThreads: 1 });
-const afterwards: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 let etcd: EtcdCluster | undefined;
 let prefixes = 0;
 let placed = 0;
 
 cases.after.each(async () => {
   await logs.close();
-  for (const end of afterwards.splice(0)) end();
+  for (const end of cleanups.splice(0)) end();
 });
 cases.after(() => etcd?.stop());
 
@@ -47,7 +47,7 @@ async function opened(place: string, link: 'direct' | 'mailbox'): Promise<[Tango
     return [await logs.openWithThreads(options), await logs.openWithThreads(options)];
   }
   const directory = place === 'disk' && mkdtempSync(join(tmpdir(), 'tangolog-watching-'));
-  if (directory) afterwards.push(() => rmSync(directory, { recursive: true }));
+  if (directory) cleanups.push(() => rmSync(directory, { recursive: true }));
   const tango = await (directory ? logs.openWithThreads({ link, directory }) : logs.open({ link }));
   return [tango, await logs.attach(tango)];
 }
@@ -56,28 +56,31 @@ async function opened(place: string, link: 'direct' | 'mailbox'): Promise<[Tango
  * Registers a test for logs in memory, on disk and over etcd. The short run uses only memory. `other` is a
  * second client with its own views; over etcd it acts as another process.
  */
-function everywhere(name: string, body: (tango: Tango, other: Tango) => Promise<void>): void {
+function testAllBackends(name: string, body: (tango: Tango, other: Tango) => Promise<void>): void {
   // On disk and over etcd, consecutive tests alternate between the two links.
-  const kept = ++placed % 2 === 0 ? 'direct' : 'mailbox';
+  const durableLink = ++placed % 2 === 0 ? 'direct' : 'mailbox';
   for (const place of ['memory', 'disk', ...(ETCD_VERSION === undefined ? [] : ['etcd'])]) {
     for (const link of ['direct', 'mailbox'] as const) {
-      if (place !== 'memory' && link !== kept) continue;
+      if (place !== 'memory' && link !== durableLink) continue;
       cases(`${name}: ${place}, ${link}`, async () => {
-        await within(LATEST_MS, name, body(...(await opened(place, link))));
+        await within(TIMEOUT_MS, name, body(...(await opened(place, link))));
       });
       if (!IS_LONG) return;
     }
   }
 }
 
-function heard<N extends keyof TangoEvents>(name: N, also = (): unknown => 0): TangoEvents[N][] {
+function collectEvents<N extends keyof TangoEvents>(
+  name: N,
+  also = (): unknown => 0,
+): TangoEvents[N][] {
   const messages: TangoEvents[N][] = [];
-  const hear = (message: unknown): void => {
+  const onEvent = (message: unknown): void => {
     messages.push(message as TangoEvents[N]);
     also();
   };
-  subscribe(`tangolog:${name}`, hear);
-  afterwards.push(() => unsubscribe(`tangolog:${name}`, hear));
+  subscribe(`tangolog:${name}`, onEvent);
+  cleanups.push(() => unsubscribe(`tangolog:${name}`, onEvent));
   return messages;
 }
 
@@ -98,7 +101,7 @@ async function fetched(url: string) {
   return { status: response.statusCode, text, words: text.replace(/(?:<[^>]*>|\s)+/g, ' ') };
 }
 
-function shows(url: string, words: RegExp): Promise<void> {
+function waitUntilShown(url: string, words: RegExp): Promise<void> {
   return until(`${words} is shown`, async () => words.test((await fetched(url)).words));
 }
 
@@ -118,55 +121,62 @@ async function startWorker(tango: Tango, what: 'hold' | 'count'): Promise<Worker
   const workerData = { handle: tango.handle, what, concurrency: 1 };
   const file = new URL(`../jobs/jobs-worker${extname(import.meta.url)}`, import.meta.url);
   const worker = new Worker(file, { workerData });
-  await within(LATEST_MS, 'a worker', once(worker, 'message'));
+  await within(TIMEOUT_MS, 'a worker', once(worker, 'message'));
   return worker;
 }
 
-everywhere('objects() and metrics() reflect the changes of other threads', async (tango, other) => {
-  const [checkpoints, failures] = [heard('checkpoint'), heard('job-failed')];
-  await tango.map('a"\\\n');
-  await (await other.map('a"\\\n')).set(1, 'x'.repeat(1000));
-  const error = new Error('refused');
-  await failJob(other, error);
-  const failure = { object: 'mail', key: 'private key', error };
-  assert.equal(failures, [
-    { ...failure, attempt: 1, retriesLeft: 1 },
-    { ...failure, attempt: 2, retriesLeft: 0 },
-  ]);
-  await (await other.lock('no object')).acquire();
-  await other.counter('dropped');
-  await other.drop('dropped');
-  await until('the sizes', async () => (await tango.objects()).every(({ bytes }) => bytes > 0));
-  const [{ bytes }, { bytes: ofJobs }] = await tango.objects();
-  assert.equal(await tango.objects(), [
-    { object: 'a"\\\n', class: 'map', bytes, elements: 1 },
-    { object: 'mail', class: 'jobs', bytes: ofJobs },
-  ]);
-  assert.ok(bytes > 1000 && bytes < 1100, `bytes=${bytes}`);
-  const position = await other.checkpoint();
-  await tango.objects();
-  const { memory, attached } = tango.stats();
-  assert.ok(memory.used > bytes && memory.used < memory.limit);
-  assert.equal(checkpoints, [{ position, bytes: memory.used, ms: checkpoints[0].ms }]);
-  await tango.jobs('mail');
-  const lines = tango.metrics().split('\n');
-  for (const line of [
-    `memory_used_bytes ${memory.used}`,
-    `memory_limit_bytes ${memory.limit}`,
-    `threads ${attached}`,
-    'jobs{object="mail",state="waiting"} 1',
-    'jobs{object="mail",state="running"} 0',
-    'jobs{object="mail",state="failed"} 1',
-    String.raw`object_elements{object="a\"\\\n",class="map"} 1`,
-  ]) {
-    assert.ok(lines.includes(`tangolog_${line}`), line);
-  }
-  assert.match(tango.metrics(), /^tangolog_appends_total [1-9]/m);
-  await tango.close();
-  for (const call of [() => tango.objects(), () => tango.metrics(), () => parsed(tango.export())]) {
-    assert.is(await codeOf(call), 'ERR_CLOSED');
-  }
-});
+testAllBackends(
+  'objects() and metrics() reflect the changes of other threads',
+  async (tango, other) => {
+    const [checkpoints, failures] = [collectEvents('checkpoint'), collectEvents('job-failed')];
+    await tango.map('a"\\\n');
+    await (await other.map('a"\\\n')).set(1, 'x'.repeat(1000));
+    const error = new Error('refused');
+    await failJob(other, error);
+    const failure = { object: 'mail', key: 'private key', error };
+    assert.equal(failures, [
+      { ...failure, attempt: 1, retriesLeft: 1 },
+      { ...failure, attempt: 2, retriesLeft: 0 },
+    ]);
+    await (await other.lock('no object')).acquire();
+    await other.counter('dropped');
+    await other.drop('dropped');
+    await until('the sizes', async () => (await tango.objects()).every(({ bytes }) => bytes > 0));
+    const [{ bytes }, { bytes: ofJobs }] = await tango.objects();
+    assert.equal(await tango.objects(), [
+      { object: 'a"\\\n', class: 'map', bytes, elements: 1 },
+      { object: 'mail', class: 'jobs', bytes: ofJobs },
+    ]);
+    assert.ok(bytes > 1000 && bytes < 1100, `bytes=${bytes}`);
+    const position = await other.checkpoint();
+    await tango.objects();
+    const { memory, attached } = tango.stats();
+    assert.ok(memory.used > bytes && memory.used < memory.limit);
+    assert.equal(checkpoints, [{ position, bytes: memory.used, ms: checkpoints[0].ms }]);
+    await tango.jobs('mail');
+    const lines = tango.metrics().split('\n');
+    for (const line of [
+      `memory_used_bytes ${memory.used}`,
+      `memory_limit_bytes ${memory.limit}`,
+      `threads ${attached}`,
+      'jobs{object="mail",state="waiting"} 1',
+      'jobs{object="mail",state="running"} 0',
+      'jobs{object="mail",state="failed"} 1',
+      String.raw`object_elements{object="a\"\\\n",class="map"} 1`,
+    ]) {
+      assert.ok(lines.includes(`tangolog_${line}`), line);
+    }
+    assert.match(tango.metrics(), /^tangolog_appends_total [1-9]/m);
+    await tango.close();
+    for (const call of [
+      () => tango.objects(),
+      () => tango.metrics(),
+      () => parsed(tango.export()),
+    ]) {
+      assert.is(await codeOf(call), 'ERR_CLOSED');
+    }
+  },
+);
 
 cases('metrics() reports the 100 largest objects', async () => {
   const tango = await logs.open();
@@ -179,7 +189,7 @@ cases('metrics() reports the 100 largest objects', async () => {
   assert.is(lines[1], '{object="queue",class="queue"} 1');
 });
 
-everywhere('an export is a snapshot, and does not prevent trimming', async (tango, other) => {
+testAllBackends('an export is a snapshot, and does not prevent trimming', async (tango, other) => {
   const plain = await other.map('plain');
   const inLog = await other.map('in log', { values: 'log' });
   await Promise.all([plain.set('k', 1n), inLog.set('k', 'old'), inLog.set('l', 'older')]);
@@ -200,7 +210,7 @@ everywhere('an export is a snapshot, and does not prevent trimming', async (tang
 });
 
 if (IS_LONG) {
-  everywhere(
+  testAllBackends(
     'an export contains only whole transactions while threads are killed',
     async (tango, other) => {
       const jobs = await other.jobs('jobs');
@@ -229,13 +239,13 @@ cases(
     const { views, sequencer, threads } = new LogMemory(tango.handle.buffers);
     const isHeld = (): boolean => views.lowestHold(threads.count, () => true) < Infinity;
     const junk = await other.register('junk');
-    const { world } = tango as unknown as { world: PastWorld };
+    const { world } = tango as unknown as { world: HistoryContext };
     const holds: boolean[] = [];
     const copies = new Copies(world, { typeOf: () => TangoLogMap, hasValues: true });
     const [{ id }] = await copies.follow((all) => {
       holds.push(isHeld());
       const tail = other.log.tailSync();
-      world.client.outside(() => {
+      world.client.outsideFlight(() => {
         while (!holds.at(-1) && sequencer.trimMark() <= tail)
           junk.setSync(`${tail}${other.log.tailSync()}`.repeat(4000));
       });
@@ -275,26 +285,26 @@ cases('an export contains the chosen objects, or is rejected before its first li
   }
 });
 
-everywhere(
+testAllBackends(
   'a conflict is counted and published, and subscribers may use the log',
   async (tango) => {
-    const [map, told] = [await tango.map('map'), await tango.counter('told')];
+    const [map, reported] = [await tango.map('map'), await tango.counter('told')];
     const theirs = await (await logs.attach(tango)).map('map');
-    const conflicts = heard('conflict', () => told.addSync(1));
+    const conflicts = collectEvents('conflict', () => reported.addSync(1));
     let attempts = 0;
     await tango.transact(() => {
       map.setSync('to', map.get('from') ?? 0);
       if (++attempts === 1) theirs.setSync('from', 1);
     });
     assert.equal(conflicts, [{ attempt: 1, reads: [{ object: 'map', key: 'from' }] }]);
-    assert.is(told.value, 1);
+    assert.is(reported.value, 1);
     assert.match(tango.metrics(), /^tangolog_conflicts_total 1$/m);
   },
 );
 
 cases('each call that is rejected by a full log publishes one event', async () => {
   const tango = await logs.open();
-  const full = heard('full');
+  const full = collectEvents('full');
   const map = await tango.map('map');
   const large = 'x'.repeat(2 ** 20);
   const calls = [
@@ -316,7 +326,7 @@ cases('each call that is rejected by a full log publishes one event', async () =
 
 cases('an expired session publishes an event, and a closed session does not', async () => {
   const tango = await logs.open();
-  const expired = heard('session-expired');
+  const expired = collectEvents('session-expired');
   const lock = await tango.lock('lock');
   const hold = await lock.acquire();
   const writer = lock.holder?.writer;
@@ -332,7 +342,7 @@ inLongRun(cases)(
   'a crashed job is published once, and a reconfiguration in each thread',
   async () => {
     const tango = await logs.openWithThreads({ actorThreads: 2 });
-    const [failures, epochs] = [heard('job-failed'), heard('reconfigured')];
+    const [failures, epochs] = [collectEvents('job-failed'), collectEvents('reconfigured')];
     const both = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
     await both[0].add('x', { key: 'k' });
     const worker = await startWorker(tango, 'hold');
@@ -342,39 +352,48 @@ inLongRun(cases)(
     await tango.kill('sequencer');
     const ofNow = () => epochs.filter(({ epoch }) => epoch === tango.stats().log.epoch);
     await until('the new epoch', () => ofNow().length === 2);
-    const told = failures.map(({ key, error }) => `${key} ${error}`);
-    assert.equal(told, ['k Error: the thread that ran it has ended']);
+    const reported = failures.map(({ key, error }) => `${key} ${error}`);
+    assert.equal(reported, ['k Error: the thread that ran it has ended']);
   },
 );
 
-everywhere('the dashboard shows objects that its thread has not opened', async (tango, other) => {
-  const map = await other.map('users');
-  await map.set('ann', 1);
-  await failJob(other, new Error('refused'));
-  const lock = await other.lock('leader');
-  const hold = await lock.acquire();
-  const next = lock.acquire();
-  const { url, dataUrl } = await tango.dashboard();
-  const { cluster } = other.stats();
-  const thread = tango.handle.buffers.sizes.actorThreads + 1;
-  const holder = cluster ? `process ${cluster.process}` : `thread ${thread}`;
-  await shows(url, new RegExp(`users map 1 \\d+ B .* mail 1 0 1 .* leader ${holder} token 1 1 `));
-  await shows(dataUrl, /private key failed, attempt 2 \S+private data\S+ Error: refused .* due 2/);
-  await hold.release();
-  await (await next).release();
-  await other.drop('mail');
-  await map.set('bob', 2, { ttlMs: 3_600_000 });
-  await other.forget(await other.checkpoint());
-  await shows(url, /users map 2 \d+ B .*There are no jobs.*No lock is held/);
-  await shows(`${dataUrl}entries?map=users`, /bob\S+ 2 until 2.* UTC 1 to 2 of 2/);
-  assert.is(tango.stats().views.objects, 0);
-});
+testAllBackends(
+  'the dashboard shows objects that its thread has not opened',
+  async (tango, other) => {
+    const map = await other.map('users');
+    await map.set('ann', 1);
+    await failJob(other, new Error('refused'));
+    const lock = await other.lock('leader');
+    const hold = await lock.acquire();
+    const next = lock.acquire();
+    const { url, dataUrl } = await tango.dashboard();
+    const { cluster } = other.stats();
+    const thread = tango.handle.buffers.sizes.actorThreads + 1;
+    const holder = cluster ? `process ${cluster.process}` : `thread ${thread}`;
+    await waitUntilShown(
+      url,
+      new RegExp(`users map 1 \\d+ B .* mail 1 0 1 .* leader ${holder} token 1 1 `),
+    );
+    await waitUntilShown(
+      dataUrl,
+      /private key failed, attempt 2 \S+private data\S+ Error: refused .* due 2/,
+    );
+    await hold.release();
+    await (await next).release();
+    await other.drop('mail');
+    await map.set('bob', 2, { ttlMs: 3_600_000 });
+    await other.forget(await other.checkpoint());
+    await waitUntilShown(url, /users map 2 \d+ B .*There are no jobs.*No lock is held/);
+    await waitUntilShown(`${dataUrl}entries?map=users`, /bob\S+ 2 until 2.* UTC 1 to 2 of 2/);
+    assert.is(tango.stats().views.objects, 0);
+  },
+);
 
 cases('changes are counted by object, including transactions and multi-part changes', async () => {
   // The counts are estimated from sampled positions, so they are exact only if no checkpoint is among them.
   const tango = await logs.open({ compaction: false });
   const [a, b] = [await tango.map('a'), await tango.map('b')];
-  const { world } = tango as unknown as { world: PastWorld };
+  const { world } = tango as unknown as { world: HistoryContext };
   const countsOf = async (change: () => unknown): Promise<number[]> => {
     const from = tango.log.tailSync();
     await change();
@@ -395,7 +414,7 @@ cases('the dashboard shows data only at its secret URL, and escapes markup', asy
   const { url, dataUrl } = dashboard;
   const secret = dataUrl.slice(url.length, -1);
   const entries = `entries?${new URLSearchParams({ map: MARKUP, find: MARKUP })}`;
-  await shows(dataUrl, /private key/);
+  await waitUntilShown(dataUrl, /private key/);
   for (const path of ['', 'events', entries]) {
     const { text } = await fetched(`${dataUrl}${path}`);
     assert.match(text, 'private &quot;&gt;&lt;img src=x&gt;&amp;');

@@ -103,7 +103,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'aborted commits cause conflicts',
     file: JUDGE,
-    edits: [['reads.isTouchedBy(records[i]) && !aborted.has(i)', 'reads.isTouchedBy(records[i])']],
+    edits: [["reads.conflictsWith(records[i]) && !aborted.has(i)", "reads.conflictsWith(records[i])"]],
     seenBy: [COMMITS, 'a commit that aborts would change'],
   },
   {
@@ -159,13 +159,13 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the fast decision ignores the snapshot bounds',
     file: JUDGE,
-    edits: [['if (this.#isBeyond(commit, position))', 'if (false)']],
+    edits: [["if (this.#isOutOfBounds(commit, position))", 'if (false)']],
     seenBy: [CHECKPOINTS, 'from below its limit aborts'],
   },
   {
     what: 'the slow decision ignores the snapshot bounds',
     file: JUDGE,
-    edits: [['known !== undefined || this.#isBeyond(record, position)', 'known !== undefined']],
+    edits: [["known !== undefined || this.#isOutOfBounds(record, position)", 'known !== undefined']],
     seenBy: [CHECKPOINTS, 'from below its limit aborts'],
   },
   {
@@ -305,13 +305,13 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the limit of a trimmed checkpoint no longer applies',
     file: 'runtime/objects/base/checkpoint-table',
-    edits: [['this.#limitBefore, first, told, below', 'this.#limitBefore, below']],
+    edits: [["this.#limitBefore, first, fromLater, below", 'this.#limitBefore, below']],
     seenBy: [CHECKPOINTS, 'the limit of a trimmed checkpoint applies to commits that the next'],
   },
   {
     what: 'only the first remaining checkpoint supplies the earlier limits',
     file: 'runtime/objects/base/checkpoint-table',
-    edits: [['this.#limitBefore, first, told, below', 'this.#limitBefore, first, below']],
+    edits: [["this.#limitBefore, first, fromLater, below", 'this.#limitBefore, first, below']],
     seenBy: [
       'runtime/objects/base/checkpoint-table',
       'a thread that starts after a trim knows the limits that applied',
@@ -356,7 +356,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'an aborted large record is reassembled',
     file: LARGE,
-    edits: [['!isKept || hasAborted(index)', '!isKept']],
+    edits: [["!isRetained || hasAborted(index)", "!isRetained"]],
     seenBy: [CHECKPOINTS, 'needs no parts'],
   },
   {

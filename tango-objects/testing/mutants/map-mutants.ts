@@ -46,13 +46,13 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'rolling back a nested transaction discards the expiries that it found',
     file: EXPIRY,
-    edits: [['body.atEnd(() => this.#delete(own, areMore));', '']],
+    edits: [["body.atEnd(() => this.#delete(copies, hasMore));", '']],
     seenBy: [TEST, 'a commit deletes the expired entries that a nested transaction found'],
   },
   {
     what: 'a transaction that skips a backlog of expired keys conflicts only with the first of them',
     file: 'tango-objects/map/map-moment',
-    edits: [['this.#room === 0', 'false']],
+    edits: [["this.#remaining === 0", 'false']],
     seenBy: [TEST, 'not both commit'],
   },
   {

@@ -6,7 +6,7 @@ import { RECOVERY_MUTANTS } from '../../../runtime/testing/recovery-mutants.ts';
 import { testMutants } from '../../../runtime/testing/simulation/mutant-copy.ts';
 import { ANOMALY_MUTANTS } from '../anomalies/anomaly-mutants.ts';
 import { COMMIT_MUTANTS } from './commit-mutants.ts';
-import { WATCHING_MUTANTS } from './monitoring-mutants.ts';
+import { MONITORING_MUTANTS } from './monitoring-mutants.ts';
 import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 
@@ -19,6 +19,6 @@ testMutants(mutants, [
   ...JOURNAL_MUTANTS,
   ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,
-  ...WATCHING_MUTANTS,
+  ...MONITORING_MUTANTS,
 ]);
 mutants.run();

@@ -10,22 +10,22 @@ const KEEPER = 'runtime/log/lane-keeper';
 const VIEWS = 'shared-memory/view-table';
 
 /**
- * Evaluates the expression `look` before the notices are loaded. `early` is an equivalent expression that
+ * Evaluates the expression `check` before the notices are loaded. `early` is an equivalent expression that
  * is valid there.
  */
-function looksEarly(condition: string, file: string, look: string, early = look): SeenMutation {
+function checksEarly(condition: string, file: string, check: string, early = check): SeenMutation {
   return {
     what: `a thread checks too early whether ${condition}`,
     file,
     edits: [
-      [look, 'early'],
+      [check, 'early'],
       ['const notices = ', `const early = ${early}, notices = `],
     ],
     seenBy: [TEST, /a change has slipped past/, { CASE: condition }],
   };
 }
 
-function tellsEarly(
+function notifiesEarly(
   condition: string,
   file: string,
   store: string,
@@ -43,39 +43,39 @@ function tellsEarly(
 }
 
 export const NOTICE_MUTANTS: readonly SeenMutation[] = [
-  looksEarly(
+  checksEarly(
     'a storage unit is sealed',
     KEEPER,
     'memory.unit(unit).slots.sealedEpoch()',
     'memory.unit(0).slots.sealedEpoch()',
   ),
-  looksEarly(
+  checksEarly(
     'the sequencer is sealed',
     KEEPER,
     'sequencer.serves(map.epoch)',
     'sequencer.serves(1)',
   ),
-  looksEarly('the disk refuses', KEEPER, 'sequencer.refused()'),
-  looksEarly('the log is closed', FAST_PATH, 'gate.isOpen'),
-  looksEarly('an object is dropped', FAST_PATH, 'client.memory.views.drops()'),
-  looksEarly('the session has ended', FAST_PATH, 'session.isOver(session.term)'),
-  looksEarly('another thread goes first', FAST_PATH, 'precedence.mustYield'),
-  looksEarly('a checkpoint is asked for', FAST_PATH, 'this.#context.compactSoon()'),
-  tellsEarly(
+  checksEarly('the disk refuses', KEEPER, "sequencer.rejectReason()"),
+  checksEarly('the log is closed', FAST_PATH, 'gate.isOpen'),
+  checksEarly('an object is dropped', FAST_PATH, 'client.memory.views.drops()'),
+  checksEarly('the session has ended', FAST_PATH, 'session.isOver(session.term)'),
+  checksEarly('another thread goes first', FAST_PATH, 'precedence.mustYield'),
+  checksEarly('a checkpoint is asked for', FAST_PATH, 'this.#context.compactSoon()'),
+  notifiesEarly(
     'the disk refuses',
     'shared-memory/sequencer-memory',
     'const before = Atomics.exchange(',
   ),
-  tellsEarly(
+  notifiesEarly(
     'the log is closed',
     'shared-memory/thread-table',
     'Atomics.store(this.#words, CLOSED',
     'this.notice();',
   ),
-  tellsEarly('an object is dropped', VIEWS, 'raiseWord(this.#words, DROPS'),
-  tellsEarly('the session has ended', VIEWS, 'const before = Atomics.compareExchange('),
-  tellsEarly('another thread goes first', VIEWS, 'const isTaken = '),
-  tellsEarly('a checkpoint is asked for', VIEWS, 'raiseLong(this.#longs, ASKED'),
+  notifiesEarly('an object is dropped', VIEWS, 'raiseWord(this.#words, DROPS'),
+  notifiesEarly('the session has ended', VIEWS, 'const before = Atomics.compareExchange('),
+  notifiesEarly('another thread goes first', VIEWS, 'const isTaken = '),
+  notifiesEarly('a checkpoint is asked for', VIEWS, 'raiseLong(this.#longs, ASKED'),
   {
     what: "a lane checks the notices only before it acquires the sequencer's lock",
     file: 'shared-memory/lane',
@@ -100,7 +100,7 @@ export const NOTICE_MUTANTS: readonly SeenMutation[] = [
     edits: [
       [
         '!sequencer.tryLock(incarnation);',
-        '!sequencer.tryLock(incarnation) && !sequencer.isLockedForEver();',
+        '!sequencer.tryLock(incarnation) && !sequencer.isLockedPermanently();',
       ],
     ],
     seenBy: [TEST, 'the log has moved'],

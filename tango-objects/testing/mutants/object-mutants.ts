@@ -161,7 +161,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: "a transaction's speculative changes are not rolled back",
     file: 'runtime/objects/base/trials',
-    edits: [['trial.undo();', ';']],
+    edits: [["scope.undo();", ';']],
     seenBy: [OBJECTS, 'a transaction sees its own changes in every read, and they are rolled'],
   },
   {
@@ -316,13 +316,13 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: "a relocation changes the value's version",
     file: PLACED,
-    edits: [['kept.key, to, kept.version', 'kept.key, to, to.position']],
+    edits: [["location.key, to, location.version", "location.key, to, to.position"]],
     seenBy: [REFERENCES, 'set while it is moved'],
   },
   {
     what: 'a relocation overwrites a newer value',
     file: PLACED,
-    edits: [['|| !isSamePlace(kept.at, from)', '']],
+    edits: [["|| !isSameLocation(location.at, from)", '']],
     seenBy: [REFERENCES, 'a relocation does not overwrite a key that was deleted and set again'],
   },
   {
@@ -388,13 +388,13 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a change overtakes a transaction that was called earlier',
     file: 'runtime/objects/changes/plain-changes',
-    edits: [['line.addChange(queued);', 'outbox.enqueue(queued);']],
+    edits: [["calls.addChange(queued);", 'outbox.enqueue(queued);']],
     seenBy: [CALLS, 'in which they were made: mailbox'],
   },
   {
     what: 'a lock has one more holder than it has permits',
     file: 'tango-objects/lock/lock-queues',
-    edits: [['holds = line.length < line.permits', 'holds = line.length <= line.permits']],
+    edits: [["holds = queue.length < queue.permits", "holds = queue.length <= queue.permits"]],
     seenBy: ['tango-objects/lock/tango-lock', 'as many holders as permits'],
   },
   {

@@ -9,7 +9,7 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
-import type { NamespaceOrder } from './namespace-worker.ts';
+import type { NamespaceWorkerConfig } from './namespace-worker.ts';
 
 const DEADLINE_MS = 20_000;
 const WORKER = new URL(`./namespace-worker${extname(import.meta.url)}`, import.meta.url);
@@ -25,7 +25,7 @@ moves.after.each(async () => {
   await logs.close();
 });
 
-async function two() {
+async function openTwoNamespaces() {
   const tango = await logs.open();
   return { tango, one: await tango.namespace('one'), other: await tango.namespace('other') };
 }
@@ -35,7 +35,7 @@ function tree(namespace: TangoNamespace, path: string): unknown {
   return [data, namespace.children(path).map((name) => [name, tree(namespace, `${path}/${name}`)])];
 }
 
-function plant(namespace: TangoNamespace): void {
+function createSubtree(namespace: TangoNamespace): void {
   namespace.multiSync([
     { create: '/a', data: 'a' },
     { create: '/a/b', data: { deep: 1n } },
@@ -45,12 +45,12 @@ function plant(namespace: TangoNamespace): void {
 }
 
 moves('moves the data and all descendants', async () => {
-  const { tango, one, other } = await two();
-  plant(one);
+  const { tango, one, other } = await openTwoNamespaces();
+  createSubtree(one);
   one.setSync('/a', 'set');
   const before = tree(one, '/a');
   const watched = one.watch('/', { recursive: true });
-  const told = other.watch('/', { recursive: true });
+  const targetWatch = other.watch('/', { recursive: true });
   assert.is(await one.move('/a', other), '/a');
   assert.equal([tree(other, '/a'), one.children('/')], [before, []]);
   const { version, czxid, mzxid } = other.get('/a').stat;
@@ -59,7 +59,7 @@ moves('moves the data and all descendants', async () => {
   for (const path of paths) {
     const { value } = await watched.next();
     assert.is(value?.type, 'deleted');
-    assert.equal((await told.next()).value, { type: 'created', path, position: czxid });
+    assert.equal((await targetWatch.next()).value, { type: 'created', path, position: czxid });
   }
   other.createSync('/x');
   assert.is(other.moveSync('/a/b', one, '/b'), '/b');
@@ -68,9 +68,9 @@ moves('moves the data and all descendants', async () => {
 });
 
 moves('moves all or nothing', async () => {
-  const { tango, one, other } = await two();
+  const { tango, one, other } = await openTwoNamespaces();
   const foreign = await (await logs.attach(tango)).namespace('other');
-  plant(one);
+  createSubtree(one);
   one.createSync('/a/c/e', 1, { ephemeral: true });
   other.multiSync([{ create: '/a' }, { create: '/x' }, { create: '/e' }]);
   one.createSync('/plain');
@@ -98,10 +98,10 @@ moves('moves all or nothing', async () => {
 });
 
 moves('joins a transaction with other objects, and conflicts only on the moved nodes', async () => {
-  const { tango, one, other } = await two();
+  const { tango, one, other } = await openTwoNamespaces();
   const log = await tango.list<string>('moves');
   const same = await (await logs.attach(tango)).namespace('one');
-  plant(one);
+  createSubtree(one);
   let runs = 0;
   await tango.transact(() => {
     one.moveSync('/a', other, '/moved');
@@ -125,17 +125,17 @@ moves('joins a transaction with other objects, and conflicts only on the moved n
 inLongRun(moves)(
   'a node is in exactly one namespace at every position, even if the mover is killed',
   async () => {
-    const { tango, one, other } = await two();
+    const { tango, one, other } = await openTwoNamespaces();
     one.createSync('/token', 'the one');
     one.createSync('/token/below', 'it');
     const from = tango.log.tailSync();
     const start = async (): Promise<Worker> => {
-      const workerData: NamespaceOrder = {
+      const workerData: NamespaceWorkerConfig = {
         ...{
           handle: tango.handle,
           namespaces: ['one', 'other'],
           what: 'move',
-          told: new SharedArrayBuffer(4),
+          unblockSignal: new SharedArrayBuffer(4),
         },
       };
       const worker = new Worker(WORKER, { workerData });
@@ -150,7 +150,7 @@ inLongRun(moves)(
       // Kill the mover at an arbitrary point of a move, while the other movers continue.
       await mover.terminate();
       movers.push(await start());
-      for (let look = 0; look < 20; look++) assert.is(placesIn(tango, one, other), 1);
+      for (let read = 0; read < 20; read++) assert.is(placesIn(tango, one, other), 1);
     }
     for (const mover of movers) await mover.terminate();
     const to = tango.log.tailSync();
@@ -168,9 +168,9 @@ inLongRun(moves)(
 );
 
 function placesIn(tango: Tango, one: TangoNamespace, other: TangoNamespace): number {
-  const look = (): number =>
+  const read = (): number =>
     [one, other].filter((namespace) => namespace.exists('/token') !== undefined).length;
-  return tango.transactSync(look, { readOnly: true });
+  return tango.transactSync(read, { readOnly: true });
 }
 
 /** Counts the moves in the log, and checks that each is one record that changes both namespaces. */

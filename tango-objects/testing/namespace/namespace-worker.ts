@@ -2,9 +2,9 @@
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { attach, TangoError } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
-import { blockUntilTold } from '../../../shared-memory/testing/block.ts';
+import { blockUntilNotified } from '../../../shared-memory/testing/block.ts';
 
-export interface NamespaceOrder {
+export interface NamespaceWorkerConfig {
   readonly handle: TangoHandle;
   readonly namespaces: readonly [name: string, other: string];
   /**
@@ -14,15 +14,20 @@ export interface NamespaceOrder {
    */
   readonly what: 'hold' | 'close' | 'stall' | 'move' | 'watch' | 'churn';
   /** In 'stall' mode, the worker blocks until this buffer is notified. */
-  readonly told: SharedArrayBuffer;
+  readonly unblockSignal: SharedArrayBuffer;
 }
 
-const MOVES_PER_TURN = 10;
+const MOVES_PER_ROUND = 10;
 /** A pause in which the other workers can move the node. */
 const PAUSE_MS = 40;
 
 /** Creates `/members/w…`, `/held/one` and `/held/two`, then posts its session. */
-async function hold({ handle, namespaces, what, told }: NamespaceOrder): Promise<void> {
+async function hold({
+  handle,
+  namespaces,
+  what,
+  unblockSignal,
+}: NamespaceWorkerConfig): Promise<void> {
   const tango = await attach(handle);
   const namespace = await tango.namespace(namespaces[0]);
   const options = { ephemeral: true, sequential: true };
@@ -34,7 +39,7 @@ async function hold({ handle, namespaces, what, told }: NamespaceOrder): Promise
   parentPort?.postMessage(session);
   if (what === 'hold') return void setInterval(() => {}, 1000);
   if (what === 'close') return void parentPort?.once('message', () => void tango.close());
-  blockUntilTold(told);
+  blockUntilNotified(unblockSignal);
   // This thread does not know yet that its session has expired.
   const late = await codeOf(() => namespace.create('/held/late', 1, { ephemeral: true }));
   const isThere = namespace.exists(path) !== undefined;
@@ -48,7 +53,7 @@ async function hold({ handle, namespaces, what, told }: NamespaceOrder): Promise
   parentPort?.once('message', () => void tango.close());
 }
 
-async function move({ handle, namespaces }: NamespaceOrder): Promise<void> {
+async function move({ handle, namespaces }: NamespaceWorkerConfig): Promise<void> {
   const tango = await attach(handle);
   const one = await tango.namespace(namespaces[0]);
   const other = await tango.namespace(namespaces[1]);
@@ -57,7 +62,7 @@ async function move({ handle, namespaces }: NamespaceOrder): Promise<void> {
     for (;;) {
       // A test that kills the worker after this message interrupts a move.
       parentPort?.postMessage('moves');
-      for (let i = 0; i < MOVES_PER_TURN; i++) {
+      for (let i = 0; i < MOVES_PER_ROUND; i++) {
         // The token may be in the other namespace by now, in which case the move fails harmlessly.
         await codeOf(() => one.moveSync('/token', other));
         await codeOf(() => other.moveSync('/token', one));
@@ -71,7 +76,7 @@ async function move({ handle, namespaces }: NamespaceOrder): Promise<void> {
   }
 }
 
-async function watch({ handle, namespaces }: NamespaceOrder): Promise<void> {
+async function watch({ handle, namespaces }: NamespaceWorkerConfig): Promise<void> {
   const tango = await attach(handle);
   const namespace = await tango.namespace(namespaces[0]);
   const events = namespace.watch('/go');
@@ -79,7 +84,7 @@ async function watch({ handle, namespaces }: NamespaceOrder): Promise<void> {
   await events.next();
 }
 
-async function churn({ handle, namespaces }: NamespaceOrder): Promise<void> {
+async function churn({ handle, namespaces }: NamespaceWorkerConfig): Promise<void> {
   const tango = await attach(handle);
   const namespace = await tango.namespace(namespaces[0]);
   const options = { ephemeral: true, sequential: true };
@@ -103,7 +108,7 @@ async function codeOf(call: () => unknown): Promise<string> {
 }
 
 if (!isMainThread) {
-  const order = workerData as NamespaceOrder;
+  const order = workerData as NamespaceWorkerConfig;
   if (order.what === 'move') void move(order);
   else if (order.what === 'watch') void watch(order);
   else if (order.what === 'churn') void churn(order);

@@ -31,7 +31,7 @@ nodes.before(async () => {
 nodes.after(() => logs.close());
 
 /** Opens the same new namespace in two clients. */
-async function two() {
+async function openInTwoClients() {
   const [tango, other] = clients;
   const name = `n${++names}`;
   return {
@@ -49,7 +49,7 @@ function paths(namespace: TangoNamespace, path = '/'): string[] {
 }
 
 nodes("a client immediately reads another client's changes", async () => {
-  const { one, same } = await two();
+  const { one, same } = await openInTwoClients();
   assert.is(await one.create('/a', 1), '/a');
   assert.is(one.createSync('/a/b', { deep: [1n] }), '/a/b');
   assert.equal(same.get('/a/b').data, { deep: [1n] });
@@ -66,7 +66,7 @@ nodes("a client immediately reads another client's changes", async () => {
 });
 
 nodes("validates paths by ZooKeeper's rules, before anything is appended", async () => {
-  const { tango, one } = await two();
+  const { tango, one } = await openInTwoClients();
   const good = [
     '/a',
     '/a/b c',
@@ -124,7 +124,7 @@ nodes("validates paths by ZooKeeper's rules, before anything is appended", async
 });
 
 nodes('rejects invalid options, versions, changes and values', async () => {
-  const { tango, one } = await two();
+  const { tango, one } = await openInTwoClients();
   const tail = tango.log.tailSync();
   const odd = (value: unknown) => value as never;
   const calls: (() => unknown)[] = [
@@ -179,7 +179,7 @@ const REFUSED: readonly (readonly [change: NodeChange, code: string, key?: strin
   [{ delete: '/a', version: 1 }, 'ERR_NOT_EMPTY'],
 ];
 
-function alone(one: TangoNamespace, change: NodeChange, isSync: boolean): unknown {
+function applySingleChange(one: TangoNamespace, change: NodeChange, isSync: boolean): unknown {
   if ('create' in change) {
     const { create, data, ...options } = change;
     return one[isSync ? 'createSync' : 'create'](create, data, options);
@@ -192,7 +192,7 @@ function alone(one: TangoNamespace, change: NodeChange, isSync: boolean): unknow
 }
 
 nodes('a failed precondition gives the same error in every form of the call', async () => {
-  const { tango, name, one, same } = await two();
+  const { tango, name, one, same } = await openInTwoClients();
   one.createSync('/a', 1);
   one.setSync('/a', 2);
   one.createSync('/a/b');
@@ -202,10 +202,10 @@ nodes('a failed precondition gives the same error in every form of the call', as
   const before = paths(same).map((path) => [path, same.get(path)]);
   for (const [change, code, path] of REFUSED) {
     const ways: Record<string, () => unknown> = {
-      promise: () => alone(one, change, false),
-      sync: () => alone(one, change, true),
-      'body, sync': () => tango.transactSync(() => alone(one, change, true)),
-      'body, promise': () => tango.transact(() => void alone(one, change, false)),
+      promise: () => applySingleChange(one, change, false),
+      sync: () => applySingleChange(one, change, true),
+      'body, sync': () => tango.transactSync(() => applySingleChange(one, change, true)),
+      'body, promise': () => tango.transact(() => void applySingleChange(one, change, false)),
       multi: () => one.multi([{ check: '/a', version: 1 }, { create: '/new' }, change]),
       multiSync: () => one.multiSync([{ create: '/new' }, { delete: '/new' }, change]),
       'body, multi': () =>
@@ -243,7 +243,7 @@ async function errorOf(call: () => unknown): Promise<TangoError> {
 nodes(
   'a change that fails and is caught in a transaction is left out of the transaction',
   async () => {
-    const { tango, name, one, same } = await two();
+    const { tango, name, one, same } = await openInTwoClients();
     one.createSync('/a');
     const from = tango.log.tailSync();
     tango.transactSync(() => {
@@ -255,13 +255,13 @@ nodes(
       assert.equal(one.children('/'), ['b']);
     });
     assert.equal(paths(same), ['/', '/b']);
-    const told = await operations(tango, name, from);
-    assert.equal(told, [{ create: '/b', data: 1 }, { delete: '/a' }]);
+    const reported = await operations(tango, name, from);
+    assert.equal(reported, [{ create: '/b', data: 1 }, { delete: '/a' }]);
   },
 );
 
 nodes("version -1 matches any node, and any other version must equal the node's", async () => {
-  const { one } = await two();
+  const { one } = await openInTwoClients();
   one.createSync('/a', 0);
   for (let version = 0; version < 3; version++) {
     assert.is(one.setSync('/a', 1, version).version, version + 1);
@@ -275,7 +275,7 @@ nodes("version -1 matches any node, and any other version must equal the node's"
 });
 
 nodes('sequential names end in a ten-digit number that only grows', async () => {
-  const { one, same } = await two();
+  const { one, same } = await openInTwoClients();
   one.createSync('/q');
   assert.is(await one.create('/q/n-', 1, SEQUENTIAL), '/q/n-0000000000');
   assert.is(same.createSync('/q/n-', 2, SEQUENTIAL), '/q/n-0000000001');
@@ -300,7 +300,7 @@ nodes('sequential names end in a ten-digit number that only grows', async () => 
 });
 
 nodes("Stat has the same fields and values as ZooKeeper's", async () => {
-  const { tango, one, same } = await two();
+  const { tango, one, same } = await openInTwoClients();
   const clock = Date.now;
   let now = 1000;
   Date.now = () => now;
@@ -347,7 +347,7 @@ nodes("Stat has the same fields and values as ZooKeeper's", async () => {
 });
 
 nodes('multi applies all changes or none, and each change sees the earlier changes', async () => {
-  const { one, same } = await two();
+  const { one, same } = await openInTwoClients();
   const results = await one.multi([
     { create: '/a', data: 1 },
     { create: '/a/n', sequential: true },
@@ -376,7 +376,7 @@ nodes('multi applies all changes or none, and each change sees the earlier chang
 });
 
 nodes('a transaction sees its own changes, which are undone if it throws', async () => {
-  const { tango, one, same } = await two();
+  const { tango, one, same } = await openInTwoClients();
   one.createSync('/a', 1);
   const before = [one.get('/a'), one.get('/')];
   const body = (): void => {
@@ -404,7 +404,7 @@ nodes('a transaction sees its own changes, which are undone if it throws', async
 nodes(
   "a Stat's fields about children conflict with changes of children only if they are read",
   async () => {
-    const { tango, one, same } = await two();
+    const { tango, one, same } = await openInTwoClients();
     const fields = ['cversion', 'pzxid', 'numChildren', 'version', 'czxid', 'mtime'] as const;
     for (const [i, field] of fields.entries()) {
       const path = one.createSync('/', 1, SEQUENTIAL);
@@ -430,7 +430,7 @@ nodes(
 );
 
 nodes('the end of a session that owns nodes conflicts with every transaction', async () => {
-  const { tango, one, same } = await two();
+  const { tango, one, same } = await openInTwoClients();
   for (const path of ['/a', '/b', '/c']) one.createSync(path);
   for (const read of [
     () => one.exists('/a'),
@@ -458,7 +458,7 @@ nodes('the end of a session that owns nodes conflicts with every transaction', a
 });
 
 nodes('a snapshot shows the nodes as they were, and rejects changes and watches', async () => {
-  const { tango, name, one } = await two();
+  const { tango, name, one } = await openInTwoClients();
   one.createSync('/a', 1);
   one.createSync('/e', 1, EPHEMERAL);
   const position = tango.log.tailSync();
@@ -484,16 +484,16 @@ nodes('a snapshot shows the nodes as they were, and rejects changes and watches'
 });
 
 async function operations(tango: Tango, name: string, from: number): Promise<unknown[]> {
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   const to = tango.log.tailSync();
   for await (const { updates } of tango.changes({ objects: [name], from, to })) {
-    told.push(...updates.map(({ operation }) => operation));
+    reported.push(...updates.map(({ operation }) => operation));
   }
-  return told;
+  return reported;
 }
 
 nodes('a change feed reports the requested changes', async () => {
-  const { tango, name, one } = await two();
+  const { tango, name, one } = await openInTwoClients();
   const from = tango.log.tailSync();
   one.createSync('/a', 1);
   one.createSync('/e', undefined, { ephemeral: true, sequential: true });
@@ -501,9 +501,9 @@ nodes('a change feed reports the requested changes', async () => {
   one.setSync('/a', 3, 1);
   one.multiSync([{ check: '/a' }, { check: '/a', version: 2 }, { delete: '/a', version: 2 }]);
   await one.endSession(one.session as number, false);
-  const told = await operations(tango, name, from);
-  const session = (told[1] as { ephemeralOwner: number }).ephemeralOwner;
-  assert.equal(told, [
+  const reported = await operations(tango, name, from);
+  const session = (reported[1] as { ephemeralOwner: number }).ephemeralOwner;
+  assert.equal(reported, [
     { create: '/a', data: 1 },
     { create: '/e', data: undefined, ephemeralOwner: session, sequential: true },
     { set: '/a', data: 2 },
@@ -521,7 +521,7 @@ nodes('a change feed reports the requested changes', async () => {
 inLongRun(nodes)(
   'a view that starts from a checkpoint of many nodes matches the original',
   async () => {
-    const { tango, name, one } = await two();
+    const { tango, name, one } = await openInTwoClients();
     const count = IS_LONG ? 100 : 20;
     const parents = Array.from({ length: count }, (_, i) => `/p${i}`);
     for (const parent of parents) {
@@ -551,7 +551,7 @@ inLongRun(nodes)(
 nodes('speculative changes are undone if one of them throws', () => {
   const tree = new NodeTree();
   const context = {
-    ...{ tree, position: 1, isEnded: () => false, happened: () => {} },
+    ...{ tree, position: 1, isEnded: () => false, emit: () => {} },
     stat: () => {
       throw new TypeError('data cannot be encoded');
     },

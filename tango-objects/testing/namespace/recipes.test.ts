@@ -39,13 +39,17 @@ function soon<T>(what: string, promise: Promise<T>): Promise<T> {
 /**
  * Resolves once `own` is the first child. Each client watches only its predecessor, to avoid a herd effect.
  */
-async function firstInLine(namespace: TangoNamespace, line: string, own: string): Promise<void> {
+async function waitUntilFirst(
+  namespace: TangoNamespace,
+  parent: string,
+  own: string,
+): Promise<void> {
   for (;;) {
-    const names = namespace.children(line);
-    const place = names.indexOf(own.slice(line.length + 1));
+    const names = namespace.children(parent);
+    const place = names.indexOf(own.slice(parent.length + 1));
     if (place < 0) throw new Error(`the session has ended: ${own}`);
     if (place === 0) return;
-    const before = `${line}/${names[place - 1]}`;
+    const before = `${parent}/${names[place - 1]}`;
     if (namespace.exists(before) !== undefined) await namespace.watchOnce(before, 'exists');
   }
 }
@@ -57,7 +61,7 @@ recipes(
     const leaders: number[] = [];
     const led = all.map(async ({ namespace }, i) => {
       const own = namespace.createSync('/election/n-', i, BOTH);
-      await firstInLine(namespace, '/election', own);
+      await waitUntilFirst(namespace, '/election', own);
       leaders.push(i);
       return own;
     });
@@ -79,7 +83,7 @@ recipes('lock: clients hold the lock one at a time, in order', async () => {
   const order: number[] = [];
   const locked = async ({ namespace }: Client, i: number): Promise<void> => {
     const own = namespace.createSync('/lock/n-', i, BOTH);
-    await firstInLine(namespace, '/lock', own);
+    await waitUntilFirst(namespace, '/lock', own);
     assert.is(++holders, 1);
     order.push(i);
     await new Promise((resolve) => setImmediate(resolve));

@@ -13,7 +13,7 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
-import type { NamespaceOrder } from './namespace-worker.ts';
+import type { NamespaceWorkerConfig } from './namespace-worker.ts';
 
 const DEADLINE_MS = 20_000;
 const WORKER = new URL(`./namespace-worker${extname(import.meta.url)}`, import.meta.url);
@@ -29,7 +29,7 @@ sessions.after.each(async () => {
 });
 
 /** Opens a namespace, and starts a thread that holds ephemeral nodes in it. */
-async function withHolder(what: NamespaceOrder['what'], options = {}) {
+async function withHolder(what: NamespaceWorkerConfig['what'], options = {}) {
   const tango = await logs.open(options);
   const namespace = await tango.namespace('n');
   namespace.multiSync([{ create: '/members' }, { create: '/held' }]);
@@ -39,14 +39,14 @@ async function withHolder(what: NamespaceOrder['what'], options = {}) {
 }
 
 /** Unblocks the stalled thread. Only one test stalls a thread. */
-const told = new SharedArrayBuffer(4);
+const unblockSignal = new SharedArrayBuffer(4);
 
-function start(tango: Tango, what: NamespaceOrder['what']): Worker {
-  const order: NamespaceOrder = {
+function start(tango: Tango, what: NamespaceWorkerConfig['what']): Worker {
+  const order: NamespaceWorkerConfig = {
     handle: tango.handle,
     namespaces: ['n', 'n'],
     what,
-    told,
+    unblockSignal,
   };
   const worker = new Worker(WORKER, { workerData: order });
   workers.push(worker);
@@ -69,7 +69,7 @@ function held(namespace: TangoNamespace): string[] {
 }
 
 /** Resolves to the events that a watch reports until a member is deleted, without any client reading. */
-async function gone(namespace: TangoNamespace): Promise<string[]> {
+async function eventsUntilMemberDeleted(namespace: TangoNamespace): Promise<string[]> {
   const events: string[] = [];
   const follow = async (): Promise<void> => {
     for await (const { type, path } of namespace.watch('/', { recursive: true })) {
@@ -95,12 +95,12 @@ for (const end of ['close', 'kill'] as const) {
       assert.is(namespace.exists('/held/one')?.ephemeralOwner, session);
       assert.is.not(namespace.session, session);
     }
-    const telling = gone(namespace);
+    const pendingEvents = eventsUntilMemberDeleted(namespace);
     // End the thread only now, because a watch does not report earlier changes.
     if (end === 'kill') await worker.terminate();
     else worker.postMessage('end');
-    const told = await telling;
-    assert.equal(told.slice(-3), GONE, 'in the order of paths, at one position');
+    const unblockSignal = await pendingEvents;
+    assert.equal(unblockSignal.slice(-3), GONE, 'in the order of paths, at one position');
     assert.equal(namespace.children('/'), ['held', 'members'], 'and nothing else');
     assert.is(namespace.createSync('/members/w', 1, { sequential: true }), '/members/w0000000001');
     assert.ok(tango.log.tailSync() > tail);
@@ -118,15 +118,15 @@ sessions(
   async () => {
     const { namespace, worker, session } = await withHolder('stall', { sessionTimeoutMs: 200 });
     const said = messageOf(worker);
-    assert.equal((await gone(namespace)).slice(-3), GONE);
-    unblock(told);
+    assert.equal((await eventsUntilMemberDeleted(namespace)).slice(-3), GONE);
+    unblock(unblockSignal);
     assert.equal(allSessions(namespace), [session], 'remembered, to reject its later changes');
     const { late, isThere, isNew } = (await said) as Record<string, unknown>;
     assert.equal([late, isThere, isNew], ['ERR_SESSION_EXPIRED', false, true]);
     assert.equal(held(namespace), ['w0000000001']);
-    const telling = gone(namespace);
+    const pendingEvents = eventsUntilMemberDeleted(namespace);
     worker.postMessage('end');
-    await telling;
+    await pendingEvents;
     assert.equal([...namespace.sessions()], [], 'forgotten with its thread');
   },
 );

@@ -23,7 +23,7 @@ watches.before(async () => {
 });
 watches.after(() => logs.close());
 
-async function two() {
+async function openInTwoClients() {
   const [tango, other] = clients;
   const name = `n${++names}`;
   return {
@@ -36,7 +36,7 @@ async function two() {
 }
 
 /** Collects the events of a watch. */
-class Told {
+class EventCollector {
   readonly #events: NodeEvent[] = [];
   readonly #watch: NodeWatch;
   #hasEnded = false;
@@ -69,7 +69,7 @@ class Told {
 }
 
 /** Resolves to the promise's value, or to undefined if it is still pending after all microtasks have run. */
-function first<T>(promise: Promise<T>): Promise<T | undefined> {
+function valueIfSettled<T>(promise: Promise<T>): Promise<T | undefined> {
   return Promise.race([
     promise,
     new Promise<undefined>((resolve) => setImmediate(resolve, undefined)),
@@ -116,24 +116,24 @@ const ONCE: Record<WatchKind, readonly (readonly [path: string, change: string, 
 watches("one-time watches fire for the same events as ZooKeeper's", async () => {
   for (const [kind, rows] of Object.entries(ONCE)) {
     for (const [path, change, type] of rows) {
-      const { tango, one, same } = await two();
+      const { tango, one, same } = await openInTwoClients();
       for (const node of ['/a', '/a/b', '/leaf']) one.createSync(node);
-      const told = one.watchOnce(path, kind as WatchKind);
+      const reported = one.watchOnce(path, kind as WatchKind);
       const position = tango.log.tailSync();
       CHANGES[change](same);
       one.exists('/');
-      const event = await first(told);
+      const event = await valueIfSettled(reported);
       const words = `${kind} of ${path}: ${change}`;
       assert.equal(event, type && { type, path, position }, words);
       // This further change may fire a watch that is still pending. Its result is ignored.
       same.setSync('/a', 'again');
-      if (event === undefined) void told.catch(() => {});
+      if (event === undefined) void reported.catch(() => {});
     }
   }
 });
 
 watches('a watch reports no changes from before it was created', async () => {
-  const { one, same } = await two();
+  const { one, same } = await openInTwoClients();
   same.createSync('/old');
   same.deleteSync('/old');
   const watch = one.watch('/', { recursive: true });
@@ -144,22 +144,22 @@ watches('a watch reports no changes from before it was created', async () => {
 });
 
 watches('a one-time watch fires once, in log order', async () => {
-  const { one, same } = await two();
+  const { one, same } = await openInTwoClients();
   one.createSync('/a');
   const data = one.watchOnce('/a', 'data');
   const again = one.watchOnce('/a', 'data');
   for (let i = 0; i < 3; i++) same.setSync('/a', i);
-  const [told, other] = [await within(DEADLINE_MS, 'the event', data), await again];
-  assert.equal([told.type, told], ['changed', other]);
+  const [reported, other] = [await within(DEADLINE_MS, 'the event', data), await again];
+  assert.equal([reported.type, reported], ['changed', other]);
   assert.is(one.exists('/a')?.version, 3);
   const next = one.watchOnce('/a', 'data');
-  assert.is(await first(next), undefined, 'it has to be set again');
+  assert.is(await valueIfSettled(next), undefined, 'it has to be set again');
   same.deleteSync('/a');
   assert.is((await within(DEADLINE_MS, 'deleted', next)).type, 'deleted');
 });
 
 watches('data and children watches require an existing node', async () => {
-  const { one, same } = await two();
+  const { one, same } = await openInTwoClients();
   for (const kind of ['data', 'children'] as const) {
     assert.is(await codeOf(() => one.watchOnce('/a', kind)), 'ERR_NO_NODE');
   }
@@ -176,8 +176,8 @@ watches('data and children watches require an existing node', async () => {
 watches(
   "a persistent watch reports every event of its node, including the thread's own changes",
   async () => {
-    const { one, same } = await two();
-    const told = new Told(one.watch('/a'));
+    const { one, same } = await openInTwoClients();
+    const reported = new EventCollector(one.watch('/a'));
     for (const by of [same, one]) {
       by.createSync('/a');
       by.createSync('/a/b');
@@ -189,17 +189,17 @@ watches(
       by.deleteSync('/ab');
     }
     const round = ['created /a', 'children /a', 'changed /a', 'children /a', 'deleted /a'];
-    assert.equal(await told.words(), [...round, ...round]);
-    assert.equal(await told.words(), []);
+    assert.equal(await reported.words(), [...round, ...round]);
+    assert.equal(await reported.words(), []);
   },
 );
 
 watches(
   'a recursive watch reports the node and its descendants, without children events',
   async () => {
-    const { one, same } = await two();
-    const told = new Told(one.watch('/a', { recursive: true }));
-    const root = new Told(one.watch('/', { recursive: true }));
+    const { one, same } = await openInTwoClients();
+    const reported = new EventCollector(one.watch('/a', { recursive: true }));
+    const root = new EventCollector(one.watch('/', { recursive: true }));
     same.createSync('/a');
     same.createSync('/a/', 1, SEQUENTIAL);
     same.createSync('/ab');
@@ -211,14 +211,14 @@ watches(
       ...['created /a', 'created /a/0000000000', 'created /a/c', 'created /a/c/d'],
       ...['changed /a/c/d', 'deleted /a/c/d'],
     ];
-    assert.equal(await told.words(), below);
+    assert.equal(await reported.words(), below);
     below.splice(2, 0, 'created /ab');
     assert.equal(await root.words(), [...below, 'changed /']);
   },
 );
 
 watches("a waiting watch receives another client's changes without any read", async () => {
-  const { one, same } = await two();
+  const { one, same } = await openInTwoClients();
   const watch = one.watch('/', { recursive: true });
   const seen: string[] = [];
   const reading = (async () => {
@@ -240,7 +240,7 @@ watches("a waiting watch receives another client's changes without any read", as
 });
 
 watches('an event is delivered before a read shows its change', async () => {
-  const { one, same } = await two();
+  const { one, same } = await openInTwoClients();
   one.createSync('/a', 0);
   const watch = one.watch('/a');
   const order: string[] = [];
@@ -266,7 +266,7 @@ watches('an event is delivered before a read shows its change', async () => {
 });
 
 watches('a client that reads and watches in the same tick misses no change', async () => {
-  const { one, same } = await two();
+  const { one, same } = await openInTwoClients();
   one.createSync('/n', 0);
   const LAST = 40;
   const writing = (async () => {
@@ -285,16 +285,16 @@ watches('a client that reads and watches in the same tick misses no change', asy
   await within(DEADLINE_MS, 'the last value', Promise.all([writing, following]));
   const { mzxid } = one.get('/n').stat;
   same.setSync('/n', 'since the read');
-  const told = one.watchOnce('/n', 'data');
-  assert.ok((await within(DEADLINE_MS, 'the event', told)).position > mzxid);
+  const reported = one.watchOnce('/n', 'data');
+  assert.ok((await within(DEADLINE_MS, 'the event', reported)).position > mzxid);
 });
 
 watches(
   'events match the change feed and its order, whichever client makes the changes',
   async () => {
-    const { tango, name, one, same } = await two();
+    const { tango, name, one, same } = await openInTwoClients();
     const from = tango.log.tailSync();
-    const watch = new Told(one.watch('/', { recursive: true }));
+    const watch = new EventCollector(one.watch('/', { recursive: true }));
     const work = async (namespace: TangoNamespace, salt: number) => {
       for (let i = 0; i < 30; i++) {
         const path = `/${(i * salt) % 5}`;
@@ -309,7 +309,7 @@ watches(
     };
     await Promise.all([work(one, 3), work(same, 7), work(one, 4)]);
     one.exists('/');
-    const told = await watch.events();
+    const reported = await watch.events();
     const nodes = new Set<string>();
     const expected: NodeEvent[] = [];
     const to = tango.log.tailSync();
@@ -325,15 +325,15 @@ watches(
       }
     }
     assert.ok(expected.length > 30, `${expected.length} events`);
-    assert.equal(told, expected);
+    assert.equal(reported, expected);
   },
 );
 
 watches(
   'atomic changes are reported at one position, and failed changes are not reported',
   async () => {
-    const { tango, one, same } = await two();
-    const told = new Told(one.watch('/', { recursive: true }));
+    const { tango, one, same } = await openInTwoClients();
+    const reported = new EventCollector(one.watch('/', { recursive: true }));
     await codeOf(() => same.multi([{ create: '/a' }, { create: '/a' }]));
     const body = (): void => {
       one.createSync('/b');
@@ -345,11 +345,11 @@ watches(
       throw new Error('thrown by the body');
     };
     assert.throws(() => tango.transactSync(thrown), /thrown by the body/);
-    assert.equal(await told.events(), []);
+    assert.equal(await reported.events(), []);
     const position = tango.log.tailSync();
     tango.transactSync(body);
     const [b, c] = ['/b', '/b/c'];
-    assert.equal(await told.events(), [
+    assert.equal(await reported.events(), [
       { type: 'created', path: b, position },
       { type: 'created', path: c, position },
       { type: 'changed', path: b, position },
@@ -360,22 +360,22 @@ watches(
 watches(
   'a watch ends with its signal, return(), its scope, or the closing of the log',
   async () => {
-    const { tango, one, same } = await two();
+    const { tango, one, same } = await openInTwoClients();
     const late = await logs.attach(tango);
     const ending = await late.namespace(one.name);
     const stop = new AbortController();
     const { signal } = stop;
     const aborted = [one.watch('/', { signal }), one.watch('/', { signal, recursive: true })];
-    const told = [aborted[0].next(), one.watchOnce('/no', 'exists', { signal })].map((next) =>
+    const reported = [aborted[0].next(), one.watchOnce('/no', 'exists', { signal })].map((next) =>
       codeOf(() => next),
     );
     const ended = ending.watch('/no').next();
     const closed = codeOf(() => ending.watchOnce('/no', 'exists'));
     same.createSync('/a');
     one.exists('/');
-    assert.is(await told[0], 'none', 'delivered before the abort');
+    assert.is(await reported[0], 'none', 'delivered before the abort');
     stop.abort(new Error('enough'));
-    assert.is(await told[1], 'ERR_ABORTED');
+    assert.is(await reported[1], 'ERR_ABORTED');
     for (const watch of aborted) assert.is(await codeOf(() => watch.next()), 'ERR_ABORTED');
     assert.is(await codeOf(() => one.watch('/', { signal })), 'ERR_ABORTED');
     assert.is(await codeOf(() => one.watchOnce('/', 'data', { signal })), 'ERR_ABORTED');
@@ -408,7 +408,7 @@ watches(
 );
 
 watches('rejects a watch inside a transaction', async () => {
-  const { tango, one } = await two();
+  const { tango, one } = await openInTwoClients();
   const outside = one.watch('/');
   const codes: Promise<string>[] = [];
   tango.transactSync(() => {
@@ -447,17 +447,17 @@ watches('a view that restarts from a checkpoint reports the differences', async 
   await tango.forget(await tango.checkpoint());
   one.setSync('/a', 'behind it');
   assert.is(behind.get('/a').data, 'behind it');
-  const [all, a] = watches.map((watch) => new Told(watch));
-  const told = await all.events();
+  const [all, a] = watches.map((watch) => new EventCollector(watch));
+  const reported = await all.events();
   assert.equal(
-    told.map(({ type, path }) => `${type} ${path}`),
+    reported.map(({ type, path }) => `${type} ${path}`),
     [
       ...['changed /a', 'deleted /again/x', 'deleted /again', 'created /again'],
       // These deletions are reported at the latest position at which they can have happened.
       ...['deleted /gone/y', 'deleted /gone', 'created /new', 'created /a/c', 'changed /a'],
     ],
   );
-  const positions = told.map(({ position }) => position);
+  const positions = reported.map(({ position }) => position);
   assert.equal(
     positions,
     [...positions].sort((x, y) => x - y),

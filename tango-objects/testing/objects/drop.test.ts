@@ -2,16 +2,16 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
-import { nextIn } from '../../../runtime/objects/records/record.ts';
+import { nextGeneration } from '../../../runtime/objects/records/record.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted, commitOf, readOf, updateOf } from '../support/scripted-tango.ts';
 
 const OBJECTS = amount('OBJECTS', { short: 100, long: 1500 });
-const LATEST_MS = 20_000;
-const drop = chosen(suite('drop'));
+const TIMEOUT_MS = 20_000;
+const drop = withCaseFilter(suite('drop'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
 
 drop.after.each(() => logs.close());
@@ -128,12 +128,12 @@ drop('history and feeds still show a dropped object', async () => {
   await counter.add(7);
   const other = await logs.attach(tango);
   assert.is((await (await other.at(before)).map<string, number>('m')).get('k'), 1);
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   const to = await tango.sync();
   for await (const { updates } of other.changes({ from: 0, to, objects: ['m'] })) {
-    told.push(...updates.map(({ operation }) => operation));
+    reported.push(...updates.map(({ operation }) => operation));
   }
-  assert.equal(told, [{ set: 'k', value: 1 }, 7]);
+  assert.equal(reported, [{ set: 'k', value: 1 }, 7]);
 });
 
 drop('a commit that read a dropped object aborts', async () => {
@@ -151,7 +151,7 @@ drop('a commit that read a dropped object aborts', async () => {
   // The new object reuses the stream, so its id has the next generation.
   const next = await tango.map<string, number>('m');
   await next.set('k', 1);
-  client.write(stale(nextIn(FIRST_OBJECT_ID) as number));
+  client.write(stale(nextGeneration(FIRST_OBJECT_ID) as number));
   assert.is(sum.value, 0, 'the next one in its stream is another object, and was changed as well');
   client.write(updateOf(FIRST_OBJECT_ID, 'no operation of a map'));
   assert.is(next.get('k'), 1, 'what comes late is of no object');
@@ -177,7 +177,7 @@ drop('pending waits on a dropped object reject with ERR_DROPPED', async () => {
   const waits = [codeOf(() => queue.take()), codeOf(() => nodes.watchOnce('/x', 'exists'))];
   await tango.drop('q');
   await tango.drop('n');
-  const codes = await within(LATEST_MS, 'the end', Promise.all(waits));
+  const codes = await within(TIMEOUT_MS, 'the end', Promise.all(waits));
   assert.equal(codes, ['ERR_DROPPED', 'ERR_DROPPED']);
   assert.equal((await other.namespace('n')).children('/'), []);
 });

@@ -11,7 +11,7 @@ import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { MapChange } from '../../base/change-types.ts';
 import { attach, type Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
@@ -20,7 +20,7 @@ const KILLS = amount('KILLS', { short: 0, long: 2 });
 const WORKER = new URL(`./expiry-worker${extname(import.meta.url)}`, import.meta.url);
 const PLACES = ['in memory', 'on disk', ...(ETCD_VERSION === undefined ? [] : ['over etcd'])];
 
-const stress = chosen(suite('expiry stress'));
+const stress = withCaseFilter(suite('expiry stress'));
 const logs = new OpenedLogs({ logBytes: 2 ** 26, actorThreads: 1, link: 'direct' });
 const folder = mkdtempSync(join(tmpdir(), 'tangolog-expiry-'));
 let etcd: EtcdCluster | undefined;

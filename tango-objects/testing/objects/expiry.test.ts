@@ -11,22 +11,22 @@ import { until } from '../../../shared-memory/testing/within.ts';
 import { EXPIRE } from '../../map/map-operation.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
 import { type AnyMap, changesOf, MAP_KINDS, type MapKind, openMap } from '../support/map-kinds.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
-const expiry = chosen(suite('expiry'));
+const expiry = withCaseFilter(suite('expiry'));
 const logs = new OpenedLogs({ logBytes: 8 * 2 ** 20, link: 'direct' });
 const TTL = { ttlMs: 100 };
 const realNow = Date.now;
 let now = realNow();
 /** Each read of the clock removes the first of these callbacks and runs it. */
-let atLooks: (() => void)[] = [];
+let onClockReads: (() => void)[] = [];
 
 expiry.before(() => {
   Date.now = () => {
-    atLooks.shift()?.();
+    onClockReads.shift()?.();
     return now;
   };
 });
@@ -36,9 +36,9 @@ expiry.after(() => {
 });
 
 /** `same` is the same map, opened in the client `other`. */
-type World = { tango: Tango; other: Tango; map: AnyMap; same: AnyMap; kind: MapKind };
+type Fixture = { tango: Tango; other: Tango; map: AnyMap; same: AnyMap; kind: MapKind };
 
-function inEachMap(name: string, test: (world: World) => unknown): void {
+function inEachMap(name: string, test: (fixture: Fixture) => unknown): void {
   for (const link of LINKS) {
     expiry(`${name}, ${link}`, async () => {
       const tango = await logs.open({ link });
@@ -57,7 +57,7 @@ function fill(tango: Tango, map: AnyMap, count: number): void {
   });
 }
 
-class Opened extends TangoMap {
+class ExposedMap extends TangoMap {
   expire(key: unknown, deadline: number): Promise<void> {
     return this.write([EXPIRE, key, deadline], [key]);
   }
@@ -155,13 +155,13 @@ inEachMap('a renewal that comes first in the log wins', async ({ tango, map, sam
     now += 1;
   };
   // The read checks the clock first. Its transaction checks it again after taking its snapshot.
-  atLooks = [() => {}, renew];
+  onClockReads = [() => {}, renew];
   assert.is(map.get('a'), 1);
   assert.equal((await changesOf(tango, kind)).slice(1), [{ touch: 'a', expiresAt: now + 99 }]);
 });
 
 expiry('apply() expires an entry only if its deadline matches', async () => {
-  const map = await (await logs.open()).object(Opened, 'm');
+  const map = await (await logs.open()).object(ExposedMap, 'm');
   const sets = [map.set('a', 1, TTL), map.set('b', 1, TTL)];
   await Promise.all([...sets, map.expire('a', now + 99), map.expire('b', now + 100)]);
   assert.equal([...map.keys()], ['a']);
@@ -179,8 +179,8 @@ inEachMap('the clock is frozen during a transaction', ({ tango, map }) => {
 
 inEachMap(
   'a transaction that saw an entry and one that saw it expired do not both commit',
-  (world) => {
-    const { tango, other, map, same } = world;
+  (fixture) => {
+    const { tango, other, map, same } = fixture;
     const cases: [count: number, read: () => unknown][] = [
       [1, () => same.get(0)],
       [3, () => [...same]],
@@ -223,8 +223,8 @@ inEachMap(
 
 inEachMap(
   'feeds report each expiry once, and history shows the entry until then',
-  async (world) => {
-    const { tango, map, same, kind } = world;
+  async (fixture) => {
+    const { tango, map, same, kind } = fixture;
     const expiresAt = now + 100;
     await map.set('a', 1, TTL);
     await map.setIfAbsent('b', 2, TTL);
@@ -280,8 +280,8 @@ expiry(
   'a thread yields to another sweeping thread, and takes over if that thread stops',
   async () => {
     const tango = await logs.open();
-    const map = await tango.object(Opened, 'm');
-    const same = await (await logs.attach(tango)).object(Opened, 'm');
+    const map = await tango.object(ExposedMap, 'm');
+    const same = await (await logs.attach(tango)).object(ExposedMap, 'm');
     fill(tango, map, 600);
     now += 100;
     const swept = [map, same, map, same, same, map].map((one) => {

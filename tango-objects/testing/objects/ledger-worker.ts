@@ -3,18 +3,18 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { attach, TangoError } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 
-const AT_ONCE = 10;
+const CONCURRENCY = 10;
 
 async function main(): Promise<void> {
   const tango = await attach(workerData as TangoHandle);
   const ledgers = await tango.ledgers('l');
   const ledger = await ledgers.create();
-  const tell = (entry: number): void => parentPort?.postMessage({ ledger, entry });
+  const report = (entry: number): void => parentPort?.postMessage({ ledger, entry });
   try {
-    for (let i = 0; ; i += AT_ONCE) {
+    for (let i = 0; ; i += CONCURRENCY) {
       const appends: Promise<void>[] = [];
-      for (let j = i; j < i + AT_ONCE; j++) {
-        appends.push(ledgers.append(ledger, Buffer.from(`${j}`)).then(tell));
+      for (let j = i; j < i + CONCURRENCY; j++) {
+        appends.push(ledgers.append(ledger, Buffer.from(`${j}`)).then(report));
       }
       await Promise.all(appends);
     }

@@ -3,19 +3,19 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { attach } from 'tangolog';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
-import { type Wear, type WornValue, wear } from '../support/worn-values.ts';
+import { type ChurnOptions, type ChurnValue, churn } from '../support/worn-values.ts';
 
-interface Orders {
+interface WorkerConfig {
   readonly handle: TangoHandle;
   readonly link: LinkKind;
-  readonly wear: Wear;
+  readonly wear: ChurnOptions;
 }
 
 async function main(): Promise<void> {
-  const orders = workerData as Orders;
-  const tango = await attach(orders.handle, { link: orders.link });
-  const map = await tango.map<number, WornValue>('m', { values: 'log' });
-  await wear(map, orders.wear, (turn) => parentPort?.postMessage(turn));
+  const config = workerData as WorkerConfig;
+  const tango = await attach(config.handle, { link: config.link });
+  const map = await tango.map<number, ChurnValue>('m', { values: 'log' });
+  await churn(map, config.wear, (turn) => parentPort?.postMessage(turn));
   await tango.close();
 }
 

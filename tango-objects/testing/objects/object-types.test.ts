@@ -10,12 +10,12 @@ import type { ObjectType } from '../../../runtime/objects/base/object-type.ts';
 import { ReplicatedObject } from '../../../runtime/objects/base/replicated-object.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { TangoMap } from '../../map/tango-map.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
-const types = chosen(suite('object types'));
+const types = withCaseFilter(suite('object types'));
 
 types.after.each(() => logs.close());
 
@@ -191,8 +191,8 @@ class Picked extends TangoObject<readonly unknown[]> {
 }
 
 /** An object that runs a callback on every change. */
-class Telling extends TangoObject<string> {
-  static told: (line: string) => void = () => {};
+class Observed extends TangoObject<string> {
+  static onApply: (line: string) => void = () => {};
   #lines: string[] = [];
 
   get lines(): readonly string[] {
@@ -209,7 +209,7 @@ class Telling extends TangoObject<string> {
 
   protected apply(line: string): string {
     this.#lines.push(line);
-    Telling.told(line);
+    Observed.onApply(line);
     return `${line} is there`;
   }
 
@@ -232,11 +232,11 @@ types('rejects a change that is a class instance, even of an Array subclass', as
 
 types('a call made inside apply() plays no change again', async () => {
   const tango = await logs.open();
-  const object = await tango.object(Telling, 'telling');
+  const object = await tango.object(Observed, 'telling');
   const begun: Promise<unknown>[] = [];
   const beginOnce = (): void => {
-    Telling.told = () => {
-      Telling.told = () => {};
+    Observed.onApply = () => {
+      Observed.onApply = () => {};
       begun.push(
         tango.sync(),
         tango.until(() => true),
@@ -256,20 +256,20 @@ types(
   async () => {
     const tango = await logs.open();
     const other = await logs.attach(tango);
-    const object = await tango.object(Telling, 'telling');
-    const theirs = await other.object(Telling, 'telling');
+    const object = await tango.object(Observed, 'telling');
+    const theirs = await other.object(Observed, 'telling');
     const within: Promise<string>[] = [];
     // The other client's first change is played when a call is made, and its second when the calls are sent.
     const results = ['first', 'second'].map((own) => {
-      Telling.told = () => {};
+      Observed.onApply = () => {};
       theirs.addSync('theirs');
-      Telling.told = (line) => {
+      Observed.onApply = (line) => {
         if (line === 'theirs') within.push(codeOf(() => object.add('within')));
       };
       return object.add(own);
     });
     assert.equal(await Promise.all(results), ['first is there', 'second is there']);
-    Telling.told = () => {};
+    Observed.onApply = () => {};
     assert.equal(await Promise.all(within), ['ERR_UNSUPPORTED', 'ERR_UNSUPPORTED']);
   },
 );

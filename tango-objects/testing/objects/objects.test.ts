@@ -8,12 +8,12 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 const MIB = 1024 * 1024;
-const objects = chosen(suite('objects'));
+const objects = withCaseFilter(suite('objects'));
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
 
 /** Opens two clients with separate views. */

@@ -6,12 +6,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
-const ranges = chosen(suite('ranges'));
+const ranges = withCaseFilter(suite('ranges'));
 const logs = new OpenedLogs({ logBytes: 64 * 2 ** 20, link: 'direct' });
 ranges.after.each(() => logs.close());
 
@@ -19,13 +19,13 @@ const numbers = (from: number, to: number) => Array.from({ length: to - from }, 
 const keysOf = (entries: Iterable<[unknown, unknown]>) => Array.from(entries, ([key]) => key);
 
 /** An object that holds ascending numbers, with functions to add a number and to drop the lowest. */
-type Line = [
+type Sequence = [
   object: { name: string; values(): IterableIterator<unknown> },
   add: (n: number) => unknown,
   drop: (n: number) => unknown,
 ];
 
-async function linesOf(tango: Tango): Promise<Line[]> {
+async function sequencesOf(tango: Tango): Promise<Sequence[]> {
   const maps = await Promise.all(MAP_KINDS.map((kind) => openMap(tango, kind, {})));
   const [set, list, queue] = [
     await tango.set('set'),
@@ -33,7 +33,7 @@ async function linesOf(tango: Tango): Promise<Line[]> {
     await tango.queue('queue'),
   ];
   return [
-    ...maps.map((map): Line => [map, (n) => map.setSync(n, n), (n) => map.deleteSync(n)]),
+    ...maps.map((map): Sequence => [map, (n) => map.setSync(n, n), (n) => map.deleteSync(n)]),
     [set, (n) => set.addSync(n), (n) => set.deleteSync(n)],
     [list, (n) => list.appendSync(n), () => list.deleteSync(0)],
     [queue, (n) => queue.pushSync(n), () => queue.shiftSync()],
@@ -44,12 +44,12 @@ ranges(
   'an iterator is a snapshot, even if it was created in a transaction that was rolled back',
   async () => {
     const tango = await logs.open();
-    for (const [object, add, drop] of await linesOf(tango)) {
+    for (const [object, add, drop] of await sequencesOf(tango)) {
       tango.transactSync(() => numbers(0, 200).map(add));
-      let onTrial: Iterable<unknown> = [];
+      let speculative: Iterable<unknown> = [];
       const body = (): void => {
         add(999);
-        onTrial = object.values();
+        speculative = object.values();
         throw new Error('given up');
       };
       assert.throws(() => tango.transactSync(body), /given up/);
@@ -59,7 +59,7 @@ ranges(
       const first = later[Symbol.iterator]().next().value;
       numbers(1, 190).map(drop);
       add(201);
-      assert.equal([...onTrial], [...numbers(0, 200), 999], object.name);
+      assert.equal([...speculative], [...numbers(0, 200), 999], object.name);
       assert.equal([first, ...later], numbers(1, 201), object.name);
       assert.equal([...object.values()], numbers(190, 202), object.name);
     }
@@ -68,7 +68,7 @@ ranges(
 
 inLongRun(ranges)('an iterator copies no more than it delivers', async () => {
   const tango = await logs.open();
-  for (const [object, add] of await linesOf(tango)) {
+  for (const [object, add] of await sequencesOf(tango)) {
     tango.transactSync(() => numbers(0, 20_000).map(add));
     await tango.sync();
     const before = heapBytes();

@@ -11,7 +11,7 @@ import {
   FIRST_OBJECT_ID,
 } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { detachedObject } from '../../../runtime/objects/base/detached-binding.ts';
-import { encodeFrozen, joinedPieces } from '../../../runtime/objects/base/object-state.ts';
+import { concatPieces, encodeFrozen } from '../../../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../../../runtime/objects/base/object-type.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { Directory } from '../../../runtime/objects/hosting/directory.ts';
@@ -149,7 +149,7 @@ for (const [type, operations, states] of LATER) {
     }
     for (const slices of states) {
       const { player } = detachedObject(type, FIRST_OBJECT_ID, 'name');
-      player.restore(joinedPieces(encodeFrozen({ slices }, 'the state')));
+      player.restore(concatPieces(encodeFrozen({ slices }, 'the state')));
       assert.ok(isUnknown(player.failure()), `${JSON.stringify(slices)}: ${player.failure()}`);
     }
   });

@@ -108,10 +108,10 @@ async function checkAborts(link: 'mailbox' | 'direct', aborts: number): Promise<
   };
   for (let i = 0; i < aborts; i += 2) {
     await Promise.all([abortOne(i % 4 === 0), abortOne(true)]);
-    const stands = progress.value;
+    const progressAtAbort = progress.value;
     assert.is(sum(), 500);
     await pause(3);
-    assert.is(progress.value, stands, 'an aborted task has no later effects');
+    assert.is(progress.value, progressAtAbort, 'an aborted task has no later effects');
   }
   await pool.run('transfer', { from: 'a0', to: 'a1', amount: 1 });
   assert.is(sum(), 500);

@@ -131,7 +131,7 @@ export async function addLater(tango: Tango, amount: number): Promise<void> {
   AbortSignal.timeout(20).onabort = () => void counter.add(amount);
 }
 
-function raise(message: string): never {
+function throwError(message: string): never {
   throw new Error(message);
 }
 
@@ -140,9 +140,9 @@ export async function die(tango: Tango, how: 'exit' | 'memory' | 'uncaught'): Pr
   const counter = await tango.counter('sum');
   await counter.add(1);
   if (how === 'exit') process.exit(3);
-  if (how === 'uncaught') queueMicrotask(() => raise('no handler catches this'));
-  const kept: number[][] = [];
-  while (how === 'memory') kept.push(new Array(100_000).fill(kept.length));
+  if (how === 'uncaught') queueMicrotask(() => throwError('no handler catches this'));
+  const retained: number[][] = [];
+  while (how === 'memory') retained.push(new Array(100_000).fill(retained.length));
   await new Promise(() => {});
 }
 

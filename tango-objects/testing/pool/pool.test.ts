@@ -236,14 +236,14 @@ pools(
     assert.is(full.code, 'ERR_QUEUE_FULL');
     assert.match(full.message, /maxQueue=2/);
     assert.equal([pool.stats().running, pool.stats().waiting], [2, 2]);
-    let told = false;
-    const room = pool.onceBelow(2).then(() => {
-      told = true;
+    let hasResolved = false;
+    const belowLimit = pool.onceBelow(2).then(() => {
+      hasResolved = true;
     });
     await new Promise((resolve) => setImmediate(resolve));
-    assert.not(told, 'nothing has changed yet');
+    assert.not(hasResolved, 'nothing has changed yet');
     await release();
-    await soon('space in the queue', room);
+    await soon('space in the queue', belowLimit);
     assert.ok(pool.stats().waiting < 2);
     assert.equal(await Promise.all([...held, ...waiting]), ['one', 'two', 3, 4]);
     await pool.drained();

@@ -18,10 +18,10 @@ import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 import type { Tango } from '../../tango.ts';
-import { KeptBank } from './kept-bank.ts';
-import { type Found, type Placed, type Report, STREAM, textOf } from './report.ts';
+import { DiskBank } from './kept-bank.ts';
+import { type Placed, type RecoveredState, type Report, STREAM, textOf } from './report.ts';
 
-export interface ProcessOrder {
+export interface ProcessConfig {
   readonly options: OpenOptions;
   readonly seed: number;
   /** The link of each thread, starting with the main thread. */
@@ -34,7 +34,7 @@ export interface ProcessOrder {
   readonly journalMs: number;
 }
 
-interface ThreadOrder extends ProcessOrder {
+interface ThreadConfig extends ProcessConfig {
   readonly thread: number;
 }
 
@@ -42,38 +42,38 @@ interface ThreadOrder extends ProcessOrder {
 const REPORTS = 4;
 
 /** Writes a report from any thread. A short line is written atomically. */
-function tell(report: Report): void {
+function sendReport(report: Report): void {
   writeSync(REPORTS, `${JSON.stringify(report)}\n`);
 }
 
-async function runProcess(order: ProcessOrder): Promise<void> {
+async function runProcess(config: ProcessConfig): Promise<void> {
   let isOver = false;
   process.once('message', () => {
     isOver = true;
   });
   process.once('disconnect', () => process.exit());
-  const workers = order.links.slice(1).map((_, i) => {
-    return new Worker(new URL(import.meta.url), { workerData: { ...order, thread: i + 1 } });
+  const workers = config.links.slice(1).map((_, i) => {
+    return new Worker(new URL(import.meta.url), { workerData: { ...config, thread: i + 1 } });
   });
   const exits = workers.map((worker) => once(worker, 'exit'));
-  tell({ kind: 'opens' });
+  sendReport({ kind: 'opens' });
   const startedMs = performance.now();
-  const tango = await open({ ...order.options, link: order.links[0] });
+  const tango = await open({ ...config.options, link: config.links[0] });
   const openMs = performance.now() - startedMs;
-  const bank = await KeptBank.of(tango, tell);
-  tell({ kind: 'found', found: await find(tango, bank, openMs) });
-  await bank.found();
+  const bank = await DiskBank.of(tango, sendReport);
+  sendReport({ kind: 'found', found: await find(tango, bank, openMs) });
+  await bank.createAccounts();
   for (const worker of workers) worker.postMessage(tango.handle);
-  const working = work(bank, { ...order, thread: 0 }, () => isOver);
-  const killing = killJournals(tango, order.journalMs, () => isOver);
-  while (order.trims && !isOver) {
-    if (await trimmed(tango)) tell({ kind: 'trimmed' });
+  const working = work(bank, { ...config, thread: 0 }, () => isOver);
+  const killing = killJournals(tango, config.journalMs, () => isOver);
+  while (config.trims && !isOver) {
+    if (await trimmed(tango)) sendReport({ kind: 'trimmed' });
   }
   await Promise.all([working, killing]);
   for (const worker of workers) worker.postMessage('end');
   await Promise.all(exits);
   await tango.close();
-  tell({ kind: 'closed' });
+  sendReport({ kind: 'closed' });
   process.disconnect();
 }
 
@@ -101,7 +101,7 @@ async function killJournals(tango: Tango, ms: number, isOver: () => boolean): Pr
   }
 }
 
-async function find(tango: Tango, bank: KeptBank, openMs: number): Promise<Found> {
+async function find(tango: Tango, bank: DiskBank, openMs: number): Promise<RecoveredState> {
   const { sequencer } = new LogMemory(tango.handle.buffers);
   const trimMark = sequencer.trimMark();
   const tail = tango.log.tailSync();
@@ -122,38 +122,38 @@ async function find(tango: Tango, bank: KeptBank, openMs: number): Promise<Found
   };
 }
 
-async function runThread(order: ThreadOrder, port: MessagePort): Promise<void> {
+async function runThread(config: ThreadConfig, port: MessagePort): Promise<void> {
   const [handle] = (await once(port, 'message')) as [TangoHandle];
   let isOver = false;
   port.once('message', () => {
     isOver = true;
   });
-  const tango = await attach(handle, { link: order.links[order.thread] });
-  await work(await KeptBank.of(tango, tell), order, () => isOver);
+  const tango = await attach(handle, { link: config.links[config.thread] });
+  await work(await DiskBank.of(tango, sendReport), config, () => isOver);
   await tango.close();
   port.close();
 }
 
-async function work(bank: KeptBank, order: ThreadOrder, isOver: () => boolean): Promise<void> {
-  const { seed, thread } = order;
-  const tellers = Array.from({ length: order.tellers }, (_, i) => `${thread}.${i}`);
+async function work(bank: DiskBank, config: ThreadConfig, isOver: () => boolean): Promise<void> {
+  const { seed, thread } = config;
+  const tellers = Array.from({ length: config.tellers }, (_, i) => `${thread}.${i}`);
   // The owner's thread must not block while a journal is about to start.
-  const blocks = thread > 0 || order.journalMs === 0;
+  const blocks = thread > 0 || config.journalMs === 0;
   const works = tellers.map((teller) => {
     return bank
       .work(teller, new Random(seed).fork(teller), { blocks, isOver })
-      .catch(unlessJournalAway);
+      .catch(ignoreJournalRestart);
   });
   await Promise.all(works);
 }
 
-if (isMainThread) void runProcess(JSON.parse(process.argv[2]) as ProcessOrder);
-else void runThread(workerData as ThreadOrder, parentPort as MessagePort);
+if (isMainThread) void runProcess(JSON.parse(process.argv[2]) as ProcessConfig);
+else void runThread(workerData as ThreadConfig, parentPort as MessagePort);
 
 /**
  * Ignores the error described at `trimmed()`, which a read by the owner can get while waiting for its
  * earlier changes. That teller stops as if it had been killed.
  */
-function unlessJournalAway(error: Error): void {
+function ignoreJournalRestart(error: Error): void {
   if (!error.message.startsWith('the journal starts again')) throw error;
 }

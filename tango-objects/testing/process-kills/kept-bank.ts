@@ -11,8 +11,8 @@ import {
   ACCOUNTS,
   OPENING_BALANCE,
   payloadOf,
+  type Reporter,
   STREAM,
-  type Tell,
   type Transfer,
   textOf,
 } from './report.ts';
@@ -31,36 +31,36 @@ const BLOCKING = 0.1;
 /** Payloads are large enough that the log's memory and file segments are soon reused. */
 const REPEATS_MAX = 160;
 
-interface Hours {
+interface WorkOptions {
   /** Whether synchronous calls are allowed. */
   readonly blocks: boolean;
   readonly isOver: () => boolean;
 }
 
-export class KeptBank {
+export class DiskBank {
   readonly balances: TangoMap<number, number>;
   /** The number of each teller's last transfer. */
   readonly tellers: TangoMap<string, number>;
   readonly counter: TangoCounter;
   readonly lock: TangoLock;
   readonly #tango: Tango;
-  readonly #tell: Tell;
+  readonly #report: Reporter;
 
   private constructor(
     tango: Tango,
-    tell: Tell,
-    parts: Pick<KeptBank, 'balances' | 'tellers' | 'counter' | 'lock'>,
+    report: Reporter,
+    parts: Pick<DiskBank, 'balances' | 'tellers' | 'counter' | 'lock'>,
   ) {
     this.#tango = tango;
-    this.#tell = tell;
+    this.#report = report;
     this.balances = parts.balances;
     this.tellers = parts.tellers;
     this.counter = parts.counter;
     this.lock = parts.lock;
   }
 
-  static async of(tango: Tango, tell: Tell): Promise<KeptBank> {
-    return new KeptBank(tango, tell, {
+  static async of(tango: Tango, report: Reporter): Promise<DiskBank> {
+    return new DiskBank(tango, report, {
       balances: await tango.map('balances'),
       tellers: await tango.map('tellers'),
       counter: await tango.counter('counter'),
@@ -69,36 +69,40 @@ export class KeptBank {
   }
 
   /** Creates the accounts if they do not exist. */
-  async found(): Promise<void> {
+  async createAccounts(): Promise<void> {
     if (this.balances.size > 0) return;
     await this.#tango.transact(() => {
       for (let i = 0; i < ACCOUNTS; i++) this.balances.setSync(i, OPENING_BALANCE);
     });
-    this.#tell({ kind: 'founded' });
+    this.#report({ kind: 'founded' });
   }
 
   /** Runs random operations until `isOver()`. `teller` must be a unique name. */
-  async work(teller: string, random: Random, { blocks: mayBlock, isOver }: Hours): Promise<void> {
+  async work(
+    teller: string,
+    random: Random,
+    { blocks: mayBlock, isOver }: WorkOptions,
+  ): Promise<void> {
     for (let number = (this.tellers.get(teller) ?? 0) + 1; !isOver(); ) {
       const what = random.pick(WORKS);
       const blocks = random.chance(BLOCKING) && mayBlock;
       if (what === 'transfer') await this.#transfer(teller, number++, random, blocks);
       else if (what === 'append') await this.#append(nextText(teller, random), blocks);
-      else if (what === 'look') await this.#look();
+      else if (what === 'look') await this.#readLast();
       else if (what === 'count') await this.#count(blocks);
       else await this.#lock();
     }
   }
 
-  async #transfer(teller: string, number: number, random: Random, blocks: boolean): Promise<void> {
+  async #transfer(teller: string, number, random: Random, blocks: boolean): Promise<void> {
     const [from, to] = [random.below(ACCOUNTS), random.below(ACCOUNTS)];
     const transfer: Transfer = { teller, number, from, to, amount: 1 + random.below(9) };
-    this.#tell({ kind: 'transfers', transfer });
+    this.#report({ kind: 'transfers', transfer });
     const move = (): void => this.#move(transfer);
     if (blocks) this.#tango.transactSync(move);
     else await this.#tango.transact(move);
     const version = this.tellers.versionOf(teller) ?? -1;
-    this.#tell({ kind: 'transferred', teller, version });
+    this.#report({ kind: 'transferred', teller, version });
   }
 
   #move({ teller, number, from, to, amount }: Transfer): void {
@@ -109,32 +113,32 @@ export class KeptBank {
   }
 
   async #append(text: string, blocks: boolean): Promise<void> {
-    this.#tell({ kind: 'appends', text });
+    this.#report({ kind: 'appends', text });
     const { log } = this.#tango;
     const [payload, options] = [payloadOf(text), { streams: [STREAM] }];
     const position = blocks ? log.appendSync(payload, options) : await log.append(payload, options);
-    this.#tell({ kind: 'appended', text, position });
+    this.#report({ kind: 'appended', text, position });
   }
 
   /** Reads the last entry, which may not be durable yet. */
-  async #look(): Promise<void> {
+  async #readLast(): Promise<void> {
     const { log } = this.#tango;
     const position = log.tailSync() - 1;
     if (position < 0) return;
     const entry = await log.read(position);
     if (entry.kind !== 'data' || !entry.streams.includes(STREAM)) return;
-    this.#tell({ kind: 'seen', text: textOf(entry.payload), position });
+    this.#report({ kind: 'seen', text: textOf(entry.payload), position });
   }
 
   async #count(blocks: boolean): Promise<void> {
-    this.#tell({ kind: 'counts' });
+    this.#report({ kind: 'counts' });
     const sum = blocks ? this.counter.addSync() : await this.counter.add();
-    this.#tell({ kind: 'counted', sum });
+    this.#report({ kind: 'counted', sum });
   }
 
   async #lock(): Promise<void> {
     await using hold = await this.lock.acquire();
-    this.#tell({ kind: 'locked', token: hold.token });
+    this.#report({ kind: 'locked', token: hold.token });
   }
 }
 

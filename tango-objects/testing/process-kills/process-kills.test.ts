@@ -15,9 +15,9 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import type { ProcessOrder } from './bank-process-worker.ts';
-import type { Found, Report } from './report.ts';
-import { ToldChanges } from './told-changes.ts';
+import type { ProcessConfig } from './bank-process-worker.ts';
+import type { RecoveredState, Report } from './report.ts';
+import { ReportChecker } from './told-changes.ts';
 
 const KILLS = amount('KILLS', { short: 1, long: 40 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
@@ -30,7 +30,7 @@ const REPORTS = 4;
 const WHILE_OPENING = 0.1;
 const CLOSED = 0.05;
 
-const LINKS: readonly ProcessOrder['links'][] = [
+const LINKS: readonly ProcessConfig['links'][] = [
   ['direct', 'mailbox'],
   ['mailbox', 'direct'],
   ...(IS_LONG ? [['direct', 'mailbox', 'direct'] as const] : []),
@@ -38,24 +38,24 @@ const LINKS: readonly ProcessOrder['links'][] = [
 
 const kills = suite('process kills');
 
-interface Life {
+interface ProcessRun {
   readonly child: ChildProcess;
   /** Resolves to true once a report of this kind has arrived, or to false if the process exits first. */
-  readonly told: (kind: Report['kind']) => Promise<boolean>;
+  readonly waitForReport: (kind: Report['kind']) => Promise<boolean>;
   readonly ended: Promise<void>;
 }
 
 const running = new Set<ChildProcess>();
-const openings: Found[] = [];
+const openings: RecoveredState[] = [];
 
 kills.after(() => {
   for (const child of running) child.kill('SIGKILL');
 });
 
 class History {
-  readonly changes = new ToldChanges();
+  readonly changes = new ReportChecker();
   readonly #random: Random;
-  readonly #options: ProcessOrder['options'];
+  readonly #options: ProcessConfig['options'];
 
   constructor(seed: number, directory: string) {
     this.#random = new Random(seed);
@@ -69,34 +69,34 @@ class History {
   async run(count: number): Promise<void> {
     for (let killed = 0; killed < count; ) {
       const random = this.#random;
-      const life = this.#begin();
+      const run = this.#begin();
       const fate = random.next();
       if (fate < WHILE_OPENING) {
-        await life.told('opens');
-        await rest(random.logarithmic(1, 300));
+        await run.waitForReport('opens');
+        await sleep(random.logarithmic(1, 300));
       } else {
-        const isOpen = await life.told(random.chance(0.8) ? 'transferred' : 'found');
-        await rest(2 + random.below(199));
+        const isOpen = await run.waitForReport(random.chance(0.8) ? 'transferred' : 'found');
+        await sleep(2 + random.below(199));
         if (isOpen && fate > 1 - CLOSED) {
-          life.child.send('close');
-          assert.ok(await life.told('closed'));
-          await life.ended;
+          run.child.send('close');
+          assert.ok(await run.waitForReport('closed'));
+          await run.ended;
           continue;
         }
       }
-      life.child.kill('SIGKILL');
-      await life.ended;
+      run.child.kill('SIGKILL');
+      await run.ended;
       killed++;
     }
     const last = this.#begin();
-    assert.ok(await last.told('found'), 'the last process opens the log');
+    assert.ok(await last.waitForReport('found'), 'the last process opens the log');
     last.child.kill('SIGKILL');
     await last.ended;
   }
 
-  #begin(): Life {
+  #begin(): ProcessRun {
     const random = this.#random;
-    const order: ProcessOrder = {
+    const order: ProcessConfig = {
       options: this.#options,
       seed: random.word() >>> 0,
       links: random.pick(LINKS),
@@ -106,12 +106,12 @@ class History {
     };
     return begin(order, (report) => {
       if (report.kind === 'found') openings.push(report.found);
-      this.changes.take(report);
+      this.changes.process(report);
     });
   }
 }
 
-function begin(order: ProcessOrder, take: (report: Report) => void): Life {
+function begin(order: ProcessConfig, take: (report: Report) => void): ProcessRun {
   const child = fork(ENTRY, [JSON.stringify(order)], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc', 'pipe'],
   });
@@ -141,7 +141,7 @@ function begin(order: ProcessOrder, take: (report: Report) => void): Life {
   ended.catch(() => {});
   return {
     child,
-    told: (kind) => {
+    waitForReport: (kind) => {
       const telling = new Promise<boolean>((resolve) => {
         if (told.has(kind) || !running.has(child)) resolve(told.has(kind));
         else waiting.set(kind, resolve);
@@ -152,7 +152,7 @@ function begin(order: ProcessOrder, take: (report: Report) => void): Life {
   };
 }
 
-function rest(ms: number): Promise<void> {
+function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 

@@ -10,12 +10,12 @@ export interface Transfer {
 }
 
 /** A teller's last transfer, and the version of the key that records it. */
-export type TellerState = readonly [teller: string, number: number, version: number];
+export type TellerState = readonly [teller: string, number, version: number];
 
 export type Placed = readonly [position: number, text: string];
 
 /** The state that a process finds when it opens the log. */
-export interface Found {
+export interface RecoveredState {
   /** Empty if the accounts have not been created yet. */
   readonly balances: readonly number[];
   readonly tellers: readonly TellerState[];
@@ -34,7 +34,7 @@ export interface Found {
 
 export type Report =
   | { readonly kind: 'opens' }
-  | { readonly kind: 'found'; readonly found: Found }
+  | { readonly kind: 'found'; readonly found: RecoveredState }
   /** The accounts have been created. */
   | { readonly kind: 'founded' }
   | { readonly kind: 'transfers'; readonly transfer: Transfer }
@@ -49,7 +49,7 @@ export type Report =
   | { readonly kind: 'trimmed' }
   | { readonly kind: 'closed' };
 
-export type Tell = (report: Report) => void;
+export type Reporter = (report: Report) => void;
 
 export const ACCOUNTS = 8;
 export const OPENING_BALANCE = 100;

@@ -1,13 +1,13 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Found, Report, Transfer } from './report.ts';
-import { ToldChanges } from './told-changes.ts';
+import type { RecoveredState, Report, Transfer } from './report.ts';
+import { ReportChecker } from './told-changes.ts';
 
 const FIRST: Transfer = { teller: 'a', number: 1, from: 0, to: 1, amount: 5 };
 const SECOND: Transfer = { teller: 'a', number: 2, from: 1, to: 2, amount: 7 };
 
 /** One acknowledged transfer, append and increment, and one of each that was not acknowledged. */
-const LIFE: readonly Report[] = [
+const FIRST_RUN: readonly Report[] = [
   { kind: 'founded' },
   { kind: 'transfers', transfer: FIRST },
   { kind: 'transferred', teller: 'a', version: 3 },
@@ -23,13 +23,13 @@ const LIFE: readonly Report[] = [
   { kind: 'locked', token: 8 },
 ];
 
-const LEAST: Found = {
+const LEAST: RecoveredState = {
   balances: [95, 105, 100, 100, 100, 100, 100, 100],
   tellers: [['a', 1, 3]],
   entries: [[4, 'x']],
   ...{ counter: 1, trimMark: 0, tail: 9, token: 9, openMs: 0, readMs: 0 },
 };
-const MOST: Found = {
+const MOST: RecoveredState = {
   ...LEAST,
   balances: [95, 98, 107, 100, 100, 100, 100, 100],
   tellers: [['a', 2, 6]],
@@ -39,17 +39,17 @@ const MOST: Found = {
 
 const changes = suite('told changes');
 
-function after(...reports: readonly Report[]): ToldChanges {
-  const told = new ToldChanges();
-  for (const report of [...LIFE, ...reports]) told.take(report);
-  return told;
+function after(...reports: readonly Report[]): ReportChecker {
+  const checker = new ReportChecker();
+  for (const report of [...FIRST_RUN, ...reports]) checker.process(report);
+  return checker;
 }
 
-function refuses(message: RegExp, ...reports: readonly Report[]): void {
+function rejects(message: RegExp, ...reports: readonly Report[]): void {
   assert.throws(() => after(...reports), message);
 }
 
-const finds = (found: Partial<Found>, from = LEAST): Report => {
+const finds = (found: Partial<RecoveredState>, from = LEAST): Report => {
   return { kind: 'found', found: { ...from, ...found } };
 };
 
@@ -57,25 +57,25 @@ changes('an unacknowledged change may be present or absent, but the first findin
   assert.is(after(finds({})).landed, 0);
   assert.is(after(finds({}, MOST)).landed, 2);
   assert.is(after(finds({ entries: [], trimMark: 5 })).trimMark, 5);
-  refuses(/no other: a 1@3, found 2@6/, finds({}), finds({ token: 10 }, MOST));
-  refuses(/no other: a 2@6, found 1@3/, finds({}, MOST), finds({ token: 10 }));
+  rejects(/no other: a 1@3, found 2@6/, finds({}), finds({ token: 10 }, MOST));
+  rejects(/no other: a 2@6, found 1@3/, finds({}, MOST), finds({ token: 10 }));
 });
 
 changes('detects missing changes and changes that no client made', () => {
-  refuses(/no other: a 1@3, found 0@-1/, finds({ tellers: [] }));
-  refuses(/what transfers make/, finds({ balances: MOST.balances }));
-  refuses(/acknowledged is there: position=4/, finds({ entries: [] }));
-  refuses(/was begun, and is there once: z/, finds({ entries: [...LEAST.entries, [5, 'z']] }));
-  refuses(/was begun, and is there once: x/, finds({ entries: [...LEAST.entries, [6, 'x']] }));
-  refuses(/every sum that was told counts/, finds({ counter: 0 }));
-  refuses(/every sum that was told counts/, finds({ counter: 3 }));
+  rejects(/no other: a 1@3, found 0@-1/, finds({ tellers: [] }));
+  rejects(/what transfers make/, finds({ balances: MOST.balances }));
+  rejects(/acknowledged is there: position=4/, finds({ entries: [] }));
+  rejects(/was begun, and is there once: z/, finds({ entries: [...LEAST.entries, [5, 'z']] }));
+  rejects(/was begun, and is there once: x/, finds({ entries: [...LEAST.entries, [6, 'x']] }));
+  rejects(/every sum that was told counts/, finds({ counter: 0 }));
+  rejects(/every sum that was told counts/, finds({ counter: 3 }));
 });
 
 changes('detects reused tokens, sums, versions and positions', () => {
-  refuses(/tokens go on: 8, then 8/, { kind: 'locked', token: 8 });
-  refuses(/a sum is told once: 1/, { kind: 'counted', sum: 1 });
-  refuses(/versions go on: 3, then 3/, { kind: 'transferred', teller: 'a', version: 3 });
-  refuses(
+  rejects(/tokens go on: 8, then 8/, { kind: 'locked', token: 8 });
+  rejects(/a sum is told once: 1/, { kind: 'counted', sum: 1 });
+  rejects(/versions go on: 3, then 3/, { kind: 'transferred', teller: 'a', version: 3 });
+  rejects(
     /keeps its entry: position=5/,
     { kind: 'appends', text: 'z' },
     {
@@ -83,8 +83,8 @@ changes('detects reused tokens, sums, versions and positions', () => {
       ...{ text: 'z', position: 5 },
     },
   );
-  refuses(/position that was seen is not given again: position=5/, finds({ tail: 5 }));
-  refuses(
+  rejects(/position that was seen is not given again: position=5/, finds({ tail: 5 }));
+  rejects(
     /given once: position=8/,
     finds({}),
     { kind: 'appends', text: 'z' },
@@ -93,7 +93,7 @@ changes('detects reused tokens, sums, versions and positions', () => {
       ...{ text: 'z', position: 8 },
     },
   );
-  refuses(/the tail does not fall/, finds({}), finds({ tail: 8 }));
+  rejects(/the tail does not fall/, finds({}), finds({ tail: 8 }));
 });
 
 changes.run();

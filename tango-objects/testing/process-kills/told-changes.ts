@@ -5,9 +5,9 @@
 import { assert } from '../../../shared-memory/assert.ts';
 import {
   ACCOUNTS,
-  type Found,
   OPENING_BALANCE,
   type Placed,
+  type RecoveredState,
   type Report,
   type Transfer,
 } from './report.ts';
@@ -20,13 +20,13 @@ interface Teller {
   open: Transfer | undefined;
 }
 
-export class ToldChanges {
+export class ReportChecker {
   /** The total number of acknowledged changes. */
   acknowledged = 0;
   /** The number of changes that were in flight at a kill and reached the log anyway. */
   landed = 0;
   trimMark = 0;
-  #isFounded = false;
+  #hasAccounts = false;
   #balances: number[] = [];
   readonly #tellers = new Map<string, Teller>();
   /** The entries that are permanent because they were acknowledged or found after a restart. */
@@ -48,12 +48,12 @@ export class ToldChanges {
   #token = 0;
   #tail = 0;
 
-  take(report: Report): void {
+  process(report: Report): void {
     switch (report.kind) {
       case 'found':
-        return this.#find(report.found);
+        return this.#checkRecovered(report.found);
       case 'founded':
-        return this.#found();
+        return this.#createAccounts();
       case 'transfers':
         this.#tellerOf(report.transfer.teller).open = report.transfer;
         return;
@@ -77,9 +77,9 @@ export class ToldChanges {
     }
   }
 
-  #found(): void {
-    assert(!this.#isFounded, 'accounts are opened once');
-    this.#isFounded = true;
+  #createAccounts(): void {
+    assert(!this.#hasAccounts, 'accounts are opened once');
+    this.#hasAccounts = true;
     this.#balances = Array(ACCOUNTS).fill(OPENING_BALANCE);
   }
 
@@ -142,8 +142,8 @@ export class ToldChanges {
    * Checks what a new process found. A change that the previous process started is now either present or
    * lost for good.
    */
-  #find(found: Found): void {
-    if (found.balances.length > 0 && !this.#isFounded) this.#found();
+  #checkRecovered(found: RecoveredState): void {
+    if (found.balances.length > 0 && !this.#hasAccounts) this.#createAccounts();
     this.#findTransfers(found);
     this.#findEntries(found);
     this.#findSum(found.counter);
@@ -159,7 +159,7 @@ export class ToldChanges {
     this.#counts = 0;
   }
 
-  #findTransfers({ balances, tellers }: Found): void {
+  #findTransfers({ balances, tellers }: RecoveredState): void {
     const numbers = new Map(tellers.map(([name, number, version]) => [name, { number, version }]));
     for (const name of numbers.keys()) this.#tellerOf(name);
     for (const [name, teller] of this.#tellers) {
@@ -178,7 +178,7 @@ export class ToldChanges {
     assert(expected === there, `the balances are what transfers make: ${expected}, found ${there}`);
   }
 
-  #findEntries({ entries, trimMark, tail }: Found): void {
+  #findEntries({ entries, trimMark, tail }: RecoveredState): void {
     assert(trimMark >= this.trimMark, 'what is trimmed stays trimmed');
     this.trimMark = trimMark;
     assert(tail >= this.#tail, `the tail does not fall: ${this.#tail}, then ${tail}`);

@@ -16,16 +16,16 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
 
-const LATEST_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 const STOPPED_PROCESS = new URL(
   `./stopped-process-worker${extname(import.meta.url)}`,
   import.meta.url,
 );
-const expired = chosen(suite('expired sessions'));
+const expired = withCaseFilter(suite('expired sessions'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
 
 expired.after.each(() => logs.close());
@@ -48,7 +48,7 @@ async function opened(options = {}): Promise<{ tango: Tango; expire(): void }> {
   return { tango, expire: await expiryOf(tango) };
 }
 
-async function beats(tango: Tango): Promise<void> {
+async function waitForHeartbeats(tango: Tango): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 120));
   await tango.sync();
 }
@@ -153,10 +153,10 @@ expired(
     const hold = await two.acquire();
     nodes.createSync('/f', 1, { ephemeral: true });
     const free = async (): Promise<void> => {
-      while (seen.holder !== undefined) await beats(other);
+      while (seen.holder !== undefined) await waitForHeartbeats(other);
     };
-    await within(LATEST_MS, 'others say in the log what has ended', free());
-    await beats(tango);
+    await within(TIMEOUT_MS, 'others say in the log what has ended', free());
+    await waitForHeartbeats(tango);
     assert.ok(hold.isHeld);
     assert.equal(nodes.children('/'), ['f']);
   },
@@ -174,7 +174,7 @@ expired('a lock request from a session that has just ended is retried', async ()
     let hold = await way();
     // The old request blocks the lock until some thread logs the end of the first session.
     while (hold === undefined) hold = await way();
-    await beats(client);
+    await waitForHeartbeats(client);
     assert.ok(hold.isHeld);
     await hold.release();
   }
@@ -193,7 +193,7 @@ expired('the signal aborts for a lost lock, but not for a released lock', async 
   tango.transactSync(() => transact.releaseSync());
   expire();
   assert.ok(late.signal.aborted, 'at once, though no thread has looked before');
-  await within(LATEST_MS, 'the signal', heard);
+  await within(TIMEOUT_MS, 'the signal', heard);
   assert.equal(
     signals.map(({ aborted }) => aborted),
     [true, false, false],
@@ -218,7 +218,7 @@ expired(
     expire();
     await map.set('a', 1);
     await others.release();
-    const hold = await within(LATEST_MS, 'it asks again', waits);
+    const hold = await within(TIMEOUT_MS, 'it asks again', waits);
     assert.ok(hold.isHeld);
     expire();
     assert.is(await hold.release(), false);
@@ -230,19 +230,19 @@ inLongRun(expired)('a process that is suspended as a whole loses no locks', asyn
   const child = spawn(process.execPath, [fileURLToPath(STOPPED_PROCESS)], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
-  const said = async (): Promise<string> => {
-    const [data] = await within(LATEST_MS, 'a word', once(child.stdout, 'data'));
+  const nextLine = async (): Promise<string> => {
+    const [data] = await within(TIMEOUT_MS, 'a word', once(child.stdout, 'data'));
     return String(data).trim();
   };
   try {
-    assert.is(await said(), 'held by 1');
+    assert.is(await nextLine(), 'held by 1');
     child.kill('SIGSTOP');
     await new Promise((resolve) => setTimeout(resolve, 1500));
     child.kill('SIGCONT');
     // Give the other threads enough time to detect a stall.
     await new Promise((resolve) => setTimeout(resolve, 300));
     child.stdin.write('go on');
-    assert.is(await said(), 'held by 1');
+    assert.is(await nextLine(), 'held by 1');
   } finally {
     child.kill('SIGKILL');
   }

@@ -2,9 +2,9 @@
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { attach } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
-import { blockUntilTold } from '../../../shared-memory/testing/block.ts';
+import { blockUntilNotified } from '../../../shared-memory/testing/block.ts';
 
-export interface LockOrder {
+export interface LockWorkerConfig {
   readonly handle: TangoHandle;
   readonly lock: string;
   readonly permits?: number;
@@ -16,7 +16,7 @@ export interface LockOrder {
   readonly shared: SharedArrayBuffer;
 }
 
-async function run({ handle, lock: name, permits, what, shared }: LockOrder): Promise<void> {
+async function run({ handle, lock: name, permits, what, shared }: LockWorkerConfig): Promise<void> {
   const tango = await attach(handle);
   const lock = await tango.lock(name, { permits });
   const words = new Int32Array(shared);
@@ -35,11 +35,11 @@ async function run({ handle, lock: name, permits, what, shared }: LockOrder): Pr
   parentPort?.postMessage(hold.token);
   if (what === 'hold') return void setInterval(() => {}, 1000);
   if (what === 'close') return tango.close();
-  blockUntilTold(shared);
+  blockUntilNotified(shared);
   parentPort?.postMessage({ isHeld: hold.isHeld, wasHeld: await hold.release() });
   await using next = await lock.acquire();
   parentPort?.postMessage(next.token);
   await tango.close();
 }
 
-if (!isMainThread) void run(workerData as LockOrder);
+if (!isMainThread) void run(workerData as LockWorkerConfig);

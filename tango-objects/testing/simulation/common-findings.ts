@@ -8,30 +8,30 @@ import type { RecordOutcome } from '../../../runtime/objects/base/playback-liste
 import type { ObjectId } from '../../../runtime/objects/records/record.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 
-export class CommonFindings {
+export class AgreementChecker {
   /** Digests by object and position, covering every entry below that position. */
-  readonly #looks = new Map<string, number>();
+  readonly #digests = new Map<string, number>();
   /** Digests by object, position and index, taken just after the change at that location. */
   readonly #changes = new Map<string, number>();
   /** Whether each record committed, by position and index. */
   readonly #verdicts = new Map<string, boolean>();
 
   /** Records the digest of a view that has played to `position`. */
-  looked(object: ObjectId, position: Position, digest: number): void {
-    agree(this.#looks, `object=${object}, position=${position}`, digest, 'views are equal');
+  recordDigest(object: ObjectId, position: Position, digest: number): void {
+    agree(this.#digests, `object=${object}, position=${position}`, digest, 'views are equal');
   }
 
   digestAt(object: ObjectId, position: Position): number | undefined {
-    return this.#looks.get(`object=${object}, position=${position}`);
+    return this.#digests.get(`object=${object}, position=${position}`);
   }
 
   /** Records the digest of a view that has just applied a change. */
-  changed(object: ObjectId, position: Position, index: number, digest: number): void {
+  recordChange(object: ObjectId, position: Position, index: number, digest: number): void {
     const place = `object=${object}, position=${position}, index=${index}`;
     agree(this.#changes, place, digest, 'views change alike');
   }
 
-  decided(position: Position, outcomes: readonly RecordOutcome[]): void {
+  recordOutcomes(position: Position, outcomes: readonly RecordOutcome[]): void {
     for (const [index, { committed }] of outcomes.entries()) {
       const place = placeOf(position, index);
       agree(this.#verdicts, place, committed, 'a record is decided alike by every thread');
@@ -39,7 +39,7 @@ export class CommonFindings {
   }
 
   /** Checks that a checkpoint's list of aborted commits matches the outcomes that playback found. */
-  told({ aborted, limit, limitBefore, covered }: CheckpointIndex): void {
+  checkCheckpoint({ aborted, limit, limitBefore, covered }: CheckpointIndex): void {
     const places = new Set(aborted.map(([position, index]) => placeOf(position, index)));
     for (const [place, isCommitted] of this.#verdicts) {
       const position = positionOf(place);

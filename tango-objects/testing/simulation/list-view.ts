@@ -5,9 +5,9 @@
 
 import { crc32 } from 'node:zlib';
 import {
+  concatPieces,
   encodeFrozen,
   type FrozenBytes,
-  joinedPieces,
   type Restoring,
   restoreState,
 } from '../../../runtime/objects/base/object-state.ts';
@@ -54,7 +54,7 @@ export class ListView implements Player {
   }
 
   state(): Uint8Array {
-    return joinedPieces(this.freeze().pieces);
+    return concatPieces(this.freeze().pieces);
   }
 
   /** Encodes one slice per list. */

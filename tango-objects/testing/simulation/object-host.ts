@@ -1,6 +1,6 @@
 /**
  * The objects of one simulated client: the components of a production `Views`, driven without promises.
- * They are instrumented to report digests and outcomes to `CommonFindings` and to mark rare events.
+ * They are instrumented to report digests and outcomes to `AgreementChecker` and to mark rare events.
  */
 
 import type { LogClient } from '../../../runtime/log/log-client.ts';
@@ -24,8 +24,8 @@ import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
 import { replace } from '../../../runtime/testing/simulation/simulated-memory.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
-import { BareLink } from '../support/bare-link.ts';
-import type { CommonFindings } from './common-findings.ts';
+import { MinimalLink } from '../support/bare-link.ts';
+import type { AgreementChecker } from './common-findings.ts';
 import { ListView, type ListWatcher } from './list-view.ts';
 
 export const OBJECTS: readonly ObjectId[] = [0, 1, 2].map((i) => FIRST_OBJECT_ID + i);
@@ -33,14 +33,14 @@ export const OBJECTS: readonly ObjectId[] = [0, 1, 2].map((i) => FIRST_OBJECT_ID
 export interface ObjectHostOptions {
   readonly client: LogClient;
   readonly thread: ThreadIndex;
-  readonly findings: CommonFindings;
+  readonly findings: AgreementChecker;
   readonly hosted: readonly ObjectId[];
   /** The `compaction.trigger` option. 0 disables compaction. */
   readonly compactAt: number;
   /** Whether the client can create views of objects that it does not host. */
-  readonly knowsAll: boolean;
+  readonly knowsAllClasses: boolean;
   /** If true, the client ignores the verdicts that other threads publish. */
-  readonly isDeaf: boolean;
+  readonly ignoresVerdicts: boolean;
   readonly mark: (name: string) => void;
   /** Called when an append is acknowledged. */
   readonly acknowledged: (position: Position, text: string) => void;
@@ -59,15 +59,15 @@ export class ObjectHost {
   /** True after the client has written a checkpoint's mark but not yet its record. */
   isBetweenMarkAndRecord = false;
   /** True if an append failed with an unknown outcome. */
-  isUnsure = false;
+  hasUnknownOutcome = false;
   readonly #options: ObjectHostOptions;
 
   constructor(options: ObjectHostOptions) {
-    const { client, thread, knowsAll } = options;
+    const { client, thread, knowsAllClasses } = options;
     this.client = client;
     this.#options = options;
     this.#watch();
-    const parts = new BareLink(client, thread).views(options.compactAt);
+    const parts = new MinimalLink(client, thread).views(options.compactAt);
     this.parts = parts;
     this.playback = parts.playback;
     // Preload the object names, as if the client had played them from the log.
@@ -75,7 +75,8 @@ export class ObjectHost {
       const named = { name: `${object}`, type: 'list', refers: object === OBJECTS[0] };
       Reflect.get(parts.directory, 'apply').call(parts.directory, named, { position: 0 });
     }
-    if (knowsAll) parts.hosted.detached = (object) => new ListView(object, this.#watcher(''));
+    if (knowsAllClasses)
+      parts.hosted.detached = (object) => new ListView(object, this.#watcher(''));
     this.#watchPlayback(parts.listener);
     this.#watchCompaction();
     for (const object of options.hosted) {
@@ -93,10 +94,10 @@ export class ObjectHost {
   }
 
   /** Reports each view's digest, for comparison with other clients at the same position. */
-  look(): void {
+  reportDigests(): void {
     const { position } = this.playback;
     for (const { object, digest } of this.views.values()) {
-      this.#options.findings.looked(object, position, digest);
+      this.#options.findings.recordDigest(object, position, digest);
     }
   }
 
@@ -138,7 +139,8 @@ export class ObjectHost {
    */
   *at(position: Position, fromCheckpoint: boolean): Procedure<ListView[]> {
     const past = new Playback(this.client, {
-      played: (_batch, outcomes) => this.#options.findings.decided(past.position - 1, outcomes),
+      played: (_batch, outcomes) =>
+        this.#options.findings.recordOutcomes(past.position - 1, outcomes),
       marked: () => {},
       checkpointed: () => {},
       mayJump: () => true,
@@ -154,7 +156,7 @@ export class ObjectHost {
       this.#options.mark(`read ${position < stateStart ? 'below' : 'above'} the state start`);
     }
     for (const { object, digest } of views) {
-      this.#options.findings.looked(object, past.position, digest);
+      this.#options.findings.recordDigest(object, past.position, digest);
     }
     return views;
   }
@@ -163,15 +165,15 @@ export class ObjectHost {
     const { findings, mark } = this.#options;
     return {
       applied: ({ object, digest }, { position, index }) =>
-        findings.changed(object, position, index, digest),
+        findings.recordChange(object, position, index, digest),
       restored: () => restored !== '' && mark(restored),
     };
   }
 
   #watch(): void {
-    const { client, isDeaf, mark } = this.#options;
+    const { client, ignoresVerdicts, mark } = this.#options;
     const { views, verdicts } = client.memory;
-    if (isDeaf) replace(verdicts, 'get', () => () => undefined);
+    if (ignoresVerdicts) replace(verdicts, 'get', () => () => undefined);
     replace(views, 'tryTake', (tryTake) => (right, ...rest) => {
       const before = views.owner(right as 0 | 1);
       const isTaken = tryTake(right, ...rest);
@@ -212,7 +214,7 @@ export class ObjectHost {
         completion.done(position);
       },
       failed: (error) => {
-        this.isUnsure =
+        this.hasUnknownOutcome =
           error instanceof Error && 'position' in error && error.position !== undefined;
         completion.failed(error);
       },
@@ -237,17 +239,17 @@ export class ObjectHost {
     const { findings, mark } = this.#options;
     const { played, checkpointed } = listener;
     listener.played = (batch, outcomes) => {
-      findings.decided(this.playback.position - 1, outcomes);
-      this.look();
+      findings.recordOutcomes(this.playback.position - 1, outcomes);
+      this.reportDigests();
       played(batch, outcomes);
     };
     listener.checkpointed = (index) => {
-      findings.told(index);
+      findings.checkCheckpoint(index);
       checkpointed(index);
     };
     replace(this.playback, 'tryPlayOwn', (tryPlayOwn) => (batch, position) => {
       const outcomes = tryPlayOwn(batch, position) as readonly RecordOutcome[] | undefined;
-      if (outcomes !== undefined) findings.decided(Number(position), outcomes);
+      if (outcomes !== undefined) findings.recordOutcomes(Number(position), outcomes);
       return outcomes;
     });
     replace(judge, 'decide', (decide) => (...values) => {

@@ -1,7 +1,7 @@
 /** The workload of the object clients in a simulated log, and the history that it produces. */
 import { clientActor } from '../../../actors/actor-ids.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
-import type { World } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/world.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { type Procedure, pause } from '../../../runtime/log/procedure.ts';
@@ -56,14 +56,14 @@ const STEPS: readonly Step[] = [
 ];
 
 /** A transaction of the history that is still in progress. */
-interface Logged {
+interface OpenTransaction {
   operations: ListOperation[];
   readonly name: string;
   readonly call: number;
 }
 
 /** The result of running a transaction function. */
-interface Body {
+interface TransactionResult {
   readonly record: Commit;
   readonly reads: ListOperation[];
   readonly appends: ListOperation[];
@@ -78,16 +78,16 @@ export interface SimulatedObjectClientsOptions {
 
 export class SimulatedObjectClients {
   readonly #log: SimulatedLog;
-  readonly #world: World;
+  readonly #world: Simulation;
   readonly #random: Random;
   readonly #options: SimulatedObjectClientsOptions;
   readonly #left: number[];
   readonly #ended: Transaction[] = [];
   /** The transactions in progress, keyed by call time. */
-  readonly #open = new Map<number, Logged>();
-  readonly #underWay: number[];
+  readonly #open = new Map<number, OpenTransaction>();
+  readonly #inFlight: number[];
   /** A logical clock that advances at every call and return, so all timestamps are distinct. */
-  #moment = 0;
+  #clock = 0;
   #values = 0;
 
   constructor(log: SimulatedLog, options: SimulatedObjectClientsOptions) {
@@ -96,7 +96,7 @@ export class SimulatedObjectClients {
     this.#random = log.world.random;
     this.#options = options;
     this.#left = log.clients.map(() => OPERATIONS_MIN + this.#random.below(OPERATIONS_SPREAD));
-    this.#underWay = log.clients.map(() => 0);
+    this.#inFlight = log.clients.map(() => 0);
   }
 
   begin(): void {
@@ -108,9 +108,9 @@ export class SimulatedObjectClients {
   }
 
   /** Returns true if no live client has an operation in progress or left to start. */
-  areQuiet(): boolean {
+  areIdle(): boolean {
     return this.#left.every((left, i) => {
-      const isDone = left === 0 && this.#underWay[i] === 0 && this.#log.clients[i].busy === 0;
+      const isDone = left === 0 && this.#inFlight[i] === 0 && this.#log.clients[i].busy === 0;
       return isDone || !this.#isAlive(i);
     });
   }
@@ -123,8 +123,8 @@ export class SimulatedObjectClients {
   checkAllEnded(): void {
     for (const i of this.#left.keys()) {
       if (!this.#isAlive(i)) continue;
-      const text = `client=${i}, underWay=${this.#underWay[i]}, busy=${this.#log.clients[i].busy}`;
-      assert(this.#underWay[i] === 0, `every call ends: ${text}`);
+      const text = `client=${i}, underWay=${this.#inFlight[i]}, busy=${this.#log.clients[i].busy}`;
+      assert(this.#inFlight[i] === 0, `every call ends: ${text}`);
       assert(this.#log.clients[i].busy === 0, `every operation ends: ${text}`);
       assert(this.#options.hosts[i].parts.holds.isEmpty, `nothing is held in the end: client=${i}`);
     }
@@ -163,7 +163,7 @@ export class SimulatedObjectClients {
     const host = this.#options.hosts[client];
     const logged = this.#begin(`transaction of ${client}`, []);
     const conflicts = this.#random.chance(0.1) ? 1 + this.#random.below(4) : 0;
-    const run = (): Procedure<Body> => this.#body(host, conflicts);
+    const run = (): Procedure<TransactionResult> => this.#body(host, conflicts);
     this.#log.run(client, run, (outcome) => {
       if (outcome.kind === 'failed') {
         host.parts.precedence.end();
@@ -181,7 +181,7 @@ export class SimulatedObjectClients {
           this.#world.mark('trim passed a stale snapshot');
         }
         if (held) host.parts.holds.release(snapshot);
-        if (ended.kind === 'done' && !isAborted) host.parts.precedence.hasWon();
+        if (ended.kind === 'done' && !isAborted) host.parts.precedence.onCommit();
         host.parts.precedence.end();
         then(ended);
       });
@@ -201,21 +201,21 @@ export class SimulatedObjectClients {
   #next(client: number): void {
     if (this.#left[client] === 0) return;
     this.#left[client]--;
-    this.#underWay[client]++;
+    this.#inFlight[client]++;
     const random = this.#random;
     const { change, hosts } = this.#options;
     const host = hosts[client];
     const then = (): void => {
-      this.#underWay[client]--;
+      this.#inFlight[client]--;
       this.#later(client);
     };
-    /** If `mayPass` is true, the procedure may fail with ERR_TRIMMED. */
-    const run = (procedure: Procedure<unknown>, mayPass = false): void => {
+    /** If `mayBeTrimmed` is true, the procedure may fail with ERR_TRIMMED. */
+    const run = (procedure: Procedure<unknown>, mayBeTrimmed = false): void => {
       this.#log.run(
         client,
         () => procedure,
         (outcome) => {
-          this.#checkError(outcome, mayPass);
+          this.#checkError(outcome, mayBeTrimmed);
           then();
         },
       );
@@ -257,7 +257,7 @@ export class SimulatedObjectClients {
     this.#log.run(client, catchUp, (outcome) => {
       this.#checkError(outcome, false);
       if (outcome.kind === 'done') {
-        host.look();
+        host.reportDigests();
         logged.operations = [...host.views.values()].flatMap((view) => readsOf(view, undefined));
       }
       this.#end(logged, outcome.kind === 'done' ? 'ok' : 'fail');
@@ -268,11 +268,11 @@ export class SimulatedObjectClients {
   /**
    * Mirrors `Transactions`: takes a snapshot, then reads and writes. Here other operations may interleave.
    */
-  *#body(host: ObjectHost, conflicts: number): Procedure<Body> {
+  *#body(host: ObjectHost, conflicts: number): Procedure<TransactionResult> {
     const random = this.#random;
     const { client, playback, precedence, holds } = host.parts;
-    if (conflicts > 0) precedence.hasLost(conflicts, random.pick(OBJECTS));
-    if (precedence.mustYield) yield* precedence.makeWay();
+    if (conflicts > 0) precedence.onConflict(conflicts, random.pick(OBJECTS));
+    if (precedence.mustYield) yield* precedence.waitForPriority();
     const isStale = random.chance(0.3);
     if (!isStale) yield* host.catchUp();
     while (playback.position < client.memory.sequencer.trimMark()) yield* host.catchUp();
@@ -280,12 +280,12 @@ export class SimulatedObjectClients {
     // Holds are advisory: the outcome must be correct without them.
     const held = random.chance(0.8);
     if (held) holds.hold(snapshot);
-    const told: Read[] = [];
+    const readSet: Read[] = [];
     const reads: ListOperation[] = [];
     for (const view of host.views.values()) {
       if (random.chance(0.3)) continue;
       const key = random.chance(0.3) ? undefined : random.pick(KEYS);
-      told.push({ object: view.object, key: key === undefined ? undefined : encodeKey(key) });
+      readSet.push({ object: view.object, key: key === undefined ? undefined : encodeKey(key) });
       reads.push(...readsOf(view, key));
     }
     const updates: Update[] = [];
@@ -297,14 +297,14 @@ export class SimulatedObjectClients {
       appends.push(...appendsOf(object, appended));
     }
     if (random.chance(0.5)) yield* pause(random.exponential(BODY_MS));
-    const record: Commit = { kind: RecordKind.COMMIT, snapshot, reads: told, updates };
+    const record: Commit = { kind: RecordKind.COMMIT, snapshot, reads: readSet, updates };
     return { record, reads, appends, held };
   }
 
   #change(
     client: number,
     { record, asks }: { readonly record: ObjectRecord; readonly asks: boolean },
-    logged: Logged,
+    logged: OpenTransaction,
     then: (outcome: Outcome<RecordOutcome | undefined>) => void,
   ): void {
     const host = this.#options.hosts[client];
@@ -314,9 +314,10 @@ export class SimulatedObjectClients {
       const isUnknown = !isDone && outcome.position !== undefined;
       const isFull = !isDone && outcome.code === 'ERR_LOG_FULL';
       assert(!isFull || !isUnknown, 'a full log refuses for certain');
-      if (host.isUnsure && !isUnknown) this.#world.mark('unknown outcome resolved by looking');
+      if (host.hasUnknownOutcome && !isUnknown)
+        this.#world.mark('unknown outcome resolved by looking');
       if (isUnknown) this.#world.mark('unknown outcome');
-      host.isUnsure = false;
+      host.hasUnknownOutcome = false;
       const isOk = isDone && isCommitted(outcome.value);
       this.#end(logged, isOk ? 'ok' : isUnknown ? 'unknown' : 'fail');
       then(outcome);
@@ -339,12 +340,15 @@ export class SimulatedObjectClients {
    * Checks that an error is permitted. A view can always continue, because a trim removes only what a
    * checkpoint replaces.
    */
-  #checkError(outcome: Outcome<unknown>, mayPass: boolean): void {
+  #checkError(outcome: Outcome<unknown>, mayBeTrimmed: boolean): void {
     if (outcome.kind === 'done') return;
     const { code, position } = outcome;
     this.#world.mark(`ended with ${code}`);
     assert(code !== 'ERR_CORRUPT', `nothing is corrupt: position=${position}`);
-    assert(mayPass || code !== 'ERR_TRIMMED', `a view goes on from a checkpoint: at=${position}`);
+    assert(
+      mayBeTrimmed || code !== 'ERR_TRIMMED',
+      `a view goes on from a checkpoint: at=${position}`,
+    );
   }
 
   #appended(count: number): Appended[] {
@@ -357,17 +361,17 @@ export class SimulatedObjectClients {
     return left;
   }
 
-  #begin(name: string, operations: ListOperation[]): Logged {
-    const call = ++this.#moment;
+  #begin(name: string, operations: ListOperation[]): OpenTransaction {
+    const call = ++this.#clock;
     const logged = { name: `${name} at ${call}`, operations, call };
     this.#open.set(call, logged);
     return logged;
   }
 
-  #end(logged: Logged, outcome: Transaction['outcome']): void {
+  #end(logged: OpenTransaction, outcome: Transaction['outcome']): void {
     this.#open.delete(logged.call);
     const isOver = outcome !== 'unknown';
-    const returned = isOver ? ++this.#moment : Number.POSITIVE_INFINITY;
+    const returned = isOver ? ++this.#clock : Number.POSITIVE_INFINITY;
     this.#ended.push({ ...logged, outcome, return: returned });
   }
 }

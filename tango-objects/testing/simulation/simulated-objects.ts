@@ -6,15 +6,15 @@
 import { clientActor } from '../../../actors/actor-ids.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
-import type { CreateWorld } from '../../../actors/testing/simulation/simulate-seeds.ts';
-import type { World } from '../../../actors/testing/simulation/world.ts';
+import type { CreateSimulation } from '../../../actors/testing/simulation/simulate-seeds.ts';
+import type { Simulation } from '../../../actors/testing/simulation/world.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import type { Procedure } from '../../../runtime/log/procedure.ts';
-import { changeAsAsked } from '../../../runtime/recovery/asked-change.ts';
+import { applyProjectionChange } from '../../../runtime/recovery/asked-change.ts';
 import { repair } from '../../../runtime/recovery/repair.ts';
 import { restore } from '../../../runtime/recovery/restore.ts';
-import type { Slowness, Tears } from '../../../runtime/testing/simulation/hosted-actor.ts';
+import type { MidStepStalls, Slowness } from '../../../runtime/testing/simulation/hosted-actor.ts';
 import type { Outcome } from '../../../runtime/testing/simulation/operation.ts';
 import { HOUSEKEEPER } from '../../../runtime/testing/simulation/routes.ts';
 import {
@@ -31,7 +31,7 @@ import {
 import { Observer } from '../../../runtime/testing/simulation/simulated-observer.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
-import { CommonFindings } from './common-findings.ts';
+import { AgreementChecker } from './common-findings.ts';
 import { OBJECTS, ObjectHost } from './object-host.ts';
 import { SimulatedObjectClients } from './simulated-object-clients.ts';
 
@@ -65,13 +65,13 @@ interface Shape extends SimulatedLogOptions {
 
 /** The result of one seed. */
 export interface ObjectsRun {
-  readonly world: World;
+  readonly world: Simulation;
   /** All client operations and their results, as JSON. */
   readonly history: string;
 }
 
 /** Runs one seed and throws on any violation. */
-export function simulateObjects(seed: number, createWorld: CreateWorld): ObjectsRun {
+export function simulateObjects(seed: number, createWorld: CreateSimulation): ObjectsRun {
   const random = new Random(seed).fork('shape');
   const shape = drawShape(random);
   // Views cannot detect the loss of a whole chain or positions that are granted twice, so exclude those
@@ -82,7 +82,7 @@ export function simulateObjects(seed: number, createWorld: CreateWorld): Objects
     faults: { killable, killsMax: 1 + random.below(3), stallMaxMs: 200 },
     stepsMax: STEPS_MAX,
   });
-  return new Seed(world, shape, chaos, random.fork('faults')).run();
+  return new SeedRun(world, shape, chaos, random.fork('faults')).run();
 }
 
 function drawShape(random: Random): Shape {
@@ -123,22 +123,22 @@ function drawKillable(random: Random, { clients, housekeeper }: Shape): number[]
   return random.pick([[], some, actors, [...some, ...actors]]);
 }
 
-class Seed {
-  readonly #world: World;
+class SeedRun {
+  readonly #world: Simulation;
   readonly #log: SimulatedLog;
   readonly #shape: Shape;
   readonly #random: Random;
   readonly #chaos: Chaos;
-  readonly #tears: Tears;
+  readonly #tears: MidStepStalls;
   readonly #slowness: Slowness;
-  readonly #findings = new CommonFindings();
+  readonly #findings = new AgreementChecker();
   readonly #invariants: Invariants;
   readonly #hosts: ObjectHost[] = [];
   readonly #clients: SimulatedObjectClients;
   /** The client that acts as the owner. No faults are injected into it. */
   readonly #owner: number;
 
-  constructor(world: World, shape: Shape, plan: ChaosPlan, random: Random) {
+  constructor(world: Simulation, shape: Shape, plan: ChaosPlan, random: Random) {
     this.#world = world;
     this.#shape = shape;
     this.#random = random;
@@ -175,7 +175,7 @@ class Seed {
     const world = this.#world;
     this.#clients.begin();
     this.#chaos.begin();
-    world.run({ untilMs: FAULTS_END_MS, until: () => this.#clients.areQuiet() });
+    world.run({ untilMs: FAULTS_END_MS, until: () => this.#clients.areIdle() });
     this.#clients.stop();
     this.#chaos.end();
     this.#tears.rate = 0;
@@ -183,7 +183,7 @@ class Seed {
     const { duplicateRate, lagMs } = world.faults;
     world.stopFaults();
     this.#log.supervisor.ownRepairMs = OWN_REPAIR_MS;
-    world.run({ untilMs: world.now() + LIVENESS_MS, until: () => this.#clients.areQuiet() });
+    world.run({ untilMs: world.now() + LIVENESS_MS, until: () => this.#clients.areIdle() });
     this.#clients.checkAllEnded();
     // Wait for delayed messages, which would otherwise change the log during the checks.
     if (duplicateRate > 0 || lagMs > 0) world.run({ untilMs: world.now() + LATE_MS_MAX });
@@ -207,8 +207,8 @@ class Seed {
         findings: this.#findings,
         hosted: isOwner ? OBJECTS : some,
         compactAt: this.#shape.compactAt,
-        knowsAll: isOwner || random.chance(0.7),
-        isDeaf: random.chance(0.3),
+        knowsAllClasses: isOwner || random.chance(0.7),
+        ignoresVerdicts: random.chance(0.3),
         mark: (name) => this.#world.mark(name),
         acknowledged: (position, text) => this.#invariants.acknowledged(position, text),
       }),
@@ -227,7 +227,7 @@ class Seed {
     const log = this.#log;
     const world = this.#world;
     const end = world.now() + RESTORE_MS;
-    const isOver = (): boolean => log.isWhole && log.areAllNoticed;
+    const isOver = (): boolean => log.isHealthy && log.areAllExitsDetected;
     for (;;) {
       world.run({ untilMs: Math.min(end, world.now() + 50), until: isOver });
       const outcome = log.end(log.run(this.#owner, repairAndRestore));
@@ -242,7 +242,7 @@ class Seed {
         log.end(log.run(this.#owner, () => this.#hosts[this.#owner].parts.compaction.run()));
     }
     if (log.map().sequencer !== NO_SEQUENCER) return;
-    log.ran(this.#owner, (client) => changeAsAsked(client, { sequencer: 'replace' }));
+    log.ran(this.#owner, (client) => applyProjectionChange(client, { sequencer: 'replace' }));
   }
 
   /**
@@ -268,7 +268,7 @@ class Seed {
   #checkViews(): void {
     for (const [index, host] of this.#hosts.entries()) {
       if (!this.#world.isAlive(clientActor(index))) continue;
-      if (this.#read(index, host.catchUp()) !== undefined) host.look();
+      if (this.#read(index, host.catchUp()) !== undefined) host.reportDigests();
     }
     const owner = this.#hosts[this.#owner];
     const { position } = owner.playback;

@@ -9,7 +9,7 @@ const simulation = suite('simulation of objects');
 
 const SEEDS = amount('SEEDS', { short: 3, long: 500 });
 /** Every rare event occurs at least once in this many seeds. */
-const SEEDS_OF_THE_RARE = 500;
+const SEEDS_FOR_RARE_EVENTS = 500;
 /** The events that a long run must cover for its result to be meaningful. */
 const RARE_EVENTS = [
   'commit aborted',
@@ -53,7 +53,7 @@ simulation(`satisfies all invariants in ${SEEDS} seeds`, () => {
     },
   });
   assert.is(report.single || report.seeds === SEEDS, true);
-  if (SEEDS >= SEEDS_OF_THE_RARE) report.expectMarks(RARE_EVENTS);
+  if (SEEDS >= SEEDS_FOR_RARE_EVENTS) report.expectMarks(RARE_EVENTS);
   console.log(`${report.seeds} seeds`);
 });
 

@@ -1,7 +1,7 @@
 /** Lists with blind appends: a transaction can append to a list without reading it. */
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { KeyedMap } from '../../collections/keyed-map.ts';
-import { allOf } from '../../map/versioned-entries.ts';
+import { mapCursor } from '../../map/versioned-entries.ts';
 
 interface Append {
   readonly key: string;
@@ -31,7 +31,10 @@ export class AppendLists extends TangoObject<Append> {
 
   protected checkpoint(): [string, readonly number[]][] {
     return [
-      ...allOf(this.#lists.cursor(), ({ key, value }): [string, readonly number[]] => [key, value]),
+      ...mapCursor(this.#lists.cursor(), ({ key, value }): [string, readonly number[]] => [
+        key,
+        value,
+      ]),
     ];
   }
 

@@ -20,25 +20,25 @@ import {
 } from '../../../shared-memory/mailbox.ts';
 
 /** Returned when the journal is full of uncollected records. The operation must wait. */
-export const NO_ROOM = -1;
+export const JOURNAL_FULL = -1;
 
 export type Outcome = 'ok' | 'fail' | 'unknown';
 
 /** An operation that has started. */
-export interface Begun {
+export interface StartedOperation {
   readonly call: number;
   readonly input: unknown;
 }
 
 /** An operation and its outcome. */
-export interface Recorded extends Begun {
+export interface RecordedOperation extends StartedOperation {
   /** Infinity if the thread died before the operation finished. */
   readonly return: number;
   readonly outcome: Outcome;
   readonly output?: unknown;
 }
 
-interface Line {
+interface JournalRecord {
   readonly number: number;
   readonly time: number;
   readonly input?: unknown;
@@ -72,10 +72,10 @@ export class JournalWriter {
     this.#now = now;
   }
 
-  /** Call this BEFORE the operation. Returns its number, or NO_ROOM if the journal is full. Never blocks. */
+  /** Call this BEFORE the operation. Returns its number, or JOURNAL_FULL if the journal is full. Never blocks. */
   begin(input: unknown): number {
     const number = this.#number + 1;
-    if (!this.#say({ number, time: this.#now(), input })) return NO_ROOM;
+    if (!this.#write({ number, time: this.#now(), input })) return JOURNAL_FULL;
     this.#number = number;
     return number;
   }
@@ -85,10 +85,10 @@ export class JournalWriter {
    * full.
    */
   end(number: number, time: number, outcome: Outcome, output?: unknown): boolean {
-    return this.#say({ number, time, outcome, output });
+    return this.#write({ number, time, outcome, output });
   }
 
-  #say(line: Line): boolean {
+  #write(line: JournalRecord): boolean {
     const bytes = serialize(line);
     const index = this.#sender.claim(HEAD_WORDS + Math.ceil(bytes.length / WORD_BYTES));
     if (index === NO_RECORD) return false;
@@ -103,7 +103,7 @@ export class JournalWriter {
 export class JournalReader {
   readonly #bytes: Buffer;
   readonly #receiver: MailboxReceiver;
-  readonly #open = new Map<number, Begun>();
+  readonly #open = new Map<number, StartedOperation>();
 
   constructor(buffer: SharedArrayBuffer) {
     this.#bytes = Buffer.from(buffer);
@@ -111,15 +111,15 @@ export class JournalReader {
   }
 
   /** Returns the operations that have finished since the last call, in completion order. */
-  collect(): Recorded[] {
-    const ended: Recorded[] = [];
+  collect(): RecordedOperation[] {
+    const ended: RecordedOperation[] = [];
     for (;;) {
       const index = this.#receiver.next();
       if (index === NO_RECORD) break;
       const start = (index + HEAD_WORDS) * WORD_BYTES;
       const length = this.#receiver.words[index + 1];
       const bytes = Buffer.from(this.#bytes.subarray(start, start + length));
-      const line: Line = deserialize(bytes);
+      const line: JournalRecord = deserialize(bytes);
       const { number, time, input, outcome, output } = line;
       if (outcome === undefined) {
         this.#open.set(number, { call: time, input });
@@ -135,7 +135,7 @@ export class JournalReader {
   }
 
   /** Like `collect()`, for a thread that has exited. Its unfinished operations get the outcome 'unknown'. */
-  collectDead(): Recorded[] {
+  collectDead(): RecordedOperation[] {
     const ended = this.collect();
     for (const begun of this.#open.values()) {
       ended.push({ ...begun, return: Number.POSITIVE_INFINITY, outcome: 'unknown' });
@@ -145,7 +145,7 @@ export class JournalReader {
   }
 
   /** Returns the operations that were in progress at the last `collect()`. */
-  open(): Begun[] {
+  open(): StartedOperation[] {
     return [...this.#open.values()];
   }
 }

@@ -10,18 +10,18 @@
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
-import { rest, within } from '../../../shared-memory/testing/within.ts';
+import { sleep, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
 import { allocateJournal, JournalWriter } from './journal.ts';
 import { LOAD_MS_MAX, LOAD_MS_MIN, planKill, VICTIM_KINDS, type VictimKind } from './kill-plan.ts';
 import { CLIENTS, type ClientKind } from './object-clients.ts';
 import type { ClientRecord } from './object-history.ts';
-import { StressSeat } from './stress-seat.ts';
+import { ClientSlot } from './stress-seat.ts';
 
 export interface KillStressOptions {
   readonly seed: number;
   /** The command that reproduces the run. */
-  readonly again: string;
+  readonly reproCommand: string;
   /** The number of concurrent client threads. */
   readonly clients: number;
   /** The number of concurrent operations per thread. */
@@ -34,17 +34,17 @@ export interface KillStressOptions {
 }
 
 /** The minimum size of a batch. A batch also kills at least one victim of each kind. */
-export interface Amount {
+export interface BatchSize {
   readonly operations: number;
   readonly kills?: number;
 }
 
-export type Fate = VictimKind | 'stall';
+export type FaultKind = VictimKind | 'stall';
 
 export interface BatchReport {
   /** The operations of all threads, including killed threads. */
   readonly records: readonly ClientRecord[];
-  readonly fates: Readonly<Record<Fate, number>>;
+  readonly faults: Readonly<Record<FaultKind, number>>;
   /** Milliseconds from the first operation to the last. */
   readonly ms: number;
 }
@@ -83,9 +83,9 @@ export async function killStress(
     await work(stress);
   } catch (cause) {
     const text = cause instanceof Error ? cause.message : String(cause);
-    throw new Error(`again with: ${options.again}\n${text}`, { cause });
+    throw new Error(`again with: ${options.reproCommand}\n${text}`, { cause });
   } finally {
-    await stress.dismiss();
+    await stress.terminateClients();
   }
 }
 
@@ -95,7 +95,7 @@ export class KillStress {
   readonly #random: Random;
   #rounds = 0;
   #spawned = 0;
-  readonly #seats: StressSeat[] = [];
+  readonly #slots: ClientSlot[] = [];
   #death: Error | undefined;
 
   constructor(tango: Tango, options: KillStressOptions) {
@@ -105,12 +105,12 @@ export class KillStress {
   }
 
   /** Runs one batch with new threads and new objects. */
-  async round(kind: ClientKind, amount: Amount): Promise<RoundReport> {
+  async round(kind: ClientKind, amount: BatchSize): Promise<RoundReport> {
     this.#rounds++;
     const report = await this.batch(kind, amount);
-    const digests = await Promise.all(this.#seats.map((seat) => seat.digest()));
-    digests.push(await this.#digestAnew(kind));
-    await this.dismiss();
+    const digests = await Promise.all(this.#slots.map((slot) => slot.digest()));
+    digests.push(await this.#digestOfNewClient(kind));
+    await this.terminateClients();
     return { ...report, digests };
   }
 
@@ -118,40 +118,46 @@ export class KillStress {
    * Starts or resumes the clients, injects faults, then stops the clients. Throws if a client crashes or
    * hangs.
    */
-  async batch(kind: ClientKind, { operations, kills = 0 }: Amount): Promise<BatchReport> {
+  async batch(kind: ClientKind, { operations, kills = 0 }: BatchSize): Promise<BatchReport> {
     const { clients, hangMs = HANG_MS } = this.#options;
-    for (const seat of this.#seats) seat.resume();
-    while (this.#seats.length < clients) {
-      const seat = new StressSeat(`client ${this.#seats.length}`, hangMs, (error) => {
+    for (const slot of this.#slots) slot.resume();
+    while (this.#slots.length < clients) {
+      const slot = new ClientSlot(`client ${this.#slots.length}`, hangMs, (error) => {
         this.#death ??= error;
       });
-      this.#seats.push(seat);
-      this.#spawn(seat, kind);
+      this.#slots.push(slot);
+      this.#spawn(slot, kind);
     }
-    await Promise.all(this.#seats.map((seat) => seat.working()));
-    const fates: Record<Fate, number> = { client: 0, units: 0, sequencer: 0, monitor: 0, stall: 0 };
-    const killed = (): number => VICTIM_KINDS.reduce((sum, victim) => sum + fates[victim], 0);
+    await Promise.all(this.#slots.map((slot) => slot.working()));
+    const faults: Record<FaultKind, number> = {
+      client: 0,
+      units: 0,
+      sequencer: 0,
+      monitor: 0,
+      stall: 0,
+    };
+    const killed = (): number => VICTIM_KINDS.reduce((sum, victim) => sum + faults[victim], 0);
     const start = monotonicMs();
-    for (const victim of VICTIM_KINDS) fates[await this.#disturb(kind, victim)]++;
-    while (this.#ended() < operations || killed() < kills) fates[await this.#disturb(kind)]++;
+    for (const victim of VICTIM_KINDS) faults[await this.#injectFault(kind, victim)]++;
+    while (this.#ended() < operations || killed() < kills) faults[await this.#injectFault(kind)]++;
     const ms = monotonicMs() - start;
     await this.#stop();
-    return { records: this.#seats.flatMap(({ records }) => records.splice(0)), fates, ms };
+    return { records: this.#slots.flatMap(({ records }) => records.splice(0)), faults, ms };
   }
 
   /** Terminates all client threads. */
-  async dismiss(): Promise<void> {
-    await Promise.all(this.#seats.splice(0).map((seat) => seat.kill()));
+  async terminateClients(): Promise<void> {
+    await Promise.all(this.#slots.splice(0).map((slot) => slot.kill()));
   }
 
   #ended(): number {
-    return this.#seats.reduce((sum, { records }) => sum + records.length, 0);
+    return this.#slots.reduce((sum, { records }) => sum + records.length, 0);
   }
 
-  #spawn(seat: StressSeat, kind: ClientKind): void {
+  #spawn(slot: ClientSlot, kind: ClientKind): void {
     const { seed, lanes } = this.#options;
     const client = ++this.#spawned;
-    seat.spawn({
+    slot.spawn({
       handle: this.tango.handle,
       link: LINKS[client % LINKS.length],
       kind,
@@ -163,17 +169,17 @@ export class KillStress {
   }
 
   /** Lets the workload run for a while, then kills or stalls a thread. */
-  async #disturb(kind: ClientKind, wanted?: VictimKind): Promise<Fate> {
+  async #injectFault(kind: ClientKind, wanted?: VictimKind): Promise<FaultKind> {
     const { killEveryMs } = this.#options;
     const { kind: drawn, choice, loadMs, early } = planKill(this.#random);
     const victim = wanted ?? drawn;
     const stalls = this.#random.chance(STALL_CHANCE) && wanted === undefined;
     await this.#collectFor((loadMs * 2 * killEveryMs) / (LOAD_MS_MIN + LOAD_MS_MAX));
     if (victim === 'client') {
-      const seat = this.#seats[choice % this.#seats.length];
-      if (!early) await seat.working();
-      await seat.kill();
-      this.#spawn(seat, kind);
+      const slot = this.#slots[choice % this.#slots.length];
+      if (!early) await slot.working();
+      await slot.kill();
+      this.#spawn(slot, kind);
       return victim;
     }
     const what = victim === 'units' ? this.#unitOf(choice) : servedBy(victim);
@@ -191,29 +197,29 @@ export class KillStress {
   async #collectFor(ms: number): Promise<void> {
     const end = monotonicMs() + ms;
     do {
-      await rest(COLLECT_MS);
-      for (const seat of this.#seats) seat.collect();
+      await sleep(COLLECT_MS);
+      for (const slot of this.#slots) slot.collect();
       if (this.#death !== undefined) throw this.#death;
       this.#checkHangs();
     } while (monotonicMs() < end);
   }
 
   #checkHangs(): void {
-    for (const seat of this.#seats) {
-      const hanging = seat.hanging();
+    for (const slot of this.#slots) {
+      const hanging = slot.hanging();
       if (hanging === undefined) continue;
-      const what = `an operation of ${seat.name} is open for too long`;
+      const what = `an operation of ${slot.name} is open for too long`;
       throw new Error(`${what}: ${JSON.stringify(hanging.input)}\n${this.#describe()}`);
     }
   }
 
   /** Describes each thread's in-flight operations and the state of the log, for an error message. */
   #describe(): string {
-    const seats = this.#seats.map((seat) => {
-      const open = seat.open().map(({ call, input }) => {
+    const seats = this.#slots.map((slot) => {
+      const open = slot.open().map(({ call, input }) => {
         return `${JSON.stringify(input)} for ${Math.round(monotonicMs() - call)} ms`;
       });
-      return `${seat.describe()}: ${open.join(' · ') || 'nothing under way'}`;
+      return `${slot.describe()}: ${open.join(' · ') || 'nothing under way'}`;
     });
     const { log, busy, attached } = this.tango.stats();
     const { tail, decidedMark, epoch } = log;
@@ -225,7 +231,7 @@ export class KillStress {
   }
 
   async #stop(): Promise<void> {
-    const stopped = Promise.all(this.#seats.map((seat) => seat.stop()));
+    const stopped = Promise.all(this.#slots.map((slot) => slot.stop()));
     let isOver = false;
     const over = (): void => {
       isOver = true;
@@ -237,7 +243,7 @@ export class KillStress {
     await this.#collectFor(0);
   }
 
-  async #digestAnew(kind: ClientKind): Promise<string> {
+  async #digestOfNewClient(kind: ClientKind): Promise<string> {
     const { seed } = this.#options;
     await using tango = await attach(this.tango.handle);
     const client = await (await CLIENTS[kind]()).open({

@@ -8,7 +8,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import { AppendLists } from './append-lists.ts';
 import type { Outcome } from './journal.ts';
-import { failedOutcome, ObjectClient, type ObjectClientOptions } from './object-client.ts';
+import { failedOutcome, StressClient, type StressClientOptions } from './object-client.ts';
 
 export interface PlannedOperation {
   readonly type: 'append' | 'read';
@@ -49,14 +49,14 @@ const THROWS_CHANCE = 0.04;
 
 const ABANDONED = new Error('the body gives up');
 
-export class ListClient extends ObjectClient {
+export class ListClient extends StressClient {
   readonly #map: TangoMap<string, number[]>;
   readonly #lists: AppendLists;
   /** The current generation of each list name, as far as this thread knows. */
   readonly #generations = new Map<string, number>();
 
   private constructor(
-    options: ObjectClientOptions,
+    options: StressClientOptions,
     map: TangoMap<string, number[]>,
     lists: AppendLists,
   ) {
@@ -65,7 +65,7 @@ export class ListClient extends ObjectClient {
     this.#lists = lists;
   }
 
-  static async open(options: ObjectClientOptions): Promise<ListClient> {
+  static async open(options: StressClientOptions): Promise<ListClient> {
     const { tango, round } = options;
     const map = await tango.map<string, number[]>(`lists of a map ${round}`);
     return new ListClient(options, map, await tango.object(AppendLists, `lists ${round}`));

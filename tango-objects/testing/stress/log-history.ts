@@ -44,12 +44,15 @@ export async function auditBatch(
   const entries: LogEntry[] = [];
   for (let position = base; position < tail; position++) entries.push(await log.read(position));
   const history = records.flatMap((record) => operationsOf(record, base));
-  const wrong = [...checkBatch(history, entries.map(foundIn)), ...checkCursors(records, entries)];
+  const violations = [
+    ...checkBatch(history, entries.map(foundIn)),
+    ...checkCursors(records, entries),
+  ];
   for (const stream of STREAMS) {
     const checked = checkStream(log, stream, base, scannedPositions(entries, stream));
-    await checked.catch((error) => wrong.push(String(error)));
+    await checked.catch((error) => violations.push(String(error)));
   }
-  return wrong;
+  return violations;
 }
 
 export function foundIn(entry: LogEntry): Found {
@@ -65,13 +68,13 @@ export function operationsOf(
   const at = (
     position: Position,
     value: unknown,
-    told: LoggedOperation['outcome'],
+    reported: LoggedOperation['outcome'],
   ): LoggedOperation => ({
     kind: call.kind,
     ...times,
     position: position - base,
     value: String(value),
-    outcome: told,
+    outcome: reported,
   });
   if (outcome !== 'ok') {
     if (call.kind !== 'append') return [];
@@ -96,23 +99,25 @@ export function checkBatch(
   history: readonly LoggedOperation[],
   final: readonly FinalState[],
 ): string[] {
-  const wrong = checkLog([TRIM, ...history], final).map(
+  const violations = checkLog([TRIM, ...history], final).map(
     ({ rule, text }) => `rule ${rule}: ${text}`,
   );
   const acknowledged = history.filter(({ kind, outcome }) => kind === 'append' && outcome === 'ok');
-  if (acknowledged.length === 0) wrong.push('the batch has no acknowledged append');
+  if (acknowledged.length === 0) violations.push('the batch has no acknowledged append');
   for (const { position, value } of acknowledged) {
     const there = final[position];
     const found = typeof there === 'object' ? `value ${there.value}` : (there ?? 'no position');
     if (found === `value ${value}`) continue;
-    wrong.push(`an acknowledged entry is lost: position=${position}, ${value}, found ${found}`);
+    violations.push(
+      `an acknowledged entry is lost: position=${position}, ${value}, found ${found}`,
+    );
   }
   // No client trims during a batch.
   final.forEach((state, position) => {
     if (state === 'trimmed')
-      wrong.push(`position ${position} is trimmed, no client had trimmed it`);
+      violations.push(`position ${position} is trimmed, no client had trimmed it`);
   });
-  return wrong;
+  return violations;
 }
 
 /**

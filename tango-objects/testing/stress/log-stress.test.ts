@@ -21,9 +21,9 @@ const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const BATCH = { kills: Math.min(20, CYCLES), operations: 40 };
 const AUDIT_MS_MAX = 30_000;
 
-const USUAL: KillStressOptions = {
+const DEFAULTS: KillStressOptions = {
   seed: SEED,
-  again: `SEED=${SEED} CYCLES_KILL=${CYCLES} node ${process.argv[1]}`,
+  reproCommand: `SEED=${SEED} CYCLES_KILL=${CYCLES} node ${process.argv[1]}`,
   clients: IS_LONG ? 6 : 2,
   lanes: 2,
   killEveryMs: 15,
@@ -34,12 +34,12 @@ const USUAL: KillStressOptions = {
 const stress = suite('log stress');
 
 stress(`loses no entry and never hangs in ${CYCLES} kills`, () =>
-  killStress(USUAL, async (one) => {
+  killStress(DEFAULTS, async (one) => {
     const { log } = one.tango;
     let [base, operations, unknown] = [0, 0, 0];
     for (let kills = 0; kills < CYCLES; kills += BATCH.kills) {
-      const { records, fates } = await one.batch('log', BATCH);
-      console.log(`  ${records.length} operations, ${JSON.stringify(fates)}`);
+      const { records, faults } = await one.batch('log', BATCH);
+      console.log(`  ${records.length} operations, ${JSON.stringify(faults)}`);
       const wrong = await within(AUDIT_MS_MAX, 'the audit', auditBatch(log, base, records));
       assert.is(wrong.length, 0, wrong.slice(0, 10).join('\n'));
       operations += records.length;
@@ -68,7 +68,7 @@ for (const [when, options, told] of [
   ],
 ] as const) {
   inLongRun(stress)(`fails when ${when}, and reports the seed and the client`, async () => {
-    const text = await killStress({ ...USUAL, clients: 2, ...options }, async (one) => {
+    const text = await killStress({ ...DEFAULTS, clients: 2, ...options }, async (one) => {
       await one.batch('log', { operations: 0, kills: 1000 });
     }).then(() => 'no error', String);
     assert.match(text, /SEED=\d+/);

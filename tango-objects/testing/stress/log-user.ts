@@ -1,18 +1,18 @@
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import type { StreamCursor } from '../../../runtime/shared-log.ts';
 import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
-import { rest } from '../../../shared-memory/testing/within.ts';
+import { sleep } from '../../../shared-memory/testing/within.ts';
 import { ENTRY_BYTES_MAX, ENTRY_BYTES_MIN, payloadOf, STREAMS, valueIn } from './log-entries.ts';
 import { type Found, foundIn, type LogCall, type Played } from './log-history.ts';
-import { isTangoError, ObjectClient, type ObjectClientOptions } from './object-client.ts';
+import { isTangoError, StressClient, type StressClientOptions } from './object-client.ts';
 
 const SYNC_CHANCE = 0.2;
 /** Most reads target this many positions below the tail, where entries are being written. */
 const NEAR = 32;
 /** Lanes sometimes sleep between operations, so that new threads start quickly even with few cores. */
-const GOES_ON_CHANCE = 0.5;
-const REST_MS = 1;
-const REST_MS_SPREAD = 6;
+const NO_SLEEP_CHANCE = 0.5;
+const SLEEP_MS = 1;
+const SLEEP_MS_SPREAD = 6;
 /** A new cursor starts at most this many positions below the tail. */
 const RECENT = 200;
 /** The maximum number of entries per playback. The next playback delivers the rest. */
@@ -20,13 +20,13 @@ const PLAYED_MAX = { awaited: 8, blocking: 64 };
 /** Thrown to stop a playback. The cursor then delivers the same entry again. */
 const ENOUGH = Symbol('enough entries');
 
-export class LogUser extends ObjectClient {
+export class LogStressClient extends StressClient {
   readonly #cursors = new Map<number, StreamCursor>();
   /** The first position of the batch. */
   #base: Position = 0;
 
-  static async open(options: ObjectClientOptions): Promise<LogUser> {
-    return new LogUser(options);
+  static async open(options: StressClientOptions): Promise<LogStressClient> {
+    return new LogStressClient(options);
   }
 
   override start(): void {
@@ -40,11 +40,11 @@ export class LogUser extends ObjectClient {
     const drawn = random.next();
     const isSync = random.chance(SYNC_CHANCE);
     if (drawn < 0.5) await this.#append(isSync);
-    else if (drawn < 0.7) await this.#look(isSync ? 'readSync' : 'read');
-    else if (drawn < 0.75) await this.#look(isSync ? 'fillSync' : 'fill');
+    else if (drawn < 0.7) await this.#read(isSync ? 'readSync' : 'read');
+    else if (drawn < 0.75) await this.#read(isSync ? 'fillSync' : 'fill');
     else if (drawn < 0.95) await this.#play(random.pick(STREAMS), isSync);
     else await this.perform({ kind: 'tail' } satisfies LogCall, () => tango.log.tailSync());
-    if (!random.chance(GOES_ON_CHANCE)) await rest(REST_MS + random.below(REST_MS_SPREAD));
+    if (!random.chance(NO_SLEEP_CHANCE)) await sleep(SLEEP_MS + random.below(SLEEP_MS_SPREAD));
   }
 
   protected state(): unknown {
@@ -61,7 +61,7 @@ export class LogUser extends ObjectClient {
     );
   }
 
-  #look(call: 'read' | 'readSync' | 'fill' | 'fillSync'): Promise<unknown> {
+  #read(call: 'read' | 'readSync' | 'fill' | 'fillSync'): Promise<unknown> {
     const position = this.#anyPosition();
     return this.perform({ kind: 'read', position } satisfies LogCall, async (): Promise<Found> => {
       try {

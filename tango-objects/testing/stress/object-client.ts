@@ -6,11 +6,11 @@ import { createHash } from 'node:crypto';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
-import { rest } from '../../../shared-memory/testing/within.ts';
+import { sleep } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { type JournalWriter, NO_ROOM, type Outcome } from './journal.ts';
+import { JOURNAL_FULL, type JournalWriter, type Outcome } from './journal.ts';
 
-export interface ObjectClientOptions {
+export interface StressClientOptions {
   readonly tango: Tango;
   readonly journal: JournalWriter;
   readonly random: Random;
@@ -23,19 +23,19 @@ export interface ObjectClientOptions {
 }
 
 /** The probability that a lane yields to the event loop, which lets the thread receive the stop command. */
-const TURN_CHANCE = 0.25;
-const REST_MS = 1;
-const VALUES_A_CLIENT = 2 ** 20;
+const YIELD_CHANCE = 0.25;
+const SLEEP_MS = 1;
+const VALUES_PER_CLIENT = 2 ** 20;
 
-export abstract class ObjectClient {
-  protected readonly options: ObjectClientOptions;
+export abstract class StressClient {
+  protected readonly options: StressClientOptions;
   #value: number;
   #stopped = false;
   #lanes: Promise<unknown> = Promise.resolve();
 
-  constructor(options: ObjectClientOptions) {
+  constructor(options: StressClientOptions) {
     this.options = options;
-    this.#value = options.client * VALUES_A_CLIENT;
+    this.#value = options.client * VALUES_PER_CLIENT;
   }
 
   /** Runs one operation to completion. */
@@ -76,8 +76,8 @@ export abstract class ObjectClient {
   ): Promise<unknown> {
     const { journal } = this.options;
     let number = journal.begin(input);
-    while (number === NO_ROOM) {
-      await rest(REST_MS);
+    while (number === JOURNAL_FULL) {
+      await sleep(SLEEP_MS);
       number = journal.begin(input);
     }
     let outcome: Outcome = 'ok';
@@ -89,7 +89,7 @@ export abstract class ObjectClient {
       output = isTangoError(error) ? error.code : String(error);
     }
     const time = monotonicMs();
-    while (!journal.end(number, time, outcome, output)) await rest(REST_MS);
+    while (!journal.end(number, time, outcome, output)) await sleep(SLEEP_MS);
     return outcome === 'ok' ? output : undefined;
   }
 
@@ -97,7 +97,7 @@ export abstract class ObjectClient {
     const { random } = this.options;
     while (!this.#stopped) {
       await this.step();
-      if (random.chance(TURN_CHANCE)) await rest(0);
+      if (random.chance(YIELD_CHANCE)) await sleep(0);
     }
   }
 }

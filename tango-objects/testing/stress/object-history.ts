@@ -3,12 +3,12 @@ import { checkLinearizability } from '../checkers/linearizability.ts';
 import type { ListOperation, Transaction } from '../checkers/list-transaction.ts';
 import { counterModel, mapModel, registerModel } from '../checkers/models.ts';
 import type { Model, Operation } from '../checkers/operation.ts';
-import type { Recorded } from './journal.ts';
+import type { RecordedOperation } from './journal.ts';
 import type { FoundLists, PlannedOperation, PlannedTransaction } from './list-client.ts';
 import type { PlannedCall } from './operation-client.ts';
 
 /** A recorded operation and the client that performed it. */
-export interface ClientRecord extends Recorded {
+export interface ClientRecord extends RecordedOperation {
   readonly client: number;
 }
 
@@ -69,15 +69,15 @@ export function contentionOf(records: readonly ClientRecord[]): { ended: number;
 }
 
 /** Checks the register, counter and map histories. Returns a message for each history that fails. */
-export function wrongOperations(records: readonly ClientRecord[]): string[] {
+export function findOperationViolations(records: readonly ClientRecord[]): string[] {
   return [
-    ...wrongOf(records, 'register', registerModel()),
-    ...wrongOf(records, 'counter', counterModel()),
-    ...wrongOf(records, 'map', mapModel()),
+    ...violationsOf(records, 'register', registerModel()),
+    ...violationsOf(records, 'counter', counterModel()),
+    ...violationsOf(records, 'map', mapModel()),
   ];
 }
 
-function wrongOf<State, Input, Output>(
+function violationsOf<State, Input, Output>(
   records: readonly ClientRecord[],
   object: PlannedCall['object'],
   model: Model<State, Input, Output>,

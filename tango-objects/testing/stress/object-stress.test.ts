@@ -10,30 +10,30 @@ import * as assert from 'uvu/assert';
 import { amount, IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import type { RegisterInput } from '../checkers/models.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
-import { allocateJournal, JournalReader, JournalWriter, NO_ROOM } from './journal.ts';
+import { allocateJournal, JOURNAL_FULL, JournalReader, JournalWriter } from './journal.ts';
 import { type KillStressOptions, killStress, type RoundReport } from './kill-stress.ts';
 import { BURST, type PlannedOperation } from './list-client.ts';
 import {
   type ClientRecord,
   contentionOf,
+  findOperationViolations,
   transactionsOf,
-  wrongOperations,
 } from './object-history.ts';
 
 const TRANSACTIONS = amount('TRANSACTIONS', { short: 0, long: 25_000 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
-const AGAIN = `SEED=${SEED} TRANSACTIONS=${TRANSACTIONS} node ${process.argv[1]}`;
+const REPRO_COMMAND = `SEED=${SEED} TRANSACTIONS=${TRANSACTIONS} node ${process.argv[1]}`;
 const HAS_MANY = TRANSACTIONS > 20_000;
 const MIB = 2 ** 20;
 /** Single operations run in rounds, so that each history is short enough for the linearizability search. */
 const ROUNDS = amount('ROUNDS', { short: 0, long: 4 });
-const OPERATIONS_A_ROUND = 300;
+const OPERATIONS_PER_ROUND = 300;
 
-const USUAL: KillStressOptions = {
+const DEFAULTS: KillStressOptions = {
   seed: SEED,
   clients: IS_LONG ? 4 : 3,
   lanes: 2,
-  again: AGAIN,
+  reproCommand: REPRO_COMMAND,
   killEveryMs: HAS_MANY ? 400 : 80,
   log: { logBytes: (HAS_MANY ? 64 : 8) * MIB },
 };
@@ -47,9 +47,9 @@ function checkDigests({ digests }: RoundReport): void {
 (TRANSACTIONS > 0 ? stress : stress.skip)(
   `${TRANSACTIONS} transactions under faults are strictly serializable`,
   () =>
-    killStress(USUAL, async (one) => {
+    killStress(DEFAULTS, async (one) => {
       const report = await one.round('lists', { operations: TRANSACTIONS });
-      const { records, fates, ms } = report;
+      const { records, faults, ms } = report;
       const transactions = transactionsOf(records);
       const { anomalies, explanation, happened } = checkStrictSerializability(transactions);
       const { ended, aborted } = contentionOf(records);
@@ -58,7 +58,7 @@ function checkDigests({ digests }: RoundReport): void {
         const name = outcome === 'ok' ? outcome : `${outcome}: ${output ?? 'killed'}`;
         outcomes[name] = (outcomes[name] ?? 0) + 1;
       }
-      console.log(`  ${AGAIN}\n  ${JSON.stringify(fates)}\n  ${JSON.stringify(outcomes)}`);
+      console.log(`  ${REPRO_COMMAND}\n  ${JSON.stringify(faults)}\n  ${JSON.stringify(outcomes)}`);
       const rate = Math.round((records.length * 1000) / ms);
       const share = aborted / ended;
       console.log(
@@ -71,7 +71,7 @@ function checkDigests({ digests }: RoundReport): void {
       const isContended = aborted > 0 || !HAS_MANY;
       assert.ok(isContended && aborted < ended, `some of the contended part abort: ${share}`);
       const unknown = records.filter(({ outcome }) => outcome === 'unknown').length;
-      const killed = fates.client * USUAL.lanes * BURST;
+      const killed = faults.client * DEFAULTS.lanes * BURST;
       assert.ok(unknown <= killed + records.length / 1000, `few outcomes are unknown: ${unknown}`);
     }),
 );
@@ -79,11 +79,11 @@ function checkDigests({ digests }: RoundReport): void {
 inLongRun(stress)(
   `operations on three views are linearizable despite kills, in ${ROUNDS} rounds`,
   () =>
-    killStress({ ...USUAL, clients: 3, lanes: 2, killEveryMs: 30 }, async (one) => {
+    killStress({ ...DEFAULTS, clients: 3, lanes: 2, killEveryMs: 30 }, async (one) => {
       let operations = 0;
       for (let round = 1; round <= ROUNDS; round++) {
-        const report = await one.round('operations', { operations: OPERATIONS_A_ROUND });
-        assert.equal(wrongOperations(report.records), []);
+        const report = await one.round('operations', { operations: OPERATIONS_PER_ROUND });
+        assert.equal(findOperationViolations(report.records), []);
         checkDigests(report);
         operations += report.records.length;
       }
@@ -154,13 +154,16 @@ stress(
     });
     const set = { ...RECORD, ...call({ type: 'set', value: 5 }) };
     const get = { ...RECORD, ...call({ type: 'get' }), call: 30, return: 40 };
-    assert.equal(wrongOperations([set, { ...get, output: 5 }]), []);
-    assert.match(wrongOperations([set, get]).join(), /^register, violation: not linearizable/);
+    assert.equal(findOperationViolations([set, { ...get, output: 5 }]), []);
+    assert.match(
+      findOperationViolations([set, get]).join(),
+      /^register, violation: not linearizable/,
+    );
     const killed: ClientRecord = { ...set, outcome: 'unknown', return: Infinity };
     for (const output of [5, undefined])
-      assert.equal(wrongOperations([killed, { ...get, output }]), []);
+      assert.equal(findOperationViolations([killed, { ...get, output }]), []);
     const failed: ClientRecord = { ...set, outcome: 'fail' };
-    assert.equal(wrongOperations([failed, { ...get, output: 5 }]).length, 1);
+    assert.equal(findOperationViolations([failed, { ...get, output: 5 }]).length, 1);
   },
 );
 
@@ -184,11 +187,15 @@ stress(
     const successor = new JournalWriter(buffer, now);
     const long = 'x'.repeat(100_000);
     let begun = 0;
-    for (let number = successor.begin(long); number !== NO_ROOM; number = successor.begin(long))
+    for (
+      let number = successor.begin(long);
+      number !== JOURNAL_FULL;
+      number = successor.begin(long)
+    )
       begun++;
     assert.ok(begun > 2, 'a journal has room for some');
     assert.equal(reader.collectDead().length, begun);
-    assert.is.not(successor.begin(long), NO_ROOM);
+    assert.is.not(successor.begin(long), JOURNAL_FULL);
   },
 );
 

@@ -7,7 +7,7 @@ import type { TangoCounter } from '../../counter/tango-counter.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { TangoRegister } from '../../register/tango-register.ts';
 import type { CounterInput, MapInput, RegisterInput } from '../checkers/models.ts';
-import { ObjectClient, type ObjectClientOptions } from './object-client.ts';
+import { StressClient, type StressClientOptions } from './object-client.ts';
 
 /** The plan of an operation, as recorded in the journal. */
 export type PlannedCall = { readonly sync: boolean } & (
@@ -27,17 +27,17 @@ interface Objects {
   readonly map: TangoMap<string, number>;
 }
 
-export class OperationClient extends ObjectClient {
+export class OperationClient extends StressClient {
   readonly #objects: Objects;
   /** The value of the register at the last read. */
   #seen: number | undefined;
 
-  private constructor(options: ObjectClientOptions, objects: Objects) {
+  private constructor(options: StressClientOptions, objects: Objects) {
     super(options);
     this.#objects = objects;
   }
 
-  static async open(options: ObjectClientOptions): Promise<OperationClient> {
+  static async open(options: StressClientOptions): Promise<OperationClient> {
     const { tango, round } = options;
     return new OperationClient(options, {
       register: await tango.register<number>(`register ${round}`),

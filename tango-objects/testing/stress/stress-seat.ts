@@ -3,17 +3,22 @@ import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { HangWatch } from '../../../shared-memory/testing/patience.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { allocateJournal, type Begun, JournalReader, type Recorded } from './journal.ts';
+import {
+  allocateJournal,
+  JournalReader,
+  type RecordedOperation,
+  type StartedOperation,
+} from './journal.ts';
 import type { ClientRecord } from './object-history.ts';
 import type { StressCommand, StressReport, StressWorkerData } from './stress-worker.ts';
 
 const ENTRY = new URL(`./stress-worker${extname(import.meta.url)}`, import.meta.url);
 /** The timeout for a thread to start, exit or reply. */
-const SEAT_MS_MAX = 30_000;
+const TIMEOUT_MS = 30_000;
 
-export type SeatData = Omit<StressWorkerData, 'journal'>;
+export type SlotData = Omit<StressWorkerData, 'journal'>;
 
-export class StressSeat {
+export class ClientSlot {
   readonly name: string;
   /** The operations of this slot's threads in completion order, until the harness removes them. */
   readonly records: ClientRecord[] = [];
@@ -37,7 +42,7 @@ export class StressSeat {
   }
 
   /** Starts a thread without waiting for it. The previous thread must have exited. */
-  spawn(data: SeatData): void {
+  spawn(data: SlotData): void {
     const workerData: StressWorkerData = { ...data, journal: this.#journal };
     const worker = new Worker(ENTRY, { name: `${this.name} as ${data.client}`, workerData });
     this.#client = data.client;
@@ -67,25 +72,25 @@ export class StressSeat {
   async kill(): Promise<void> {
     this.#isKilled = true;
     const ended = Promise.resolve(this.#worker?.terminate());
-    await within(SEAT_MS_MAX, `the exit of ${this.name}`, ended);
+    await within(TIMEOUT_MS, `the exit of ${this.name}`, ended);
     await this.#exited;
     this.#worker = undefined;
     if (this.#failure !== undefined) this.#died(0);
-    this.#keep(this.#reader.collectDead());
+    this.#store(this.#reader.collectDead());
   }
 
   /** Drains the journal, unless the thread is being killed. */
   collect(): void {
-    if (!this.#isKilled) this.#keep(this.#reader.collect());
+    if (!this.#isKilled) this.#store(this.#reader.collect());
   }
 
   /** Returns the thread's in-flight operations. */
-  open(): Begun[] {
+  open(): StartedOperation[] {
     return this.#isKilled ? [] : this.#reader.open();
   }
 
   /** Returns an operation that has been in flight for too long, if any. Poll this method regularly. */
-  hanging(): Begun | undefined {
+  hanging(): StartedOperation | undefined {
     const [oldest] = this.open();
     return this.#hangs.hangs(oldest?.call) ? oldest : undefined;
   }
@@ -125,7 +130,7 @@ export class StressSeat {
     const exit = this.#exited.then(() => {
       throw new Error(`${this.name} has exited: ${this.#failure}`);
     });
-    return within(SEAT_MS_MAX, `${this.name}: ${what}`, Promise.race([answer, exit]));
+    return within(TIMEOUT_MS, `${this.name}: ${what}`, Promise.race([answer, exit]));
   }
 
   /** Reports that the thread crashed, even if it was killed just afterwards. */
@@ -134,7 +139,7 @@ export class StressSeat {
     this.#onDeath(new Error(text, { cause: this.#failure }));
   }
 
-  #keep(records: readonly Recorded[]): void {
+  #store(records: readonly RecordedOperation[]): void {
     for (const record of records) this.records.push({ ...record, client: this.#client });
   }
 }

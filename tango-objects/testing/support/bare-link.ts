@@ -10,18 +10,18 @@ import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 
 const nothing = (): undefined => {};
 
-export class BareLink implements ViewsLink {
+export class MinimalLink implements ViewsLink {
   readonly client: LogClient;
   readonly thread: ThreadIndex;
-  readonly kept = undefined;
-  readonly keptFor = nothing;
-  readonly awaitKept = nothing;
-  readonly restLater = nothing;
+  readonly durableResults = undefined;
+  readonly durableResultsFor = nothing;
+  readonly blockUntilDurable = nothing;
+  readonly startIdleTimer = nothing;
   readonly work = nothing;
-  readonly takeKept = <T>(outcome: Settled<T>): T => outcome.take();
-  readonly inTurns = <T>(result: Promise<T>): Promise<T> => result;
-  readonly atTurnEnd = (task: () => void): void => queueMicrotask(task);
-  rested: () => void = nothing;
+  readonly takeWhenDurable = <T>(outcome: Settled<T>): T => outcome.take();
+  readonly timeSliced = <T>(result: Promise<T>): Promise<T> => result;
+  readonly atTickEnd = (task: () => void): void => queueMicrotask(task);
+  onIdle: () => void = nothing;
   /** A test that steps the client manually replaces `kick` and `drive`. */
   kick: () => void = nothing;
   drive = (done: () => boolean): void => assert(done(), 'a simulated client does not block');

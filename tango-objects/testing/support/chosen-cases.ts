@@ -1,7 +1,7 @@
 /** Filters a suite: with `CASE=words`, only the tests whose names contain these words run. */
 type Cases = (name: string, body: never) => void;
 
-export function chosen<T extends Cases>(cases: T): T {
+export function withCaseFilter<T extends Cases>(cases: T): T {
   const { CASE } = process.env;
   if (CASE === undefined) return cases;
   const some: Cases = (name, body) => {

@@ -8,7 +8,7 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { LINKS, openLight } from '../../../runtime/testing/in-thread-log.ts';
 import { attach, open, Tango } from '../../tango.ts';
 
-const KEPT = process.env.KEPT as OpenOptions['durability'];
+const DISK_DURABILITY = process.env.KEPT as OpenOptions['durability'];
 
 export { LINKS };
 
@@ -23,17 +23,17 @@ export class OpenedLogs {
 
   /** Opens a log with `openLight`. With KEPT=commit or KEPT=later, it opens a regular on-disk log instead. */
   async open(options: OpenOptions = {}): Promise<Tango> {
-    if (KEPT !== undefined) return this.openWithThreads(options);
+    if (DISK_DURABILITY !== undefined) return this.openWithThreads(options);
     return this.add(await openLight(Tango, { ...this.#defaults, ...options }));
   }
 
   /** Opens a log with the public `open`, as an application does. */
   async openWithThreads(options: OpenOptions = {}): Promise<Tango> {
-    return this.add(await open({ ...this.#kept(), ...this.#defaults, ...options }));
+    return this.add(await open({ ...this.#diskOptions(), ...this.#defaults, ...options }));
   }
 
-  openKept(durability: typeof KEPT, options?: OpenOptions): Promise<Tango> {
-    return this.openWithThreads({ ...options, ...this.#kept(durability) });
+  openOnDisk(durability: typeof DISK_DURABILITY, options?: OpenOptions): Promise<Tango> {
+    return this.openWithThreads({ ...options, ...this.#diskOptions(durability) });
   }
 
   /** Attaches another client in this thread, with its own views. */
@@ -52,7 +52,7 @@ export class OpenedLogs {
     for (const directory of this.#directories.splice(0)) rmSync(directory, { recursive: true });
   }
 
-  #kept(durability = KEPT): OpenOptions {
+  #diskOptions(durability = DISK_DURABILITY): OpenOptions {
     if (durability === undefined) return {};
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-kept-'));
     this.#directories.push(directory);

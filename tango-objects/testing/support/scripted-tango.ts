@@ -13,10 +13,10 @@ import { type Completion, Settled } from '../../../runtime/log/settled.ts';
 import {
   CHECKPOINTS_ID,
   type CheckpointIndex,
-  encodingIndex,
+  encodeIndexPieces,
   type Section,
 } from '../../../runtime/objects/base/checkpoint-index.ts';
-import { encodeState, joinedPieces } from '../../../runtime/objects/base/object-state.ts';
+import { concatPieces, encodeState } from '../../../runtime/objects/base/object-state.ts';
 import {
   type BatchRecord,
   type Commit,
@@ -86,7 +86,7 @@ export class ScriptedTango extends Tango {
   }
 
   /** Appends the LARGE record that refers to `parts`. */
-  writeNaming(record: Commit | Update, parts: readonly Position[]): Position {
+  writeLargeRecord(record: Commit | Update, parts: readonly Position[]): Position {
     const { length } = encodeRecord(record);
     const snapshot = record.kind === RecordKind.COMMIT ? record.snapshot : parts[0];
     return this.#append(
@@ -105,7 +105,7 @@ export class ScriptedTango extends Tango {
     });
     const record = {
       kind: RecordKind.CHECKPOINT,
-      index: joinedPieces(encodingIndex({ ...index, sections })),
+      index: concatPieces(encodeIndexPieces({ ...index, sections })),
     };
     return this.#append([record], [CHECKPOINTS_ID]);
   }
@@ -167,7 +167,7 @@ export class ScriptedTango extends Tango {
   }
 
   /** Calls `before` just before this client's next fast-path append. */
-  beforeAppendAtOnce(before: () => void): void {
+  beforeFastAppend(before: () => void): void {
     const { lanes } = this.#parts.link.client;
     const { append } = lanes;
     lanes.append = (...entry) => {
@@ -178,20 +178,20 @@ export class ScriptedTango extends Tango {
   }
 
   /** Makes this client's next append to `stream` reach the log but report the given error. */
-  loseAppend(stream: StreamId, error: (position: Position) => Error): void {
+  loseAppendReply(stream: StreamId, error: (position: Position) => Error): void {
     this.#atNextAppend(stream, (append, { failed }) => {
       append({ done: (position) => failed(error(position)), failed });
     });
   }
 
   /** Makes this client's next append to `stream` fail without reaching the log. */
-  refuseAppend(stream: StreamId, error: Error): void {
+  failAppend(stream: StreamId, error: Error): void {
     this.#atNextAppend(stream, (_append, { failed }) => failed(error));
   }
 
   #atNextAppend(
     stream: StreamId,
-    met: (
+    intercept: (
       append: (completion: Completion<Position>) => void,
       completion: Completion<Position>,
     ) => void,
@@ -209,7 +209,7 @@ export class ScriptedTango extends Tango {
       lanes.append = atOnce;
       // Copy the payload, because an append in the callback would reuse its buffer.
       const own = Uint8Array.from(payload);
-      met((instead) => append(own, streams, urgent, instead, kind), {
+      intercept((instead) => append(own, streams, urgent, instead, kind), {
         done: (position) => completion.done(position),
         failed: (error) => completion.failed(error),
       });

@@ -1,59 +1,59 @@
 /** A workload that repeatedly overwrites a map with values that identify their key and writer. */
 import type { TangoLogMap } from '../../map/tango-log-map.ts';
 
-export interface WornValue {
+export interface ChurnValue {
   readonly key: number;
   readonly writer: number;
   readonly count: number;
   readonly fill: string;
 }
 
-export type WornMap = TangoLogMap<number, WornValue>;
+export type ChurnMap = TangoLogMap<number, ChurnValue>;
 
-export interface Wear {
+export interface ChurnOptions {
   readonly keys: number;
   readonly valueBytes: number;
   /** The writing thread's number, which also seeds the random keys. */
   readonly writer: number;
   /** The number of rounds. Each round makes a few changes. */
-  readonly turns: number;
+  readonly rounds: number;
 }
 
-const CHANGES_A_TURN = 4;
+const CHANGES_PER_ROUND = 4;
 
-export function wornValue(key: number, writer: number, count: number, bytes: number): WornValue {
+export function churnValue(key: number, writer: number, count: number, bytes: number): ChurnValue {
   return { key, writer, count, fill: String.fromCharCode(97 + (key % 26)).repeat(bytes) };
 }
 
 /** Throws if the value was not written for this key. */
-export function checkWorn(key: number, value: WornValue | undefined, bytes: number): void {
+export function checkChurnValue(key: number, value: ChurnValue | undefined, bytes: number): void {
   if (value === undefined) return;
   const { writer, count, fill } = value;
-  const expected = wornValue(key, writer, count, bytes);
+  const expected = churnValue(key, writer, count, bytes);
   if (value.key === key && fill === expected.fill) return;
   throw new Error(`another value was read: key=${key}, value=${value.key}:${writer}:${count}`);
 }
 
-/** Sets random keys and verifies values that any writer has set. Calls `told` after each round. */
-export async function wear(
-  map: WornMap,
-  { keys, valueBytes, writer, turns }: Wear,
-  told: (turn: number) => void = () => {},
+/** Sets random keys and verifies values that any writer has set. Calls `onRound` after each round. */
+export async function churn(
+  map: ChurnMap,
+  { keys, valueBytes, writer, rounds }: ChurnOptions,
+  onRound: (turn: number) => void = () => {},
 ): Promise<void> {
   let chance = writer + 1;
   const next = (): number => {
     chance = (Math.imul(chance, 1_103_515_245) + 12_345) & 0x7fff_ffff;
     return (chance >>> 8) % keys;
   };
-  for (let turn = 0; turn < turns; turn++) {
+  for (let turn = 0; turn < rounds; turn++) {
     const changes: Promise<void>[] = [];
-    for (let i = 0; i < CHANGES_A_TURN; i++) {
+    for (let i = 0; i < CHANGES_PER_ROUND; i++) {
       const key = next();
-      changes.push(map.set(key, wornValue(key, writer, turn, valueBytes)));
+      changes.push(map.set(key, churnValue(key, writer, turn, valueBytes)));
     }
     await Promise.all(changes);
     const key = next();
-    checkWorn(key, map.get(key), valueBytes);
-    told(turn);
+    checkChurnValue(key, map.get(key), valueBytes);
+    onRound(turn);
   }
 }

@@ -7,7 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { nestable, Trials, type Undo } from '../../../runtime/objects/base/trials.ts';
+import { nestable, type Undo, UndoScopes } from '../../../runtime/objects/base/trials.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
 import { CONTRACTS } from '../contract/contracts.ts';
@@ -140,8 +140,8 @@ async function changesOf(tango: Tango): Promise<Readonly<Record<string, (i: numb
   };
 }
 
-const PART_FAILS = new Error('of the part');
-const BODY_FAILS = new Error('of the body');
+const NESTED_ERROR = new Error('of the part');
+const OUTER_ERROR = new Error('of the body');
 
 function isOf(expected: Error): (error: unknown) => boolean {
   return (error) => error === expected;
@@ -151,11 +151,11 @@ bodies(
   'the cost of rolling back a nested transaction depends only on its own changes',
   async () => {
     const tango = await logs.open();
-    const { make } = Trials.prototype;
+    const { applySpeculatively } = UndoScopes.prototype;
     let made = 0;
-    Trials.prototype.make = function (...args) {
+    UndoScopes.prototype.applySpeculatively = function (...args) {
       made++;
-      return make.apply(this, args);
+      return applySpeculatively.apply(this, args);
     };
     try {
       for (const [name, change] of Object.entries(await changesOf(tango))) {
@@ -167,19 +167,19 @@ bodies(
             const part = (): void => {
               change(others);
               tango.transactSync(() => change(others + 1));
-              throw PART_FAILS;
+              throw NESTED_ERROR;
             };
-            assert.throws(() => tango.transactSync(part), isOf(PART_FAILS));
+            assert.throws(() => tango.transactSync(part), isOf(NESTED_ERROR));
             change(others);
-            throw BODY_FAILS;
+            throw OUTER_ERROR;
           };
-          assert.throws(() => tango.transactSync(body), isOf(BODY_FAILS));
+          assert.throws(() => tango.transactSync(body), isOf(OUTER_ERROR));
           return made - before;
         });
         assert.ok(madeBy[0] > 0 && madeBy[0] === madeBy[1], `${name}: ${madeBy.join(', ')}`);
       }
     } finally {
-      Trials.prototype.make = make;
+      UndoScopes.prototype.applySpeculatively = applySpeculatively;
     }
   },
 );
@@ -233,9 +233,9 @@ bodies(
         const part = (): void => {
           if (lost < 0) assert.throws(() => numbers.add(lost), /below 0/);
           else numbers.add(lost);
-          throw PART_FAILS;
+          throw NESTED_ERROR;
         };
-        assert.throws(() => tango.transactSync(part), isOf(PART_FAILS));
+        assert.throws(() => tango.transactSync(part), isOf(NESTED_ERROR));
       }
       return numbers.all;
     });
@@ -315,10 +315,10 @@ inLongRun(bodies)(
             set.addSync(part * 2000 + i);
             if (isKept) expected.set(i, part);
           }
-          if (!isKept) throw PART_FAILS;
+          if (!isKept) throw NESTED_ERROR;
         };
         if (isKept) tango.transactSync(body);
-        else assert.throws(() => tango.transactSync(body), isOf(PART_FAILS));
+        else assert.throws(() => tango.transactSync(body), isOf(NESTED_ERROR));
         if (part % 7 === 0) assert.equal([...map], [...expected], `after part ${part}`);
       }
     });

@@ -13,7 +13,7 @@ import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { someOf } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 60_000;
@@ -24,7 +24,7 @@ const LAST = 'last call';
 
 const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20 });
 const suiteOfAll = suite('order of calls');
-const order = chosen(suiteOfAll);
+const order = withCaseFilter(suiteOfAll);
 suiteOfAll.after.each(() => logs.close());
 
 for (const link of LINKS) {

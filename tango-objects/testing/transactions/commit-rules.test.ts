@@ -16,7 +16,7 @@ import { encodeRecord } from '../../../runtime/objects/records/record-writer.ts'
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { attach, type Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { codeOf, forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 import {
   attachScripted,
@@ -26,21 +26,21 @@ import {
   updateOf,
 } from '../support/scripted-tango.ts';
 
-const rules = chosen(suite('commit rules'));
+const rules = withCaseFilter(suite('commit rules'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, compaction: false, link: 'direct' });
 const MIB = 2 ** 20;
 const [A, B, C] = [FIRST_OBJECT_ID, FIRST_OBJECT_ID + 1, FIRST_OBJECT_ID + 2];
 
 rules.after.each(() => logs.close());
 
-interface World {
+interface Fixture {
   readonly tango: Tango;
   readonly writer: ScriptedTango;
   /** Reads object b on a client that plays every entry soon after it is written. */
   readonly eager: () => number;
 }
 
-async function world(options: OpenOptions = {}, opening = logs.open(options)): Promise<World> {
+async function setUp(options: OpenOptions = {}, opening = logs.open(options)): Promise<Fixture> {
   const tango = await opening;
   await tango.counter('a');
   const b = await tango.counter('b');
@@ -50,12 +50,12 @@ async function world(options: OpenOptions = {}, opening = logs.open(options)): P
 }
 
 /** Opens the log with actor threads, which clients on the mailbox link need. */
-function withThreads(options?: OpenOptions): Promise<World> {
-  return world(options, logs.openWithThreads(options));
+function withThreads(options?: OpenOptions): Promise<Fixture> {
+  return setUp(options, logs.openWithThreads(options));
 }
 
 /** Resolves to the value of object b on a new client without cached verdicts. */
-async function late(tango: Tango, names: readonly string[]): Promise<number> {
+async function onNewClient(tango: Tango, names: readonly string[]): Promise<number> {
   forgetVerdicts(tango);
   const other = await logs.attach(tango);
   for (const name of names) await other.counter(name);
@@ -77,14 +77,14 @@ async function inHistory(tango: Tango): Promise<number> {
 }
 
 /** Asserts that every kind of reader finds the same sum in object b. */
-async function agreeOn(expected: number, { tango, eager }: World): Promise<void> {
+async function assertAllAgree(expected: number, { tango, eager }: Fixture): Promise<void> {
   forgetVerdicts(tango);
   assert.is(eager(), expected, 'a thread that has played all of it');
-  assert.is(await late(tango, ['a']), expected, 'one that begins now');
-  assert.is(await late(tango, []), expected, 'one that hosts b alone');
+  assert.is(await onNewClient(tango, ['a']), expected, 'one that begins now');
+  assert.is(await onNewClient(tango, []), expected, 'one that hosts b alone');
   assert.is(await inHistory(tango), expected, 'history');
   assert.is(await inFeed(tango, 0), expected, 'a feed');
-  await late(tango, []);
+  await onNewClient(tango, []);
   assert.is((await (await tango.at(tango.log.tailSync())).counter('b')).value, expected, 'told');
 }
 
@@ -212,19 +212,19 @@ const CASES: readonly (readonly [title: string, sum: number, ...entries: Entry[]
 
 for (const [title, sum, ...entries] of CASES) {
   rules(`a commit is decided by the log: ${title}`, async () => {
-    const all = await world();
+    const all = await setUp();
     all.eager();
     const at = all.tango.log.tailSync();
     for (const entry of entries) {
       all.writer.write(...entry(at));
       all.eager();
     }
-    await agreeOn(sum, all);
+    await assertAllAgree(sum, all);
   });
 }
 
 rules('a cached verdict is used only for its own entry', async () => {
-  const { tango, writer, eager } = await world();
+  const { tango, writer, eager } = await setUp();
   // A cache with a single slot for all positions.
   const verdicts = new SharedArrayBuffer(8);
   const { handle } = tango;
@@ -243,7 +243,7 @@ rules('a cached verdict is used only for its own entry', async () => {
 });
 
 inLongRun(rules)('a commit aborts if its snapshot is older than the conflict window', async () => {
-  const { tango, writer, eager } = await world({ logBytes: 64 * MIB, entryBytesMax: 1024 });
+  const { tango, writer, eager } = await setUp({ logBytes: 64 * MIB, entryBytesMax: 1024 });
   const at = tango.log.tailSync();
   const nothing = new Uint8Array(1);
   while (tango.log.tailSync() < at + CONFLICT_WINDOW - 2) tango.log.appendSync(nothing);
@@ -256,12 +256,12 @@ inLongRun(rules)('a commit aborts if its snapshot is older than the conflict win
   }
   assert.ok(expected > 0 && expected < 11_111);
   assert.is(eager(), expected);
-  assert.is(await late(tango, []), expected);
+  assert.is(await onNewClient(tango, []), expected);
   assert.is(await inHistory(tango), expected);
 });
 
 rules('a large record takes effect at the entry that lists its parts', async () => {
-  const all = await world();
+  const all = await setUp();
   const { tango, writer, eager } = all;
   const at = tango.log.tailSync();
   const update = updateOf(B, 1, 'a long key'.repeat(9));
@@ -269,39 +269,39 @@ rules('a large record takes effect at the entry that lists its parts', async () 
   writer.writePart(encodeRecord(update), [B]);
   const parts = writer.writeParts(update);
   assert.is(eager(), 0);
-  writer.writeNaming(update, parts);
+  writer.writeLargeRecord(update, parts);
   assert.is(eager(), 1);
   writer.write(updateOf(A, 1, 'x'));
   for (const commit of [
     commitOf(at, readOf(A, 'x'), updateOf(B, 10)),
     commitOf(at, readOf(A, 'y'), updateOf(A, 1, 'z'), updateOf(B, 100)),
   ]) {
-    writer.writeNaming(commit, writer.writeParts(commit));
+    writer.writeLargeRecord(commit, writer.writeParts(commit));
   }
   writer.write(commitOf(at, readOf(A, 'z'), updateOf(B, 1000)));
-  await agreeOn(101, all);
+  await assertAllAgree(101, all);
 });
 
 const LOST = (position: number): Error =>
   new TangoError('ERR_TIMEOUT', 'the outcome is unknown', { position });
 
 rules('a change whose outcome is unknown is resolved by reading the log', async () => {
-  const { tango, writer } = await world();
+  const { tango, writer } = await setUp();
   const b = await writer.counter('b');
   const before = tango.log.tailSync();
-  writer.loseAppend(B, LOST);
+  writer.loseAppendReply(B, LOST);
   assert.is(b.addSync(1), 1, 'it is there');
   // The reported position holds a different entry.
-  writer.loseAppend(B, () => LOST(before - 1));
+  writer.loseAppendReply(B, () => LOST(before - 1));
   assert.is(await codeOf(() => b.addSync(10)), 'ERR_TIMEOUT');
-  writer.loseAppend(B, () => LOST(before));
+  writer.loseAppendReply(B, () => LOST(before));
   assert.is(await codeOf(() => b.addSync(100)), 'ERR_TIMEOUT', 'an entry of its own before');
 });
 
 rules(
   'the snapshot is held, from before the function runs until the commit is decided',
   async () => {
-    const { tango, writer } = await world();
+    const { tango, writer } = await setUp();
     const b = await writer.counter('b');
     const map = await writer.map<string, number>('m');
     const none = Number.POSITIVE_INFINITY;
@@ -328,7 +328,7 @@ rules(
     b.addSync(1);
     assert.equal(all(), [at, none]);
     tango.log.appendSync(new Uint8Array(1));
-    writer.beforeAppendAtOnce(note);
+    writer.beforeFastAppend(note);
     b.addSync(1);
     assert.equal(all(), [at + 2, none], 'also if it waits for nothing');
     writer.transactSync(() => b.value);
@@ -343,14 +343,14 @@ rules(
 
 for (const keys of [['x'], ['x', 'y']]) {
   rules(`a commit of ${keys} omits its read set only at the position of its snapshot`, async () => {
-    const { tango, writer } = await world();
+    const { tango, writer } = await setUp();
     const [own, other] = await Promise.all(
       [writer, tango].map((one) => one.map<string, number>('m')),
     );
     const unset = 'a key that is only read'.repeat(10);
     const add = (between: () => void): [runs: number, value: unknown, hasReads: boolean] => {
       let runs = 0;
-      writer.beforeAppendAtOnce(between);
+      writer.beforeFastAppend(between);
       writer.transactSync(() => {
         runs++;
         const value = own.get(unset) ?? own.get('x') ?? 0;
@@ -408,7 +408,7 @@ rules('a change waits for the large one before it', async () => {
 
 /** A view that is further behind than this searches for a checkpoint to jump to. */
 const FAR = 4096;
-const LATEST_MS = 5000;
+const TIMEOUT_MS = 5000;
 
 inLongRun(rules)('a change that waits for its outcome is not passed by a checkpoint', async () => {
   const { tango, writer } = await withThreads({ holeFillMs: 10_000 });
@@ -422,7 +422,7 @@ inLongRun(rules)('a change that waits for its outcome is not passed by a checkpo
   await null;
   // This sends the token request. The thread then does not yield, so it cannot process the reply yet.
   other.log.readSync(0);
-  const end = performance.now() + LATEST_MS;
+  const end = performance.now() + TIMEOUT_MS;
   while (tango.log.tailSync() === at && performance.now() < end);
   const nothing = new Uint8Array(1);
   for (let i = 0; i < FAR; i++) tango.log.appendSync(nothing);

@@ -9,7 +9,7 @@ export interface ContenderData {
   readonly keys: number;
 }
 
-const TRANSACTIONS_PER_TURN = 20;
+const TRANSACTIONS_PER_TICK = 20;
 
 async function contend({ handle, map: name, keys }: ContenderData): Promise<void> {
   const tango = await attach(handle);
@@ -19,7 +19,7 @@ async function contend({ handle, map: name, keys }: ContenderData): Promise<void
   parentPort?.postMessage('ready');
   try {
     for (;;) {
-      for (let i = 0; i < TRANSACTIONS_PER_TURN; i++) {
+      for (let i = 0; i < TRANSACTIONS_PER_TICK; i++) {
         next = (next + 1) % keys;
         tango.transactSync(increase);
       }

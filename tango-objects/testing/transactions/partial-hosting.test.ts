@@ -19,11 +19,11 @@ import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { chosen } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/chosen-cases.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
-const hosting = chosen(suite('partial hosting'));
+const hosting = withCaseFilter(suite('partial hosting'));
 const logs = new OpenedLogs({ logBytes: 64 * MIB, compaction: false, link: 'direct' });
 
 hosting.after.each(() => logs.close());
@@ -59,12 +59,12 @@ async function readAWriteC(conflicts: boolean): Promise<{ tango: Tango; committe
 }
 
 for (const conflicts of [false, true]) {
-  for (const isTold of [false, true]) {
-    const title = `${conflicts ? 'in conflict' : 'valid'}, ${isTold ? 'told' : 'not told'}`;
+  for (const hasCachedVerdict of [false, true]) {
+    const title = `${conflicts ? 'in conflict' : 'valid'}, ${hasCachedVerdict ? 'told' : 'not told'}`;
     hosting(`a commit that read what is not hosted here is decided alike: ${title}`, async () => {
       const { tango, committed } = await readAWriteC(conflicts);
       assert.is(committed, !conflicts);
-      if (!isTold) forgetVerdicts(tango);
+      if (!hasCachedVerdict) forgetVerdicts(tango);
       const consumer = await logs.attach(tango);
       // The consumer does not host the object that the commit read, and must decide without the writer.
       const c = await consumer.map<string, number>('c');
@@ -167,7 +167,7 @@ function randomTransaction(client: Client, random: Random, between: () => void):
  * A reference implementation: rebuilds the maps from the whole log with a version for every key, without
  * using the decision logic of runtime/objects.
  */
-async function plainReading(tango: Tango): Promise<Map<string, [string, number][]>> {
+async function referenceState(tango: Tango): Promise<Map<string, [string, number][]>> {
   const parts = new Map<number, Uint8Array>();
   const versions = new Map<string, number>();
   const states = new Map<number, Map<string, number>>();
@@ -201,10 +201,10 @@ async function plainReading(tango: Tango): Promise<Map<string, [string, number][
       for (const update of record.updates) change(update, position);
     }
   }
-  const told = new Map<string, [string, number][]>();
+  const maps = new Map<string, [string, number][]>();
   let object = FIRST_OBJECT_ID;
-  for (const name of MAPS) told.set(name, [...(states.get(object++) ?? new Map())]);
-  return told;
+  for (const name of MAPS) maps.set(name, [...(states.get(object++) ?? new Map())]);
+  return maps;
 }
 
 async function randomRun(seed: number, steps: number): Promise<void> {
@@ -235,7 +235,7 @@ async function randomRun(seed: number, steps: number): Promise<void> {
     else await one().tango.sync();
   }
   if (!isTrimmed) {
-    const expected = await plainReading(owner);
+    const expected = await referenceState(owner);
     for (const [name, map] of clients[0].maps) {
       assert.equal([...map], expected.get(name), `${name}, the log says, again: SEED=${seed}`);
     }

@@ -6,16 +6,16 @@ import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { trimBelow, trimEntry } from '../../../log/asked-trim.ts';
 import { trimPrefix } from '../../../log/chain.ts';
-import { KeptResults } from '../../../log/durable-results.ts';
+import { DurableResults } from '../../../log/durable-results.ts';
 import type { LogClient } from '../../../log/log-client.ts';
 import type { LogEntry, Position } from '../../../log/log-entry.ts';
 import type { Procedure } from '../../../log/procedure.ts';
 import { decidePosition, readPosition } from '../../../log/read.ts';
 import type { Completion } from '../../../log/settled.ts';
 import type { SimulatedLog } from '../../../testing/simulation/simulated-log.ts';
-import { describeHeld } from '../../../testing/simulation/test-log.ts';
-import type { KeptDisk } from './kept-disk.ts';
-import { type KeptHistory, summaryOf } from './kept-history.ts';
+import { describeContent } from '../../../testing/simulation/test-log.ts';
+import type { LogDisk } from './kept-disk.ts';
+import { type DurabilityChecker, summaryOf } from './kept-history.ts';
 
 /** Mean delays between operations. Callers get the write lock only while the journal is idle. */
 const THINK_MS = [3, 3, 15];
@@ -35,18 +35,18 @@ const WORKS: readonly Work[] = [
 
 const encoder = new TextEncoder();
 
-export class KeptClients {
+export class DiskLogClients {
   /** The number of acknowledged operations. */
-  told = 0;
+  acknowledged = 0;
   /** Set when the run has ended. Later results are ignored. */
   isOver = false;
   /** Set to stop the clients from starting new operations. */
-  areLast = false;
+  isStopping = false;
   readonly #log: SimulatedLog;
-  readonly #history: KeptHistory;
+  readonly #history: DurabilityChecker;
   readonly #random: Random;
-  readonly #life: number;
-  readonly #kept: readonly KeptResults[];
+  readonly #runNumber: number;
+  readonly #durable: readonly DurableResults[];
   /** The number of operations in progress for each client. */
   readonly #busy: number[];
   readonly #thinkMs: number;
@@ -54,28 +54,28 @@ export class KeptClients {
 
   constructor(
     log: SimulatedLog,
-    disk: KeptDisk,
-    history: KeptHistory,
+    disk: LogDisk,
+    history: DurabilityChecker,
     random: Random,
-    life: number,
+    runNumber: number,
   ) {
     this.#log = log;
     this.#history = history;
     this.#random = random;
-    this.#life = life;
+    this.#runNumber = runNumber;
     this.#thinkMs = random.pick(THINK_MS);
-    this.#kept = log.clients.map((client, index) => {
+    this.#durable = log.clients.map((client, index) => {
       const actor = clientActor(index);
-      const own = random.chance(0.7) ? disk.ownStep(client, actor) : undefined;
-      const soon = (task: () => void): void =>
+      const inlineSync = random.chance(0.7) ? disk.ownStep(client, actor) : undefined;
+      const schedule = (task: () => void): void =>
         log.world.actAfter(actor, 0, () => log.hosted(actor)?.within(task));
-      return new KeptResults(client, { kick: () => {}, own, soon });
+      return new DurableResults(client, { kick: () => {}, inlineSync, schedule });
     });
     this.#busy = log.clients.map(() => 0);
   }
 
   begin(): void {
-    for (const client of this.#kept.keys()) {
+    for (const client of this.#durable.keys()) {
       for (let lanes = 1 + this.#random.below(3); lanes > 0; lanes--) this.#later(client);
     }
   }
@@ -94,15 +94,15 @@ export class KeptClients {
   }
 
   #next(client: number): void {
-    if (this.areLast || this.isOver) return;
+    if (this.isStopping || this.isOver) return;
     // Sometimes write the file directly, as a blocking call does.
-    if (this.#random.chance(0.3)) this.#kept[client].tryKeep();
+    if (this.#random.chance(0.3)) this.#durable[client].trySyncInline();
     if (this.isOver) return;
     const work = this.#random.pick(WORKS);
     const { tail } = this.#log;
     const position = this.#random.below(tail + 1);
     if (work === 'append' || tail === 0) return this.#append(client);
-    if (work === 'look') return this.#look(client, Math.max(0, tail - 1 - this.#random.below(3)));
+    if (work === 'look') return this.#peek(client, Math.max(0, tail - 1 - this.#random.below(3)));
     if (work === 'read') return this.#read(client, this.#oldPosition(), readPosition);
     if (work === 'fill') return this.#read(client, this.#oldPosition(), decidePosition);
     if (work === 'trim') return this.#trim(client, this.#oldPosition());
@@ -125,10 +125,10 @@ export class KeptClients {
       then();
       this.#later(client);
     };
-    return this.#kept[client].after<T>({
+    return this.#durable[client].wrap<T>({
       done: (value) =>
         end(() => {
-          this.told++;
+          this.acknowledged++;
           done(value);
         }),
       failed: (error) =>
@@ -140,9 +140,11 @@ export class KeptClients {
   }
 
   #append(client: number): void {
-    const told = this.#completion<Position>(client, (position) => this.#tell(position));
+    const acknowledged = this.#completion<Position>(client, (position) =>
+      this.#acknowledge(position),
+    );
     const rest = '.'.repeat(this.#random.below(TEXT_MAX));
-    this.#appendText(client, `v${this.#life}.${++this.#texts}${rest}`, told);
+    this.#appendText(client, `v${this.#runNumber}.${++this.#texts}${rest}`, acknowledged);
   }
 
   #appendText(client: number, text: string, { done, failed }: Completion<Position>): void {
@@ -151,31 +153,31 @@ export class KeptClients {
     this.#log.clients[client].append(encoder.encode(text), streams, false, completion);
   }
 
-  #tell(position: Position): void {
+  #acknowledge(position: Position): void {
     const [held] = this.#log.at(position).slice(-1);
     // Another client may have trimmed it meanwhile.
-    if (held.includes(':')) this.#history.tell(position, held);
+    if (held.includes(':')) this.#history.acknowledge(position, held);
   }
 
   /** Reads a position from memory now, and records the result once it is durable. */
-  #look(client: number, position: Position): void {
+  #peek(client: number, position: Position): void {
     const [held] = this.#log.at(position).slice(-1);
-    const told = this.#completion<string>(client, () => {
-      if (held.includes(':')) this.#history.tell(position, held);
+    const acknowledged = this.#completion<string>(client, () => {
+      if (held.includes(':')) this.#history.acknowledge(position, held);
     });
-    told.done(held);
+    acknowledged.done(held);
   }
 
   #read(client: number, position: Position, read: typeof readPosition): void {
     const { world, memory } = this.#log;
     const wasTrimmed = this.#history.isTrimmed(position);
     const wasEvicted = position < memory.sequencer.windowMark();
-    const told = this.#completion<string>(client, (held) => {
-      if (held.includes(':')) this.#history.tell(position, held);
+    const acknowledged = this.#completion<string>(client, (held) => {
+      if (held.includes(':')) this.#history.acknowledge(position, held);
     });
     const done = (entry: LogEntry): void => {
       if (this.isOver) return;
-      const held = describeHeld(entry.kind === 'data' ? entry : entry.kind);
+      const held = describeContent(entry.kind === 'data' ? entry : entry.kind);
       const trimMark = memory.sequencer.trimMark();
       this.#history.checkRead(position, held, trimMark);
       assert(
@@ -183,35 +185,41 @@ export class KeptClients {
         `a trimmed entry is not read: position=${position}`,
       );
       if (wasEvicted && position >= trimMark) world.mark(`read from the file: ${entry.kind}`);
-      told.done(held);
+      acknowledged.done(held);
     };
-    this.#run(client, (one) => read(one, position), { done, failed: told.failed });
+    this.#run(client, (one) => read(one, position), { done, failed: acknowledged.failed });
   }
 
   #trim(client: number, position: Position): void {
     this.#history.trims(position);
-    const told = this.#completion<void>(client, () => this.#history.toldTrimmed(position));
-    this.#run(client, (one) => trimEntry(one, position), told);
+    const acknowledged = this.#completion<void>(client, () =>
+      this.#history.acknowledgeTrim(position),
+    );
+    this.#run(client, (one) => trimEntry(one, position), acknowledged);
   }
 
   /** Appends a summary entry and then trims the prefix, without waiting for the summary to be durable. */
   #trimBelow(client: number, position: Position, isCompaction: boolean): void {
-    const told = this.#completion<void>(client, () => {
-      if (!isCompaction) this.#history.toldTrimmedBelow(position);
+    const acknowledged = this.#completion<void>(client, () => {
+      if (!isCompaction) this.#history.acknowledgePrefixTrim(position);
     });
     const trim = isCompaction ? trimPrefix : trimBelow;
-    const summary = `${summaryOf(position)} of ${this.#life}.${++this.#texts}`;
+    const summary = `${summaryOf(position)} of ${this.#runNumber}.${++this.#texts}`;
     this.#appendText(client, summary, {
       done: (at) => {
         this.#history.summarizes(at, summary);
-        this.#run(client, (one) => trim(one, position), told);
+        this.#run(client, (one) => trim(one, position), acknowledged);
       },
-      failed: told.failed,
+      failed: acknowledged.failed,
     });
   }
 
-  #run<T>(client: number, work: (one: LogClient) => Procedure<T>, told: Completion<T>): void {
+  #run<T>(
+    client: number,
+    work: (one: LogClient) => Procedure<T>,
+    acknowledged: Completion<T>,
+  ): void {
     const one = this.#log.clients[client];
-    one.run(work(one), told);
+    one.run(work(one), acknowledged);
   }
 }

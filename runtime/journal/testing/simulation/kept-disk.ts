@@ -8,12 +8,12 @@ import type { Actor } from '../../../../actors/actor.ts';
 import type { LogMemory } from '../../../../actors/log-memory.ts';
 import type { ActorId } from '../../../../actors/message.ts';
 import type { Random } from '../../../../actors/testing/simulation/random.ts';
-import type { World } from '../../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
-import type { OwnStep } from '../../../log/durable-results.ts';
+import type { InlineSync } from '../../../log/durable-results.ts';
 import type { LogClient } from '../../../log/log-client.ts';
 import { JOURNAL } from '../../../testing/simulation/routes.ts';
-import type { KeptParts } from '../../../testing/simulation/simulated-log.ts';
+import type { DiskParts } from '../../../testing/simulation/simulated-log.ts';
 import { replace } from '../../../testing/simulation/simulated-memory.ts';
 import { CallerStep } from '../../caller-step.ts';
 import { beginAppends, fillFrom } from '../../disk-store.ts';
@@ -35,7 +35,7 @@ const CHANGES = ['raiseDurableMark', 'grantBelow', 'refuse', 'pass', 'setEnd'];
  */
 const BYTE_WEIGHTS = [1, 2048, 65_536];
 
-export class KeptDisk implements KeptParts {
+export class LogDisk implements DiskParts {
   /** The probability that a disk call takes time. */
   slowness: number;
   /** The remaining number of kills during a disk call. */
@@ -46,14 +46,14 @@ export class KeptDisk implements KeptParts {
   /** Stays open, like the owner's descriptor. */
   #file: ReadableFile | undefined;
   readonly #disk: SimulatedDisk;
-  readonly #world: World;
+  readonly #world: Simulation;
   readonly #shape: StoreShape;
   /** The most recently started journal. */
   #journal: Journal | undefined;
   /** The actor that is making disk calls. */
   #writer: ActorId = JOURNAL;
 
-  constructor(disk: SimulatedDisk, world: World, shape: StoreShape, random: Random) {
+  constructor(disk: SimulatedDisk, world: Simulation, shape: StoreShape, random: Random) {
     this.#disk = disk;
     this.#world = world;
     this.#shape = shape;
@@ -124,7 +124,7 @@ export class KeptDisk implements KeptParts {
     return this.#journal;
   }
 
-  ownStep(client: LogClient, actor: ActorId): OwnStep {
+  ownStep(client: LogClient, actor: ActorId): InlineSync {
     this.#mayDie(client, actor);
     const step = new CallerStep(client, this.#disk, () => true);
     replace(step, 'tryWrite', (tryWrite) => () => this.#as(actor, tryWrite));
@@ -143,7 +143,7 @@ export class KeptDisk implements KeptParts {
 
   #mayDie({ memory }: LogClient, actor: ActorId): void {
     for (const name of CHANGES) {
-      const part = name in memory.sequencer ? memory.sequencer : memory.journalPen;
+      const part = name in memory.sequencer ? memory.sequencer : memory.writeLock;
       replace(part, name, (change) => (...values) => {
         this.#world.effect(actor);
         return change(...values);

@@ -21,13 +21,13 @@ export function summaryOf(position: Position): string {
   return `summary ${position}`;
 }
 
-export class KeptHistory {
+export class DurabilityChecker {
   /** The acknowledged entries. The next run must recover them. */
-  readonly #told = new Map<Position, Held>();
+  readonly #acknowledged = new Map<Position, Held>();
   /** The positions whose trim was acknowledged, and those whose trim has begun. */
   readonly #trimmed = new Set<Position>();
   readonly #trimming = new Set<Position>();
-  #toldTrimMark = 0;
+  #acknowledgedTrimMark = 0;
   /** The summary entries that were appended, whether or not they were acknowledged. */
   readonly #summaries = new Map<Position, string>();
   /** The position of each entry, which must never change. */
@@ -39,10 +39,10 @@ export class KeptHistory {
   lost = 0;
 
   /** Records that an entry was acknowledged to its writer or returned to a reader. */
-  tell(position: Position, held: Held): void {
-    const before = this.#told.get(position) ?? held;
+  acknowledge(position: Position, held: Held): void {
+    const before = this.#acknowledged.get(position) ?? held;
     assert(before === held, `what is told of a position stays: position=${position}`);
-    this.#told.set(position, held);
+    this.#acknowledged.set(position, held);
   }
 
   /** Whether a trim of this position alone was acknowledged. */
@@ -52,11 +52,11 @@ export class KeptHistory {
 
   /** Checks that a read returns the acknowledged entry, unless a trim of the entry has begun. */
   checkRead(position: Position, found: Held, trimMark: Position): void {
-    const told = this.#told.get(position) ?? found;
+    const acknowledged = this.#acknowledged.get(position) ?? found;
     const isGone = found === 'trimmed' && (position < trimMark || this.#trimming.has(position));
     assert(
-      isGone || found === told,
-      `a reader finds what was acknowledged: position=${position}, ${told}, ${found}`,
+      isGone || found === acknowledged,
+      `a reader finds what was acknowledged: position=${position}, ${acknowledged}, ${found}`,
     );
   }
 
@@ -68,12 +68,12 @@ export class KeptHistory {
     this.#trimming.add(position);
   }
 
-  toldTrimmed(position: Position): void {
+  acknowledgeTrim(position: Position): void {
     this.#trimmed.add(position);
   }
 
-  toldTrimmedBelow(position: Position): void {
-    this.#toldTrimMark = Math.max(this.#toldTrimMark, position);
+  acknowledgePrefixTrim(position: Position): void {
+    this.#acknowledgedTrimMark = Math.max(this.#acknowledgedTrimMark, position);
   }
 
   /** Records the end of a run. `isWhole` means a clean close while idle, so nothing may be lost. */
@@ -95,17 +95,17 @@ export class KeptHistory {
         'a log that was closed is as it was',
       );
     }
-    const least = this.#toldTrimMark;
+    const least = this.#acknowledgedTrimMark;
     assert(trimMark >= least, `what was told to be trimmed is: ${trimMark}, told ${least}`);
     this.#checkSummary(contents);
     // A trim reaches the disk first, and the trimming client may die before any other client sees it.
     const isGone = (position: Position): boolean =>
       position < trimMark || (held.get(position) === 'trimmed' && this.#trimming.has(position));
-    for (const [position, told] of this.#told) {
+    for (const [position, acknowledged] of this.#acknowledged) {
       const found = held.get(position);
       assert(
-        isGone(position) || found === told,
-        `what was told is there: position=${position}, ${told}, ${found}`,
+        isGone(position) || found === acknowledged,
+        `what was told is there: position=${position}, ${acknowledged}, ${found}`,
       );
     }
     for (const position of this.#trimmed) {
@@ -141,13 +141,13 @@ export class KeptHistory {
   #checkSummary({ trimMark, held }: LogContents): void {
     if (trimMark === 0) return;
     let most = 0;
-    const look = (entry: Held): void => {
+    const visit = (entry: Held): void => {
       most = Math.max(most, Number(SUMMARY.exec(entry)?.[1] ?? 0));
     };
-    for (const entry of held.values()) look(entry);
+    for (const entry of held.values()) visit(entry);
     // A summary that was later trimmed individually also counts.
     for (const [position, summary] of this.#summaries) {
-      if (held.get(position) === 'trimmed') look(`:${summary}`);
+      if (held.get(position) === 'trimmed') visit(`:${summary}`);
     }
     assert(most >= trimMark, `what replaces a trimmed prefix is there: ${most}, ${trimMark}`);
   }

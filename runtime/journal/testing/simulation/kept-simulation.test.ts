@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import { runSeeds } from '../../../../actors/testing/simulation/simulate-seeds.ts';
 import { amount } from '../../../../shared-memory/testing/amounts.ts';
-import { simulateKeptLog } from './kept-simulation.ts';
+import { simulateDiskLog } from './kept-simulation.ts';
 
 const SEEDS = amount('SEEDS', { short: 15, long: 1500 });
 const HAPPENED = [
@@ -27,7 +27,7 @@ const HAPPENED = [
 const simulation = suite('simulation of a log on disk');
 
 simulation(`upholds its guarantees in ${SEEDS} seeds`, () => {
-  const run = { name: 'log on disk', count: SEEDS, file: import.meta.url, run: simulateKeptLog };
+  const run = { name: 'log on disk', count: SEEDS, file: import.meta.url, run: simulateDiskLog };
   runSeeds(run).expectMarks(HAPPENED);
 });
 

@@ -8,8 +8,8 @@ import { clientActor } from '../../../../actors/actor-ids.ts';
 import { LatestProjection } from '../../../../actors/layout-store.ts';
 import { DISK_FAILED } from '../../../../actors/sequencer.ts';
 import { Random } from '../../../../actors/testing/simulation/random.ts';
-import type { CreateWorld } from '../../../../actors/testing/simulation/simulate-seeds.ts';
-import type { World } from '../../../../actors/testing/simulation/world.ts';
+import type { CreateSimulation } from '../../../../actors/testing/simulation/simulate-seeds.ts';
+import type { Simulation } from '../../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { Deadline } from '../../../log/deadline.ts';
 import { isSealed } from '../../../recovery/repair.ts';
@@ -18,32 +18,32 @@ import { HOUSEKEEPER, JOURNAL } from '../../../testing/simulation/routes.ts';
 import { SEQUENCER, SimulatedLog } from '../../../testing/simulation/simulated-log.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
 import { smallShape } from '../store-entries.ts';
-import { KeptClients } from './kept-clients.ts';
-import { KeptDisk } from './kept-disk.ts';
-import { type Held, KeptHistory, type LogContents } from './kept-history.ts';
+import { DiskLogClients } from './kept-clients.ts';
+import { LogDisk } from './kept-disk.ts';
+import { DurabilityChecker, type Held, type LogContents } from './kept-history.ts';
 
-const LIVES = 4;
-const LIFE_MS = 300;
+const RUNS = 4;
+const RUN_MS = 300;
 /** How long threads keep running after the log is closed. */
 const AFTERWARDS_MS = 20;
 const LIVENESS_MS = 5000;
 const STEPS_MAX = 400_000;
 const CLIENTS = 3;
 
-export function simulateKeptLog(seed: number, createWorld: CreateWorld): undefined {
+export function simulateDiskLog(seed: number, createWorld: CreateSimulation): undefined {
   new Seed(new Random(seed).fork('kept'), createWorld).run();
 }
 
 class Seed {
   readonly #random: Random;
-  readonly #createWorld: CreateWorld;
-  readonly #history = new KeptHistory();
+  readonly #createWorld: CreateSimulation;
+  readonly #history = new DurabilityChecker();
   readonly #shape;
   readonly #chains: number;
   readonly #replicas: number;
   #disk: SimulatedDisk;
 
-  constructor(random: Random, createWorld: CreateWorld) {
+  constructor(random: Random, createWorld: CreateSimulation) {
     this.#random = random;
     this.#createWorld = createWorld;
     this.#shape = smallShape(random.pick([512, 1024, 4096]));
@@ -53,10 +53,11 @@ class Seed {
   }
 
   run(): void {
-    for (let life = 1; life <= LIVES; life++) this.#live(life, this.#random.fork(`life ${life}`));
+    for (let runNumber = 1; runNumber <= RUNS; runNumber++)
+      this.#runOnce(runNumber, this.#random.fork(`life ${runNumber}`));
   }
 
-  #live(life: number, random: Random): void {
+  #runOnce(runNumber: number, random: Random): void {
     const killable = [JOURNAL, SEQUENCER, HOUSEKEEPER, clientActor(1)].filter(() =>
       random.chance(0.5),
     );
@@ -65,7 +66,7 @@ class Seed {
       stepsMax: STEPS_MAX,
     });
     const disk = this.#disk;
-    const kept = new KeptDisk(disk, world, this.#shape, random.fork('disk'));
+    const kept = new LogDisk(disk, world, this.#shape, random.fork('disk'));
     const log = new SimulatedLog(world, {
       ...{ kept, chains: this.#chains, replicas: this.#replicas, clients: CLIENTS },
       ...{ spares: 1, actorThreads: 5 },
@@ -81,9 +82,9 @@ class Seed {
       }
     };
     while (log.end(log.run(0, (one) => buildSequencer(one, new Deadline(one)))).kind !== 'done');
-    const clients = new KeptClients(log, kept, this.#history, random.fork('clients'), life);
+    const clients = new DiskLogClients(log, kept, this.#history, random.fork('clients'), runNumber);
     clients.begin();
-    const endMs = world.now() + random.logarithmic(1, LIFE_MS);
+    const endMs = world.now() + random.logarithmic(1, RUN_MS);
     const fails = random.chance(0.2);
     if (fails) {
       const call = 1 + random.below(20);
@@ -116,17 +117,20 @@ class Seed {
       world.run({ until: () => clients.isOver });
     }
     clients.isOver = true;
-    assert(fails || log.memory.sequencer.refused() !== DISK_FAILED, 'a sound disk does not fail');
-    if (clients.told > 0) world.mark('changes acknowledged');
+    assert(
+      fails || log.memory.sequencer.rejectReason() !== DISK_FAILED,
+      'a sound disk does not fail',
+    );
+    if (clients.acknowledged > 0) world.mark('changes acknowledged');
     if (this.#history.lost > 0) world.mark('changes lost that no client was told of');
   }
 
   /** Stops all faults and checks that every pending operation completes. */
-  #endAll(world: World, clients: KeptClients, kept: KeptDisk): void {
+  #endAll(world: Simulation, clients: DiskLogClients, kept: LogDisk): void {
     kept.slowness = 0;
     kept.kills = 0;
     world.stopFaults();
-    clients.areLast = true;
+    clients.isStopping = true;
     const untilMs = world.now() + LIVENESS_MS;
     world.run({ untilMs, until: () => clients.busy.length === 0 });
     assert(clients.busy.length === 0, `every operation ends: clients ${clients.busy}`);
