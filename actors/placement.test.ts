@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { allocateHostTable, HostTable } from '../shared-memory/home-table.ts';
+import { allocateHostTable, HostTable } from '../shared-memory/host-table.ts';
 import { NO_THREAD } from '../shared-memory/thread-table.ts';
 import {
   clientActor,

@@ -1,5 +1,5 @@
 /** Assigns actors to threads when a log is opened. Afterwards the HostTable in shared memory tracks them. */
-import type { HostTable } from '../shared-memory/home-table.ts';
+import type { HostTable } from '../shared-memory/host-table.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { HostLookup } from './actor-host.ts';
 import { clientThreadOf, hostIndexOf, sequencerActor, unitActor } from './actor-ids.ts';

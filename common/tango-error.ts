@@ -101,8 +101,8 @@ export interface TangoErrorDetails {
 }
 
 /**
- * A {@link TangoError} as a plain object, which `postMessage` transfers without loss. {@link
- * TangoError.toJSON} creates it, and {@link TangoError.from} converts it back.
+ * A {@link TangoError} as a plain object, which `postMessage` transfers without loss.
+ * {@link TangoError.toJSON} creates it, and {@link TangoError.from} converts it back.
  */
 export interface PlainTangoError extends TangoErrorDetails {
   /** Identifies the kind of error. */
@@ -192,8 +192,8 @@ export class TangoError extends Error {
 }
 
 /**
- * Appends the call stack of `entryPoint`'s caller to the stack of `error`. Errors are often created in another
- * event-loop tick or thread, so their own stack does not show the application's call.
+ * Appends the call stack of `entryPoint`'s caller to the stack of `error`. Errors are often created in
+ * another event-loop tick or thread, so their own stack does not show the application's call.
  */
 export function withCaller(
   error: unknown,

@@ -5,7 +5,6 @@ import { checkKeys, checkPosition, checkSignal, invalid } from '../common/argume
 import { type EntriesContext, type EntriesOptions, readEntries } from './entries.ts';
 import { unlessAborted } from './log/abort.ts';
 import { checkPayload, checkStreams } from './log/append-arguments.ts';
-import { trimBelow, trimEntry } from './log/asked-trim.ts';
 import type { FeedIterable } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import {
@@ -20,14 +19,15 @@ import type { OpenGate } from './log/open-gate.ts';
 import type { PlayedEntry } from './log/played-entry.ts';
 import type { Procedure } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwrittenError } from './log/read.ts';
+import { trimBelow, trimEntry } from './log/requested-trim.ts';
 import { Settled } from './log/settled.ts';
 import { StreamReader } from './log/stream-reader.ts';
-import { runTimeSliced, timeSliced } from './log/turns.ts';
+import { runTimeSliced, timeSliced } from './log/time-slices.ts';
 import {
   applyProjectionChange,
   checkChange,
   type ProjectionChange,
-} from './recovery/asked-change.ts';
+} from './recovery/projection-change.ts';
 
 /** The options of {@link SharedLog.append}. */
 export interface AppendOptions {

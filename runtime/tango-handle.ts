@@ -12,8 +12,8 @@ import type { LogThreadData } from './log-worker.ts';
 import type { OpenOptions } from './options/open-options.ts';
 
 /**
- * An opaque reference to an open log, which another thread passes to {@link attach}. Get it from {@link
- * Tango.handle}, and send it unchanged in `workerData` or with `postMessage`. It refers to shared memory,
+ * An opaque reference to an open log, which another thread passes to {@link attach}. Get it from
+ * {@link Tango.handle}, and send it unchanged in `workerData` or with `postMessage`. It refers to shared memory,
  * so it is valid only in this process and does not survive conversion to JSON.
  */
 export interface TangoHandle extends BackendHandle {

@@ -12,7 +12,7 @@ import type { FeedIterable } from './log/feed.ts';
 import { OpenGate } from './log/open-gate.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
-import { runTimeSliced, timeSliced } from './log/turns.ts';
+import { runTimeSliced, timeSliced } from './log/time-slices.ts';
 import type { ObjectType } from './objects/base/object-type.ts';
 import type {
   AsyncBody,

@@ -69,7 +69,7 @@ export const DURABLE_MARK = 448 / LONG_BYTES;
 export const GRANT_LIMIT = 456 / LONG_BYTES;
 export const REJECT_REASON = 464 / WORD_BYTES;
 export const IS_DURABLE = 468 / WORD_BYTES;
-/** Statistics for monitoring; see journal-figures.ts. */
+/** Statistics for monitoring; see journal-stats.ts. */
 export const JOURNAL_STATS_OFFSET = 472;
 export const WRITE_LOCK_OFFSET = 528;
 export const HISTORY_START = 640 / LONG_BYTES;

@@ -36,7 +36,10 @@ export function openMap<K, V>(
   return from.object<TangoMap<K, V>>(TangoMap, name, options);
 }
 
-/** Opens a lock. All locks are stored in one object, so openLockWithOptions() applies the options, not object(). */
+/**
+ * Opens a lock. All locks are stored in one object, so openLockWithOptions() applies the options, not
+ * object().
+ */
 export function openLock(
   from: ObjectOpener,
   name: string,

@@ -9,7 +9,7 @@ import { setClassName, TangoError } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
 import type { FeedIterable } from '../runtime/log/feed.ts';
-import { runTimeSliced, timeSliced } from '../runtime/log/turns.ts';
+import { runTimeSliced, timeSliced } from '../runtime/log/time-slices.ts';
 import { checkName } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../cli/text/option-values.ts';
-import { syntheticRun } from '../report/testing/made-up-runs.ts';
+import { syntheticRun } from '../report/testing/synthetic-runs.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { Point } from '../sweep/trial.ts';
 import { commonPoints } from './common-points.ts';

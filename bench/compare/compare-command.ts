@@ -8,7 +8,7 @@
 import { Command } from 'commander';
 import { SHARE_MIN } from '../../cli/run/other-load.ts';
 import { wrap } from '../../cli/run/run-report.ts';
-import { count } from '../../cli/text/counted-words.ts';
+import { count } from '../../cli/text/counts.ts';
 import { flagOf, UsageError } from '../../cli/text/option-values.ts';
 import { textTable } from '../../cli/text/table.ts';
 import { isCoreToCore } from '../sweep/core-to-core.ts';

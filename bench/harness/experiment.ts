@@ -8,7 +8,7 @@
  *     };
  */
 import { availableParallelism } from 'node:os';
-import { count } from '../../cli/text/counted-words.ts';
+import { count } from '../../cli/text/counts.ts';
 import { type Machine, readMachine } from '../../cli/text/machine.ts';
 
 export type ParameterValue = number | string | boolean | readonly number[] | readonly string[];

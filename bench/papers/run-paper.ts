@@ -13,12 +13,12 @@ import { textTable } from '../../cli/text/table.ts';
 import type { ExperimentResults } from '../report/experiment-points.ts';
 import { writeReport } from '../report/write-report.ts';
 import { beginRun } from '../sweep/begin-run.ts';
+import { DEFAULT_TRIALS, QUICK_TRIALS } from '../sweep/default-trials.ts';
 import { ResultsFolder } from '../sweep/results-folder.ts';
 import type { RunFile } from '../sweep/run-file.ts';
 import type { SweepContext } from '../sweep/sweep.ts';
 import { SweepProgress } from '../sweep/sweep-progress.ts';
 import type { Point } from '../sweep/trial.ts';
-import { DEFAULT_TRIALS, QUICK_TRIALS } from '../sweep/usual-trials.ts';
 import { pointOf } from '../workloads/workload.ts';
 import {
   computeModel,

@@ -7,7 +7,7 @@ import { showValue } from './page/numbers.ts';
 import { parsePercentiles, valueAt } from './percentile-table.ts';
 import type { Axis } from './plot.ts';
 import { pointsCsv } from './points-table.ts';
-import { shapes, syntheticRun } from './testing/made-up-runs.ts';
+import { shapes, syntheticRun } from './testing/synthetic-runs.ts';
 import { outagesOf } from './timeline-figure.ts';
 
 const figures = suite('figures of a report');

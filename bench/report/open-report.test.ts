@@ -12,7 +12,7 @@ import {
   shapes,
   syntheticRun,
   writeHistograms,
-} from './testing/made-up-runs.ts';
+} from './testing/synthetic-runs.ts';
 import { writeReport } from './write-report.ts';
 
 /** With these flags, Chromium opens no connections and writes only to its own folder. */

@@ -9,7 +9,7 @@ import { paperValues } from '../papers/paper-values.ts';
 import { pointsOf } from '../papers/run-paper.ts';
 import { type MeasuredRun, measureRun } from './measured-run.ts';
 import { type PaperParts, paperFigure } from './paper-figure.ts';
-import { syntheticRun } from './testing/made-up-runs.ts';
+import { syntheticRun } from './testing/synthetic-runs.ts';
 
 const paper = suite('figures of a paper');
 

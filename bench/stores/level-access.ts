@@ -1,7 +1,7 @@
 /** The adapter for LevelDB, whose files all threads share. The writes of one microtask run form one batch. */
 
+import { coalesce } from './coalesce.ts';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
-import { coalesce } from './once-a-turn.ts';
 import { loadPeer } from './peer-packages.ts';
 
 export const LEVEL = 'classic-level';

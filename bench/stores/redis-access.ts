@@ -5,8 +5,8 @@
  *   read    fetches the end of the stream, waits until the copy has reached it, and reads the copy
  */
 
+import { coalesce } from './coalesce.ts';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
-import { coalesce } from './once-a-turn.ts';
 import { loadPeer } from './peer-packages.ts';
 import { REDIS_CLIENT } from './redis-server.ts';
 

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ManagedServer } from './kept-server.ts';
+import { ManagedServer } from './managed-server.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { isPeerInstalled } from './peer-packages.ts';
 

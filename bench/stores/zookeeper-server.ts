@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { ManagedServer } from './kept-server.ts';
+import { ManagedServer } from './managed-server.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { isPeerInstalled, peersFolder } from './peer-packages.ts';
 import { ZOOKEEPER_CLIENT } from './zookeeper-client.ts';

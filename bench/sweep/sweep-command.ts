@@ -12,11 +12,11 @@ import {
 } from '../../cli/text/option-values.ts';
 import { textTable } from '../../cli/text/table.ts';
 import type { Workload } from '../workloads/workloads.ts';
+import { DEFAULT_TRIALS, QUICK_TRIALS } from './default-trials.ts';
 import { addKnobs, type KnobLists } from './knob-options.ts';
 import { loadWorkloads } from './load-workloads.ts';
 import { combineKnobs } from './points.ts';
 import type { SweepContext } from './sweep.ts';
-import { DEFAULT_TRIALS, QUICK_TRIALS } from './usual-trials.ts';
 
 const SECONDS: Bounds = { min: 0.01, max: 3600 };
 const REPEATS: Bounds = { min: 1, max: 1000 };

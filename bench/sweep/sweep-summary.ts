@@ -1,7 +1,7 @@
 /** The text that a sweep prints to standard output before it starts and after it finishes. */
 
 import { SHARE_MIN } from '../../cli/run/other-load.ts';
-import { count } from '../../cli/text/counted-words.ts';
+import { count } from '../../cli/text/counts.ts';
 import { describeMachine } from '../../cli/text/machine.ts';
 import { listParameters } from '../harness/result-table.ts';
 import { isCoreToCore } from './core-to-core.ts';

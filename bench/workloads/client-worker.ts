@@ -1,6 +1,6 @@
 /** The entry file of a client thread. Opens the client for its task and runs one load per order. */
 import { workerData } from 'node:worker_threads';
-import { processMs } from '../../cli/run/silences.ts';
+import { processMs } from '../../cli/run/service-gaps.ts';
 import { type OrderHandler, serveOrders } from '../harness/order-thread.ts';
 import type { ClientAnswer, ClientData, LoadOrder } from './client-orders.ts';
 import { openClient } from './client-tasks.ts';

@@ -6,13 +6,13 @@
 import { setTimeout } from 'node:timers/promises';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { rebuildOf } from '../../actors/next-projection.ts';
-import { processMs } from '../../cli/run/silences.ts';
 import {
   describeShortChain,
   latestProjection,
   unitAloneOnItsThread,
   untilRecovered,
-} from '../../cli/run/whole-log.ts';
+} from '../../cli/run/log-health.ts';
+import { processMs } from '../../cli/run/service-gaps.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { BenchLog } from '../harness/bench-log.ts';
 import type { Trial } from '../sweep/trial.ts';

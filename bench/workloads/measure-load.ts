@@ -1,5 +1,5 @@
 /** Runs the load of one trial: starts the clients, warms them up, measures them and closes them. */
-import { processMs } from '../../cli/run/silences.ts';
+import { processMs } from '../../cli/run/service-gaps.ts';
 import type { Trial } from '../sweep/trial.ts';
 import type { LoadOrder } from './client-orders.ts';
 import type { ClientTask } from './client-tasks.ts';

@@ -10,8 +10,8 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Projection, ProjectionMap } from '../../actors/projection.ts';
 import type { Tango } from '../../index.ts';
 import { formatUnits } from '../../runtime/dashboard/log-changes.ts';
-import { GAP_MS_MIN, processMs, type ServiceMarks } from './silences.ts';
-import { hostThreadOf, latestProjection, untilRecovered } from './whole-log.ts';
+import { hostThreadOf, latestProjection, untilRecovered } from './log-health.ts';
+import { GAP_MS_MIN, processMs, type ServiceMarks } from './service-gaps.ts';
 
 /** How long the log may take to recover fully after the load has stopped. */
 const RECOVERY_MS_MAX = 10_000;

@@ -7,7 +7,7 @@ import { actorThreadsFor } from '../../actors/placement.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import { UNIT_BYTES_MIN, unitSizes } from '../../shared-memory/unit-memory.ts';
 import { interruptible } from '../interrupts.ts';
-import { count, grouped } from '../text/counted-words.ts';
+import { count, grouped } from '../text/counts.ts';
 import { withProgress } from '../text/delayed-progress.ts';
 import {
   type Bounds,
@@ -163,7 +163,7 @@ async function runMoney(flags: RunFlags): Promise<void> {
   checkSizes(flags, MONEY_ENTRY_BYTES);
   if (flags.directory !== undefined) {
     // Imported lazily, because it loads about two hundred modules that would slow down every other command.
-    const { checkExistingStore: checkFoundStore } = await import('./money/found-store.ts');
+    const { checkExistingStore: checkFoundStore } = await import('./money/existing-store.ts');
     const { directory } = flags;
     await withProgress('checking the store', (report) => checkFoundStore(directory, report));
   }

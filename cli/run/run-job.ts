@@ -9,9 +9,9 @@
  */
 import { LogMemory } from '../../actors/log-memory.ts';
 import { open, type Tango } from '../../index.ts';
+import { describeSize } from '../../runtime/dashboard/format.ts';
 import { readLogSize } from '../../runtime/dashboard/log-size.ts';
-import { describeSize } from '../../runtime/dashboard/shown-figures.ts';
-import { count } from '../text/counted-words.ts';
+import { count } from '../text/counts.ts';
 import { humanise } from '../text/table.ts';
 import { Faults, type RunEvent } from './faults.ts';
 import { LoadTime } from './load-time.ts';

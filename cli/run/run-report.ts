@@ -1,5 +1,5 @@
 /** The output of `tangolog run`: a header, the verdict and results, and a timeline for each link. */
-import { count } from '../text/counted-words.ts';
+import { count } from '../text/counts.ts';
 import { describeMachine, readMachine } from '../text/machine.ts';
 import { showBytes } from '../text/option-values.ts';
 import { textTable } from '../text/table.ts';

@@ -10,7 +10,7 @@ import {
 } from '../../shared-memory/counters.ts';
 import { newLatencies, percentileOf } from './latencies.ts';
 import type { RunThreadControl, RunThreadData } from './serve-load.ts';
-import { ServiceMarks } from './silences.ts';
+import { ServiceMarks } from './service-gaps.ts';
 
 /** A thread that has not exited this long after leave() is terminated. */
 const EXIT_MS_MAX = 2000;

@@ -4,7 +4,7 @@ import { exposeControl } from '../../actors/control.ts';
 import { attach, type Tango, type TangoHandle } from '../../index.ts';
 import { type Counters, CounterTable } from '../../shared-memory/counters.ts';
 import { recordLatency } from './latencies.ts';
-import { ServiceMarks } from './silences.ts';
+import { ServiceMarks } from './service-gaps.ts';
 
 /** A load thread's `workerData`. */
 export interface RunThreadData<Workload> {

@@ -1,6 +1,6 @@
 /** The output of `tangolog simulate`: its header, progress line, summary and failure message. */
 import type { SeedFailure, SeedOutcome } from '../../actors/testing/simulation/simulate-seeds.ts';
-import { count } from '../text/counted-words.ts';
+import { count } from '../text/counts.ts';
 import { humanise, textTable } from '../text/table.ts';
 import type { Tally, Totals } from './totals.ts';
 

@@ -1,6 +1,6 @@
 /** Statistics summed over the seeds of a run. */
 import { faultsOf, type SeedOutcome } from '../../actors/testing/simulation/simulate-seeds.ts';
-import type { Simulation } from '../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../actors/testing/simulation/simulation.ts';
 
 /** How often one kind of fault or rare event occurred. */
 export interface Tally {

@@ -6,9 +6,9 @@ import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { SharedLog } from '../../runtime/shared-log.ts';
 import { exportLines } from '../../tango-objects/export/export-lines.ts';
 import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
-import { count } from '../text/counted-words.ts';
+import { count } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
-import { withReadOnlyStore } from './stored-log.ts';
+import { withReadOnlyStore } from './read-only-log.ts';
 
 /** The number of characters to buffer for each write. */
 const CHUNK_LENGTH = 64 * 1024;

@@ -21,7 +21,7 @@ import { ExportMarks, isMark } from '../../tango-objects/export/export-marks.ts'
 import { InvalidJsonError, parseLine } from '../../tango-objects/export/json-lines.ts';
 import { findWrongUnit } from '../../tango-objects/export/time-units.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
-import { count } from '../text/counted-words.ts';
+import { count } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { unzipped } from './export-source.ts';
 import { textLines } from './text-lines.ts';

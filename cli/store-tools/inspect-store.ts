@@ -5,11 +5,11 @@ import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { limitOf, type StoreShape } from '../../runtime/journal/store-shape.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
-import { grouped } from '../text/counted-words.ts';
+import { grouped } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { showBytes } from '../text/option-values.ts';
 import { textTable } from '../text/table.ts';
-import { withReadOnlyStore } from './stored-log.ts';
+import { withReadOnlyStore } from './read-only-log.ts';
 
 export interface StoreReport {
   readonly directory: string;
@@ -44,7 +44,10 @@ export interface ObjectReport {
   readonly bytes: number | null;
 }
 
-/** Inspects a store. Rejects like withReadOnlyStore, except that an open store yields a report without contents. */
+/**
+ * Inspects a store. Rejects like withReadOnlyStore, except that an open store yields a report without
+ * contents.
+ */
 export async function inspectStore(
   directory: string,
   report?: ReportProgress,

@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import { TangoError } from '../../common/tango-error.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
 import { interruptible, SIGNALS } from '../interrupts.ts';
-import { count } from '../text/counted-words.ts';
+import { count } from '../text/counts.ts';
 import { type ReportProgress, withProgress } from '../text/delayed-progress.ts';
 import { bytesOption, UsageError } from '../text/option-values.ts';
 

@@ -4,9 +4,9 @@ import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
-import { count } from '../text/counted-words.ts';
+import { count } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
-import { withReadOnlyStore } from './stored-log.ts';
+import { withReadOnlyStore } from './read-only-log.ts';
 
 const ELEMENTS_PER_REPORT = 1024;
 

@@ -1,7 +1,6 @@
 /** Renders a dashboard's statistics as lines of text, 80 columns wide. */
-import { describeRoles } from '../../runtime/dashboard/log-changes.ts';
-import type { DashboardStats, DashboardThread } from '../../runtime/dashboard/log-figures.ts';
-import { unitUsage } from '../../runtime/dashboard/log-size.ts';
+
+import type { DashboardStats, DashboardThread } from '../../runtime/dashboard/dashboard-stats.ts';
 import {
   COUNTS,
   describeSize,
@@ -12,7 +11,9 @@ import {
   percent,
   RATES,
   shortBytes,
-} from '../../runtime/dashboard/shown-figures.ts';
+} from '../../runtime/dashboard/format.ts';
+import { describeRoles } from '../../runtime/dashboard/log-changes.ts';
+import { unitUsage } from '../../runtime/dashboard/log-size.ts';
 import type { PositionState, Tape } from '../../runtime/dashboard/tape.ts';
 
 export const WIDTH = 80;
@@ -44,7 +45,8 @@ export function screen(figures: DashboardStats): string[] {
   );
   const earlier = events.slice(CHANGES_FIRST);
   const lines = [
-    `tangolog: ${state}, epoch ${formatInteger(epoch)}, tail ${formatInteger(tail)}, ${formatCount(streams, 'stream')}`,
+    `tangolog: ${state}, epoch ${formatInteger(epoch)}, tail ${formatInteger(tail)}, ` +
+      `${formatCount(streams, 'stream')}`,
     ...events.slice(0, CHANGES_FIRST),
     '',
     ...RATES.map((rate) => rateLine(figures, rate)),

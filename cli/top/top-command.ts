@@ -1,10 +1,10 @@
 /** `tangolog top URL`: shows the dashboard of a running log in a terminal. */
 import { Command } from 'commander';
-import type { DashboardStats } from '../../runtime/dashboard/log-figures.ts';
+import type { DashboardStats } from '../../runtime/dashboard/dashboard-stats.ts';
 import { interruptible, SIGNALS } from '../interrupts.ts';
 import type { ProgressStream } from '../run/progress.ts';
-import { statsUrl, streamStats } from './figures-stream.ts';
 import { screen, WIDTH } from './screen.ts';
+import { statsUrl, streamStats } from './stats-stream.ts';
 
 /** Switches to the alternate screen and hides the cursor. LEAVE restores both. */
 const ENTER = '\x1b[?1049h\x1b[?25l';

@@ -3,13 +3,13 @@ import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { DashboardStats } from '../../runtime/dashboard/log-figures.ts';
+import type { DashboardStats } from '../../runtime/dashboard/dashboard-stats.ts';
 import { Tango } from '../../runtime/tango.ts';
 import { openLight } from '../../runtime/testing/in-thread-log.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { UsageError } from '../text/option-values.ts';
-import { statsUrl, streamStats } from './figures-stream.ts';
 import { screen, WIDTH } from './screen.ts';
+import { statsUrl, streamStats } from './stats-stream.ts';
 import { top } from './top-command.ts';
 
 const DEADLINE_MS = 10_000;

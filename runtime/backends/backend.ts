@@ -14,7 +14,7 @@
  */
 import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
-import type { ClusterMembership } from '../cluster/clustered-log.ts';
+import type { ClusterMembership } from '../cluster/join-log.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import type { ClientTimes, LinkKind } from '../log/client-options.ts';
 import type { FlushableLog } from '../log/last-flush.ts';

@@ -13,7 +13,7 @@ import {
   processAfter,
   processOf,
 } from '../../shared-memory/process-table.ts';
-import type { JoinedLog } from '../cluster/clustered-log.ts';
+import type { JoinedLog } from '../cluster/join-log.ts';
 import type { ClientTimes } from '../log/client-options.ts';
 import { checkOpenOptions, type OpenOptions } from '../options/open-options.ts';
 import { clusterStats, type TangoStats } from '../stats/tango-stats.ts';
@@ -22,7 +22,7 @@ import { MemoryBackend, MemoryBackendClient } from './memory-backend.ts';
 
 /** Joins the log under the prefix that `given.etcd` names, and creates the log if there is none. */
 export async function openEtcd(given: OpenOptions): Promise<Backend> {
-  const { joinLog } = await import('../cluster/clustered-log.ts');
+  const { joinLog } = await import('../cluster/join-log.ts');
   return new EtcdBackend(await joinLog(given));
 }
 

@@ -14,11 +14,11 @@ import type { GatewayCalls } from '../log/log-access.ts';
 import { LogClient } from '../log/log-client.ts';
 import { membershipOf } from '../log/membership.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
-import { Replies } from './answers.ts';
 import { BatchSender } from './batch-sender.ts';
 import type { OwnBatch } from './cluster-log.ts';
 import { type ClusterEntry, decodeEntries } from './entry-batch.ts';
 import { gatewayOf } from './gateway-calls.ts';
+import { Replies } from './replies.ts';
 
 const ETCD = { endpoints: ['127.0.0.1:2379'], prefix: 'p' };
 

@@ -18,7 +18,7 @@ import { Chain, completePosition } from '../log/chain.ts';
 import { RepairBackoff } from '../log/deadline.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
-import { PositionReader } from '../log/look.ts';
+import { PositionReader } from '../log/position-reader.ts';
 import { type Answer, call, type Procedure } from '../log/procedure.ts';
 import type { ClusterEntry } from './entry-batch.ts';
 

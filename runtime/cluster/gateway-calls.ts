@@ -17,7 +17,7 @@ import type { Position } from '../log/log-entry.ts';
 import { type Answer, call, NO_ANSWER, type Procedure, pause } from '../log/procedure.ts';
 import type { Completion } from '../log/settled.ts';
 import { trimEntryOf } from './entry-batch.ts';
-import { decodeError } from './error-words.ts';
+import { decodeError } from './error-encoding.ts';
 
 /** Outcome of any GATEWAY request: it failed, and the error is in the reply's `extra`. */
 export const GATEWAY_FAILED = 48;

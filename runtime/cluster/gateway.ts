@@ -27,14 +27,14 @@ import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { clientOn } from '../log/thread-client.ts';
 import { repair } from '../recovery/repair.ts';
-import { type PendingRequest, Replies, requestOf } from './answers.ts';
 import { BatchSender } from './batch-sender.ts';
 import type { ClusterListener, ClusterLog, OwnBatch } from './cluster-log.ts';
-import type { ClusterMembership } from './clustered-log.ts';
-import { SurvivorPublisher } from './ended-threads.ts';
 import { openClusterLog } from './etcd/etcd-log.ts';
 import { GATEWAY_STARTING } from './gateway-calls.ts';
+import type { ClusterMembership } from './join-log.ts';
 import { isInLog, LogFollower } from './log-follower.ts';
+import { type PendingRequest, Replies, requestOf } from './replies.ts';
+import { SurvivorPublisher } from './survivor-publisher.ts';
 
 /** The gateway's timer ids are negative, to distinguish them from the timers of its log client. */
 const TIMER_SEND = -1;

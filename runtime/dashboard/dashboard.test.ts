@@ -8,7 +8,7 @@ import { within } from '../../shared-memory/testing/within.ts';
 import { Tango } from '../tango.ts';
 import { openLight } from '../testing/in-thread-log.ts';
 import type { Dashboard, DashboardOptions } from './dashboard.ts';
-import type { DashboardStats } from './log-figures.ts';
+import type { DashboardStats } from './dashboard-stats.ts';
 
 const DEADLINE_MS = 10_000;
 const SMALL = { logBytes: 1024 * 1024, entryBytesMax: 4096, attachMax: 4 };

@@ -21,9 +21,9 @@ import type { AddressInfo } from 'node:net';
 import { checkInteger, checkKeys } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { inRootContext, performance, unrefDelay } from '../../shared-memory/real-time.ts';
-import { timeSliced } from '../log/turns.ts';
+import { timeSliced } from '../log/time-slices.ts';
+import { type DashboardStats, type StatsSource, Viewers } from './dashboard-stats.ts';
 import type { Html } from './html.ts';
-import { type DashboardStats, type StatsSource, Viewers } from './log-figures.ts';
 import { PAGE_POLICY, page, staticPage } from './page.ts';
 import { type ObjectPanels, panels } from './panels.ts';
 

@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { open } from '../open.ts';
-import { StatsReader } from './log-figures.ts';
+import { StatsReader } from './dashboard-stats.ts';
 import { panels } from './panels.ts';
 
 const sizes = suite('size of a log in the dashboard');

@@ -1,10 +1,7 @@
 /** Renders the live panels of the page as HTML, keyed by the id of their container element. */
 import type { Extent, Range } from '../../actors/projection.ts';
 import type { UnitStats } from '../stats/tango-stats.ts';
-import { type Html, html } from './html.ts';
-import { describeRoles } from './log-changes.ts';
-import type { DashboardStats, DashboardThread } from './log-figures.ts';
-import { type LogSize, unitUsage } from './log-size.ts';
+import type { DashboardStats, DashboardThread } from './dashboard-stats.ts';
 import {
   COUNTS,
   describeSize,
@@ -15,7 +12,10 @@ import {
   percent,
   RATES,
   shortBytes,
-} from './shown-figures.ts';
+} from './format.ts';
+import { type Html, html } from './html.ts';
+import { describeRoles } from './log-changes.ts';
+import { type LogSize, unitUsage } from './log-size.ts';
 import { POSITION_STATES, type PositionState, type Tape } from './tape.ts';
 
 export type PanelId = 'state' | 'rates' | 'tape' | 'chains' | 'threads' | 'changes';
@@ -38,7 +38,8 @@ function statePanel({ epoch, isReconfiguring, tail, streams }: DashboardStats): 
   const state = isReconfiguring
     ? html`<b class="busy">reconfiguring</b>`
     : html`<b class="well">serving</b>`;
-  return html`${state} epoch ${formatInteger(epoch)} · tail ${formatInteger(tail)} · ${formatCount(streams, 'stream')}`;
+  const streamCount = formatCount(streams, 'stream');
+  return html`${state} epoch ${formatInteger(epoch)} · tail ${formatInteger(tail)} · ${streamCount}`;
 }
 
 function ratesPanel({ history, totals }: DashboardStats): Html {
@@ -86,7 +87,8 @@ function rangeRow({ from, to, extents }: Range, figures: DashboardStats): Html {
     return html`<h3>from ${formatInteger(from)} on</h3>${chains}`;
   }
   const chains = extents.map(({ chain }) => (chain.length === 0 ? 'lost' : chain.join(' → ')));
-  return html`<p><small>from ${formatInteger(from)} to ${formatInteger(to)}:</small> ${chains.join(', ')}</p>`;
+  const range = `from ${formatInteger(from)} to ${formatInteger(to)}`;
+  return html`<p><small>${range}:</small> ${chains.join(', ')}</p>`;
 }
 
 function chainRow({ chain }: Extent, { units, newUnits, threads, size }: DashboardStats): Html {
@@ -157,7 +159,8 @@ function tapePanel({ tape, decidedMark, durableMark }: DashboardStats): Html {
     return html`<p>The log is empty: everything below ${formatInteger(to)} is trimmed.</p>`;
   const disk = durableMark === undefined ? '' : `, durable below ${formatInteger(durableMark)}`;
   return html`${overview(tape, durableMark)}
-<p class="ends"><small>${formatInteger(from)}, the trim mark</small><small>${formatInteger(to)}, the tail</small></p>
+<p class="ends"><small>${formatInteger(from)}, the trim mark</small>
+<small>${formatInteger(to)}, the tail</small></p>
 <h3>The last ${last.length} positions</h3>${positions(last)}
 <p class="legend">${legend(tape)}</p>
 <p><small>Decided below ${formatInteger(decidedMark)}${disk}.</small></p>`;

@@ -130,7 +130,8 @@ export class BatchWriter {
   }
 
   /**
-   * Copies an entry, or returns false if it does not fit. Call removeLastEntry() if the source changed meanwhile.
+   * Copies an entry, or returns false if it does not fit. Call removeLastEntry() if the source changed
+   * meanwhile.
    */
   addEntry(from: Uint8Array, offset: number, bytes: number): boolean {
     if (this.#end + bytes > this.#limit) return false;
@@ -165,7 +166,9 @@ export class BatchWriter {
     return true;
   }
 
-  /** Fills in the header for store id `store` and file offset `fileOffset`. The result is valid until begin(). */
+  /**
+   * Fills in the header for store id `store` and file offset `fileOffset`. The result is valid until begin().
+   */
   finish(store: number, fileOffset: number, head: BatchHead): Uint8Array {
     const words = this.#words;
     const whole = this.#bytes.subarray(0, this.#end);

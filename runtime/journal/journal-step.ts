@@ -5,7 +5,7 @@
  */
 
 import { assert } from '../../shared-memory/assert.ts';
-import { JournalStat } from '../../shared-memory/journal-figures.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { FileCheck } from './disk-folder.ts';

@@ -10,8 +10,8 @@
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
-import { JournalStat } from '../../shared-memory/journal-figures.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition } from '../log/chain.ts';
 import type { LogClient } from '../log/log-client.ts';

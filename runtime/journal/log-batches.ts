@@ -3,7 +3,7 @@ import { footprintMax } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
-import { PositionReader } from '../log/look.ts';
+import { PositionReader } from '../log/position-reader.ts';
 import { Absent, BATCH_HEADER_BYTES, BatchWriter } from './batch.ts';
 import type { JournalWriter } from './journal-writer.ts';
 

@@ -1,4 +1,6 @@
-/** Reads a store without locking it. checkUnmodified() detects whether another process opened it meanwhile. */
+/**
+ * Reads a store without locking it. checkUnmodified() detects whether another process opened it meanwhile.
+ */
 import { join, resolve } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';

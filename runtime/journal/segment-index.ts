@@ -71,7 +71,8 @@ export class BatchLoader {
   }
 
   /**
-   * Loads `length` bytes from `fileOffset` and returns their offset in `bytes`, or -1 if the file is too short.
+   * Loads `length` bytes from `fileOffset` and returns their offset in `bytes`, or -1 if the file is too
+   * short.
    */
   load(fileOffset: number, length: number, readAhead = READ_AHEAD_BYTES): number {
     if (fileOffset < this.#start || fileOffset + length > this.#end) {

@@ -9,8 +9,8 @@ import { isWorthShrinking, ShrinkSchedule, shrinkStep } from './shrinking.ts';
 import { STORE_NAME } from './store-file.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { entryWith, payloadFor, smallShape } from './testing/store-entries.ts';
-import { StoreRun } from './testing/store-life.ts';
 import { StoreModel } from './testing/store-model.ts';
+import { StoreRun } from './testing/store-run.ts';
 
 const SHAPE = smallShape(2048);
 const SEEDS = amount('SEEDS', { short: 2, long: 30 });

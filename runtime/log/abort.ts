@@ -71,7 +71,8 @@ export function wakeAfter(ms: number, wake: () => void): () => void {
 export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(() => {
-      // Start timing this tick now. Otherwise it would be timed only from the first later call of tickElapsedMs().
+      // Start timing this tick now. Otherwise it would be timed only from the first later call of
+      // tickElapsedMs().
       tickElapsedMs();
       resolve();
     });

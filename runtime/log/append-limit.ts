@@ -3,7 +3,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { describeSizes } from './log-space.ts';
-import { PositionReader } from './look.ts';
+import { PositionReader } from './position-reader.ts';
 
 /** The fraction of the bytes and positions that `log.append` may use. The rest is reserved for objects. */
 export const APPEND_SHARE = 15 / 16;

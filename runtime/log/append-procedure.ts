@@ -35,7 +35,7 @@ import { diskError, journalDownError } from './disk-error.ts';
 import { wakeJournal } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { LogEntry } from './log-entry.ts';
-import { lostError } from './look.ts';
+import { lostError } from './position-reader.ts';
 import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
 /** 'done': every replica holds the entry. 'lost': the position holds another entry or junk. */

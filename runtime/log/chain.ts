@@ -15,7 +15,7 @@ import { Deadline, timeoutError, waitBeforeRetry } from './deadline.ts';
 import { untilDurable } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
-import { lostError, PositionReader } from './look.ts';
+import { lostError, PositionReader } from './position-reader.ts';
 import { ACTOR_EXITED, type Call, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
 /**

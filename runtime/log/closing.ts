@@ -5,7 +5,7 @@
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import type { TangoError } from '../../common/tango-error.ts';
-import { JournalStat } from '../../shared-memory/journal-figures.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import { unflushedChangesError } from './disk-error.ts';
 import { untilDurableOrRefused } from './durable-results.ts';

@@ -5,7 +5,7 @@ import { MessageType } from '../../actors/message.ts';
 import { journalThread } from '../../actors/placement.ts';
 import { DISK_FAILED, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import type { TangoError } from '../../common/tango-error.ts';
-import { JournalStat } from '../../shared-memory/journal-figures.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { diskError, isDiskFullError, journalDownError } from './disk-error.ts';
 import type { LogAccess } from './log-access.ts';

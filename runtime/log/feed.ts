@@ -12,7 +12,7 @@ import type { LogClient } from './log-client.ts';
 import type { Position } from './log-entry.ts';
 import { isClosing } from './open-gate.ts';
 import { type Pin, pinLog } from './pins.ts';
-import { timeSliced } from './turns.ts';
+import { timeSliced } from './time-slices.ts';
 
 /**
  * The pause after a read that found nothing, which doubles each time. Other threads may constantly append

@@ -9,7 +9,7 @@ import { clientActor } from '../../actors/actor-ids.ts';
 import { hostLookupOf } from '../../actors/placement.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { Idle, type PollTask } from '../../shared-memory/idle.ts';
-import { JournalStat } from '../../shared-memory/journal-figures.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import {
   clearInterval,
   clearTimeout,
@@ -30,7 +30,7 @@ import { isJournalMissing, membershipOf } from './membership.ts';
 import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';
 import { Settled } from './settled.ts';
-import { isSliceOver, settleNextTick } from './turns.ts';
+import { isSliceOver, settleNextTick } from './time-slices.ts';
 
 const WORK_MS = 2;
 const FOREVER_MS = 0x7fff_ffff;
@@ -158,7 +158,7 @@ export class MailboxLink {
     }
   }
 
-  /** Like timeSliced() in turns.ts, and also starts the idle timer. */
+  /** Like timeSliced() in time-slices.ts, and also starts the idle timer. */
   timeSliced<T>(result: Promise<T>): Promise<T> {
     this.startIdleTimer();
     return isSliceOver() ? settleNextTick(result) : result;
@@ -216,7 +216,10 @@ export class MailboxLink {
     return this.#left;
   }
 
-  /** Like `durableResults`, for a call that may specify its own durability. Records any use of 'later' for close(). */
+  /**
+   * Like `durableResults`, for a call that may specify its own durability. Records any use of 'later' for
+   * close().
+   */
   durableResultsFor(durability: Durability | undefined): DurableResults | undefined {
     if (durability !== 'later') return durability === undefined ? this.durableResults : this.#disk;
     this.acknowledgesEarly = this.#disk !== undefined;
@@ -224,7 +227,10 @@ export class MailboxLink {
     return undefined;
   }
 
-  /** Returns the value of a blocking call, or throws its error. With `durableResults`, first waits for durability. */
+  /**
+   * Returns the value of a blocking call, or throws its error. With `durableResults`, first waits for
+   * durability.
+   */
   takeWhenDurable<T>(outcome: Settled<T>, durableResults: DurableResults | undefined): T {
     this.noteBlockingCall();
     if (durableResults !== undefined && !isDiskFullError(outcome.error)) this.blockUntilDurable();

@@ -3,7 +3,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { fillPosition } from './chain.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
-import { PositionReader } from './look.ts';
+import { PositionReader } from './position-reader.ts';
 import { type Procedure, pause } from './procedure.ts';
 
 /** The first pause while polling a position that is being written. It doubles up to PAUSE_MS_MAX. */

@@ -21,11 +21,11 @@ import {
 } from './deadline.ts';
 import type { LogAccess } from './log-access.ts';
 import type { DataEntry, LogEntry, Position, StreamId } from './log-entry.ts';
-import { PositionReader } from './look.ts';
 import { entryPlayer, type PlayedEntry } from './played-entry.ts';
+import { PositionReader } from './position-reader.ts';
 import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 import { isPrefixTrimmed, readPosition } from './read.ts';
-import { TimeSlice } from './turns.ts';
+import { TimeSlice } from './time-slices.ts';
 
 /** The poll interval while a call waits for the previous call on the same reader. */
 const BUSY_POLL_MS = 0.05;

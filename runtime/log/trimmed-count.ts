@@ -2,7 +2,7 @@
 import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
-import { PositionReader } from './look.ts';
+import { PositionReader } from './position-reader.ts';
 import { type Procedure, pause } from './procedure.ts';
 
 const POSITIONS_PER_SLICE = 4096;

@@ -7,7 +7,7 @@ import type { CheckpointIndex } from './base/checkpoint-index.ts';
 import type { ObjectPlayer } from './base/object-binding.ts';
 import { EncodedState, type FrozenBytes, NO_DIGEST } from './base/object-state.ts';
 import type { Player } from './base/player.ts';
-import type { ViewScan } from './base/standing-views.ts';
+import type { ViewScan } from './base/view-scan.ts';
 import type { Playback } from './playback/playback.ts';
 import type { ViewsLink } from './playback/thread-context.ts';
 import { type Position, type Procedure, TimeSlice } from './records/log.ts';

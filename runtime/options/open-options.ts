@@ -49,8 +49,8 @@ export interface OpenOptions {
    */
   readonly replicas?: number | undefined;
   /**
-   * The number of spare storage units, from 0 to 64. Spares replace failed units, and {@link
-   * SharedLog.reconfigure} adds them to the log. A spare takes up physical memory only when it is used.
+   * The number of spare storage units, from 0 to 64. Spares replace failed units, and
+   * {@link SharedLog.reconfigure} adds them to the log. A spare takes up physical memory only when it is used.
    * @default The value of `storageUnits`.
    */
   readonly spareUnits?: number | undefined;
@@ -116,8 +116,8 @@ export interface OpenOptions {
    */
   readonly backpointers?: number | undefined;
   /**
-   * Whether the log writes checkpoints and trims itself automatically. If it is `false`, call {@link
-   * Tango.checkpoint} and {@link Tango.forget} yourself. Automatic trims also remove entries from
+   * Whether the log writes checkpoints and trims itself automatically. If it is `false`, call
+   * {@link Tango.checkpoint} and {@link Tango.forget} yourself. Automatic trims also remove entries from
    * `log.append`, but a log without objects is never trimmed automatically.
    *
    * `trigger` is a number above 0 and below 1. It sets the default of `historyBytes` as a fraction of

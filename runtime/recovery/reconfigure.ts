@@ -29,7 +29,7 @@ import { Quiescence } from '../../shared-memory/quiescence.ts';
 import { Deadline, timeoutError } from '../log/deadline.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { call, type Procedure, pause } from '../log/procedure.ts';
-import { pickHostThread } from './homes.ts';
+import { pickHostThread } from './placement.ts';
 import { buildSequencer } from './sequencer-build.ts';
 import { claimSpares, type Spare, wipeSpare } from './spares.ts';
 

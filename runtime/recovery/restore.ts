@@ -7,7 +7,7 @@ import { ioThread } from '../../actors/placement.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import type { Procedure } from '../log/procedure.ts';
-import { actorsAt, pickHostThread } from './homes.ts';
+import { actorsAt, pickHostThread } from './placement.ts';
 import { rebuildOne } from './rebuild.ts';
 import { reconfigure } from './reconfigure.ts';
 import { diagnose } from './repair.ts';

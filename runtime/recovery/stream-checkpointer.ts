@@ -16,7 +16,9 @@ const [EVERY_BYTES, BYTES_PER_STREAM] = [4 * 2 ** 20, 1024];
 const RECORDS_PER_LOCK = 64;
 const LOCKED_PAUSE_MS = 0.05;
 
-/** Appends a checkpoint if one is due. `positionsMin` is the minimum number of positions since the last one. */
+/**
+ * Appends a checkpoint if one is due. `positionsMin` is the minimum number of positions since the last one.
+ */
 export function* checkpointStreams(
   client: LogAccess,
   positionsMin = EVERY_POSITIONS,

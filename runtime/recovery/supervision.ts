@@ -16,7 +16,7 @@ import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import { hasActorThreads } from '../log/membership.ts';
-import { actorsAt } from './homes.ts';
+import { actorsAt } from './placement.ts';
 import { repair } from './repair.ts';
 
 /** The message with which the monitor asks the owner to terminate a stalled actor thread. */

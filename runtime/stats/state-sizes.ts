@@ -12,7 +12,7 @@ import { newestCheckpoint } from '../objects/playback/checkpoints-in-log.ts';
 import { running } from '../objects/playback/running.ts';
 import type { ObjectId } from '../objects/records/record.ts';
 import type { Views } from '../objects/views.ts';
-import { lastSections } from './object-figures.ts';
+import { lastSections } from './object-stats.ts';
 
 /** How often to check whether the log has changed, and for how long after the last read to keep checking. */
 const [POLL_MS, WATCH_MS] = [250, 300_000];

@@ -3,7 +3,7 @@
 import { inspect } from 'node:util';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { THREAD_COUNTERS, type ThreadCounter } from '../../actors/thread-counters.ts';
-import { JournalStat } from '../../shared-memory/journal-figures.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { type ProcessTable, processOf } from '../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
@@ -16,8 +16,8 @@ import type { StateSizes } from './state-sizes.ts';
 export interface TangoStats {
   /**
    * The state of the log. `tail` is the next free position, and there are no holes below `decidedMark`.
-   * `epoch` is the epoch of the projection, `streams` is the number of streams, and `units` has the {@link
-   * UnitStats} of each storage unit.
+   * `epoch` is the epoch of the projection, `streams` is the number of streams, and `units` has the
+   * {@link UnitStats} of each storage unit.
    */
   readonly log: {
     /** The next position to be granted. */

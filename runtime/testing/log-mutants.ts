@@ -53,8 +53,8 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     file: 'runtime/log/chain',
     edits: [
       [
-        "atHead = yield* chain.request(0, MessageType.UNIT_FILL);",
-        "atHead = yield* chain.request(chain.units.length - 1, MessageType.UNIT_FILL);",
+        'atHead = yield* chain.request(0, MessageType.UNIT_FILL);',
+        'atHead = yield* chain.request(chain.units.length - 1, MessageType.UNIT_FILL);',
       ],
     ],
     seenBy: seedsFrom(1),
@@ -65,8 +65,8 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     file: 'runtime/log/chain',
     edits: [
       [
-        "atHead = yield* chain.request(0, MessageType.UNIT_FILL);",
-        "atHead = yield* chain.request(0, MessageType.UNIT_FILL); if (atHead === 1) atHead = 0;",
+        'atHead = yield* chain.request(0, MessageType.UNIT_FILL);',
+        'atHead = yield* chain.request(0, MessageType.UNIT_FILL); if (atHead === 1) atHead = 0;',
       ],
     ],
     seenBy: seedsFrom(208),
@@ -78,7 +78,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     edits: [
       [
         'yield* finishPrefixTrim(chain.client, chain.units, index, chain.epoch);\n',
-        "yield* chain.request(index, MessageType.UNIT_FILL);\n",
+        'yield* chain.request(index, MessageType.UNIT_FILL);\n',
       ],
     ],
     seenBy: paper('corfu-paper'),
@@ -97,14 +97,14 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'a read is answered from the head',
-    file: 'runtime/log/look',
+    file: 'runtime/log/position-reader',
     edits: [['chain[chain.length - 1]', 'chain[0]']],
     seenBy: paper('corfu-paper'),
     andBy: explored('2A 1R', /was read as/),
   },
   {
     what: 'an outdated projection can report a position as lost',
-    file: 'runtime/log/look',
+    file: 'runtime/log/position-reader',
     edits: [['(client.map === map && client.isCurrent)', 'true']],
     seenBy: paper('streams-paper'),
   },
@@ -189,7 +189,10 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     what: 'the scan for earlier entries ends at the first junk',
     file: 'runtime/log/stream-reader',
     edits: [
-      ["if (result === 'nothing')\n                continue;", "if (result === 'nothing')\n return -1;"],
+      [
+        "if (result === 'nothing')\n                continue;",
+        "if (result === 'nothing')\n return -1;",
+      ],
     ],
     seenBy: seedsFrom(10),
   },

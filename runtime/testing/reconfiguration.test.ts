@@ -13,7 +13,7 @@ import { until, within } from '../../shared-memory/testing/within.ts';
 import type { DataEntry, Position } from '../log/log-entry.ts';
 import { attach, open } from '../open.ts';
 import type { OpenOptions } from '../options/open-options.ts';
-import type { ProjectionChange } from '../recovery/asked-change.ts';
+import type { ProjectionChange } from '../recovery/projection-change.ts';
 import { Tango } from '../tango.ts';
 import { AttachedWorker } from './attached-worker.ts';
 import { LINKS, openLight } from './in-thread-log.ts';

@@ -22,7 +22,7 @@ const OLD_TOKEN: Mutation = {
 const EXTRA_PAUSES: Mutation = {
   file: 'runtime/recovery/reconfigure',
   edits: [
-    ["breakOrphanedLock(client, change);", "yield* pause(0); breakOrphanedLock(client, change);"],
+    ['breakOrphanedLock(client, change);', 'yield* pause(0); breakOrphanedLock(client, change);'],
     ['const outcome = propose(', 'yield* pause(0); const outcome = propose('],
   ],
 };
@@ -31,7 +31,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a spare joins the chain before it has copied the existing entries',
     file: 'runtime/recovery/rebuild',
-    edits: [["if (yield* copyAll(client, pending))", 'if (true)']],
+    edits: [['if (yield* copyAll(client, pending))', 'if (true)']],
     seenBy: seedsFrom(1),
     andBy: explored('1A 1R 1G, rebuild', /and now as unwritten|acknowledged and lost/),
   },
@@ -105,12 +105,12 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     what: 'the tail of an unbuilt sequencer is trusted',
     file: 'actors/log-memory',
     edits: [['sequencer.builtEpoch() >= sequencer.requiredBuild()', 'true']],
-    seenBy: paper('reconfiguration-paper-2'),
+    seenBy: paper('sequencer-paper'),
   },
   {
     what: 'a trim is not sent to the unit that is being rebuilt',
     file: 'runtime/log/chain',
-    edits: [["(yield* trimRebuildTargets(chain)) && ", '']],
+    edits: [['(yield* trimRebuildTargets(chain)) && ', '']],
     seenBy: ['runtime/testing/papers/reconfiguration-paper', /FAIL.*trimmed during a rebuild/],
   },
   {
@@ -160,7 +160,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'actors are not moved off a dead thread',
     file: 'runtime/recovery/reconfigure',
-    edits: [["assignHostThreads(client, next, change, taken);", '']],
+    edits: [['assignHostThreads(client, next, change, taken);', '']],
     seenBy: seedsFrom(1),
   },
   {

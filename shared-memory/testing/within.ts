@@ -6,7 +6,7 @@
  */
 import { inspect } from 'node:util';
 import { setTimeout } from '../real-time.ts';
-import { LoadAwareDeadline } from './patience.ts';
+import { LoadAwareDeadline } from './load-aware-deadline.ts';
 
 /** The default timeout. It is longer than any wait of a test on an idle machine. */
 const TIMEOUT_MS = 30_000;

@@ -43,7 +43,10 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   /** The number of entries, including holes. */
   #end = 0;
   #size = 0;
-  /** Compaction progress: the entries below #compactFrom have moved below #compactTo. Undefined if it is not running. */
+  /**
+   * Compaction progress: the entries below #compactFrom have moved below #compactTo. Undefined if it is not
+   * running.
+   */
   #compactFrom: number | undefined;
   #compactTo = 0;
 

@@ -63,7 +63,9 @@ function normalizeArray(key: readonly unknown[], traversal: Traversal): unknown[
 
 const EXPECTED = 'null, a boolean, number, bigint, string, Uint8Array, Date or an array of these';
 
-/** Compares two keys that normalizeKey() has normalized. Returns a negative number, 0 or a positive number. */
+/**
+ * Compares two keys that normalizeKey() has normalized. Returns a negative number, 0 or a positive number.
+ */
 export function compareKeys(one: unknown, other: unknown): number {
   // Most keys are strings. They compare by UTF-16 code unit, as everywhere in JavaScript.
   if (typeof one === 'string' && typeof other === 'string') {

@@ -1,5 +1,5 @@
 /** The storage behind maps and sets. Object keys are compared by content, and changes can be rolled back. */
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { decodeKey, encodeKey } from '../../runtime/objects/values/object-key.ts';
 import type { Cursor, VersionedEntries } from '../map/versioned-entries.ts';
 import { GrowingMap } from './growing-map.ts';

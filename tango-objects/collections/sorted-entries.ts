@@ -1,5 +1,5 @@
 /** The entries of a sorted map or a sorted index, in a copy-on-write B+ tree with subtree counts. */
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { FULL_RANGE } from '../map/key-range.ts';
 import { RangeCursor } from '../map/range-cursor.ts';
 import { NEVER, type VersionedEntries } from '../map/versioned-entries.ts';

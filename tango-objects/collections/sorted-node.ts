@@ -62,7 +62,7 @@ export class SortedNode<K> {
     (this.deadlines ??= this.keys.map(() => NEVER))[row] = deadline;
   }
 
-  insert(row: number, key: K, value: unknown, number, deadline: number): void {
+  insert(row: number, key: K, value: unknown, number: number, deadline: number): void {
     const { keys, values, numbers, deadlines } = this;
     for (let i = keys.length; i > row; i--) {
       keys[i] = keys[i - 1];

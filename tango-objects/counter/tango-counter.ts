@@ -5,7 +5,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredNumber } from '../../common/unknown-format.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
 import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 
 /**
  * An integer that all threads share and add to. It starts at 0. Open it with {@link Tango.counter}.

@@ -66,7 +66,10 @@ export interface ViewLines<O> {
   readonly importType?: ObjectType<O>;
 }
 
-/** Throws LineError if a field in `required` is missing, or if a field is in neither `required` nor `optional`. */
+/**
+ * Throws LineError if a field in `required` is missing, or if a field is in neither `required` nor
+ * `optional`.
+ */
 export function checkFields(
   fields: Fields,
   required: readonly string[],

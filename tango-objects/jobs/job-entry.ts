@@ -50,7 +50,11 @@ export interface JobEntry<T> extends JobSpec<T> {
 }
 
 /** Returns the entry of a job that has never been taken. */
-export function newJob<T>(key: string, number, { data, terms, dueAt }: JobSpec<T>): JobEntry<T> {
+export function newJob<T>(
+  key: string,
+  number: number,
+  { data, terms, dueAt }: JobSpec<T>,
+): JobEntry<T> {
   return {
     key,
     number,

@@ -2,7 +2,7 @@
  * The state of a TangoJobs: its jobs, indexed by state, and what is known about the threads that run them.
  * The transitions are in job-rules.ts. Starting a speculative change or a checkpoint costs O(1).
  */
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';

@@ -9,13 +9,13 @@ import {
 } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
-import { timeSliced } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
 import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
-import type { Undo } from '../../runtime/objects/base/trials.ts';
+import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import {
   ANY_TERM,
@@ -147,8 +147,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   readonly #workers: JobWorkers<T>;
   #table = new JobTable<T>();
   /**
-   * A generated key is `#keyPrefix` plus the counter `#generatedKeys`. The prefix contains the time and the thread,
-   * so keys stay unique even in a copy of the store.
+   * A generated key is `#keyPrefix` plus the counter `#generatedKeys`. The prefix contains the time and the
+   * thread, so keys stay unique even in a copy of the store.
    */
   #generatedKeys = 0;
   #keyPrefix = '';

@@ -11,7 +11,7 @@ import {
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredNumber, unknownFormat } from '../../common/unknown-format.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
-import { isSliceOver } from '../../runtime/log/turns.ts';
+import { isSliceOver } from '../../runtime/log/time-slices.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
@@ -25,7 +25,7 @@ import {
   logValueSize,
   TYPICAL_POSITION,
 } from '../../runtime/objects/base/state-growth.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isSameLocation } from '../../runtime/objects/records/log-reference.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { CountedTree } from '../collections/counted-tree.ts';

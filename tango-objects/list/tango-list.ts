@@ -15,7 +15,7 @@ import {
   GROWTH_OF,
   overwriteGrowth,
 } from '../../runtime/objects/base/state-growth.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { ListChange } from '../base/change-types.ts';
 import { matcherFor, roundTrip } from '../base/same-value.ts';
 import { frozenState, mapLazily, stateRestorer } from '../base/state-slices.ts';

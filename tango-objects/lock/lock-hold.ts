@@ -1,6 +1,6 @@
 /** An acquired lock: LockHold is the holder's handle, and LockHolder describes the holder to others. */
 import { TangoError } from '../../common/tango-error.ts';
-import { timeSliced } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { SessionHold } from '../../runtime/objects/sessions/own-session.ts';
 
 /** Describes a thread that holds a lock. See {@link TangoLock.holder}. */

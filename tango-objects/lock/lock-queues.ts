@@ -11,7 +11,7 @@
  */
 import { checkStoredArray, checkStoredFields } from '../../common/unknown-format.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { GrowingMap } from '../collections/growing-map.ts';

@@ -10,14 +10,14 @@
 import { abortedError, invalid } from '../../common/arguments.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { Durability } from '../../runtime/log/durability.ts';
-import { timeSliced } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import { ALWAYS_ALLOWED, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
-import type { Undo } from '../../runtime/objects/base/trials.ts';
+import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isCorrupt, isFull } from '../../runtime/objects/records/change-errors.ts';
 import {
   ANY_TERM,
@@ -28,7 +28,7 @@ import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/ses
 import { EndedSessions } from '../base/ended-sessions.ts';
 import { LockHold, type LockHolder } from './lock-hold.ts';
 import { type Holder, LockQueues, type Request } from './lock-queues.ts';
-import { LockWaiters } from './lock-waits.ts';
+import { LockWaiters } from './lock-waiters.ts';
 
 /** Operation codes, as stored in the log. GIVE_UP releases a lock or withdraws a waiting request. */
 export const REQUEST = 0;

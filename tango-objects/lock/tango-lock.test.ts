@@ -11,7 +11,7 @@ import { unblock } from '../../shared-memory/testing/block.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
 import type { LockWorkerConfig } from '../testing/sessions/lock-worker.ts';
-import { withCaseFilter } from '../testing/support/chosen-cases.ts';
+import { withCaseFilter } from '../testing/support/case-filter.ts';
 import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
 import { attachScripted, updateOf } from '../testing/support/scripted-tango.ts';
 import { LockQueues } from './lock-queues.ts';

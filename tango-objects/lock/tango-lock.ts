@@ -1,7 +1,7 @@
 /** The public API of a lock (Tango, section 3). The state of all locks is in LockTable. */
 import { asSignal, checkInteger, checkKeys } from '../../common/arguments.ts';
 import { checkDurability, type ObjectOptions } from '../../runtime/log/durability.ts';
-import { timeSliced } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/time-slices.ts';
 import {
   inTransactionError,
   type ObjectBinding,

@@ -4,7 +4,7 @@
  * changes.
  */
 import { invalid } from '../../common/arguments.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import { type KeyId, keyIdOf } from '../collections/keyed-map.ts';
 import { type IndexedKey, indexValuesOf, type KeyOrder, MapIndex } from './map-index.ts';

@@ -140,7 +140,10 @@ export class MapExpiry<K> implements Sweepable {
     return sweeper !== undefined && sweeper !== this.#map.binding.writer;
   }
 
-  /** Sends the entries in #pendingExpiries, one transaction at a time. Entries found meanwhile go in the next one. */
+  /**
+   * Sends the entries in #pendingExpiries, one transaction at a time. Entries found meanwhile go in the next
+   * one.
+   */
   #send(): void {
     if (this.#isSending || this.#pendingExpiries.size === 0) return;
     this.#isSending = true;

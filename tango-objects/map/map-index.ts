@@ -77,7 +77,12 @@ export class MapIndex<K> {
    */
   #ordered: SortedEntries<Row<K>, unknown> | undefined;
 
-  constructor(name: string, number, order: KeyOrder<K>, entries: VersionedEntries<K, unknown>) {
+  constructor(
+    name: string,
+    number: number,
+    order: KeyOrder<K>,
+    entries: VersionedEntries<K, unknown>,
+  ) {
     this.#name = name;
     this.#number = number;
     this.#order = order;

@@ -14,7 +14,7 @@ import {
   GROWTH_OF,
   NEXT_DEADLINE,
 } from '../../runtime/objects/base/state-growth.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { MapChange } from '../base/change-types.ts';
 import { contentOf, forReader, toStored } from '../base/stored-value.ts';
 import { KeyIndexes } from './key-indexes.ts';

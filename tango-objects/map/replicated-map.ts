@@ -4,7 +4,7 @@
  */
 import { types } from 'node:util';
 import { checkFunction, invalid } from '../../common/arguments.ts';
-import { timeSliced } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';

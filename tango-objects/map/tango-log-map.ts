@@ -6,15 +6,15 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import type { FrozenState } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isSameLocation } from '../../runtime/objects/records/log-reference.ts';
 import { closable } from '../collections/lazy-iterator.ts';
 import type { KeyIndexes } from './key-indexes.ts';
+import { LocationEntries, type ValueLocation } from './location-entries.ts';
 import { inLogSizes, mapGrowth } from './map-growth.ts';
 import { MAP_OPERATIONS, type Operation, RELOCATE, type Relocate } from './map-operation.ts';
 import type { IndexName } from './map-options.ts';
 import type { StoredEntry } from './map-view.ts';
-import { LocationEntries, type ValueLocation } from './placed-entries.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { mapCursor } from './versioned-entries.ts';
 

@@ -8,6 +8,7 @@ import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
 import { compareKeys, normalizeKey } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
+import { ExpiryScan } from './expiry-scan.ts';
 import {
   checkRange,
   FULL_RANGE,
@@ -16,7 +17,6 @@ import {
   type RangeIterator,
   type RangeOptions,
 } from './key-range.ts';
-import { ExpiryScan } from './map-moment.ts';
 import {
   CLEAR,
   CLEAR_RANGE,

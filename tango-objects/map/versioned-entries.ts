@@ -2,7 +2,7 @@
  * The storage interface for a map's entries. Each entry has a key, a value, a deadline, and a version,
  * which is the log position at which the key was last set.
  */
-import type { Undo } from '../../runtime/objects/base/trials.ts';
+import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 
 /** The deadline of an entry that does not expire. An entry is "due" once its deadline has been reached. */
 export const NEVER = Number.POSITIVE_INFINITY;
@@ -42,7 +42,9 @@ export interface VersionedEntries<K, V> {
   cursor(): Cursor<K, V>;
   /** Returns a new, empty collection of the same kind. */
   createEmpty(): VersionedEntries<K, V>;
-  /** Takes over the contents of `other`, which must come from createEmpty() and must not be used afterwards. */
+  /**
+   * Takes over the contents of `other`, which must come from createEmpty() and must not be used afterwards.
+   */
   adopt(other: VersionedEntries<K, V>): void;
 }
 

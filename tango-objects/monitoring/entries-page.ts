@@ -1,16 +1,16 @@
 /** The dashboard page that lists the entries of a map: `entries?map=NAME&find=TEXT&from=N`. */
 
 import { invalid } from '../../common/arguments.ts';
+import { formatInteger } from '../../runtime/dashboard/format.ts';
 import { type Html, html } from '../../runtime/dashboard/html.ts';
-import { formatInteger } from '../../runtime/dashboard/shown-figures.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
-import { isSliceOver } from '../../runtime/log/turns.ts';
+import { isSliceOver } from '../../runtime/log/time-slices.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import { ReplicatedMap } from '../map/replicated-map.ts';
+import { formatText, formatTime, formatValue } from './format-text.ts';
 import { openView } from './object-info.ts';
 import { MAP_CLASSES } from './object-survey.ts';
-import { formatText, formatTime, formatValue } from './shown-text.ts';
 
 const ENTRIES_MAX = 50;
 

@@ -3,22 +3,22 @@
  * `showsData` is true.
  */
 import type { LogMemory } from '../../actors/log-memory.ts';
-import { type Html, html } from '../../runtime/dashboard/html.ts';
-import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
 import {
   formatAge,
   formatInteger,
   formatShort,
   shortBytes,
-} from '../../runtime/dashboard/shown-figures.ts';
+} from '../../runtime/dashboard/format.ts';
+import { type Html, html } from '../../runtime/dashboard/html.ts';
+import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
 import { dataBytesMax } from '../../runtime/objects/checkpoints/data-limit.ts';
 import { isSameProcess, processOf } from '../../shared-memory/process-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { JobInfo } from '../jobs/tango-jobs.ts';
 import { entriesLink } from './entries-page.ts';
+import { formatText, formatTime, formatValue } from './format-text.ts';
 import { type JobsRow, MAP_CLASSES, type Survey } from './object-survey.ts';
-import { formatText, formatTime, formatValue } from './shown-text.ts';
 
 const HOLDERS_MAX = 8;
 /** A job that has been due for longer than this is highlighted. */
@@ -67,7 +67,8 @@ function locksPanel({ locks }: Survey, memory: LogMemory): Html {
     });
     const others = holders.length - samples.length;
     return html`<tr><td><bdi>${formatText(name)}</bdi></td>
-<td>${samples}${others === 0 ? '' : `and ${formatInteger(others)} more`}</td><td>${formatInteger(waiting)}</td></tr>`;
+<td>${samples}${others === 0 ? '' : `and ${formatInteger(others)} more`}</td>
+<td>${formatInteger(waiting)}</td></tr>`;
   });
   return html`<table class="named"><thead><tr><th>lock</th><th>held by</th><th>waiting</th></tr>
 </thead><tbody>${rows}</tbody></table>${locks.hasMore ? note('Further locks are held.') : ''}`;
@@ -102,7 +103,8 @@ function countsRow({ name, waiting, running, failed, lateMs }: JobsRow): Html {
       ? ''
       : html` <small class="busy">first due ${formatAge(lateMs / 1000)}</small>`;
   return html`<tr><td><bdi>${formatText(name)}</bdi>${late}</td><td>${formatInteger(waiting)}</td>
-<td>${formatInteger(running)}</td><td class="${failed > 0 ? 'failed' : ''}">${formatInteger(failed)}</td></tr>`;
+<td>${formatInteger(running)}</td>
+<td class="${failed > 0 ? 'failed' : ''}">${formatInteger(failed)}</td></tr>`;
 }
 
 function jobRows({ samples }: JobsRow): Html[] {

@@ -5,7 +5,7 @@
 import { Copies, type ListedObject, listObjects } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import { type ObjectId, streamOf } from '../../runtime/objects/records/record.ts';
-import { countChanges } from '../../runtime/stats/object-figures.ts';
+import { countChanges } from '../../runtime/stats/object-stats.ts';
 import type { Sizes, StateSizes } from '../../runtime/stats/state-sizes.ts';
 import type { TypeDescriptor } from '../base/type-descriptor.ts';
 import { BUILT_IN_TYPES } from '../built-in-types.ts';

@@ -1,5 +1,5 @@
 /** The nodes of a namespace by path, with support for undoing speculative changes. */
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
@@ -72,7 +72,9 @@ export class NodeTree {
   readonly #names = new GrowingMap<string, Names>();
   /** Paths of ephemeral nodes, by owner. */
   readonly #ephemeralPaths = new GrowingMap<SessionId, Names>();
-  /** The undo log for `#names` and `#ephemeralPaths`: the nodes that were speculatively created or deleted. */
+  /**
+   * The undo log for `#names` and `#ephemeralPaths`: the nodes that were speculatively created or deleted.
+   */
   readonly #undoLog: (readonly [path: string, wasThere: boolean, owner: SessionId])[] = [];
   #speculationDepth = 0;
 

@@ -3,18 +3,18 @@
 import { checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredFields } from '../../common/unknown-format.ts';
-import { timeSliced } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
-import type { Undo } from '../../runtime/objects/base/trials.ts';
+import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import { ANY_TERM, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { EndedSessions } from '../base/ended-sessions.ts';
-import type { PlayUntil } from '../base/played-waits.ts';
+import type { PlayUntil } from '../base/playback-waiters.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
 import {

@@ -2,7 +2,7 @@
 import { Conditions } from '../../actors/conditions.ts';
 import { checkInteger, checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
 import { TangoError, withCaller } from '../../common/tango-error.ts';
-import { runTimeSliced, timeSliced } from '../../runtime/log/turns.ts';
+import { runTimeSliced, timeSliced } from '../../runtime/log/time-slices.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
 import {

@@ -2,7 +2,7 @@
 
 import { abortedError, checkKeys, checkSignal } from '../../common/arguments.ts';
 import { checkStoredNumber } from '../../common/unknown-format.ts';
-import { timeSliced } from '../../runtime/log/turns.ts';
+import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { ANY_LENGTH, OperationTable } from '../../runtime/objects/base/operation-table.ts';
@@ -16,7 +16,7 @@ import {
   FREES_UNKNOWN,
   GROWTH_OF,
 } from '../../runtime/objects/base/state-growth.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { frozenState, mapLazily, stateRestorer } from '../base/state-slices.ts';
 import {
   contentOf,

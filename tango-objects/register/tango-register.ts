@@ -3,7 +3,7 @@
 import { unknownFormat } from '../../common/unknown-format.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
 import { GROWTH_OF, overwriteGrowth } from '../../runtime/objects/base/state-growth.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { RegisterChange } from '../base/change-types.ts';
 import { isSame } from '../base/same-value.ts';
 import { contentOf, forReader, type Stored, toStored } from '../base/stored-value.ts';

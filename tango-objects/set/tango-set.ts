@@ -11,7 +11,7 @@ import {
   FREES_UNKNOWN,
   GROWTH_OF,
 } from '../../runtime/objects/base/state-growth.ts';
-import type { Undo } from '../../runtime/objects/base/trials.ts';
+import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { SetChange } from '../base/change-types.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';

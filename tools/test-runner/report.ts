@@ -1,6 +1,6 @@
 /** The runner's output: one line per file, and the details of each failed file at the end. */
 import { relative } from 'node:path';
-import { withSourceLocations } from './source-places.ts';
+import { withSourceLocations } from './source-locations.ts';
 import type { TestFileReport } from './test-file.ts';
 
 /** How many of the slowest files are listed. */

@@ -9,7 +9,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LoadAwareDeadline } from '../../shared-memory/testing/patience.ts';
+import { LoadAwareDeadline } from '../../shared-memory/testing/load-aware-deadline.ts';
 import { EVENT_FD, LIST_RESOURCES_SIGNAL, NEXT_FILE, parseEvents } from './test-events.ts';
 import { judge, type Verdict } from './verdict.ts';
 

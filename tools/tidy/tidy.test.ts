@@ -107,7 +107,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // The only place where a thread sleeps.
   'shared-memory/idle.ts',
   // Provide deadlines for tests.
-  'shared-memory/testing/patience.ts',
+  'shared-memory/testing/load-aware-deadline.ts',
   'shared-memory/testing/within.ts',
 ]);
 

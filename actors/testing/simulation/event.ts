@@ -1,5 +1,5 @@
 /** The events of a simulation. All kinds share one object shape, so that the main loop stays fast. */
-import type { SimulatedActor } from './life.ts';
+import type { SimulatedActor } from './simulated-actor.ts';
 
 export const EventKind = {
   /** Starts the actor `life`. */

@@ -9,7 +9,6 @@ import { decodeMessage } from '../../message-codec.ts';
 import { EventKind, SimulationEvent } from './event.ts';
 import { EventQueue } from './event-queue.ts';
 import { drawFaults, drawKillEffect, type Faults, NO_FAULTS } from './faults.ts';
-import { type ActorEnvironment, KillSignal, SimulatedActor } from './life.ts';
 import { Network } from './network.ts';
 import {
   Counts,
@@ -20,6 +19,7 @@ import {
 } from './options.ts';
 import { Priorities } from './priorities.ts';
 import { Random } from './random.ts';
+import { type ActorEnvironment, KillSignal, SimulatedActor } from './simulated-actor.ts';
 import { Stalls } from './stalls.ts';
 import { Trace, TraceEvent } from './trace.ts';
 

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import type { Actor, ActorContext } from '../../actor.ts';
 import { type ActorId, Message } from '../../message.ts';
 import { type Faults, NO_FAULTS } from './faults.ts';
-import { Simulation } from './world.ts';
+import { Simulation } from './simulation.ts';
 
 const priorities = suite('priorities');
 

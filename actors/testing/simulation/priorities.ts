@@ -6,9 +6,9 @@
  * A priority is modelled as a bounded lag in virtual time, so no actor starves.
  */
 import type { Faults } from './faults.ts';
-import type { SimulatedActor } from './life.ts';
 import type { Counts } from './options.ts';
 import type { Random } from './random.ts';
+import type { SimulatedActor } from './simulated-actor.ts';
 
 /** Priority changes happen within this many steps, which is roughly the length of a run. */
 const STEPS_OF_RUN = 600;

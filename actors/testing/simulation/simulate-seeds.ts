@@ -10,7 +10,7 @@
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { SimulationError, type SimulationOptions, STEPS_MAX } from './options.ts';
-import { Simulation } from './world.ts';
+import { Simulation } from './simulation.ts';
 
 /** Coverage marks: how often each named situation occurred. */
 export type Marks = Readonly<Record<string, number>> | ReadonlyMap<string, number>;

@@ -5,9 +5,9 @@
 import { SimulationEvent } from './event.ts';
 import type { EventQueue } from './event-queue.ts';
 import { drawStall, type Faults } from './faults.ts';
-import type { SimulatedActor } from './life.ts';
 import type { Counts } from './options.ts';
 import type { Random } from './random.ts';
+import type { SimulatedActor } from './simulated-actor.ts';
 import { type Trace, TraceEvent } from './trace.ts';
 
 /** The tie-breaker of queued events. They run before other events of the same time, in their own order. */

@@ -7,7 +7,7 @@
  *   a store on disk    the store is closed and reopened, and the map in it is opened
  */
 import { tmpdir } from 'node:os';
-import { untilDecided } from '../../../cli/run/whole-log.ts';
+import { untilDecided } from '../../../cli/run/log-health.ts';
 import { type OpenOptions, open } from '../../../index.ts';
 import { fillLog, MIB, openBenchLog } from '../../harness/bench-log.ts';
 import type { Experiment } from '../../harness/experiment.ts';

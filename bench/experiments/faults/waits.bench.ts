@@ -14,7 +14,7 @@ import { availableParallelism } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { unitAloneOnItsThread, untilRecovered } from '../../../cli/run/whole-log.ts';
+import { unitAloneOnItsThread, untilRecovered } from '../../../cli/run/log-health.ts';
 import { open, type Tango } from '../../../index.ts';
 import {
   type Experiment,

@@ -6,7 +6,7 @@ import { extname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { Tango } from '../../../index.ts';
 import { checkStream } from '../../../runtime/testing/simulation/log-scan.ts';
-import { count, grouped } from '../../text/counted-words.ts';
+import { count, grouped } from '../../text/counts.ts';
 import { humanise } from '../../text/table.ts';
 import { type ProgressStream, RateMeter } from '../progress.ts';
 import {

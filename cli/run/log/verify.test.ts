@@ -10,7 +10,7 @@ import {
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { Tango as TangoOfObjects } from '../../../tango-objects/tango.ts';
-import { untilRecovered } from '../whole-log.ts';
+import { untilRecovered } from '../log-health.ts';
 import { digestOf, type LogWorkload, Payloads, streamsOf } from './log-load.ts';
 import { checkPlayed, checkReplicas, ExpectedEntries, scanLog } from './verify.ts';
 

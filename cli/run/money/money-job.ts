@@ -7,7 +7,7 @@
 import { extname } from 'node:path';
 import { nominalBytes } from '../../../actors/log-memory.ts';
 import type { Tango } from '../../../index.ts';
-import { count, grouped } from '../../text/counted-words.ts';
+import { count, grouped } from '../../text/counts.ts';
 import { withProgress } from '../../text/delayed-progress.ts';
 import { humanise } from '../../text/table.ts';
 import { type ProgressStream, RateMeter } from '../progress.ts';

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FakeMember, type Reply, replyTo } from '../testing/played-member.ts';
+import { FakeMember, type Reply, replyTo } from '../testing/fake-member.ts';
 import { EtcdClient } from './etcd-client.ts';
 import type { EtcdFailure } from './etcd-failure.ts';
 import { AUTHENTICATE, STATUS, TXN } from './etcd-messages.ts';

@@ -34,7 +34,8 @@ export class EtcdClient {
   readonly keys: LogKeys;
   readonly timeoutMs: number;
   /**
-   * Whether this version of etcd may serve a plain read from stale state. See readLinearizable() and checkVersion().
+   * Whether this version of etcd may serve a plain read from stale state. See readLinearizable() and
+   * checkVersion().
    */
   mayReadStale = false;
   readonly #options: CheckedEtcdOptions;

@@ -165,7 +165,7 @@ export class Follower {
    * deletion is delivered after the batch. If there is no watch, the follower is reading the keys, and that
    * read delivers the batch.
    */
-  appended(key: string, revision: number, number, bytes: Uint8Array): void {
+  appended(key: string, revision: number, number: number, bytes: Uint8Array): void {
     const batch = this.#client.keys.batchOf(key);
     const isNext = number === this.#seen.batches + 1;
     if (batch === undefined || this.#endWatch === undefined || !isNext) return;

@@ -86,7 +86,7 @@ export class LogKeys {
    * Returns the key of a batch. It is unique because `writerId` identifies a gateway, and `number` counts its
    * batches.
    */
-  batch(writerId: number, number, entries: number, bytes: number): string {
+  batch(writerId: number, number: number, entries: number, bytes: number): string {
     return `${this.#log}${writerId}.${number}.${entries}.${bytes}`;
   }
 

@@ -9,7 +9,7 @@ import { appendText, type Opened, opened } from './cluster-contract.ts';
 import { EtcdAdmin } from './etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster, type Member } from './etcd-cluster.ts';
 import { openIn } from './etcd-logs.ts';
-import { FaultyProxy } from './link.ts';
+import { FaultyProxy } from './faulty-proxy.ts';
 import { Load } from './load.ts';
 import { Recorder } from './recorder.ts';
 

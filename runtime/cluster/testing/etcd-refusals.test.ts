@@ -22,7 +22,7 @@ import { appendText, opened } from './cluster-contract.ts';
 import { EtcdAdmin } from './etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from './etcd-cluster.ts';
 import { openIn, SHAPE } from './etcd-logs.ts';
-import { FakeMember, replyTo } from './played-member.ts';
+import { FakeMember, replyTo } from './fake-member.ts';
 
 const WAIT_MS = 30_000;
 const refusals = suite('refusals of etcd');

@@ -11,7 +11,7 @@ import { copyLog } from '../etcd/etcd-log.ts';
 import { appendText, type Opened, opened } from './cluster-contract.ts';
 import { ETCD_VERSION, EtcdCluster } from './etcd-cluster.ts';
 import { openIn, SHAPE } from './etcd-logs.ts';
-import { FaultyProxy } from './link.ts';
+import { FaultyProxy } from './faulty-proxy.ts';
 
 const WAIT_MS = 60_000;
 /** Long enough that no session expires during a test. */

@@ -9,8 +9,8 @@ import { STORE_NAME } from '../store-file.ts';
 import type { StoreShape } from '../store-shape.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import { smallShape } from './store-entries.ts';
-import { StoreRun } from './store-life.ts';
 import { StoreModel } from './store-model.ts';
+import { StoreRun } from './store-run.ts';
 
 const RUNS = 6;
 const WRITES_MAX = 12;

@@ -1,6 +1,6 @@
 import type { SeenMutation } from '../../testing/simulation/mutant-copy.ts';
 
-const SIMULATION = 'runtime/journal/testing/simulation/kept-simulation';
+const SIMULATION = 'runtime/journal/testing/simulation/disk-simulation';
 const IMAGES = 'runtime/journal/testing/crash-images';
 const FAULTS = 'runtime/journal/testing/store-faults';
 const RESULTS = 'tango-objects/testing/disk/durable-results';
@@ -16,7 +16,7 @@ const STORE = 'runtime/journal/disk-store';
 const WINDOW = 'runtime/journal/window';
 const FILE_READER = 'runtime/journal/file-reader';
 const MISREAD = /a reader finds what was acknowledged/;
-const WRITE = "writeFully(this.file, bytes, fileOffset);";
+const WRITE = 'writeFully(this.file, bytes, fileOffset);';
 const SYNC = `${WRITE}\n        this.file.sync();`;
 const NO_FILL = ['&& this.#tryFill(writer.mark)', '&& false'] as const;
 /** This many crash images are enough to catch every mutant that crash images can catch. */
@@ -49,7 +49,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a header has no checksum',
     file: 'runtime/journal/batch',
-    edits: [["this.fileOffset + at) !== checksum", "this.fileOffset + at) === undefined"]],
+    edits: [['this.fileOffset + at) !== checksum', 'this.fileOffset + at) === undefined']],
     seenBy: [FAULTS, /FAIL/],
   },
   {
@@ -65,7 +65,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a prefix is trimmed before its replacement is durable',
     file: 'runtime/log/chain',
-    edits: [["yield* untilDurable(client, client.tail());", ';']],
+    edits: [['yield* untilDurable(client, client.tail());', ';']],
     seenBy: [SIMULATION, /what replaces a trimmed prefix is there/],
   },
   {
@@ -104,19 +104,19 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'results are acknowledged before they are durable',
     file: 'runtime/log/durable-results',
-    edits: [["onDurable(end) {", "onDurable(end) { return end(undefined);"]],
+    edits: [['onDurable(end) {', 'onDurable(end) { return end(undefined);']],
     seenBy: [SIMULATION, /what was told is there/],
   },
   {
     what: 'a lock is granted before its release is on disk',
     file: 'runtime/objects/views',
-    edits: [["durableResults?.whenDurable(result) ?? result", 'result']],
+    edits: [['durableResults?.whenDurable(result) ?? result', 'result']],
     seenBy: [RESULTS, /the release is on the disk/, { CASE: 'next holder' }],
   },
   {
     what: 'until() resolves before its result is on disk',
     file: 'runtime/objects/views',
-    edits: [["this.link.durableResults?.whenDurable(found) ?? found", 'found']],
+    edits: [['this.link.durableResults?.whenDurable(found) ?? found', 'found']],
     seenBy: [RESULTS, /what was found is on the disk/, { CASE: 'until() ends' }],
   },
   {
@@ -124,7 +124,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     file: JOURNAL,
     edits: [
       NO_FILL,
-      ['this.#writeNext(steps, true);', "this.#writeNext(steps, true), steps.announce();"],
+      ['this.#writeNext(steps, true);', 'this.#writeNext(steps, true), steps.announce();'],
     ],
     seenBy: [SIMULATION, /what was told is there/],
   },
@@ -164,7 +164,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the journal does not reread the file after a caller has died',
     file: JOURNAL,
-    edits: [["holder !== WriteLockState.JOURNAL", 'false']],
+    edits: [['holder !== WriteLockState.JOURNAL', 'false']],
     seenBy: [SIMULATION, LOST, { FIRST_SEED: '9' }],
   },
   {
@@ -184,7 +184,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     file: 'runtime/journal/log-batches',
     edits: [
       [
-        "this.#isOutOfSpace = !this.batch.addAbsent(what);\n        return !this.#isOutOfSpace;",
+        'this.#isOutOfSpace = !this.batch.addAbsent(what);\n        return !this.#isOutOfSpace;',
         'return this.batch.addAbsent(what);',
       ],
     ],
@@ -195,8 +195,8 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     file: WRITER,
     edits: [
       [
-        "writeFully(this.file, bytes, fileOffset);",
-        "this.segments.trimmedTo(head.trimMark);\n        writeFully(this.file, bytes, fileOffset);",
+        'writeFully(this.file, bytes, fileOffset);',
+        'this.segments.trimmedTo(head.trimMark);\n        writeFully(this.file, bytes, fileOffset);',
       ],
     ],
     seenBy: [IMAGES, /FAIL/, FEW],
@@ -218,7 +218,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'a read does not check the window mark again after the units',
-    file: 'runtime/log/look',
+    file: 'runtime/log/position-reader',
     edits: [["found !== 'entry' && client.isEvicted(position)", 'false']],
     seenBy: [FILE_READER, 'evicted during the read'],
   },
@@ -237,14 +237,14 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the trim of one entry is ignored below the window',
     file: FILE_READER,
-    edits: [["mayBeTrimmed && this.#isTrimmedIndividually(position)", 'false']],
+    edits: [['mayBeTrimmed && this.#isTrimmedIndividually(position)', 'false']],
     seenBy: [SIMULATION, /a trimmed entry is not read|does not come back/],
     andBy: [FILE_READER, 'trimmed alone'],
   },
   {
     what: 'the trim of junk is ignored below the window',
     file: FILE_READER,
-    edits: [["!ignoresTrims && this.#isTrimmedIndividually(position)", 'false']],
+    edits: [['!ignoresTrims && this.#isTrimmedIndividually(position)', 'false']],
     seenBy: [FILE_READER, 'trimmed junk'],
   },
   {

@@ -15,8 +15,8 @@ import { SHAPE_BYTES } from '../store-shape.ts';
 import type { DiskFault } from './disk-calls.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import { createStore, entryWith, payloadFor, smallShape } from './store-entries.ts';
-import { StoreRun } from './store-life.ts';
 import { Collected, type Step, StoreModel } from './store-model.ts';
+import { StoreRun } from './store-run.ts';
 
 const SHAPE = smallShape(512);
 const SECTOR_BYTES = 512;

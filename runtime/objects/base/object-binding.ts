@@ -8,7 +8,7 @@ import type { FrozenBytes } from './object-state.ts';
 import type { ObjectTime } from './object-time.ts';
 import type { RecordOutcome } from './playback-listener.ts';
 import type { Player } from './player.ts';
-import type { Participant } from './trials.ts';
+import type { Participant } from './undo-scopes.ts';
 
 /** The object's side: how playback and transactions access its view. */
 export interface ObjectPlayer extends Player, Participant {

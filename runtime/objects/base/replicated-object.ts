@@ -26,7 +26,7 @@ import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import { dueUpdates, estimateGrowth } from './size-hooks.ts';
 import { ELEMENT_COUNT, NEXT_DEADLINE, type SizeHooks } from './state-growth.ts';
-import { type EncodedOperation, nestable, SpeculativeContext, type Undo } from './trials.ts';
+import { type EncodedOperation, nestable, SpeculativeContext, type Undo } from './undo-scopes.ts';
 import { applyFailedError, restoreFailedError } from './view-failures.ts';
 
 /** @internal See ObjectPlayer.mayLackEffect. A symbol cannot collide with the members of a subclass. */

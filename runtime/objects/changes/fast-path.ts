@@ -82,7 +82,7 @@ export class FastPath {
    * @param onlyAt If given, the entry is appended at this position or not at all.
    * @returns The entry's position, or DECLINED if nothing was appended.
    */
-  append(batch: ChangeBatch, number, onlyAt?: Position): Position {
+  append(batch: ChangeBatch, number: number, onlyAt?: Position): Position {
     const { records, streams, bytes } = batch;
     if (batch.isLarge || bytes > this.#bytesMax) return DECLINED;
     const { client, precedence } = this.#context;

@@ -19,7 +19,7 @@ import type { CallQueue } from './call-queue.ts';
 import type { ChangeCompletion, Outcome } from './change-queue.ts';
 import type { FastPath } from './fast-path.ts';
 import type { Outbox } from './outbox.ts';
-import { TickPromises } from './turn-promises.ts';
+import { TickPromises } from './tick-promises.ts';
 
 export interface ChangeContext extends ThreadContext {
   readonly calls: CallQueue;

@@ -8,7 +8,7 @@
  */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { type Participant, UndoScopes } from '../base/trials.ts';
+import { type Participant, UndoScopes } from '../base/undo-scopes.ts';
 import type { Durability, Position } from '../records/log.ts';
 import { LINEAR_SEARCH_MAX, ReadKeys } from '../records/read-set.ts';
 import {

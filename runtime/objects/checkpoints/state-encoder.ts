@@ -2,7 +2,7 @@
 
 import { EncodedState, type FrozenBytes } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
-import type { ViewScan } from '../base/standing-views.ts';
+import type { ViewScan } from '../base/view-scan.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { type Procedure, TimeSlice } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';

@@ -53,8 +53,8 @@ export interface ChangePlace {
 }
 
 /**
- * One item of a change feed: a single committed change, or all changes of one transaction. See {@link
- * Tango.changes} and docs/guides/history.md.
+ * One item of a change feed: a single committed change, or all changes of one transaction. See
+ * {@link Tango.changes} and docs/guides/history.md.
  *
  * @typeParam O The type of the operations, such as {@link MapChange}.
  * @example

@@ -120,9 +120,9 @@ export class Judge {
   }
 
   /**
-   * Returns the records of an entry that abort, reading the log as necessary. Pass the result of reassemble(): a
-   * record that is still in parts aborts (large-record.ts). Throws ERR_TRIMMED if needed entries are
-   * trimmed.
+   * Returns the records of an entry that abort, reading the log as necessary. Pass the result of
+   * reassemble(): a record that is still in parts aborts (large-record.ts). Throws ERR_TRIMMED if needed
+   * entries are trimmed.
    */
   *decide(position: Position, records: Records): Procedure<Aborted> {
     const found = new Map<Position, JudgedEntry>();

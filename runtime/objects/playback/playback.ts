@@ -20,7 +20,7 @@ import {
   type RecordOutcome,
 } from '../base/playback-listener.ts';
 import type { ApplyContext, Player } from '../base/player.ts';
-import { ViewScan } from '../base/standing-views.ts';
+import { ViewScan } from '../base/view-scan.ts';
 import {
   EntryLoader,
   isTrimmedError,

@@ -6,14 +6,14 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import type { EntryLoader } from './entry-loader.ts';
 import type { Position, Procedure } from './log.ts';
-import type { Update } from './record.ts';
-import { changeAt, recordsIn } from './record-scan.ts';
 import {
   INDEX_SPACING_BYTES,
   indexEntry,
   indexSplitRecord,
   type OffsetIndex,
-} from './signposts.ts';
+} from './offset-index.ts';
+import type { Update } from './record.ts';
+import { changeAt, recordsIn } from './record-scan.ts';
 
 /** The location of a change in the log. */
 export interface LogReference {

@@ -25,13 +25,13 @@ export {
 export type { LogClient } from '../../log/log-client.ts';
 export type { Position, StreamId } from '../../log/log-entry.ts';
 export { describeSizes } from '../../log/log-space.ts';
-export { PositionReader } from '../../log/look.ts';
 export type { MailboxLink } from '../../log/mailbox-link.ts';
 export type { OpenGate } from '../../log/open-gate.ts';
 export { type Pin, pinLog } from '../../log/pins.ts';
+export { PositionReader } from '../../log/position-reader.ts';
 export { type Procedure, pause, unlessCancelled } from '../../log/procedure.ts';
 export { Queue } from '../../log/queue.ts';
 export { readPosition, unwrittenError } from '../../log/read.ts';
 export { type Completion, Settled } from '../../log/settled.ts';
 export { StreamReader } from '../../log/stream-reader.ts';
-export { isSliceOver, runTimeSliced, TimeSlice, timeSliced } from '../../log/turns.ts';
+export { isSliceOver, runTimeSliced, TimeSlice, timeSliced } from '../../log/time-slices.ts';

@@ -7,8 +7,8 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { unknownFormat } from '../../../common/unknown-format.ts';
 import type { Payload } from '../../../shared-memory/payload-copy.ts';
 import { joinWords } from '../../../shared-memory/words.ts';
-import { textOf } from '../values/known-texts.ts';
 import type { ObjectKey } from '../values/object-key.ts';
+import { textOf } from '../values/string-cache.ts';
 import type { Position } from './log.ts';
 
 /** A special key length that stands for the whole object. */

@@ -167,7 +167,7 @@ function writeUpdate(
 /** Encodes the payload of an entry. The next call overwrites it. `size` is its length, if known. */
 export function encodeBatch(
   writer: number,
-  number,
+  number: number,
   records: readonly BatchRecord[],
   size = 0,
 ): Uint8Array {

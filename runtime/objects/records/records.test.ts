@@ -9,6 +9,7 @@ import { NONE_ABORTED, RecentEntries, retainedBytes } from '../playback/recent-e
 import { decodeFlat } from '../values/flat-value.ts';
 import { decodeKey, encodeKey } from '../values/object-key.ts';
 import type { EntryLoader } from './entry-loader.ts';
+import { INDEX_SPACING_BYTES, indexEntry } from './offset-index.ts';
 import { ReadSet } from './read-set.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -22,7 +23,6 @@ import {
 import { RecordReader } from './record-bytes.ts';
 import { changeAt, recordsIn } from './record-scan.ts';
 import { encodeBatch, updateOf, updateWith } from './record-writer.ts';
-import { INDEX_SPACING_BYTES, indexEntry } from './signposts.ts';
 
 const records = suite('records');
 

@@ -11,7 +11,8 @@
  * an object appends the end, even if B has died. An end that is recorded in the log is final.
  *
  * In a cluster, each process's gateway does the polling and notifies all processes
- * (runtime/cluster/ended-threads.ts). Only the gateway knows when all of a thread's appends are in the log.
+ * (runtime/cluster/survivor-publisher.ts). Only the gateway knows when all of a thread's appends are in the
+ * log.
  */
 
 import type { SessionState } from '../../../shared-memory/process-table.ts';

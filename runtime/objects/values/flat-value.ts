@@ -3,7 +3,7 @@
  * and null. Most operations have this form. Each direction is a single function, because calls dominate the
  * cost before the JIT has optimized the code. See value-format.ts for the format.
  */
-import { textOf } from './known-texts.ts';
+import { textOf } from './string-cache.ts';
 import {
   ASCII_TEXT,
   DOUBLE,

@@ -280,10 +280,7 @@ codec('an application value may be nested 100 levels deep, also within a state',
     encodeValue(deepest, name, Role.KEY);
     assert.match(errorOf(deeper, Role.KEY).message, /is nested deeper than 100$/);
     encodeValue(['set', deepest], name, Role.OPERATION, 1);
-    assert.match(
-      errorOf(['set', deeper], Role.OPERATION, 1).message,
-      /is nested deeper than 100$/,
-    );
+    assert.match(errorOf(['set', deeper], Role.OPERATION, 1).message, /is nested deeper than 100$/);
     for (const role of [Role.VALUE, Role.SLICE]) {
       expectSame(decodeValue(encodeValue([[1, deepest]], name, role)), [[1, deepest]]);
       assert.match(errorOf(nested(201, around), role).message, /is nested deeper than 200$/);

@@ -1,8 +1,8 @@
 /** Decodes the format described in value-format.ts. Results share no memory with the input. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { unknownFormat } from '../../../common/unknown-format.ts';
-import { textOf } from './known-texts.ts';
 import { Stack } from './stack.ts';
+import { textOf } from './string-cache.ts';
 import * as format from './value-format.ts';
 
 /** The property names of an object. */

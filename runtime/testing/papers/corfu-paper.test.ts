@@ -13,7 +13,7 @@ import { StorageUnit } from '../../../actors/storage-unit.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import { runSeeds } from '../../../actors/testing/simulation/simulate-seeds.ts';
-import { Simulation } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { stageHeader } from '../../../shared-memory/entry-writer.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';

@@ -10,7 +10,7 @@ import { cloned, withSequencer } from '../../../actors/next-projection.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
 import { SEQUENCER_BUSY } from '../../../actors/sequencer.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Simulation } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';
@@ -21,7 +21,7 @@ import {
   applyProjectionChange,
   checkChange,
   type ProjectionChange,
-} from '../../recovery/asked-change.ts';
+} from '../../recovery/projection-change.ts';
 import { reconfigure } from '../../recovery/reconfigure.ts';
 import { repair } from '../../recovery/repair.ts';
 import { restore } from '../../recovery/restore.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Simulation } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { SimulatedLog } from '../simulation/simulated-log.ts';
 
 /** More appends than a client needs to decide that the actors are slow. */

@@ -12,7 +12,7 @@ import { clientActor, type UnitId } from '../../../actors/actor-ids.ts';
 import { type ActorId, MessageType } from '../../../actors/message.ts';
 import type { Projection } from '../../../actors/projection.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Simulation } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { LogEntry, Position } from '../../log/log-entry.ts';

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { MessageType } from '../../../actors/message.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Simulation } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { Backpointers } from '../../../shared-memory/stream-header.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';

@@ -7,7 +7,7 @@ import { assert } from '../../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { fillPosition, trimPrefix } from '../../log/chain.ts';
 import { type LogEntry, type Position, type StreamId, toPublicEntry } from '../../log/log-entry.ts';
-import { applyProjectionChange } from '../../recovery/asked-change.ts';
+import { applyProjectionChange } from '../../recovery/projection-change.ts';
 import type { FinalState } from './log-checker.ts';
 import {
   chainViolation,

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
-import { LoadAwareDeadline } from '../../../shared-memory/testing/patience.ts';
+import { LoadAwareDeadline } from '../../../shared-memory/testing/load-aware-deadline.ts';
 
 export interface Mutation {
   /** The modules to edit, without their extension. */

@@ -6,11 +6,11 @@
 import { clientActor, hostIndexOf, unitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
-import type { Simulation } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import { type Procedure, pause } from '../../log/procedure.ts';
-import { applyProjectionChange, type ProjectionChange } from '../../recovery/asked-change.ts';
+import { applyProjectionChange, type ProjectionChange } from '../../recovery/projection-change.ts';
 import { repair } from '../../recovery/repair.ts';
 import { HOUSEKEEPER } from './routes.ts';
 import type { SimulatedLog } from './simulated-log.ts';

@@ -4,7 +4,7 @@ import { MessageType } from '../../../actors/message.ts';
 import { rebuildOf } from '../../../actors/next-projection.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
-import type { Simulation } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { trimPosition, trimPrefix } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';

@@ -21,7 +21,7 @@ import { rebuildOf } from '../../../actors/next-projection.ts';
 import { journalThread } from '../../../actors/placement.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { StorageUnit } from '../../../actors/storage-unit.ts';
-import type { Simulation } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';
 import { NO_THREAD, type ThreadIndex } from '../../../shared-memory/thread-table.ts';

@@ -7,7 +7,7 @@ import { hostIndexOf, isUnitActor, unitActor, unitIndexOf } from '../../../actor
 import { type ActorId, type Message, MessageType } from '../../../actors/message.ts';
 import { rebuildOf } from '../../../actors/next-projection.ts';
 import { NO_SEQUENCER, type Projection, ProjectionMap } from '../../../actors/projection.ts';
-import type { Simulation } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import type { LogClient } from '../../log/log-client.ts';

@@ -6,13 +6,13 @@ import { clientActor, clientThreadOf, isUnitActor } from '../../../actors/actor-
 import { type LogMemory, retireChunksOf } from '../../../actors/log-memory.ts';
 import type { ActorId } from '../../../actors/message.ts';
 import type { ProjectionMap } from '../../../actors/projection.ts';
-import type { Simulation } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { NO_THREAD, type ThreadTable } from '../../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import type { LogClient } from '../../log/log-client.ts';
-import { actorsAt } from '../../recovery/homes.ts';
 import { Housekeeper } from '../../recovery/housekeeper.ts';
+import { actorsAt } from '../../recovery/placement.ts';
 import type { HostedActor } from './hosted-actor.ts';
 import { HOUSEKEEPER, JOURNAL } from './routes.ts';
 import { replace } from './simulated-memory.ts';

@@ -7,7 +7,7 @@ import { firstProjection, NO_SEQUENCER } from '../../../actors/projection.ts';
 import { THREAD_COUNTERS } from '../../../actors/thread-counters.ts';
 import { allocateCounters } from '../../../shared-memory/counters.ts';
 import { streamHeaderWords } from '../../../shared-memory/entry-layout.ts';
-import { allocateHostTable } from '../../../shared-memory/home-table.ts';
+import { allocateHostTable } from '../../../shared-memory/host-table.ts';
 import { allocateUsage } from '../../../shared-memory/log-usage.ts';
 import { allocateSequencer } from '../../../shared-memory/sequencer-sizes.ts';
 import { allocateThreadTable } from '../../../shared-memory/thread-table.ts';

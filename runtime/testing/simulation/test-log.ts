@@ -73,8 +73,8 @@ export class TestLog {
   }
 
   /**
-   * Describes what each replica holds at `position`, head first (see describeContent()). Below the window, the
-   * file is the only replica.
+   * Describes what each replica holds at `position`, head first (see describeContent()). Below the window,
+   * the file is the only replica.
    */
   at(position: Position): string[] {
     const { file, sequencer } = this.memory;

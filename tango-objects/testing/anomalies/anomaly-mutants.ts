@@ -9,7 +9,7 @@ export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the commit decision ignores the read set',
     file: READ_SET,
-    edits: [before("conflictsWith(record) {", 'return false;')],
+    edits: [before('conflictsWith(record) {', 'return false;')],
     seenBy: hermitage('G2-item', STALE),
   },
   {
@@ -28,7 +28,10 @@ export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
     what: 'clients decide the same commit differently',
     file: READ_SET,
     edits: [
-      before("conflictsWith(record) {", 'ReadSet.n ??= 0; if (ReadSet.n++ % 3 === 0) return false;'),
+      before(
+        'conflictsWith(record) {',
+        'ReadSet.n ??= 0; if (ReadSet.n++ % 3 === 0) return false;',
+      ),
     ],
     seenBy: hermitage('G2-item', /views of . differ|was told|is lost/),
   },
@@ -36,15 +39,15 @@ export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
     what: 'every change conflicts with every read',
     file: READ_SET,
     edits: [
-      before("conflictsWith(record) {", 'return true;'),
+      before('conflictsWith(record) {', 'return true;'),
       before('has(stream) {', 'return true;'),
     ],
     seenBy: hermitage('no false conflict', /is in conflict with no other/),
   },
   {
     what: "a transaction's speculative changes stay in its view",
-    file: 'runtime/objects/base/trials',
-    edits: [before("rollBackAll() {", 'return;')],
+    file: 'runtime/objects/base/undo-scopes',
+    edits: [before('rollBackAll() {', 'return;')],
     seenBy: hermitage('by its own will', /views of . differ|its list is/),
   },
   {

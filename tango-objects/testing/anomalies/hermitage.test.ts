@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { exploreAll } from './explore.ts';
 import type { Mode } from './mode.ts';
 import type { Scenario } from './scenario.ts';

@@ -23,8 +23,8 @@ import { explore } from '../../../shared-memory/testing/interleavings/explorer.t
 import type { Program } from '../../../shared-memory/testing/interleavings/machine.ts';
 import { recording } from '../../../shared-memory/testing/interleavings/watched-memory.ts';
 import { hasHeartbeat } from '../../../shared-memory/view-table.ts';
-import { MinimalLink } from '../support/bare-link.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
+import { MinimalLink } from '../support/minimal-link.ts';
 
 const notices = withCaseFilter(suite('notices interleavings'));
 
@@ -116,8 +116,8 @@ function fastPathOn(buffers: LogBuffers): FastPath {
 }
 
 /**
- * Builds the program that races a writer against `setCondition`. Adds the tail at which the writer was stopped to
- * `tails`.
+ * Builds the program that races a writer against `setCondition`. Adds the tail at which the writer was
+ * stopped to `tails`.
  */
 function raceAgainst(setCondition: SetCondition, tails: Set<number>): Program {
   const { buffers, memory: after } = smallLog(SIZES);

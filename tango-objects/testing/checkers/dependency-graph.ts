@@ -94,7 +94,7 @@ export class DependencyGraph {
     this.#addUnread(history, list, number, endReaders);
   }
 
-  #addUnread(history: ListHistory, list: ListOfKey, number, readers: number[]): void {
+  #addUnread(history: ListHistory, list: ListOfKey, number: number, readers: number[]): void {
     if (list.appends.size === list.inOrder.size || readers.length === 0) return;
     const unread = new Set<number>();
     for (const [value, { transaction }] of list.appends) {

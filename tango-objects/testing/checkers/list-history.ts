@@ -71,7 +71,9 @@ export class ListHistory {
       const { key, value } = operation;
       const list = this.#list(key);
       if (list.appends.has(value)) {
-        const text = `each value once in a list was expected: key=${formatValue(key)}, value=${formatValue(value)}`;
+        const text =
+          `each value once in a list was expected: ` +
+          `key=${formatValue(key)}, value=${formatValue(value)}`;
         throw new TangoError('ERR_INVALID_ARGUMENT', text);
       }
       const previous = latest.get(list);
@@ -154,7 +156,8 @@ export class ListHistory {
     while (same < common && order[same] === values[same]) same++;
     if (same < common) {
       const why =
-        `${this.nameOf(i)} read ${formatList(values)} and ${this.nameOf(list.orderReader)} ${formatList(order)}: ` +
+        `${this.nameOf(i)} read ${formatList(values)} and ` +
+        `${this.nameOf(list.orderReader)} ${formatList(order)}: ` +
         'neither is how the other begins';
       this.#report('incompatible-order', [i, list.orderReader], list.key, why);
       const seen = new Set(values.slice(0, same));

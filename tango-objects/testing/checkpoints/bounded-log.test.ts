@@ -19,7 +19,7 @@ import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const bounded = withCaseFilter(suite('bounded log'));

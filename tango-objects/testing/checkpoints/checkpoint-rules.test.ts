@@ -11,7 +11,7 @@ import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/che
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 import {
   attachScripted,

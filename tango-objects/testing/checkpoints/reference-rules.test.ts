@@ -17,7 +17,7 @@ import { updateOf as encodedUpdate } from '../../../runtime/objects/records/reco
 import { RELOCATE } from '../../map/map-operation.ts';
 import type { TangoLogMap } from '../../map/tango-log-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted, type ScriptedTango, updateOf } from '../support/scripted-tango.ts';
 

@@ -13,7 +13,7 @@ import { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const sizeLimit = withCaseFilter(suite('size limit'));

@@ -12,7 +12,7 @@ import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer
 import { smallLog } from '../../../runtime/testing/simulation/small-log.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
 import { open, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
 
 const checkpoints = withCaseFilter(suite('stream checkpoints'));

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
-import { FaultyProxy } from '../../../runtime/cluster/testing/link.ts';
+import { FaultyProxy } from '../../../runtime/cluster/testing/faulty-proxy.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';

@@ -11,7 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
-import { type Break, BreakingProxy } from '../../../runtime/cluster/testing/breaking-link.ts';
+import { type Break, BreakingProxy } from '../../../runtime/cluster/testing/breaking-proxy.ts';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';

@@ -2,7 +2,7 @@
  * Checks a contract's conflict table. Each cell pairs a call in a transaction with a concurrent call by
  * another client.
  */
-import type { ContractFixture } from './case-world.ts';
+import type { ContractFixture } from './contract-fixture.ts';
 import {
   type Call,
   type Conflicts,

@@ -9,8 +9,8 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { freezeOrCopy } from '../../base/stored-value.ts';
-import { ContractFixture } from './case-world.ts';
 import { CONTRACT_CASES } from './contract-cases.ts';
+import { ContractFixture } from './contract-fixture.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
 type Entries = Map<unknown, unknown>;

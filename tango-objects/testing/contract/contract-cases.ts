@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import type { Fields } from '../../export/class-lines.ts';
 import { parseLine } from '../../export/json-lines.ts';
 import type { Tango } from '../../tango.ts';
-import type { ContractFixture } from './case-world.ts';
 import { checkConflicts } from './conflict-case.ts';
+import type { ContractFixture } from './contract-fixture.ts';
 import {
   Caller,
   expectSame,

@@ -3,9 +3,9 @@ import { randomInt } from 'node:crypto';
 import { suite, type Test } from 'uvu';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
-import { ContractFixture } from './case-world.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { CONTRACT_CASES } from './contract-cases.ts';
+import { ContractFixture } from './contract-fixture.ts';
 import type { ObjectContract } from './object-contract.ts';
 
 /** The number of random sequences for each randomized case. */

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import { CONTRACTS } from './contracts.ts';
 import {

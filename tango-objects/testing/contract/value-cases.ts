@@ -3,7 +3,7 @@ import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../support/opened-logs.ts';
-import type { ContractFixture } from './case-world.ts';
+import type { ContractFixture } from './contract-fixture.ts';
 import { Caller, expectSame, type ObjectContract, type ValueSlot } from './object-contract.ts';
 
 /** Factories, so that the expected value is independent of the stored value. */

@@ -12,7 +12,7 @@ import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { sleep, until } from '../../../shared-memory/testing/within.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { attach, open, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, viewsOf } from '../support/opened-logs.ts';
 
 const CHANGES = 100;

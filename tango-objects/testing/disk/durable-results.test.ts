@@ -9,7 +9,7 @@ import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const ROUNDS = 5;

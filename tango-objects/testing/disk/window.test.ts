@@ -18,7 +18,7 @@ import { readHeader } from '../../../runtime/journal/store-shape.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import {
   assertBytes,

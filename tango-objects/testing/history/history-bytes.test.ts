@@ -11,7 +11,7 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { collectGarbage } from '../support/heap-bytes.ts';
 import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 

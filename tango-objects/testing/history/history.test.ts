@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import type { Change } from '../../../runtime/objects/history/change-feed.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 10_000;

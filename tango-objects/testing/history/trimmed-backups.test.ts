@@ -7,11 +7,11 @@ import * as assert from 'uvu/assert';
 import { MemoryBackendClient } from '../../../runtime/backends/memory-backend.ts';
 import { backUp } from '../../../runtime/journal/backup.ts';
 import { EntryAppends } from '../../../runtime/log/append-entry.ts';
-import { trimBelow, trimEntry } from '../../../runtime/log/asked-trim.ts';
 import { AFTER_PAUSE, type Procedure } from '../../../runtime/log/procedure.ts';
+import { trimBelow, trimEntry } from '../../../runtime/log/requested-trim.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { open, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 /** Enough for several batches of a backup. */

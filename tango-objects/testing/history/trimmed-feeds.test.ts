@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { FaultyProxy } from '../../../runtime/cluster/testing/link.ts';
+import { FaultyProxy } from '../../../runtime/cluster/testing/faulty-proxy.ts';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
@@ -18,7 +18,7 @@ import { classOfLine } from '../../export/classes.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { Tango } from '../../tango.ts';
 import { LOCATIONS, LogLocations } from '../contract/places.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { JobThread } from './job-threads.ts';
 

@@ -11,7 +11,7 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
 import { LOCATIONS, LogLocations } from '../contract/places.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { type Behaviour, JobThread } from './job-threads.ts';
 

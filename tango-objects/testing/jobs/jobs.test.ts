@@ -14,7 +14,7 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { TangoJobs } from '../../jobs/tango-jobs.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import type { JobsWorkerConfig } from './jobs-worker.ts';
 

@@ -16,12 +16,12 @@ import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { Copies } from '../../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../../runtime/objects/history/history.ts';
-import { countChanges } from '../../../runtime/stats/object-figures.ts';
+import { countChanges } from '../../../runtime/stats/object-stats.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { TangoLogMap } from '../../map/tango-log-map.ts';
 import type { ExportOptions, Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const TIMEOUT_MS = 30_000;

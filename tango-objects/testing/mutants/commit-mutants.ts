@@ -103,7 +103,9 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'aborted commits cause conflicts',
     file: JUDGE,
-    edits: [["reads.conflictsWith(records[i]) && !aborted.has(i)", "reads.conflictsWith(records[i])"]],
+    edits: [
+      ['reads.conflictsWith(records[i]) && !aborted.has(i)', 'reads.conflictsWith(records[i])'],
+    ],
     seenBy: [COMMITS, 'a commit that aborts would change'],
   },
   {
@@ -159,13 +161,15 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the fast decision ignores the snapshot bounds',
     file: JUDGE,
-    edits: [["if (this.#isOutOfBounds(commit, position))", 'if (false)']],
+    edits: [['if (this.#isOutOfBounds(commit, position))', 'if (false)']],
     seenBy: [CHECKPOINTS, 'from below its limit aborts'],
   },
   {
     what: 'the slow decision ignores the snapshot bounds',
     file: JUDGE,
-    edits: [["known !== undefined || this.#isOutOfBounds(record, position)", 'known !== undefined']],
+    edits: [
+      ['known !== undefined || this.#isOutOfBounds(record, position)', 'known !== undefined'],
+    ],
     seenBy: [CHECKPOINTS, 'from below its limit aborts'],
   },
   {
@@ -305,13 +309,13 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the limit of a trimmed checkpoint no longer applies',
     file: 'runtime/objects/base/checkpoint-table',
-    edits: [["this.#limitBefore, first, fromLater, below", 'this.#limitBefore, below']],
+    edits: [['this.#limitBefore, first, fromLater, below', 'this.#limitBefore, below']],
     seenBy: [CHECKPOINTS, 'the limit of a trimmed checkpoint applies to commits that the next'],
   },
   {
     what: 'only the first remaining checkpoint supplies the earlier limits',
     file: 'runtime/objects/base/checkpoint-table',
-    edits: [["this.#limitBefore, first, fromLater, below", 'this.#limitBefore, first, below']],
+    edits: [['this.#limitBefore, first, fromLater, below', 'this.#limitBefore, first, below']],
     seenBy: [
       'runtime/objects/base/checkpoint-table',
       'a thread that starts after a trim knows the limits that applied',
@@ -356,7 +360,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'an aborted large record is reassembled',
     file: LARGE,
-    edits: [["!isRetained || hasAborted(index)", "!isRetained"]],
+    edits: [['!isRetained || hasAborted(index)', '!isRetained']],
     seenBy: [CHECKPOINTS, 'needs no parts'],
   },
   {
@@ -373,7 +377,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
       [
         'case RecordKind.MARK:',
         'case RecordKind.PART: try { const whole = decodeRecord(record.bytes, 0); ' +
-          'return this.#effect({ records: [whole], writer }, 0, aborted); } ' +
+          'return this.#applyRecord({ records: [whole], writer }, 0, aborted); } ' +
           'catch { return COMMITTED; } case RecordKind.MARK:',
       ],
     ],

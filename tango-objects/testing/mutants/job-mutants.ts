@@ -36,7 +36,7 @@ export const JOB_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'speculatively added jobs consume job numbers',
     file: TABLE,
-    edits: [["= outerUndoLog;\n            this.#added = added;", "= outerUndoLog;"]],
+    edits: [['= outerUndoLog;\n            this.#added = added;', '= outerUndoLog;']],
     seenBy: [RULES, 'thousands of jobs stay in order, and speculative changes are fully'],
   },
   {

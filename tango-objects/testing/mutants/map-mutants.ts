@@ -46,13 +46,13 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'rolling back a nested transaction discards the expiries that it found',
     file: EXPIRY,
-    edits: [["body.atEnd(() => this.#delete(copies, hasMore));", '']],
+    edits: [['body.atEnd(() => this.#delete(copies, hasMore));', '']],
     seenBy: [TEST, 'a commit deletes the expired entries that a nested transaction found'],
   },
   {
     what: 'a transaction that skips a backlog of expired keys conflicts only with the first of them',
-    file: 'tango-objects/map/map-moment',
-    edits: [["this.#remaining === 0", 'false']],
+    file: 'tango-objects/map/expiry-scan',
+    edits: [['this.#remaining === 0', 'false']],
     seenBy: [TEST, 'not both commit'],
   },
   {
@@ -93,7 +93,7 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'a relocated value loses its deadline',
-    file: 'tango-objects/map/placed-entries',
+    file: 'tango-objects/map/location-entries',
     edits: [[', this.deadline(key))', ')']],
     seenBy: [TEST, 'checkpoints'],
   },

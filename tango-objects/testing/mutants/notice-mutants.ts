@@ -6,7 +6,7 @@ import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-co
 
 const TEST = 'tango-objects/testing/calls/notices.interleavings';
 const FAST_PATH = 'runtime/objects/changes/fast-path';
-const KEEPER = 'runtime/log/lane-keeper';
+const KEEPER = 'runtime/log/lane-manager';
 const VIEWS = 'shared-memory/view-table';
 
 /**
@@ -55,7 +55,7 @@ export const NOTICE_MUTANTS: readonly SeenMutation[] = [
     'sequencer.serves(map.epoch)',
     'sequencer.serves(1)',
   ),
-  checksEarly('the disk refuses', KEEPER, "sequencer.rejectReason()"),
+  checksEarly('the disk refuses', KEEPER, 'sequencer.rejectReason()'),
   checksEarly('the log is closed', FAST_PATH, 'gate.isOpen'),
   checksEarly('an object is dropped', FAST_PATH, 'client.memory.views.drops()'),
   checksEarly('the session has ended', FAST_PATH, 'session.isOver(session.term)'),

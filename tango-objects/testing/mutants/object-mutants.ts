@@ -25,7 +25,7 @@ const ATTEMPT = 'runtime/objects/changes/attempt';
 const FEED = 'runtime/objects/history/change-feed';
 const PAST = 'runtime/objects/history/history';
 const MAP = 'tango-objects/map/map-view';
-const PLACED = 'tango-objects/map/placed-entries';
+const PLACED = 'tango-objects/map/location-entries';
 
 export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   ...MAP_MUTANTS,
@@ -160,8 +160,8 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: "a transaction's speculative changes are not rolled back",
-    file: 'runtime/objects/base/trials',
-    edits: [["scope.undo();", ';']],
+    file: 'runtime/objects/base/undo-scopes',
+    edits: [['scope.undo();', ';']],
     seenBy: [OBJECTS, 'a transaction sees its own changes in every read, and they are rolled'],
   },
   {
@@ -249,7 +249,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'a nested transaction has no speculative state of its own',
-    file: 'runtime/objects/base/trials',
+    file: 'runtime/objects/base/undo-scopes',
     edits: [['below.part < part &&', 'false &&']],
     seenBy: [
       'tango-objects/testing/transactions/bodies',
@@ -316,13 +316,13 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: "a relocation changes the value's version",
     file: PLACED,
-    edits: [["location.key, to, location.version", "location.key, to, to.position"]],
+    edits: [['location.key, to, location.version', 'location.key, to, to.position']],
     seenBy: [REFERENCES, 'set while it is moved'],
   },
   {
     what: 'a relocation overwrites a newer value',
     file: PLACED,
-    edits: [["|| !isSameLocation(location.at, from)", '']],
+    edits: [['|| !isSameLocation(location.at, from)', '']],
     seenBy: [REFERENCES, 'a relocation does not overwrite a key that was deleted and set again'],
   },
   {
@@ -388,13 +388,13 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a change overtakes a transaction that was called earlier',
     file: 'runtime/objects/changes/plain-changes',
-    edits: [["calls.addChange(queued);", 'outbox.enqueue(queued);']],
+    edits: [['calls.addChange(queued);', 'outbox.enqueue(queued);']],
     seenBy: [CALLS, 'in which they were made: mailbox'],
   },
   {
     what: 'a lock has one more holder than it has permits',
     file: 'tango-objects/lock/lock-queues',
-    edits: [["holds = queue.length < queue.permits", "holds = queue.length <= queue.permits"]],
+    edits: [['holds = queue.length < queue.permits', 'holds = queue.length <= queue.permits']],
     seenBy: ['tango-objects/lock/tango-lock', 'as many holders as permits'],
   },
   {

@@ -5,7 +5,7 @@ import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.
 import { nextGeneration } from '../../../runtime/objects/records/record.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted, commitOf, readOf, updateOf } from '../support/scripted-tango.ts';
 

@@ -11,7 +11,7 @@ import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { MapChange } from '../../base/change-types.ts';
 import { attach, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 

@@ -11,7 +11,7 @@ import { until } from '../../../shared-memory/testing/within.ts';
 import { EXPIRE } from '../../map/map-operation.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
 import { type AnyMap, changesOf, MAP_KINDS, type MapKind, openMap } from '../support/map-kinds.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';

@@ -3,7 +3,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { attach } from 'tangolog';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
-import { type ChurnOptions, type ChurnValue, churn } from '../support/worn-values.ts';
+import { type ChurnOptions, type ChurnValue, churn } from '../support/churn-values.ts';
 
 interface WorkerConfig {
   readonly handle: TangoHandle;

@@ -10,7 +10,7 @@ import type { ObjectType } from '../../../runtime/objects/base/object-type.ts';
 import { ReplicatedObject } from '../../../runtime/objects/base/replicated-object.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { TangoMap } from '../../map/tango-map.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 1024 * 1024;

@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';

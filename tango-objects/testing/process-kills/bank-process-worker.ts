@@ -18,7 +18,7 @@ import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 import type { Tango } from '../../tango.ts';
-import { DiskBank } from './kept-bank.ts';
+import { DiskBank } from './disk-bank.ts';
 import { type Placed, type RecoveredState, type Report, STREAM, textOf } from './report.ts';
 
 export interface ProcessConfig {

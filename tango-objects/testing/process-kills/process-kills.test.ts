@@ -17,7 +17,7 @@ import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { ProcessConfig } from './bank-process-worker.ts';
 import type { RecoveredState, Report } from './report.ts';
-import { ReportChecker } from './told-changes.ts';
+import { ReportChecker } from './report-checker.ts';
 
 const KILLS = amount('KILLS', { short: 1, long: 40 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);

@@ -16,7 +16,7 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
 

@@ -24,8 +24,8 @@ import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
 import { replace } from '../../../runtime/testing/simulation/simulated-memory.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
-import { MinimalLink } from '../support/bare-link.ts';
-import type { AgreementChecker } from './common-findings.ts';
+import { MinimalLink } from '../support/minimal-link.ts';
+import type { AgreementChecker } from './agreement-checker.ts';
 import { ListView, type ListWatcher } from './list-view.ts';
 
 export const OBJECTS: readonly ObjectId[] = [0, 1, 2].map((i) => FIRST_OBJECT_ID + i);

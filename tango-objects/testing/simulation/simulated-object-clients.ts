@@ -1,7 +1,7 @@
 /** The workload of the object clients in a simulated log, and the history that it produces. */
 import { clientActor } from '../../../actors/actor-ids.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
-import type { Simulation } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { type Procedure, pause } from '../../../runtime/log/procedure.ts';

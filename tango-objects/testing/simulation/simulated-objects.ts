@@ -7,11 +7,11 @@ import { clientActor } from '../../../actors/actor-ids.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import type { CreateSimulation } from '../../../actors/testing/simulation/simulate-seeds.ts';
-import type { Simulation } from '../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import type { Procedure } from '../../../runtime/log/procedure.ts';
-import { applyProjectionChange } from '../../../runtime/recovery/asked-change.ts';
+import { applyProjectionChange } from '../../../runtime/recovery/projection-change.ts';
 import { repair } from '../../../runtime/recovery/repair.ts';
 import { restore } from '../../../runtime/recovery/restore.ts';
 import type { MidStepStalls, Slowness } from '../../../runtime/testing/simulation/hosted-actor.ts';
@@ -31,7 +31,7 @@ import {
 import { Observer } from '../../../runtime/testing/simulation/simulated-observer.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
-import { AgreementChecker } from './common-findings.ts';
+import { AgreementChecker } from './agreement-checker.ts';
 import { OBJECTS, ObjectHost } from './object-host.ts';
 import { SimulatedObjectClients } from './simulated-object-clients.ts';
 

@@ -72,7 +72,9 @@ export class JournalWriter {
     this.#now = now;
   }
 
-  /** Call this BEFORE the operation. Returns its number, or JOURNAL_FULL if the journal is full. Never blocks. */
+  /**
+   * Call this BEFORE the operation. Returns its number, or JOURNAL_FULL if the journal is full. Never blocks.
+   */
   begin(input: unknown): number {
     const number = this.#number + 1;
     if (!this.#write({ number, time: this.#now(), input })) return JOURNAL_FULL;

@@ -12,11 +12,11 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { sleep, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
+import { ClientSlot } from './client-slot.ts';
 import { allocateJournal, JournalWriter } from './journal.ts';
 import { LOAD_MS_MAX, LOAD_MS_MIN, planKill, VICTIM_KINDS, type VictimKind } from './kill-plan.ts';
 import { CLIENTS, type ClientKind } from './object-clients.ts';
 import type { ClientRecord } from './object-history.ts';
-import { ClientSlot } from './stress-seat.ts';
 
 export interface KillStressOptions {
   readonly seed: number;

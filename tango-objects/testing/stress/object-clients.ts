@@ -3,7 +3,7 @@
  * needs.
  */
 export const CLIENTS = {
-  log: async () => (await import('./log-user.ts')).LogStressClient,
+  log: async () => (await import('./log-stress-client.ts')).LogStressClient,
   lists: async () => (await import('./list-client.ts')).ListClient,
   operations: async () => (await import('./operation-client.ts')).OperationClient,
   contracts: async () => (await import('../contract/contract-client.ts')).ContractClient,

@@ -7,7 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { nestable, type Undo, UndoScopes } from '../../../runtime/objects/base/trials.ts';
+import { nestable, type Undo, UndoScopes } from '../../../runtime/objects/base/undo-scopes.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
 import { CONTRACTS } from '../contract/contracts.ts';

@@ -13,7 +13,7 @@ import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { someOf } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 60_000;

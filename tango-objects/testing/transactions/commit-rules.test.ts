@@ -16,7 +16,7 @@ import { encodeRecord } from '../../../runtime/objects/records/record-writer.ts'
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { attach, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 import {
   attachScripted,

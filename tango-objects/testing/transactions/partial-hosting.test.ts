@@ -19,7 +19,7 @@ import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/chosen-cases.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { allocateHostTable, HostTable } from './home-table.ts';
+import { allocateHostTable, HostTable } from './host-table.ts';
 import { NO_THREAD } from './thread-table.ts';
 
 const homes = suite('home table');

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { open, type Tango } from '../../../index.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { Bank } from './bank.ts';
-import { checkExistingStore } from './found-store.ts';
+import { checkExistingStore } from './existing-store.ts';
 
 const existingStore = suite('a store that the main job finds');
 

@@ -4,18 +4,18 @@ import { clientActor } from '../../../../actors/actor-ids.ts';
 import type { Random } from '../../../../actors/testing/simulation/random.ts';
 import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
-import { trimBelow, trimEntry } from '../../../log/asked-trim.ts';
 import { trimPrefix } from '../../../log/chain.ts';
 import { DurableResults } from '../../../log/durable-results.ts';
 import type { LogClient } from '../../../log/log-client.ts';
 import type { LogEntry, Position } from '../../../log/log-entry.ts';
 import type { Procedure } from '../../../log/procedure.ts';
 import { decidePosition, readPosition } from '../../../log/read.ts';
+import { trimBelow, trimEntry } from '../../../log/requested-trim.ts';
 import type { Completion } from '../../../log/settled.ts';
 import type { SimulatedLog } from '../../../testing/simulation/simulated-log.ts';
 import { describeContent } from '../../../testing/simulation/test-log.ts';
-import type { LogDisk } from './kept-disk.ts';
-import { type DurabilityChecker, summaryOf } from './kept-history.ts';
+import { type DurabilityChecker, summaryOf } from './durability-checker.ts';
+import type { LogDisk } from './log-disk.ts';
 
 /** Mean delays between operations. Callers get the write lock only while the journal is idle. */
 const THINK_MS = [3, 3, 15];

@@ -8,7 +8,7 @@ import type { Actor } from '../../../../actors/actor.ts';
 import type { LogMemory } from '../../../../actors/log-memory.ts';
 import type { ActorId } from '../../../../actors/message.ts';
 import type { Random } from '../../../../actors/testing/simulation/random.ts';
-import type { Simulation } from '../../../../actors/testing/simulation/world.ts';
+import type { Simulation } from '../../../../actors/testing/simulation/simulation.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import type { InlineSync } from '../../../log/durable-results.ts';
 import type { LogClient } from '../../../log/log-client.ts';

@@ -1,7 +1,7 @@
 /** Reads a dashboard's statistics from its event stream, which sends one event per second. */
 import { get, type IncomingMessage } from 'node:http';
 import { show } from '../../common/arguments.ts';
-import { type DashboardStats, STATS_FORMAT } from '../../runtime/dashboard/log-figures.ts';
+import { type DashboardStats, STATS_FORMAT } from '../../runtime/dashboard/dashboard-stats.ts';
 import { UsageError } from '../text/option-values.ts';
 
 const RESPONSE_MS_MAX = 10_000;

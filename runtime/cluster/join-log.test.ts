@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { OpenOptions } from '../options/open-options.ts';
-import { joinLog } from './clustered-log.ts';
+import { joinLog } from './join-log.ts';
 import { EtcdAdmin } from './testing/etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from './testing/etcd-cluster.ts';
 

@@ -7,11 +7,11 @@ import { allocateLog, LogMemory } from '../../actors/log-memory.ts';
 import { firstProjection, type Projection, ProjectionMap } from '../../actors/projection.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { dashboardServer } from './dashboard.ts';
+import { StatsReader, Viewers } from './dashboard-stats.ts';
+import { formatShort, percent, shortBytes, shortTime } from './format.ts';
 import { html } from './html.ts';
 import { changesSince, describeChange, describeRoles } from './log-changes.ts';
-import { StatsReader, Viewers } from './log-figures.ts';
 import { panels } from './panels.ts';
-import { formatShort, percent, shortBytes, shortTime } from './shown-figures.ts';
 import { readTape } from './tape.ts';
 
 const figures = suite('figures of the dashboard');

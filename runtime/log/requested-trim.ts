@@ -9,7 +9,7 @@ import { trimPosition, trimPrefix } from './chain.ts';
 import { persistTrim, untilDurable, untilTrimsDurable } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
-import { PositionReader } from './look.ts';
+import { PositionReader } from './position-reader.ts';
 import { type Procedure, pause } from './procedure.ts';
 import { decidePosition } from './read.ts';
 

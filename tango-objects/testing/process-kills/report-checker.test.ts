@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { RecoveredState, Report, Transfer } from './report.ts';
-import { ReportChecker } from './told-changes.ts';
+import { ReportChecker } from './report-checker.ts';
 
 const FIRST: Transfer = { teller: 'a', number: 1, from: 0, to: 1, amount: 5 };
 const SECOND: Transfer = { teller: 'a', number: 2, from: 1, to: 2, amount: 7 };

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import { runSeeds } from '../../../../actors/testing/simulation/simulate-seeds.ts';
 import { amount } from '../../../../shared-memory/testing/amounts.ts';
-import { simulateDiskLog } from './kept-simulation.ts';
+import { simulateDiskLog } from './disk-simulation.ts';
 
 const SEEDS = amount('SEEDS', { short: 15, long: 1500 });
 const HAPPENED = [

@@ -2,7 +2,7 @@
 import { hasStore } from '../../../runtime/journal/store-directory.ts';
 import { TangoMap } from '../../../tango-objects/map/tango-map.ts';
 import { isLockTable } from '../../../tango-objects/monitoring/object-info.ts';
-import { withReadOnlyStore } from '../../store-tools/stored-log.ts';
+import { withReadOnlyStore } from '../../store-tools/read-only-log.ts';
 import type { ReportProgress } from '../../text/delayed-progress.ts';
 import { OBJECTS } from './bank.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { within } from '../../shared-memory/testing/within.ts';
-import { ManagedServer } from './kept-server.ts';
+import { ManagedServer } from './managed-server.ts';
 
 const TEST_MS_MAX = 60_000;
 /** An echo server that also prints a lot of output. */

@@ -46,7 +46,10 @@ export class TimeSlice {
   }
 }
 
-/** Returns whether this event-loop tick has used up its time slice, so the caller should await yieldToEventLoop(). */
+/**
+ * Returns whether this event-loop tick has used up its time slice, so the caller should await
+ * yieldToEventLoop().
+ */
 export function isSliceOver(): boolean {
   return tickElapsedMs() >= SLICE_MS;
 }
@@ -57,8 +60,8 @@ export function timeSliced<T>(result: Promise<T>): Promise<T> {
 }
 
 /**
- * Calls the async function `call` immediately and passes its promise to timeSliced(). Public methods put their
- * argument checks inside `call`, so that a loop of rejected calls also yields to the event loop.
+ * Calls the async function `call` immediately and passes its promise to timeSliced(). Public methods put
+ * their argument checks inside `call`, so that a loop of rejected calls also yields to the event loop.
  */
 export function runTimeSliced<T>(call: () => Promise<T>): Promise<T> {
   return timeSliced(call());

@@ -1,7 +1,7 @@
 /** A slot for one client: a journal, and the successive threads that write to it. */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { HangWatch } from '../../../shared-memory/testing/patience.ts';
+import { HangWatch } from '../../../shared-memory/testing/load-aware-deadline.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import {
   allocateJournal,

@@ -5,7 +5,7 @@ import { EXTRA_WORDS_MAX, Message } from '../../message.ts';
 import { type Faults, NO_FAULTS } from './faults.ts';
 import { SimulationError } from './options.ts';
 import { Caller, Echo } from './relay-actors.ts';
-import { Simulation } from './world.ts';
+import { Simulation } from './simulation.ts';
 
 const world = suite('world');
 

@@ -9,7 +9,8 @@
  *   world.run({ until: () => client.done });
  *
  * An actor's steps are atomic, except that the actor can be killed between any two effects of a step
- * (life.ts). Test doubles of shared memory call `world.effect(id)` so that their accesses count as effects.
+ * (simulated-actor.ts). Test doubles of shared memory call `world.effect(id)` so that their accesses count as
+ * effects.
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Actor, ActorContext } from '../../actor.ts';

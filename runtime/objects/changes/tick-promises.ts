@@ -32,7 +32,10 @@ export class TickPromises {
     this.#end = end;
   });
 
-  /** @param durableResults Delays results until they are durable. Undefined if the callers do not wait for the disk. */
+  /**
+   * @param durableResults Delays results until they are durable. Undefined if the callers do not wait for the
+   * disk.
+   */
   constructor(gate: OpenGate, durableResults: DurableResults | undefined) {
     this.#gate = gate;
     this.#durableResults = durableResults;

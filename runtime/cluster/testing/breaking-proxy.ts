@@ -1,4 +1,6 @@
-/** A TCP proxy to a test's server that breaks at chosen requests and stays broken until restore() is called. */
+/**
+ * A TCP proxy to a test's server that breaks at chosen requests and stays broken until restore() is called.
+ */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
 export interface Break {

@@ -1,6 +1,6 @@
 /** The statistics that the page and `tangolog top` display, and their number formatting. */
 import type { ThreadCounter } from '../../actors/thread-counters.ts';
-import type { Rates } from './log-figures.ts';
+import type { Rates } from './dashboard-stats.ts';
 import type { LogSize } from './log-size.ts';
 
 interface ShownRate {

@@ -16,7 +16,9 @@ export class ViewScan {
   readonly #unfinished: Set<ViewScan>;
   /** The views that have not been visited yet. Only this class assigns the field. */
   unvisited = new Map<ObjectId, Player>();
-  /** A long-lived iterator over `unvisited`. A new iterator would have to skip all the deleted entries first. */
+  /**
+   * A long-lived iterator over `unvisited`. A new iterator would have to skip all the deleted entries first.
+   */
   #order = this.unvisited.keys();
 
   /**

@@ -5,7 +5,7 @@ import { allocateLog, LogMemory } from '../../actors/log-memory.ts';
 import { applyPlacement, placeActors } from '../../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER, ProjectionMap } from '../../actors/projection.ts';
 import { hasActorThreads } from '../log/membership.ts';
-import { actorsAt, pickHostThread } from './homes.ts';
+import { actorsAt, pickHostThread } from './placement.ts';
 
 /** Threads 0 to 2 host actors, and thread 3 is the housekeeper's. */
 const ACTOR_THREADS = 4;

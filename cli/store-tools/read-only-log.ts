@@ -1,7 +1,7 @@
 /** Opens a store read-only, as a log that is private to this process. */
 
 import { ReadOnlyBackend } from '../../runtime/backends/read-only-backend.ts';
-import { shortBytes } from '../../runtime/dashboard/shown-figures.ts';
+import { shortBytes } from '../../runtime/dashboard/format.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { Snapshot } from '../../runtime/objects/history/history.ts';
 import { openWith } from '../../runtime/open.ts';

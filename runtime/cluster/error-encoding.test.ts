@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EXTRA_WORDS_MAX } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { decodeError, encodeError } from './error-words.ts';
+import { decodeError, encodeError } from './error-encoding.ts';
 
 const errorWords = suite('errors in messages');
 

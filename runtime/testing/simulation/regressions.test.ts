@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { clientActor } from '../../../actors/actor-ids.ts';
 import { Message, MessageType } from '../../../actors/message.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Simulation } from '../../../actors/testing/simulation/world.ts';
+import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { completePosition, fillPosition, trimPrefix } from '../../log/chain.ts';

@@ -94,7 +94,7 @@ export class DiskBank {
     }
   }
 
-  async #transfer(teller: string, number, random: Random, blocks: boolean): Promise<void> {
+  async #transfer(teller: string, number: number, random: Random, blocks: boolean): Promise<void> {
     const [from, to] = [random.below(ACCOUNTS), random.below(ACCOUNTS)];
     const transfer: Transfer = { teller, number, from, to, amount: 1 + random.below(9) };
     this.#report({ kind: 'transfers', transfer });

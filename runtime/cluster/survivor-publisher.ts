@@ -28,7 +28,8 @@ export class SurvivorPublisher {
   #retryAtMs = 0;
 
   /**
-   * @param oldestPendingMs Returns the arrival time of the oldest entry that is not in the log yet, or Infinity
+   * @param oldestPendingMs Returns the arrival time of the oldest entry that is not in the log yet, or
+   * Infinity
    *   if there is no such entry.
    */
   constructor(client: LogClient, oldestPendingMs: () => number) {

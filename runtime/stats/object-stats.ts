@@ -1,7 +1,7 @@
 /** Reads statistics about objects from the log, without opening them: their sizes and rates of change. */
 import type { Position, StreamId } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
-import { TimeSlice } from '../log/turns.ts';
+import { TimeSlice } from '../log/time-slices.ts';
 import type { HistoryContext } from '../objects/history/history.ts';
 import {
   newestCheckpoint,

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { processMs, ServiceMarks } from './silences.ts';
+import { processMs, ServiceMarks } from './service-gaps.ts';
 
 const silences = suite('silences');
 

@@ -4,7 +4,7 @@
  */
 import { unlessAborted } from '../../runtime/log/abort.ts';
 import { beginWait } from '../../runtime/log/endless-waits.ts';
-import { PlaybackWaiters } from '../base/played-waits.ts';
+import { PlaybackWaiters } from '../base/playback-waiters.ts';
 
 interface Waiter {
   readonly wake: () => void;
