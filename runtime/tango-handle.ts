@@ -13,8 +13,8 @@ import type { OpenOptions } from './options/open-options.ts';
 
 /**
  * An opaque reference to an open log, which another thread passes to {@link attach}. Get it from
- * {@link Tango.handle}, and send it unchanged in `workerData` or with `postMessage`. It refers to shared memory,
- * so it is valid only in this process and does not survive conversion to JSON.
+ * {@link Tango.handle}, and send it unchanged in `workerData` or with `postMessage`. It refers to shared
+ * memory, so it is valid only in this process and does not survive conversion to JSON.
  */
 export interface TangoHandle extends BackendHandle {
   /** @internal Marks the object as a handle. */
