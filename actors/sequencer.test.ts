@@ -123,7 +123,7 @@ class Bench implements ActorContext {
     const at = i * (1 + this.k / 2);
     const pointers = new Backpointers(this.k);
     pointers.decode(reply.extra, at, reply.position);
-    const positions = [...pointers.positions.subarray(0, pointers.count)];
+    const positions = [...pointers.positions.slice(0, pointers.count)];
     return [streamOfHeader(reply.extra, at), positions, pointers.complete];
   }
 }

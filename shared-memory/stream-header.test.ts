@@ -30,7 +30,7 @@ function decode(k: number, words: Int32Array, position: number): Decoded {
   pointers.count = k;
   pointers.complete = true;
   pointers.decode(words, 0, position);
-  const positions = [...pointers.positions.subarray(0, pointers.count)];
+  const positions = [...pointers.positions.slice(0, pointers.count)];
   return { positions, complete: pointers.complete };
 }
 

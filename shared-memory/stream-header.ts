@@ -65,14 +65,19 @@ export function streamOfHeader(words: Int32Array, at: number): number {
 
 /** The decoded backpointers of one stream header. Each decode() overwrites them. */
 export class Backpointers {
-  /** Earlier positions of the stream, latest first. Only the first `count` are valid. */
-  readonly positions: Float64Array;
+  /**
+   * Earlier positions of the stream, latest first. Only the first `count` are valid.
+   *
+   * This is not a Float64Array, because V8 would load its elements as heap numbers. They would spread to the
+   * position fields of playback, and V8 would then discard the optimized code of the whole write path.
+   */
+  readonly positions: number[];
   count = 0;
   /** True when the stream has no entry below the last of `positions`. */
   complete = false;
 
   constructor(k: number) {
-    this.positions = new Float64Array(k);
+    this.positions = Array.from({ length: k }, () => 0);
   }
 
   /**

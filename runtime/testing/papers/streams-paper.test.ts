@@ -87,7 +87,7 @@ inLongRun(streams)(
       const at = reader.streamHeader(0);
       pointers.decode(reader.words, at, position);
       const absolute = reader.words[at] < 0;
-      const list = [...pointers.positions.subarray(0, pointers.count)];
+      const list = [...pointers.positions.slice(0, pointers.count)];
       return { absolute, list, complete: pointers.complete };
     });
     assert.equal(headers, [
