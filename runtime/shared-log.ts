@@ -236,6 +236,7 @@ export class SharedLog {
    * has completed. There may be holes below it.
    *
    * @throws `ERR_CLOSED` if the log is closed.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    */
   tail(options: TailOptions = {}): Promise<Position> {
     return runTimeSliced(async () => this.tailSync(options));
@@ -282,7 +283,7 @@ export class SharedLog {
    * @throws `ERR_UNSUPPORTED` if the entry holds changes of objects. Use {@link Tango.forget} instead.
    * @throws `ERR_UNWRITTEN` if the position is at or beyond the tail.
    * @throws `ERR_INVALID_ARGUMENT` if the position is not an integer from 0 to 2^53 - 1.
-   * @throws `ERR_TIMEOUT`, `ERR_ACTOR_EXITED` or `ERR_LOG_FULL` as for {@link fill}.
+   * @throws `ERR_TIMEOUT`, `ERR_ACTOR_EXITED` or `ERR_LOG_FULL` if the position cannot be filled or trimmed.
    * @throws `ERR_CLOSED` if the log is closed.
    */
   trim(position: Position): Promise<void> {

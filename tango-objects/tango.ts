@@ -89,8 +89,8 @@ export class Tango extends TangoOfLog {
    * exports. Any attached thread may create pools, and they close when that thread closes the log or exits.
    * An idle pool does not keep the process alive. See docs/guides/pools.md.
    *
-   * @typeParam M The module's type, which types task names, inputs and results: `tango.pool<typeof
-   *   import('./tasks.js')>({ module })`.
+   * @typeParam M The module's type, which types task names, inputs and results:
+   *   `tango.pool<typeof import('./tasks.js')>({ module })`.
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    * @throws `ERR_TOO_MANY_THREADS` if `maxThreads` plus the other threads would exceed `attachMax`.
    * @throws `ERR_UNSUPPORTED` in Deno.
@@ -265,9 +265,17 @@ export class Tango extends TangoOfLog {
   }
 
   /**
-   * Lists all objects except locks, in order of creation, without opening them.
+   * Lists the objects of all threads and processes in order of creation, without opening them. Locks are
+   * not listed. The call starts measuring the objects' sizes in the background, and waits up to 500 ms for
+   * a measurement.
    *
    * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * await (await tango.map('users')).set('ann', 1);
+   * const [{ object, elements }] = await tango.objects();
+   * console.log(object, elements); // users 1
+   * ```
    */
   objects(): Promise<ObjectInfo[]> {
     return runTimeSliced(async () => {

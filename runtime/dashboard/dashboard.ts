@@ -44,20 +44,38 @@ const HEADERS = {
   'X-Content-Type-Options': 'nosniff',
 };
 
+/** The options of {@link Tango.dashboard}. */
 export interface DashboardOptions {
   /**
-   * The port to listen on at 127.0.0.1, from 0 to 65,535. With 0, the system picks a free port.
+   * The port to listen on at 127.0.0.1, from 0 to 65,535. With 0, the system picks a free port. A port
+   * that is in use, or that the process may not use, causes `ERR_INVALID_ARGUMENT`.
    * @default `0`
    */
   readonly port?: number | undefined;
 }
 
+/**
+ * A running dashboard server, which {@link Tango.dashboard} returns. The event loop of the thread that
+ * started it serves the page. Stop it with {@link close}, or declare it with `await using`. See
+ * docs/operations/dashboard.md.
+ *
+ * @example
+ * ```js
+ * const dashboard = await tango.dashboard();
+ * console.log(dashboard.url); // http://127.0.0.1:…/
+ * await dashboard.close();
+ * ```
+ */
 export interface Dashboard extends AsyncDisposable {
-  /** The dashboard's address, for a browser on this machine or for `tangolog top`. */
+  /**
+   * The dashboard's address, for a browser on this machine or for `tangolog top`. The page shows
+   * statistics and the names of objects and locks, and every user of the machine can open it.
+   */
   readonly url: string;
   /**
-   * The address of the same dashboard with data: map entries and individual jobs. It contains a secret, so
-   * do not log it.
+   * The address of the same dashboard with your data: map entries and individual jobs. It contains a
+   * random secret that is new for each dashboard, so treat it as a password and do not log it. The
+   * property is not enumerable, so printing the dashboard object does not reveal it.
    */
   readonly dataUrl: string;
   /**

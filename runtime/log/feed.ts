@@ -42,9 +42,26 @@ export interface FeedBounds {
   readonly checkOpen: () => void;
 }
 
-/** The result of `tango.changes()` and `log.entries()`. Each iterator starts from the beginning. */
+/**
+ * The async iterable that {@link Tango.changes} and {@link SharedLog.entries} return. Read it with
+ * `for await`. Each loop or iterator starts again at the feed's starting position.
+ *
+ * @typeParam T The type of the items: {@link Change} or {@link DataEntry}.
+ */
 export interface FeedIterable<T> extends AsyncIterable<T> {
-  /** Ends all iterators, including waiting and future ones, and lets the log be trimmed past them. */
+  /**
+   * Ends every iterator of the feed, including iterators that are waiting or are created later. Their
+   * loops end without an error, and the log no longer retains history for the feed. Use it to stop a feed
+   * from outside its loop, or to release a feed that you never read.
+   *
+   * @example
+   * ```js
+   * const feed = tango.changes();
+   * const next = feed[Symbol.asyncIterator]().next();
+   * await feed.return();
+   * console.log((await next).done); // true
+   * ```
+   */
   return(): Promise<IteratorReturnResult<undefined>>;
 }
 

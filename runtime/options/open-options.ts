@@ -51,7 +51,8 @@ export interface OpenOptions {
   /**
    * The number of spare storage units, from 0 to 64. Spares replace failed units, and
    * {@link SharedLog.reconfigure} adds them to the log. A spare takes up physical memory only when it is
-   * used. @default The value of `storageUnits`.
+   * used.
+   * @default The value of `storageUnits`.
    */
   readonly spareUnits?: number | undefined;
   /**

@@ -15,16 +15,22 @@ import type { StateSizes } from './state-sizes.ts';
 /** The statistics that {@link Tango.stats} returns. See docs/operations/metrics.md. */
 export interface TangoStats {
   /**
-   * The state of the log. `tail` is the next free position, and there are no holes below `decidedMark`.
-   * `epoch` is the epoch of the projection, `streams` is the number of streams, and `units` has the
-   * {@link UnitStats} of each storage unit.
+   * The state of the log:
+   *
+   * - `tail`: The next free position.
+   * - `decidedMark`: Every position below this mark holds data or junk, or has been trimmed.
+   * - `epoch`: The epoch of the current {@link Projection}.
+   * - `streams`: The number of streams that the sequencer knows of.
+   * - `units`: The {@link UnitStats} of each storage unit.
    */
   readonly log: {
     /** The next position to be granted. */
     readonly tail: number;
     /** Every position below this mark is decided: it holds data or junk, or has been trimmed. */
     readonly decidedMark: number;
+    /** The epoch of the current projection. */
     readonly epoch: number;
+    /** The number of streams that the sequencer knows of. */
     readonly streams: number;
     /** The usage of each storage unit. */
     readonly units: readonly UnitStats[];
@@ -37,14 +43,18 @@ export interface TangoStats {
    */
   readonly all: Readonly<Record<ThreadCounter, number>>;
   /**
-   * The size of all objects in bytes: `used` is their current size, and `limit` is about where changes
-   * begin to fail with `ERR_LOG_FULL` or `ERR_DISK_FULL`. Reading this field starts measuring the objects
-   * in the background, and the first read blocks for up to 100 ms.
+   * The size of all objects, in bytes in the log rather than on the heap. `used` is their size at the
+   * latest measurement, without history. `limit` is about where changes begin to fail with `ERR_LOG_FULL`
+   * or `ERR_DISK_FULL`. Reading this field starts measuring the objects in the background, and the first
+   * read blocks for up to 100 ms.
    */
   readonly memory: { readonly used: number; readonly limit: number };
   /** The same values as {@link memory}, under the names `bytes` and `bytesMax`. */
   readonly states: StatesStats;
-  /** The views of this thread. It has played the log up to `position`, exclusive, and has `objects` open. */
+  /**
+   * The progress of this thread's objects. They reflect every entry below `position`, and `objects` is the
+   * number of objects that are open in this thread.
+   */
   readonly views: {
     /** The views reflect every entry below this position. */
     readonly position: number;

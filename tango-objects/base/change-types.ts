@@ -4,9 +4,18 @@
 import type { RangeOptions } from '../map/key-range.ts';
 
 /**
- * An operation on a map, as {@link Tango.changes} reports it. A conditional change that reached the log is
- * reported as it was requested, whether or not its condition held. An entry that expires is reported as `{
- * delete: key, expired: true }`. If the map has a codec, `value` is the encoded bytes.
+ * An operation on a map, in the form that {@link Tango.changes} reports:
+ *
+ * - `{ set: key, value }`: A key was set. `expiresAt` is present if the entry has a deadline, and is
+ *   comparable with `Date.now()`. If the map has a codec, `value` is the encoded bytes.
+ * - `{ set: key, value, ifAbsent: true }` and `{ set: key, value, ifVersion }`: A call of `setIfAbsent` or
+ *   `setIfVersion`. If it reached the log, it is reported whether or not its condition held.
+ * - `{ touch: key, expiresAt }`: An entry got a new deadline.
+ * - `{ delete: key }`: A key was deleted. `expired: true` is present if the entry expired.
+ * - `{ clear: true }`: All keys were deleted.
+ * - `{ clearRange: options }`: A range of a sorted map was deleted. With `offset` or `limit`, `now` is the
+ *   caller's time, and entries with `expiresAt <= now` count towards neither option. Such entries are
+ *   deleted too if they come after the last skipped entry and before the limit is reached.
  */
 export type MapChange<K = unknown, V = unknown> =
   | { readonly set: K; readonly value: V; readonly ifAbsent?: true; readonly expiresAt?: number }

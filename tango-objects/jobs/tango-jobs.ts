@@ -218,8 +218,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * Removes a job in any state, together with its successor. If the job is running, its {@link Job.signal}
-   * is aborted.
+   * Removes the job with this key, in any state. If the job is running, its {@link Job.signal} is aborted,
+   * and a job that was added with the same key in the meantime is removed too.
    *
    * @returns True if the key had a job.
    * @throws `ERR_INVALID_ARGUMENT` if the key is not a string of 1 to 1,024 characters.
@@ -267,6 +267,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * @throws `ERR_DROPPED` if the object is dropped.
    * @throws `ERR_DISK_FAILED` or `ERR_CORRUPT` if the log can no longer be written or read.
    * @throws `ERR_UNSUPPORTED` in a transaction or a read-only view, or if a newer version wrote the jobs.
+   * @throws `ERR_INVALID_ARGUMENT` if `run` is not a function, or an option is invalid.
    * @example
    * ```js
    * const [mail, sent] = [await tango.jobs('mail'), await tango.counter('sent')];
@@ -292,6 +293,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    *
    * @throws `ERR_DISK_FULL`, or any other error of a change, if the state cannot be written.
    * @throws `ERR_UNSUPPORTED` in a transaction.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    * @example
    * ```js
    * const mail = await tango.jobs('mail');

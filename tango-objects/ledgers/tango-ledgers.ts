@@ -146,7 +146,9 @@ export class TangoLedgers extends SlicedObject<Operation> {
   /** Copy-on-write generation. Ledgers of an earlier epoch are shared with a checkpoint or a rollback. */
   #epoch = 0;
 
-  /** Returns the numbers of all ledgers, ascending. It conflicts only with `create` and `delete`. */
+  /**
+   * Returns all ledger numbers, ascending. In a transaction, it conflicts only with `create` and `delete`.
+   */
   list(): number[] {
     this.ready(LIST);
     return Array.from(this.#all(), ([ledger]) => ledger);
@@ -179,6 +181,8 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * reads them from the log.
    *
    * @throws `ERR_UNWRITTEN` if the range extends beyond the last entry.
+   * @throws `ERR_INVALID_ARGUMENT` if `from` or `to` is not a non-negative integer, or `to` is below
+   *   `from`.
    */
   read(ledger: number, from = 0, to = this.last(ledger) + 1): Uint8Array[] {
     checkInteger('from', from, 0, ENTRIES_MAX);
@@ -196,6 +200,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
    *
    * @throws `ERR_UNWRITTEN` if the range extends beyond the last entry.
    * @throws `ERR_ABORTED` if `signal` is aborted.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or `to` is below `from`.
    */
   async *entries(ledger: number, options: LedgerEntriesOptions = {}): AsyncGenerator<Uint8Array> {
     if (isSliceOver()) await yieldToEventLoop();

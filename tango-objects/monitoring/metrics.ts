@@ -11,12 +11,13 @@ import { elementsOf, readIfAvailable } from './object-info.ts';
 const OBJECTS_MAX = 100;
 const OWN_LABELS = ['object', 'class', 'state'];
 
-/** The options of `tango.metrics()`. */
+/** The options of {@link Tango.metrics}. */
 export interface MetricsOptions {
   /**
    * Labels to add to every sample, such as `{ log: 'orders' }`, so that {@link mergeMetrics} can combine
-   * several logs. Values must be non-empty strings. The names `object`, `class`, `state`, `le` and
-   * `quantile` are reserved.
+   * several logs. A name consists of ASCII letters, digits and `_`, and must not start with a digit or
+   * `__`. The names `object`, `class`, `state`, `le` and `quantile` are reserved. A value is any non-empty
+   * string, and is escaped.
    * @default No labels.
    */
   readonly labels?: Readonly<Record<string, string>> | undefined;

@@ -11,17 +11,17 @@ import type { StateSizes } from '../../runtime/stats/state-sizes.ts';
 import { descriptorOf } from '../built-in-types.ts';
 import { LockTable } from '../lock/lock-table.ts';
 
-/** An object, as `tango.objects()` lists it. */
+/** The name, type and size of an object. {@link Tango.objects} returns one for each object. */
 export interface ObjectInfo {
   /** The object's name. */
   readonly object: string;
   /** The object's type, as in an export: for example `map`, `jobs`, or the `typeName` of your own class. */
   readonly class: string;
-  /** The size of the object's state in bytes, as a checkpoint would write it. */
+  /** The size in bytes that the object's state would have in a checkpoint, at the latest measurement. */
   readonly bytes: number;
   /**
-   * The current number of elements. Present only for a built-in type that has elements, and only if the
-   * object is open in this thread.
+   * The current number of entries, values, nodes, ledgers or jobs. Present only for a built-in type that
+   * has elements, and only if the object is open in this thread.
    */
   readonly elements?: number;
 }

@@ -174,6 +174,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_NO_CHILDREN_FOR_EPHEMERALS` if the parent is ephemeral.
    * @throws `ERR_SESSION_EXPIRED` if the node is ephemeral and this thread's session has expired. The next
    *   call uses a new session.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or the data cannot be encoded.
    * @example
    * ```js
    * const namespace = await tango.namespace('services');
@@ -197,6 +198,8 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @param version The version that the node must have. The default, -1, matches any version.
    * @throws `ERR_NO_NODE` if the node does not exist.
    * @throws `ERR_BAD_VERSION` if the node has a different version.
+   * @throws `ERR_INVALID_ARGUMENT` if `version` is not an integer of at least -1, or the data cannot be
+   *   encoded.
    */
   set(path: string, data: T, version = ANY_VERSION): Promise<Stat> {
     return this.#change(() => setOperation(path, data, version));
@@ -214,7 +217,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_NO_NODE` if the node does not exist.
    * @throws `ERR_BAD_VERSION` if the node has a different version.
    * @throws `ERR_NOT_EMPTY` if the node has children.
-   * @throws `ERR_INVALID_ARGUMENT` if the path is the root.
+   * @throws `ERR_INVALID_ARGUMENT` if the path is the root, or `version` is not an integer of at least -1.
    */
   delete(path: string, version = ANY_VERSION): Promise<void> {
     return this.#change(() => deleteOperation(path, version));
@@ -234,6 +237,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    *   undefined.
    * @throws `ERR_NO_NODE` or `ERR_BAD_VERSION` if a `check` fails. Other changes fail as the single calls
    *   do.
+   * @throws `ERR_INVALID_ARGUMENT` if `changes` is not an array of valid changes.
    * @example
    * ```js
    * const namespace = await tango.namespace('services');
@@ -266,6 +270,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_NODE_EXISTS` if the target already exists.
    * @throws `ERR_UNSUPPORTED` if the node or a descendant is ephemeral.
    * @throws `ERR_CONFLICT` if the transaction runs out of retries.
+   * @throws `ERR_INVALID_ARGUMENT` if `other` is not a namespace that was opened from the same `Tango`.
    * @example
    * ```js
    * const namespace = await tango.namespace('files');
@@ -292,6 +297,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    *
    * @throws `ERR_ABORTED` from the iterator if `signal` is aborted.
    * @throws `ERR_UNSUPPORTED` in a snapshot or a transaction.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    * @example
    * ```js
    * const namespace = await tango.namespace('services');
@@ -320,6 +326,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_ABORTED` if `signal` is aborted.
    * @throws `ERR_CLOSED` if the log is closed before the event.
    * @throws `ERR_UNSUPPORTED` in a snapshot or a transaction.
+   * @throws `ERR_INVALID_ARGUMENT` if `kind` or an option is invalid.
    * @example
    * ```js
    * const namespace = await tango.namespace('services');

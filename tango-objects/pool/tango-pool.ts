@@ -114,8 +114,8 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * at all.
    *
    * @param task The name of a function that the module exports.
-   * @throws `ERR_INVALID_ARGUMENT` if the module does not load or has no such task, or if the input or the
-   *   result cannot be cloned.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, the module does not load or has no such task,
+   *   or the input or the result cannot be cloned.
    * @throws `ERR_QUEUE_FULL` if `maxQueue` tasks are already waiting. The task has not run.
    * @throws `ERR_ABORTED` if `signal` is aborted.
    * @throws `ERR_ACTOR_EXITED` if the task's thread dies. An uncaught error is the `cause`.
@@ -170,6 +170,8 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * By default the call waits for the running and waiting tasks. With `drain: false`, or after `timeoutMs`,
    * the remaining tasks are terminated and reject with `ERR_CLOSED`. Tasks that are running jobs first get
    * one more second to return. A second call with a shorter limit also shortens the first call's wait.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    */
   close(options: PoolCloseOptions = {}): Promise<void> {
     return runTimeSliced(async () => {

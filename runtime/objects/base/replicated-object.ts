@@ -33,6 +33,7 @@ import { applyFailedError, restoreFailedError } from './view-failures.ts';
 export const MAY_LACK_EFFECT = Symbol();
 
 export abstract class ReplicatedObject<Operation = unknown> {
+  /** The name under which the object was opened. It identifies the object in all threads. */
   readonly name: string;
   readonly #binding: ObjectBinding;
   /** Set when the view can no longer be trusted, for example because apply() has thrown. */
@@ -85,43 +86,79 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /**
-   * Applies an operation to the view and returns its result. No other code may change the view. It must be
-   * synchronous and deterministic: no clock, random numbers or other objects. To reject the operation,
-   * change nothing and return a TangoError. That error is thrown to the caller, and the view remains
-   * usable.
+   * Applies an operation to the object's state, and returns the result for the caller of `update()`. Every
+   * thread calls it with the same operations in log order. No other method may change the state, except to
+   * restore it or to roll it back.
+   *
+   * It must be synchronous and deterministic: it must not use the clock, random numbers or other objects.
+   * To reject the operation, change nothing and return a {@link TangoError}, which is thrown to the
+   * caller. Do not throw.
+   *
+   * @param operation A copy of the operation that was passed to `update()`.
+   * @param at The location of the operation in the log.
+   * @throws `ERR_CORRUPT` from later calls on the object, if this method throws or returns a promise while
+   *   it applies an operation from the log.
    */
   protected abstract apply(operation: Operation, at: ApplyContext): unknown;
 
-  /** Validates an operation before it is appended. Override it, and throw to reject the operation. */
+  /**
+   * Validates an operation in the calling thread, before it is appended. Override it and throw to reject
+   * an operation: the caller gets the error, and nothing is appended. The state may be out of date here,
+   * so check conditions on the state in {@link apply}.
+   *
+   * @default Every operation is accepted.
+   */
   protected check(_operation: Operation): void {}
 
   /**
-   * Optional. Returns false if apply() would leave the current view unchanged. Nothing is appended then,
-   * and the caller gets what apply() returns. The answer may depend only on the keys that the change names.
+   * Returns false if {@link apply} would leave the current state unchanged. Nothing is then appended, and
+   * the caller gets the result of `apply()`. Define it to avoid log entries for operations such as
+   * deleting an absent key. The answer may depend only on the `keys` that were passed to `update()`.
+   *
+   * @default Every operation is appended.
    */
   protected hasEffect?(operation: Operation): boolean;
 
   protected [MAY_LACK_EFFECT]?(operation: Operation): boolean;
 
-  /** Returns the whole state as a value, from which restore() rebuilds the same view. */
+  /**
+   * Returns the whole state as an encodable value, from which {@link restore} can rebuild it. The value is
+   * encoded immediately and in one step, so it need not be a copy. For a large state, see {@link freeze}.
+   */
   protected abstract checkpoint(): unknown;
+
+  /**
+   * Replaces the whole state with a copy of a value that {@link checkpoint} returned, possibly in another
+   * thread. It is called to load a checkpoint, and by default also to roll back a transaction's changes.
+   *
+   * @throws `ERR_CORRUPT` from later calls on the object, if this method throws.
+   */
   protected abstract restore(state: unknown): void;
 
   /**
-   * Optional, for an object that stores log locations (the `at` of apply()) and reads them with
-   * operationAt(). Returns every location that the view stores, so that it is not trimmed. Requires
-   * relocation().
+   * Returns every log location that the state refers to, so that those operations are not trimmed. Define
+   * it, together with {@link relocation}, if the object stores the `at` argument of {@link apply} instead
+   * of the data and reads the data with {@link operationAt}.
+   *
+   * @default The state refers to no locations.
    */
   protected references?(): Iterable<ApplyContext>;
 
   /**
-   * Returns an operation that appends the value at `at` again, or undefined if the view no longer stores
-   * `at`. Applying it must only replace `at`, if it is still stored, by the new location. It is not a
-   * change.
+   * Returns an operation that appends the data of `operation` again, so that its old location `at` can be
+   * trimmed. Returns `undefined` if the state no longer refers to `at`. For the returned operation,
+   * {@link apply} must only replace `at` with the new location, and only if the state still refers to
+   * `at`.
    */
   protected relocation?(operation: Operation, at: ApplyContext): Operation | undefined;
 
-  /** Optional. Captures the current state as a series of slices, with any references(). See SlicedObject. */
+  /**
+   * Captures the current state as a sequence of slices, which are encoded one at a time while the thread
+   * does other work. Define it, together with {@link restoring}, if encoding the whole state in one step
+   * would block the thread for too long.
+   *
+   * @default The result of {@link checkpoint} is encoded in one step.
+   */
   protected freeze?(): FrozenState;
 
   /** @internal How the slices of freeze() are encoded. */
@@ -134,14 +171,21 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return 1;
   }
 
-  /** Starts a restore. The result receives the slices of freeze(), or the value of checkpoint(). */
+  /**
+   * Starts to rebuild the state, and returns the object that receives the slices from {@link freeze}.
+   *
+   * @default The value from {@link checkpoint} is passed to {@link restore}.
+   */
   protected restoring(): Restoring {
     return restoringWhole((state) => this.restore(state));
   }
 
   /**
-   * Called before a transaction applies changes speculatively. Returns a function that rolls them back. The
-   * default copies the whole state; override it if that is too expensive. See Undo for nested transactions.
+   * Returns a function that undoes all {@link apply} calls made after this call. A transaction calls it
+   * before it applies its changes speculatively, and calls the returned function to roll them back.
+   * Override it if the state is too large to copy for each transaction.
+   *
+   * @default Copies the whole state with {@link checkpoint}, and rolls back with {@link restore}.
    */
   protected tryOut(): Undo {
     const state = encodeValue(this.checkpoint(), `the state of ${this.name}`);
@@ -149,26 +193,36 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /**
-   * Calls `read` on the up-to-date view, which includes every change that has completed in any thread. In a
-   * transaction, the view is the snapshot plus the transaction's own changes. Blocks only for an entry that
-   * is still being written. Throws ERR_TRIMMED, ERR_CLOSED, or ERR_CORRUPT once apply() has failed.
-   * @param key The key that `read` depends on. If omitted, the read depends on the whole object.
+   * Brings the state up to date, calls `read`, and returns its result. The state then includes every
+   * change that has completed in any thread. In a transaction, it is the transaction's snapshot plus its
+   * own changes. The call blocks only if another thread is in the middle of writing an entry.
+   *
+   * @param read A synchronous function that reads the state without changing it.
+   * @param key The key that the result depends on. A transaction then conflicts only with changes of that
+   *   key or of the whole object. Omit it if the result depends on the whole object.
+   * @throws `ERR_CLOSED`, `ERR_CORRUPT`, `ERR_DROPPED` or `ERR_TRIMMED`: see {@link TangoObject}.
    */
   protected query<T>(read: () => T, key?: unknown): T {
     this.ready(key);
     return read();
   }
 
-  /** Brings the view up to date as query() does, so that the caller can read it directly afterwards. */
+  /** @internal Brings the view up to date like query(), so that the caller can then read it directly. */
   protected ready(key?: unknown): void {
     if (!this.#isApplying) this.#binding.read(key);
     if (this.#failure !== undefined) throw this.#failure;
   }
 
   /**
-   * Queries the view with `find`, and reads the operation at the log location that it returns. Returns
-   * undefined if `find` does. Throws ERR_TRIMMED if the location was trimmed manually or is in trimmed
-   * history.
+   * Reads an earlier operation from the log. Brings the state up to date like {@link query}, calls `find`,
+   * and returns the operation at the location that `find` returns. See {@link references}.
+   *
+   * @param find Returns a location that {@link apply} has stored, or `undefined`. It may be called again.
+   * @param key The key that the result depends on. Omit it if the result depends on the whole object.
+   * @returns The operation, or `undefined` if `find` returns `undefined`.
+   * @throws `ERR_TRIMMED` if the location was trimmed manually, or belongs to history that has been
+   *   trimmed.
+   * @throws `ERR_UNSUPPORTED` if it is called from `apply()`.
    */
   protected operationAt(
     find: () => ApplyContext | undefined,
@@ -186,7 +240,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
   }
 
-  /** Reads the operation at a log location from the view. Returns undefined if it has been trimmed. */
+  /** @internal Reads the operation at a log location. Returns undefined if it has been trimmed. */
   protected tryOperationAt(at: ApplyContext): Operation | undefined {
     if (this.#isApplying) throw new TangoError('ERR_UNSUPPORTED', 'apply() must not read the log');
     const update = at instanceof SpeculativeContext ? at.change : this.#binding.updateAt(at);
@@ -194,18 +248,19 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return decodeValue(update.bytes, update.start, update.end) as Operation;
   }
 
-  /** The ID of this thread's log client. It differs between threads and is never reused. */
+  /** @internal The ID of this thread's log client. It differs between threads and is never reused. */
   protected get writer(): number {
     return this.#binding.writer;
   }
 
-  /** Yields to the event loop, and resolves afterwards. */
+  /** @internal Resolves on a later tick of the event loop. */
   protected turn(): Promise<void> {
     return this.#binding.turn();
   }
 
   /**
-   * Appends an operation, and resolves to what apply() returns for it at its position in the log.
+   * @internal Appends an operation, and resolves to what apply() returns for it at its position in the
+   *   log.
    * @param keys The keys that it changes and that its result depends on. If empty, the whole object.
    * @param term Pass ANY_TERM to make the change even if the thread has lost its session.
    */
@@ -219,13 +274,13 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return timeSliced(this.#changed<R>(operation, keys, term));
   }
 
-  /** The blocking variant of change(). Returns what apply() returns. */
+  /** @internal The blocking variant of change(). Returns what apply() returns. */
   protected changeSync<R>(operation: Operation, keys: readonly unknown[] = [], term?: number): R {
     const update = this.#updateOf(operation, keys);
     return this.#result<R>(this.#binding.changeSync(update, true, term, operation));
   }
 
-  /** Appends an operation without waiting for its result. Resolves once the operation is in the log. */
+  /** @internal Appends an operation without computing its result. Resolves once it is in the log. */
   protected write(operation: Operation, keys: readonly unknown[] = []): Promise<void> {
     if (this.#binding.isInBody()) return Promise.resolve(this.writeSync(operation, keys));
     try {
@@ -237,31 +292,32 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
   }
 
-  /** The blocking variant of write(). Returns once the operation is in the log. */
+  /** @internal The blocking variant of write(). Returns once the operation is in the log. */
   protected writeSync(operation: Operation, keys: readonly unknown[] = []): void {
     this.#binding.changeSync(this.#updateOf(operation, keys), false, undefined, operation);
   }
 
-  /** Runs `body` as a transaction, or as a nested part of the running transaction. */
+  /** @internal Runs `body` as a transaction, or as a nested part of the running transaction. */
   protected transact<T>(body: () => T): Promise<T> {
     return this.#binding.transact(body);
   }
 
-  /** The blocking variant of transact(). Returns what `body` returns. */
+  /** @internal The blocking variant of transact(). Returns what `body` returns. */
   protected transactSync<T>(body: () => T): T {
     return this.#binding.transactSync(body);
   }
 
   /**
-   * Calls `read` each time the view has caught up, and resolves to its first result other than undefined.
-   * Keeps the thread alive meanwhile. Rejects with what `read` throws, ERR_ABORTED or ERR_CLOSED. Throws
-   * ERR_UNSUPPORTED in a transaction.
+   * @internal Calls `read` each time the view has caught up, and resolves to its first result other than
+   *   undefined. Keeps the thread alive meanwhile. Rejects with what `read` throws.
+   * @throws `ERR_ABORTED` or `ERR_CLOSED` if the signal is aborted or the log is closed.
+   * @throws `ERR_UNSUPPORTED` in a transaction.
    */
   protected until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     return this.#binding.until(read, signal);
   }
 
-  /** Throws ERR_UNSUPPORTED in a transaction. `what` describes the call, which may have to wait. */
+  /** @internal Throws ERR_UNSUPPORTED in a transaction. `what` describes the call, which may have to wait. */
   protected outsideBody(what: string): void {
     if (this.#binding.isInBody()) throw inTransactionError(what);
   }

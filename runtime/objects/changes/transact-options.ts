@@ -10,28 +10,36 @@ import {
   invalid,
 } from '../records/log.ts';
 
+/** The options of {@link Tango.transact} and {@link Tango.transactSync}. See docs/guides/transactions.md. */
 export interface TransactOptions {
   /**
-   * How often the transaction is retried after a conflict before it fails with ERR_CONFLICT, 0 to
-   * 1,000,000.
-   * @default 100
+   * How many times the transaction is retried after a conflict, from 0 to 1,000,000. If the last attempt
+   * also conflicts, the call fails with `ERR_CONFLICT`.
+   * @default `100`
    */
   readonly retries?: number | undefined;
   /**
-   * If true, any change inside the transaction throws ERR_INVALID_ARGUMENT.
-   * @default false
+   * Whether changes are forbidden. If true, a change in the transaction throws `ERR_INVALID_ARGUMENT`.
+   * @default `false`
    */
   readonly readOnly?: boolean | undefined;
   /**
-   * If true, the transaction reads this thread's views as they are, without first catching up with the log.
-   * @default false
+   * Whether the transaction reads this thread's state without first catching up with the log. It still
+   * sees one consistent snapshot, but may miss recent changes from other threads and processes. With etcd,
+   * this saves a read-only transaction a round trip. A retry after a conflict catches up first.
+   * @default `false`
    */
   readonly stale?: boolean | undefined;
-  /** Cancels the transaction with ERR_ABORTED. The signal is checked before each attempt. */
+  /**
+   * Cancels the transaction with `ERR_ABORTED`. The signal is checked before each attempt, so an attempt
+   * that has started may still commit.
+   */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Whether the result waits until the changes are on disk. By default it waits if any object that the
-   * transaction changes is configured to wait.
+   * Whether the call waits until the transaction is durable on disk. It overrides the settings of the
+   * objects and the log, and has no effect in memory or with etcd. See {@link Durability}.
+   * @default The call waits if an object that it changes is set to `'commit'`, or if a nested transaction
+   *   asks for `'commit'`. A transaction without changes follows the objects that it read.
    */
   readonly durability?: Durability | undefined;
 }

@@ -42,8 +42,8 @@ import { decodeKey } from '../values/object-key.ts';
 import { decodeValue } from '../values/value-codec.ts';
 
 /**
- * The location of a change in the log. To resume a feed after a change, pass `{ position, index: index + 1
- * }` as {@link ChangesOptions.from}.
+ * The location of a change in the log. To resume a feed after a change, pass
+ * `{ position, index: index + 1 }` as {@link ChangesOptions.from}.
  */
 export interface ChangePlace {
   /** The position of the log entry that contains the change. */
@@ -81,10 +81,12 @@ export interface ObjectChange<O = unknown> {
   /** The name of the changed object. */
   readonly object: string;
   /**
-   * The operation, in a form that resembles the call. A map reports `{ set: key, value }`, `{ delete: key
-   * }` or `{ clear: true }` (see {@link MapChange} for all forms), a set `{ add: value }`, a register `{
-   * set: value }`, and a counter the number added. Your own class reports what `apply()` received, unless
-   * it defines {@link ObjectType.describe}.
+   * The operation, in a form that resembles the call. See {@link MapChange}, {@link SetChange},
+   * {@link ListChange}, {@link QueueChange}, {@link RegisterChange}, {@link JobChange} and
+   * {@link LedgerChange}. A counter reports the number added. A namespace reports
+   * `{ create, data, ephemeralOwner?, sequential? }`, `{ set, data, version? }`, `{ delete, version? }`,
+   * `{ multi }` or `{ endSession }`. Your own class reports what `apply()` received, unless it defines
+   * {@link ObjectType.describe}.
    *
    * A change without effect is reported only if it shares an entry with other changes, or if another
    * thread's change came first.
