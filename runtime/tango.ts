@@ -148,7 +148,8 @@ export class Tango implements AsyncDisposable {
    * nothing is changed and the call rejects with that error. A transaction that changes nothing appends
    * nothing. A nested transaction becomes part of the outer transaction.
    *
-   * @param body A synchronous function. Use the `Sync` variants of methods in it.
+   * @param body A synchronous function. Use the `Sync` variants of methods in it. Async methods make the same
+   *   change, but return their result in a promise that the function cannot await.
    * @throws `ERR_CONFLICT` if the transaction still conflicts after `retries` retries (100 by default).
    * @throws `ERR_ASYNC_TRANSACTION` if the function is `async` or returns a promise. Nothing is changed.
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or a `readOnly` transaction makes a change.

@@ -388,7 +388,8 @@ export class Tango extends TangoOfLog {
  * @throws `ERR_OUT_OF_MEMORY` if memory cannot be allocated. The message names the option to lower.
  * @throws `ERR_LOCKED` if `directory` is already in use.
  * @throws `ERR_CORRUPT` if the store in `directory` is damaged.
- * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if `directory` cannot be written.
+ * @throws `ERR_INVALID_ARGUMENT` if `directory` is read-only or cannot be accessed.
+ * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the disk is full or reports an I/O error.
  * @throws `ERR_CLUSTER` or `ERR_TIMEOUT` if etcd cannot be reached or rejects a request.
  * @throws `ERR_UNSUPPORTED` if the platform lacks a required feature, or the stored format is too new.
  * @throws `ERR_ABORTED` if `signal` is aborted during startup.

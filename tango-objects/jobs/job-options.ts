@@ -26,9 +26,14 @@ export interface JobOptions {
    */
   readonly priority?: number | undefined;
   /**
-   * How many times the job is retried after a failed attempt, from 0 to 1,000,000. Even with 0, a job runs
-   * again if an orderly stop, or a crash that cannot be attributed to it, interrupts it.
+   * How many times the job is retried after a failed attempt, from 0 to 1,000,000. Even with 0, an
+   * interrupted job runs again after a clean shutdown, or after a crash that is not known to be its fault.
    * @default `10`
+   * @example
+   * ```js
+   * const mail = await tango.jobs('mail');
+   * await mail.add({ to: 'ann' }, { retries: 3, backoffMs: 5000 });
+   * ```
    */
   readonly retries?: number | undefined;
   /**

@@ -188,10 +188,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * Each key has at most one waiting job. If the key already has a job, the result depends on that job's
    * state:
    *
-   *  - Waiting: its data and options are replaced, and its attempt count is retained. A one-off job never
-   *    becomes due later. A repeating job retains its next run unless `everyMs` or `delayMs` has changed.
+   *  - Waiting: its data and options are replaced, and its attempt count is retained. Replacing a one-off
+   *    job never postpones it. A repeating job retains its next run unless `everyMs` or `delayMs`
+   *    has changed.
    *  - Running: the new job waits until the running job has finished or failed permanently.
-   *  - Failed: a new job starts.
+   *  - Failed: a new job replaces the failed one, and does not inherit its options. Use this to rerun a job.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or the data cannot be encoded.
    * @example

@@ -31,6 +31,8 @@ const parameters = {
   peerLoadMs: { quick: 10_000, full: 35_000 },
   /** The duration of a loop. An equally long warm-up precedes it. */
   loopMs: { quick: 5, full: 400 },
+  /** The same for the sustained rates. By then, every build has written its first checkpoints. */
+  sustainedMs: { quick: 5, full: 2000 },
   rounds: { quick: 1, full: 3 },
 } as const;
 
@@ -158,16 +160,23 @@ async function measureLoad(
 }
 
 async function measureLoops(all: Contender[], sizes: Sizes, report: Report): Promise<void> {
-  for (const loop of ['setSync', 'transaction', 'get'] as const) {
+  const loops = [
+    { name: 'setSync', loop: 'setSync', ms: sizes.loopMs },
+    { name: 'transaction', loop: 'transaction', ms: sizes.loopMs },
+    { name: 'get', loop: 'get', ms: sizes.loopMs },
+    { name: 'setSync, sustained', loop: 'setSync', ms: sizes.sustainedMs },
+    { name: 'transaction, sustained', loop: 'transaction', ms: sizes.sustainedMs },
+  ] as const;
+  for (const { name, loop, ms } of loops) {
     const samples = new Samples();
     for (let round = 0; round < sizes.rounds; round++) {
       for (const one of all) {
         using folder = new TrialFolder(memoryFolder());
         const directory = one.build === undefined ? join(folder.path, 'store') : undefined;
-        const task = { kind: 'loop', loop, ms: sizes.loopMs } as const;
+        const task = { kind: 'loop', loop, ms } as const;
         samples.add(one, await inProcess({ build: one.build, directory }, task));
       }
     }
-    report.add({ name: loop, unit: 'ops/s', parameters: {}, ...samples.medians('rate') });
+    report.add({ name, unit: 'ops/s', parameters: {}, ...samples.medians('rate') });
   }
 }
