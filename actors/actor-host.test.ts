@@ -90,7 +90,7 @@ class Bench {
 /** Polls the hosts until no actor has any work. */
 function settle(...hosts: ActorHost[]): void {
   for (let turns = 0; hosts.some((host) => host.poll()); turns++) {
-    assert.ok(turns < 10_000, 'the hosts come to rest');
+    assert.ok(turns < 10_000, 'the hosts become idle');
   }
 }
 
@@ -134,7 +134,7 @@ actorHost('delivers messages to another thread in order, with their sender', () 
   assert.equal(atBerta.values, [1, 2, 3]);
   assert.equal(atBerta.senders, [ANNE, ANNE, ANNE]);
   assert.is(second.received, 3);
-  assert.is(atBerta.instances.size, 1, 'one instance serves all');
+  assert.is(atBerta.instances.size, 1, 'one instance serves all messages');
 });
 
 actorHost('publishes sent messages on the next flush or poll, and wakes the receiver', () => {
@@ -144,7 +144,7 @@ actorHost('publishes sent messages on the next flush or poll, and wakes the rece
   second.poll();
   assert.equal(atBerta.values, [], 'it is not published');
   first.flush();
-  assert.is(bench.threads.sleepAsync(1, heard, 10_000), undefined, 'it was rung');
+  assert.is(bench.threads.sleepAsync(1, heard, 10_000), undefined, 'the receiver was woken');
   bench.threads.markAwake(1);
   second.poll();
   assert.equal(atBerta.values, [1]);
@@ -177,7 +177,7 @@ actorHost('queues messages while a mailbox is full, and delivers them later in o
   const { first, second, anne, atBerta } = pair();
   const count = 10 * FITS;
   for (const value of upTo(count)) send(anne, BERTA, value);
-  assert.is(first.msUntilTimer(), 1, 'it looks again soon');
+  assert.is(first.msUntilTimer(), 1, 'the host polls again soon');
   first.poll();
   second.poll();
   assert.equal(atBerta.values, upTo(FITS));
@@ -199,7 +199,7 @@ actorHost(
     };
     for (let i = 0; i < 2 * SPILL_MESSAGES_MAX; i++) ask();
     settle(first, second);
-    assert.is(atBerta.values.length, FITS + 1, 'one stands for all that found no room');
+    assert.is(atBerta.values.length, FITS + 1, 'one queued request replaces all that did not fit');
     for (let i = 0; i < 2 * FITS; i++) ask();
     settle(first, second);
     assert.is(atBerta.values.length, 2 * (FITS + 1));
@@ -227,7 +227,11 @@ actorHost('drops messages to a dead thread, including queued ones', () => {
   for (const value of upTo(3 * FITS)) send(anne, BERTA, value);
   bench.threads.markExited(1, bench.threads.incarnation(1));
   settle(first);
-  assert.is(first.msUntilTimer(), Number.POSITIVE_INFINITY, 'nothing waits for room any more');
+  assert.is(
+    first.msUntilTimer(),
+    Number.POSITIVE_INFINITY,
+    'no message is waiting for mailbox space',
+  );
   for (const value of upTo(3 * FITS)) send(anne, BERTA, value);
   settle(first);
   assert.is(first.msUntilTimer(), Number.POSITIVE_INFINITY);
@@ -357,10 +361,10 @@ actorHost('is in flight from the first message of a poll until its end', () => {
   send(berta, ADAM, 1);
   settle(second, first);
   assert.equal(flights, [true]);
-  assert.not(inFlight(bench.threads, 0), 'a turn has an end');
+  assert.not(inFlight(bench.threads, 0), 'the flight ends with the poll');
   const before = bench.threads.flight(0);
   first.poll();
-  assert.is(bench.threads.flight(0), before, 'looking for work is no flight');
+  assert.is(bench.threads.flight(0), before, 'an empty poll does not start a flight');
   fails = true;
   send(berta, ADAM, 2);
   second.poll();
@@ -386,11 +390,7 @@ actorHost('creates an actor once, when its first message arrives', () => {
   settle(second, first);
   assert.equal(adopted, [ADAM]);
   assert.equal([recorder.started, recorder.values], [1, [1, 2]]);
-  assert.is(
-    first.received,
-    3,
-    'what is for an absent actor is taken from the mailbox all the same',
-  );
+  assert.is(first.received, 3, 'a message for an absent actor is still removed from the mailbox');
 });
 
 actorHost.run();

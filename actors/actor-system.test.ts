@@ -179,8 +179,8 @@ inLongRun(actorSystem)('marks threads exited when it closes, and may be closed a
   const system = await one.start();
   await one.close();
   for (const thread of [0, 1]) assert.is(one.state(thread), ThreadState.EXITED);
-  assert.is(one.exits.length, 0, 'what was asked for is no news');
-  assert.equal(await within(DEADLINE_MS, 'figures of no thread', system.stats()), []);
+  assert.is(one.exits.length, 0, 'a requested exit is not reported');
+  assert.equal(await within(DEADLINE_MS, 'statistics after the close', system.stats()), []);
   await one.close();
   await within(DEADLINE_MS, 'a terminate after the close', system.terminate());
 });
@@ -198,8 +198,8 @@ actorSystem(
     const version = one.memory.threads.membershipVersion();
     const pending = system.stats();
     await within(DEADLINE_MS, 'the kill', system.kill(2));
-    const told = await within(DEADLINE_MS, 'figures asked for before the kill', pending);
-    assert.ok(told.length >= 2, 'the living tell theirs all the same');
+    const told = await within(DEADLINE_MS, 'statistics requested before the kill', pending);
+    assert.ok(told.length >= 2, 'the surviving threads still report statistics');
     assert.is(one.state(2), ThreadState.EXITED);
     assert.not(inFlight(one.memory.threads, 2));
     assert.is(one.state(1), ThreadState.ALIVE);
@@ -209,16 +209,16 @@ actorSystem(
     assert.is(thread, 2);
     assert.is(error.code, 'ERR_ACTOR_EXITED');
     assert.match(error.message, 'tangolog actors 2');
-    assert.is(chunks.freeCount(), free - 1, 'only what the dead held is free again');
+    assert.is(chunks.freeCount(), free - 1, 'only the chunks of the dead thread are freed');
     assert.is.not(held, others);
     one.ask(0, 1);
     await one.until('a reply from the surviving thread', () => one.replies.length === 1);
     one.ask(1, 1);
-    const stats = await within(DEADLINE_MS, 'figures of the living', system.stats());
-    assert.is(stats.length, 2, 'the dead tells nothing');
+    const stats = await within(DEADLINE_MS, 'statistics of the surviving threads', system.stats());
+    assert.is(stats.length, 2, 'the dead thread reports no statistics');
     await within(DEADLINE_MS, 'a second kill', system.kill(2));
     await new Promise((resolve) => setTimeout(resolve, 50));
-    assert.is(one.state(2), ThreadState.EXITED, 'it was not said that it may be replaced');
+    assert.is(one.state(2), ThreadState.EXITED, 'the thread is not replaced without permission');
   },
 );
 
@@ -235,15 +235,15 @@ inLongRun(actorSystem)(
     for (let round = 1; round <= 3; round++) {
       await within(DEADLINE_MS, 'the kill', system.kill(1));
       await one.until('a successor', () => one.state(1) === ThreadState.ALIVE);
-      await one.until('it takes messages', () => threads.isServing(1));
+      await one.until('the thread accepts messages', () => threads.isServing(1));
       one.ask(0, 1 + round);
       await one.until('a reply of the successor', () => one.replies.length === 1 + round);
       assert.is(one.exits.length, round);
     }
-    assert.ok(threads.incarnation(1) > before, 'each has an incarnation of its own');
+    assert.ok(threads.incarnation(1) > before, 'each thread has a distinct incarnation');
     assert.not(threads.isAlive(before));
     assert.is((await system.stats()).length, 3);
-    assert.is(workers(), 0, 'a successor does not hold the process either');
+    assert.is(workers(), 0, 'a successor does not keep the process alive either');
   },
 );
 
@@ -255,7 +255,7 @@ inLongRun(actorSystem)('retries when the system cannot start a thread', async ()
   one.isFull = true;
   await within(DEADLINE_MS, 'the kill', system.kill(1));
   await one.until('it was tried a few times', () => asked >= 3);
-  assert.is(one.state(1), ThreadState.FREE, 'a thread that is not there is not announced');
+  assert.is(one.state(1), ThreadState.FREE, 'a thread that failed to start is not announced');
   one.isFull = false;
   await one.until('a successor', () => one.state(1) === ThreadState.ALIVE);
   one.ask(0, 1);
@@ -293,12 +293,12 @@ actorSystem('gives the index to a successor only once it is vacated', async () =
   await until('the question whether to replace it', () => asked.length > 0);
   await new Promise((resolve) => setTimeout(resolve, 50));
   assert.equal(asked, [2]);
-  assert.is(one.state(2), ThreadState.EXITED, 'messages to the dead find no thread');
+  assert.is(one.state(2), ThreadState.EXITED, 'messages to the dead thread are not delivered');
   assert.is(one.memory.threads.incarnation(2), incarnation);
   vacate();
   await one.until('a successor', () => one.state(2) === ThreadState.ALIVE);
-  assert.ok(one.memory.threads.incarnation(2) > incarnation, 'it has an incarnation of its own');
-  assert.is(workers(), 0, 'a successor does not hold the process either');
+  assert.ok(one.memory.threads.incarnation(2) > incarnation, 'the thread has a new incarnation');
+  assert.is(workers(), 0, 'a successor does not keep the process alive either');
 });
 
 inLongRun(actorSystem)(
@@ -311,7 +311,7 @@ inLongRun(actorSystem)(
     await within(DEADLINE_MS, 'the kill', system.kill(2));
     await one.until('three deaths', () => one.exits.length >= 3);
     assert.ok(one.memory.threads.incarnation(2) > before + 1);
-    assert.is(one.state(1), ThreadState.ALIVE, 'the others live on');
+    assert.is(one.state(1), ThreadState.ALIVE, 'the other threads stay alive');
     await one.close();
     for (const thread of [0, 1, 2]) assert.is(one.state(thread), ThreadState.EXITED);
   },

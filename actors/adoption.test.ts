@@ -114,7 +114,7 @@ adoption('a unit that moved away and back restarts its wait for flights', () => 
   });
   bob.finish();
   const lost = acknowledged.filter((address) => slots.load(address) === 0);
-  assert.equal(lost, [], 'what was written stays');
+  assert.equal(lost, [], 'written data is preserved');
   ada.nudge();
   ada.finish();
   assert.is(slots.addressLimit(), slots.count + WRITTEN, 'and is reclaimed in the end');

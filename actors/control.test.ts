@@ -139,7 +139,7 @@ control('rejects instead of hanging when something cannot be cloned', async () =
   await errorOf(calls.throwsUncloneable());
   const unsendable = calls.add as unknown as (value: unknown) => Promise<number>;
   await errorOf(unsendable(() => 1));
-  assert.is(await calls.add(1, 2), 3, 'the line still works');
+  assert.is(await calls.add(1, 2), 3, 'the channel still works');
 });
 
 control('rejects a call of an unknown method', async () => {

@@ -101,7 +101,7 @@ nextProjection('splits at a row boundary above everything that the affected exte
     'a write that the surviving head holds alone',
   );
   assert.is(splitOf(4, { 5: 5 * K + 1 }), 50 * K + 2, 'the middle of a round');
-  assert.is(splitOf(6, { 4: 5 * K + 9, 5: 5 * K + 9 }), 50 * K, 'the other extent goes on');
+  assert.is(splitOf(6, { 4: 5 * K + 9, 5: 5 * K + 9 }), 50 * K, 'the other extent continues');
 });
 
 nextProjection('does not query units whose mapping is unchanged', () => {
@@ -368,7 +368,7 @@ class ModelLog {
     return this.map.tailFrom(this.#limitOf);
   }
 
-  /** Writes the first `depth` replicas of a position: a writer may die on its way down. */
+  /** Writes the first `depth` replicas of a position: a writer may die partway through the chain. */
   write(position: number, depth: number): void {
     const chain = this.map.chainOf(position);
     const address = this.map.addressOf(position);
@@ -427,7 +427,7 @@ class ModelLog {
     for (let address = from; address < to; address++) {
       const position = this.#unit(source).get(address);
       if (position === undefined) continue;
-      assert.is(this.#unit(unit).get(address), undefined, 'a rebuild is owed once');
+      assert.is(this.#unit(unit).get(address), undefined, 'an address is rebuilt only once');
       this.#unit(unit).set(address, position);
     }
     this.#step(joined(this.current, rebuild), [unit], (chain) => chain);
@@ -584,7 +584,7 @@ const anyLog = fc.record({
 /** Performs all pending rebuilds. This terminates, because each adds one unit to one chain. */
 function rebuildAll(log: ModelLog): number {
   let rebuilds = 0;
-  while (log.rebuild()) assert.ok(++rebuilds < 1000, 'rebuilds come to an end');
+  while (log.rebuild()) assert.ok(++rebuilds < 1000, 'rebuilds terminate');
   return rebuilds;
 }
 

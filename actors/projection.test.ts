@@ -161,7 +161,7 @@ projection('maps positions without a replica to an empty chain', () => {
   assert.is(
     map.tailFrom(() => 13),
     25,
-    'the tail is what the others hold',
+    'the tail is computed from the other units',
   );
 });
 
@@ -215,7 +215,7 @@ projection('finds the tail above any set of writes, complete or not', () => {
       for (const { row, replicas } of writes) {
         const position = map.active.from + row;
         tail = Math.max(tail, position + 1);
-        // The head is written first; a writer may have died on its way down.
+        // The head is written first; a writer may have died partway through the chain.
         for (const unit of map.chainOf(position).slice(0, replicas)) {
           limits.set(unit, Math.max(limits.get(unit) ?? 0, map.addressOf(position) + 1));
         }

@@ -136,7 +136,7 @@ registering('releases the index of a thread that is terminated', async () => {
     const socket = connect(workerData.path, () => socket.write(workerData.secret + '\\n'));
     socket.once('data', (data) => {
       parentPort.postMessage(JSON.parse(data));
-      // Busy for ever: it can only be ended from outside.
+      // Loops forever, so only terminate() can stop it.
       setImmediate(() => { for (;;); });
     });`;
   const worker = new Worker(script, { eval: true, workerData: registrar.address });
@@ -172,7 +172,7 @@ registering('survives arbitrary input on its socket', async () => {
   const noise = Buffer.from(Array.from({ length: 100_000 }, (_, i) => (i % 10 === 9 ? 11 : i)));
   for (const said of [noise, Buffer.alloc(5000), '\n', '\0\0\n', `GET / HTTP/1.1\r\n\r\n`]) {
     const { ended, socket } = dial(registrar.address, said);
-    const heard = await soon('the end of garbage', ended);
+    const heard = await soon('the close of a connection that sent garbage', ended);
     assert.not.match(heard, 'thread"');
     assert.ok(socket.destroyed);
   }
@@ -213,7 +213,7 @@ registering('closes even if unregistered peers keep connections open', async () 
   ];
   const attached = await register(registrar.address);
   await soon('the registrar closing', registrar.close());
-  for (const { ended } of strangers) await soon('the end of a stranger', ended);
+  for (const { ended } of strangers) await soon('the close of an unauthorized connection', ended);
   await attached.leave();
 });
 

@@ -161,12 +161,16 @@ sequencer('rejects a sealed epoch and changes nothing', () => {
   for (const epoch of [1, 3, 4]) {
     const reply = bench.ask(MessageType.SEQUENCER_NEXT, { epoch, streams: [7] });
     assert.equal([reply.outcome, reply.extra.length], [SEALED, 0]);
-    assert.is(bench.tails(7, epoch).outcome, SEALED, 'a stale check is refused as well');
+    assert.is(bench.tails(7, epoch).outcome, SEALED, 'a stale check is rejected as well');
   }
   assert.is(bench.memory.tail(), 0);
   assert.is(bench.memory.streamsKnown, 0);
   for (const epoch of [5, 6]) {
-    assert.is(bench.ask(MessageType.SEQUENCER_NEXT, { epoch }).outcome, OK, 'it goes on above');
+    assert.is(
+      bench.ask(MessageType.SEQUENCER_NEXT, { epoch }).outcome,
+      OK,
+      'a higher epoch is served',
+    );
   }
 });
 
@@ -190,8 +194,16 @@ sequencer('stops serving an epoch that is sealed; the tail stays for the sealer 
   assert.is(bench.next().outcome, SEALED);
   assert.is(bench.tails(1).outcome, SEALED);
   assert.is(bench.memory.tail(), 2);
-  assert.is(bench.ask(MessageType.SEQUENCER_SEAL, { epoch: 1 }).outcome, OK, 'again, the same');
-  assert.is(bench.ask(MessageType.SEQUENCER_NEXT, { epoch: 2 }).position, 2, 'no build was asked');
+  assert.is(
+    bench.ask(MessageType.SEQUENCER_SEAL, { epoch: 1 }).outcome,
+    OK,
+    'a repeated seal succeeds',
+  );
+  assert.is(
+    bench.ask(MessageType.SEQUENCER_NEXT, { epoch: 2 }).position,
+    2,
+    'no build was requested',
+  );
 });
 
 sequencer('serves no request after being replaced, until it is built for the next epoch', () => {
@@ -275,7 +287,7 @@ sequencer('is full at the last slot, also for urgent entries', () => {
   assert.equal([bench.next().outcome, bench.next().outcome], [OK, OK]);
   assert.is(bench.next([7]).outcome, FULL);
   assert.is(bench.memory.tail(), 2);
-  assert.is(bench.memory.streamsKnown, 0, 'a refused request adds no stream');
+  assert.is(bench.memory.streamsKnown, 0, 'a rejected request adds no stream');
   assert.is(bench.next([7], URGENT).outcome, FULL);
   assert.is(bench.memory.tail(), 2);
 });
@@ -360,7 +372,7 @@ sequencer(
     assert.is(bench.memory.tail(), 2);
     assert.equal(bench.header(bench.next([1, 3])), [1, [0], true], 'the known one was not linked');
     assert.is(bench.next([5]).outcome, TOO_MANY_STREAMS);
-    assert.is(bench.next([3, 2]).outcome, OK, 'known streams go on');
+    assert.is(bench.next([3, 2]).outcome, OK, 'known streams are still served');
   },
 );
 

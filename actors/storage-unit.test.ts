@@ -227,7 +227,7 @@ for (const [state, row] of TABLE) {
         const reply = bench.ask(REQUESTS[kind], argument, epoch);
         assert.is(reply.type, REQUESTS[kind] + 1);
         assert.is(reply.outcome, SEALED);
-        assert.is(reply.value, 3, 'the refusal tells the sealed epoch');
+        assert.is(reply.value, 3, 'the rejection reports the sealed epoch');
         assert.is(bench.memory.slots.stateOf(address), before);
         assert.is(bench.memory.slots.watermark(), watermark);
       });
@@ -279,13 +279,13 @@ storageUnit('counts junk, forgotten and trimmed addresses in the written limit',
   bench.ask(UNIT_FILL, 9, 2);
   bench.ask(UNIT_TRIM, 9, 2);
   bench.ask(UNIT_SEAL, 0, 2);
-  assert.is(slots.writtenLimit(), 10, 'what was trimmed counts');
+  assert.is(slots.writtenLimit(), 10, 'trimmed addresses count');
   bench.ask(UNIT_FORGET, 14, 3);
   bench.ask(UNIT_SEAL, 0, 3);
-  assert.is(slots.writtenLimit(), 15, 'what was forgotten counts');
+  assert.is(slots.writtenLimit(), 15, 'forgotten addresses count');
   bench.ask(UNIT_TRIM_PREFIX, 20, 4);
   bench.ask(UNIT_SEAL, 0, 4);
-  assert.is(slots.writtenLimit(), 20, 'what was trimmed unwritten counts');
+  assert.is(slots.writtenLimit(), 20, 'addresses trimmed while unwritten count');
 });
 
 storageUnit('answers the seal of the same epoch again, for a racing reconfigurer', () => {
@@ -469,13 +469,13 @@ storageUnit('reclaims nothing on a thread that is not its host, or after it has 
   const bench = new Bench();
   const { slots } = bench.memory;
   bench.stay = 0;
-  assert.is(bench.ask(UNIT_TRIM_PREFIX, 2).outcome, OK, 'it serves all the same');
+  assert.is(bench.ask(UNIT_TRIM_PREFIX, 2).outcome, OK, 'the unit still serves requests');
   assert.equal(bench.timers, []);
   bench.stay = 2;
   bench.ask(UNIT_TRIM_PREFIX, 3);
   bench.stay = 0;
   bench.finish();
-  assert.is(slots.addressLimit(), slots.count, 'another thread may be at it');
+  assert.is(slots.addressLimit(), slots.count, 'another thread may still be accessing the slots');
 });
 
 storageUnit('reclaims nothing of a memory that was wiped while it waited', () => {
@@ -490,7 +490,11 @@ storageUnit('reclaims nothing of a memory that was wiped while it waited', () =>
   leaveFlight(bench.threads, ANNE);
   bench.finish();
   assert.is(slots.addressLimit(), slots.count + 10);
-  assert.is(bench.memory.chunks.freeCount(), SIZES.chunkCount - 1, 'its bytes are of the new unit');
+  assert.is(
+    bench.memory.chunks.freeCount(),
+    SIZES.chunkCount - 1,
+    'the chunk belongs to the new unit',
+  );
 });
 
 storageUnit.run();

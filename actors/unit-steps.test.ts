@@ -70,7 +70,11 @@ unitSteps('decides nothing in a sealed epoch, with every request', () => {
 unitSteps('raises the sealed epoch before it answers, and never lowers it', () => {
   const unit = freshUnit();
   assert.equal([serve(unit, UNIT_SEAL, 0, 5).outcome, reply.value], [OK, 5]);
-  assert.equal([serve(unit, UNIT_SEAL, 0, 5).outcome, reply.value], [OK, 5], 'again, the same');
+  assert.equal(
+    [serve(unit, UNIT_SEAL, 0, 5).outcome, reply.value],
+    [OK, 5],
+    'a repeated seal succeeds',
+  );
   assert.equal([serve(unit, UNIT_SEAL, 0, 4).outcome, reply.value], [SEALED, 5]);
   assert.is(unit.slots.sealedEpoch(), 5);
   assert.is(serve(unit, UNIT_WRITE, 0, 6).outcome, OK);

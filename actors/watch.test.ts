@@ -149,7 +149,7 @@ watching('clears the flight of a dead thread, and wakes sleeping threads', async
   await victim.terminate();
   await until('its death is known', () => table.state(2) === EXITED);
   await until('its flight has ended', () => !inFlight(table, 2));
-  assert.is(await sleep, 'ok', 'the sleeper was rung');
+  assert.is(await sleep, 'ok', 'the sleeping thread was woken');
 });
 
 watching('marks only the incarnation that died, not the next thread at its index', async () => {
@@ -195,10 +195,10 @@ watching('treats a thread that leaves as gone', async () => {
   const leaver = await watched(bench, 2);
   await aWhile();
   leaver.postMessage('leave');
-  await until('it is known', () => bench.table.state(2) === EXITED);
+  await until('the exit is detected', () => bench.table.state(2) === EXITED);
   bench.table.release(2);
   await aWhile();
-  assert.is(bench.table.state(2), FREE, 'it has not connected anew');
+  assert.is(bench.table.state(2), FREE, 'the thread has not reconnected');
 });
 
 inLongRun(watching)(
@@ -216,7 +216,11 @@ inLongRun(watching)(
       const dying = round === 0 ? first : workers[workers.length - 1];
       await dying.terminate();
       await aWhile();
-      assert.is(bench.table.state(3), ALIVE, 'the death of a monitor is that of no other thread');
+      assert.is(
+        bench.table.state(3),
+        ALIVE,
+        'the death of a monitor does not affect other threads',
+      );
       await monitor(bench);
     }
     await aWhile();
@@ -239,7 +243,7 @@ watching(
     await watchThreads(bench.place);
     // The monitor runs on this event loop, which is blocked from the introduction until the death.
     while (table.heartbeat(2) === 0);
-    assert.is(table.heartbeat(2), 1, 'it is introduced');
+    assert.is(table.heartbeat(2), 1, 'the thread has introduced itself');
     await victim.terminate();
     await until('its death is known', () => table.state(2) === EXITED);
   },
@@ -258,7 +262,7 @@ watching('starts while the previous monitor still holds its path', async () => {
   const blocked = await watched(bench, 3, true);
   await monitor(bench);
   const victim = await watched(bench, 2);
-  await until('it is introduced', () => bench.table.heartbeat(2) > 0);
+  await until('the thread has introduced itself', () => bench.table.heartbeat(2) > 0);
   await victim.terminate();
   await until('the second monitor knows', () => bench.table.state(2) === EXITED);
   await first.terminate();
@@ -297,7 +301,7 @@ watching('ignores peers without the secret, and survives arbitrary input', async
     const ended = new Promise<void>((resolve) => socket.once('close', () => resolve()));
     socket.resume();
     socket.write(`${line}\n`);
-    await within(DEADLINE_MS, 'the end of a stranger', ended);
+    await within(DEADLINE_MS, 'the close of an unauthorized connection', ended);
   }
   await aWhile();
   assert.is(bench.table.state(2), ALIVE);

@@ -53,7 +53,7 @@ tangoError('round-trips through a structured clone of its plain form', () => {
   assert.is.not(arrived, error);
   assert.is(arrived.code, error.code);
   assert.is(arrived.message, error.message);
-  assert.is(arrived.stack, error.stack, 'it tells where it was thrown, not where it arrived');
+  assert.is(arrived.stack, error.stack, 'the stack shows where the error was thrown');
   assert.is(arrived.position, DETAILS.position);
   assert.is(arrived.epoch, DETAILS.epoch);
   assert.is(arrived.object, DETAILS.object);
@@ -79,7 +79,10 @@ tangoError('is restored from a structured clone, which has lost its class and fi
   const ofNode = new TangoError('ERR_NO_NODE', 'there is no node', { key: '/a b/ü' });
   assert.is(TangoError.from(structuredClone(ofNode)).key, '/a b/ü');
   const long = new TangoError('ERR_NO_NODE', 'there is no node', { key: 'x'.repeat(1000) });
-  assert.not.ok('key' in TangoError.from(structuredClone(long)), 'a line of a stack bears no more');
+  assert.not.ok(
+    'key' in TangoError.from(structuredClone(long)),
+    'a long key does not fit in a stack line',
+  );
   const bare = TangoError.from(structuredClone(new TangoError('ERR_CLOSED', 'a: b')));
   assert.equal([bare.code, bare.message, 'position' in bare], ['ERR_CLOSED', 'a: b', false]);
 });

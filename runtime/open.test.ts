@@ -290,7 +290,7 @@ opening('rejects an invalid compaction option', async () => {
 });
 
 opening('rejects with ERR_ABORTED if aborted before or during startup', async () => {
-  const reason = new Error('changed my mind');
+  const reason = new Error('cancelled by the caller');
   const before = await failed(open({ ...SMALL, signal: AbortSignal.abort(reason) }));
   assert.is(before.code, 'ERR_ABORTED');
   assert.is(before.cause, reason);

@@ -584,7 +584,7 @@ for (const link of ['mailbox', 'direct'] as const) {
         derived.push(position, log.appendSync(bytes('derived')));
       });
       assert.equal([played, derived], [2, [0, 3, 2, 4]]);
-      // Sealing waits for every flight to end, so this hangs if playback has left the thread in flight.
+      // Sealing waits forevery flight to end, so this hangs if playback has left the thread in flight.
       await withinDeadline('a new sequencer', log.reconfigure({ sequencer: 'replace' }));
       assert.is(await withinDeadline('an append', log.append(bytes('after'))), 5);
     },

@@ -127,7 +127,7 @@ chunkTable('finishes the work of a reclaimer that died', () => {
   chunks.setUsed(chunk, 8192);
   chunks.setUsedLimit(chunk, 7);
   words[stateIndex(chunk)] = ChunkState.RECLAIMING;
-  assert.is(chunks.lease(BERTA, 64) === chunk, false, 'no thread has it meanwhile');
+  assert.is(chunks.lease(BERTA, 64) === chunk, false, 'no thread can lease it in the meantime');
   assert.is(chunks.reclaim(7), 1);
   assert.is(words[stateIndex(chunk)], ChunkState.FREE);
   assert.is(chunks.used(chunk), 0);

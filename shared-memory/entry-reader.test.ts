@@ -242,7 +242,11 @@ entryReader('reports the kind of an entry', () => {
     [1, EntryKind.SYSTEM, [3]],
   ] as const) {
     assert.is(reader.locate(address, address), WRITTEN);
-    assert.equal([reader.kind, reader.streamCount], [kind, 2], 'the kind is no stream');
+    assert.equal(
+      [reader.kind, reader.streamCount],
+      [kind, 2],
+      'the kind does not count as a stream',
+    );
     assert.equal([...reader.copyPayload()], payload);
   }
 });
@@ -255,9 +259,9 @@ entryReader('does not confirm what was read of a unit that was wiped meanwhile',
   // The next tenant begins below the address and has another entry there.
   unit.wipe(0, 1);
   write(unit, 4, { payload: Uint8Array.of(2) });
-  assert.not(unit.reader.confirm(4), 'the watermark alone does not tell');
+  assert.not(unit.reader.confirm(4), 'the watermark alone does not reveal the wipe');
   assert.is(unit.reader.locate(4, POSITION), WRITTEN);
-  assert.ok(unit.reader.confirm(4), 'looked at anew, it is that of the new tenant');
+  assert.ok(unit.reader.confirm(4), 'a new lookup finds the entry of the new tenant');
   assert.equal([...unit.reader.copyPayload()], [2]);
 });
 

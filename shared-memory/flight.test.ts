@@ -96,7 +96,7 @@ flights('resumes after application code that throws or enters its own flight', (
   assert.ok(inFlight(table, THREAD));
   flight.leave();
   flight.runOutside(() => assert.not(inFlight(table, THREAD)));
-  assert.not(inFlight(table, THREAD), 'a thread on the ground stays there');
+  assert.not(inFlight(table, THREAD), 'a thread that was not in flight does not enter a flight');
 });
 
 flights('stops writing to the thread table after end()', () => {
@@ -125,7 +125,7 @@ flights('continues from the count that the previous thread left', () => {
   table.claim(THREAD, THREAD + 1);
   const next = new Flight(table, THREAD);
   next.enter();
-  assert.is.not(table.flight(THREAD), seen, 'no thread waits for a dead one');
+  assert.is.not(table.flight(THREAD), seen, 'no thread waits for a dead thread');
   assert.ok(inFlight(table, THREAD));
 });
 

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { allocateHostTable, HostTable } from './host-table.ts';
 import { NO_THREAD } from './thread-table.ts';
 
-const homes = suite('home table');
+const homes = suite('host table');
 
 homes('has no host for any actor in fresh memory', () => {
   const table = new HostTable(allocateHostTable(5));
@@ -35,7 +35,7 @@ homes('distinguishes two placements on the same thread', () => {
   table.move(0, 5);
   const first = table.placementId(0, 5);
   assert.is.not(first, 0);
-  assert.is(table.placementId(0, 6), 0, 'another thread is at home');
+  assert.is(table.placementId(0, 6), 0, 'another thread is the host');
   table.move(1, 5);
   assert.is(table.placementId(0, 5), first);
   table.move(0, 6);

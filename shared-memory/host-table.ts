@@ -1,5 +1,5 @@
 /**
- * Maps each actor to its host thread (its "home"), in one word per actor. Two threads can safely serve the
+ * Maps each actor to its host thread, in one word per actor. Two threads can safely serve the
  * same actor at once, so a stale lookup can waste a message but cannot lose an entry.
  */
 import { assert } from './assert.ts';

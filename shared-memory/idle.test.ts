@@ -72,7 +72,7 @@ function fresh(): Bench {
 function atSleep(duty: TestDuty, rest: number): Promise<void> {
   return within(
     LATEST_MS,
-    `rest ${rest}`,
+    `sleep ${rest}`,
     new Promise((resolve) => {
       duty.onRest = () => {
         if (duty.rests >= rest) resolve();
@@ -133,7 +133,7 @@ idle('drives a duty until it is done', () => {
   duty.work = () => true;
   drive(loop, duty, () => duty.turns === 10);
   assert.is(duty.turns, 10);
-  assert.is(duty.rests, 0, 'it does not rest while there is work');
+  assert.is(duty.rests, 0, 'the loop does not sleep while there is work');
 });
 
 idle('does not poll if it is already done', () => {
@@ -176,7 +176,7 @@ idle('resumes drive() when another thread rings', async () => {
   const { worker, rung } = ringer(bench);
   try {
     drive(loop, duty, rung);
-    assert.is(duty.rests, SLEEPS, 'each ring ended one rest');
+    assert.is(duty.rests, SLEEPS, 'each wake-up ended one sleep');
   } finally {
     await worker.terminate();
   }
@@ -196,7 +196,7 @@ idle('runs a single loop on the event loop until the duty stops it', async () =>
   loop.run(duty);
   loop.run(duty);
   assert.is(loop.running, true);
-  assert.is(duty.turns, 0, 'run() itself takes no turn');
+  assert.is(duty.turns, 0, 'run() does not poll synchronously');
   await atSleep(duty, 1);
   assert.ok(loop.asleep);
   await stop(bench);
@@ -204,7 +204,7 @@ idle('runs a single loop on the event loop until the duty stops it', async () =>
   assert.is(loop.asleep, false);
   const { turns } = duty;
   await new Promise((resolve) => setTimeout(resolve, 5));
-  assert.is(duty.turns, turns, 'nothing turns any more');
+  assert.is(duty.turns, turns, 'polling has stopped');
 });
 
 idle('may run again after it has ended', async () => {
@@ -247,7 +247,7 @@ idle('wakes from each sleep when another thread rings', async () => {
       };
     });
     loop.run(duty);
-    await within(LATEST_MS, `${SLEEPS} rings are heard`, woken);
+    await within(LATEST_MS, `${SLEEPS} wake-ups are received`, woken);
     assert.ok(duty.rests >= SLEEPS);
   } finally {
     await stop(bench);
@@ -320,7 +320,7 @@ idle('still wakes run() after drive() has polled in between', async () => {
   const driven = new TestDuty();
   driven.timerMs = 1;
   drive(loop, driven, () => driven.rests > 0);
-  assert.ok(loop.asleep, 'run() rests on');
+  assert.ok(loop.asleep, 'run() is still asleep');
   const before = rings();
   threads.wake(THREAD);
   assert.is(rings(), before + 1, 'it is known to sleep');

@@ -139,7 +139,7 @@ lanes('declines positions below its range, which are written elsewhere', () => {
 lanes('declines once the disk rejects entries', () => {
   const bench = new Bench();
   bench.sequencer.setRejectReason(0);
-  assert.is(bench.append('one'), FROM, 'it has taken them all the time');
+  assert.is(bench.append('one'), FROM, 'the rejected appends used no position');
   bench.sequencer.setRejectReason(34);
   assert.is(bench.append('two'), DECLINED);
 });

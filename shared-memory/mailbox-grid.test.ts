@@ -65,7 +65,7 @@ for (const [actorThreads, threads] of [
       const sender = grid.sender(from, to);
       for (let i = 0; i < perRing; i++) {
         const at = sender.claim(RECORD_WORDS);
-        assert.is.not(at, NO_RECORD, `${from} to ${to} has its own room`);
+        assert.is.not(at, NO_RECORD, `${from} to ${to} has its own capacity`);
         for (let word = 1; word < RECORD_WORDS; word++) {
           sender.words[at + word] = 10_000 * from + 100 * to + 10 * i + word;
         }

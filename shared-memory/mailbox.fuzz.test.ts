@@ -69,7 +69,10 @@ class ModelledMailbox {
     const index = this.#sender.claim(length);
     if (index === NO_RECORD) {
       this.happened.refused++;
-      assert.ok(this.#claimed.length + this.#published.length > 0, 'an empty ring refuses nothing');
+      assert.ok(
+        this.#claimed.length + this.#published.length > 0,
+        'an empty ring accepts every record',
+      );
       return;
     }
     const content = Array.from({ length: length - 1 }, () => this.#random(0x8000_0000));

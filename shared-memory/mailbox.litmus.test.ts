@@ -11,9 +11,10 @@ mailboxLitmus('never lets a receiver sleep through a published record', async ()
   const tally = await runLitmus('doorbell: publish or sleep', ROUNDS);
   const problems = findProblems(tally, {
     'sender sees awake, receiver sees record': 'acceptable: the receiver does not sleep',
-    'sender sees sleeping, receiver sees nothing': 'acceptable: the sender rings',
-    'sender sees sleeping, receiver sees record': 'acceptable: the sender rings for nothing',
-    'sender sees awake, receiver sees nothing': 'FORBIDDEN: the record waits, and no thread rings',
+    'sender sees sleeping, receiver sees nothing': 'acceptable: the sender wakes the receiver',
+    'sender sees sleeping, receiver sees record': 'acceptable: the wake-up is unnecessary',
+    'sender sees awake, receiver sees nothing':
+      'FORBIDDEN: the record waits, and no thread wakes the receiver',
   });
   assert.equal(problems, [], showTally(tally));
 });

@@ -55,8 +55,8 @@ const LIVING = [
 processTable('a thread that no report covers is alive', () => {
   const { say, lifeOf } = tables();
   say([1, 14, LIVING], [2]);
-  assert.is(lifeOf(1, 15), 'alive', 'it may have come since');
-  assert.is(lifeOf(2, 12), 'alive', 'its process has said nothing');
+  assert.is(lifeOf(1, 15), 'alive', 'the thread may have started since the report');
+  assert.is(lifeOf(2, 12), 'alive', 'its process has not reported yet');
   assert.is(lifeOf(1, 12), 'dead');
 });
 
@@ -64,7 +64,11 @@ processTable('a session has ended if its thread has had another since', () => {
   const { say, lifeOf } = tables();
   say([1, 14, LIVING]);
   const lives = [2, 3, 4].map((session) => lifeOf(1, 14, session));
-  assert.equal(lives, ['ended', 'alive', 'alive'], 'it may have ended again since');
+  assert.equal(
+    lives,
+    ['ended', 'alive', 'alive'],
+    'a later session may have begun since the report',
+  );
   assert.is(lifeOf(1, 11, 4095), 'ended', 'numbers wrap');
 });
 

@@ -21,7 +21,7 @@ quiescence('has passed when no thread was in flight', () => {
   assert.ok(wait.passed(), 'later flights are not waited for');
 });
 
-quiescence('waits for every thread that was in flight', () => {
+quiescence('waits forevery thread that was in flight', () => {
   const [wait, table] = fresh();
   enterFlight(table, 0);
   enterFlight(table, 3);

@@ -32,14 +32,14 @@ for (const when of ['before', 'after'] as const) {
 async function check(real: typeof loadedBefore): Promise<void> {
   const began = real.performance.now();
   await within(DEADLINE_MS, 'setTimeout', new Promise((done) => real.setTimeout(done, 5)));
-  assert.ok(real.performance.now() > began, 'the clock goes on');
+  assert.ok(real.performance.now() > began, 'the clock advances');
   await within(DEADLINE_MS, 'setImmediate', new Promise((done) => real.setImmediate(done)));
   await within(DEADLINE_MS, 'queueMicrotask', new Promise((done) => real.queueMicrotask(done)));
   const never = new AbortController();
   await within(DEADLINE_MS, 'unheldDelay', real.unrefDelay(1, never.signal));
   const ended = real.unrefDelay(1_000_000, never.signal);
   never.abort();
-  await within(DEADLINE_MS, 'a delay that is ended', ended);
+  await within(DEADLINE_MS, 'an aborted delay', ended);
 
   let ticks = 0;
   let cleared = false;

@@ -199,7 +199,7 @@ sequencer('stores the given stream positions', () => {
   memory.setStreamPositions(record, new Float64Array([2 ** 40, 7, -1, -1]));
   assert.equal(positionsOf(memory, record), [2 ** 40, 7, -1, -1]);
   memory.setStreamPositions(record, [9]);
-  assert.equal(positionsOf(memory, record), [9, -1, -1, -1], 'none where none is told');
+  assert.equal(positionsOf(memory, record), [9, -1, -1, -1], 'missing positions read as -1');
   memory.setStreamPositions(record, [5, 4, 3, 2, 1]);
   assert.equal(positionsOf(memory, record), [5, 4, 3, 2], 'K at most');
 });

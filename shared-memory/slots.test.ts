@@ -121,7 +121,7 @@ slots('are full one lap above the reclaimed limit', () => {
   assert.is(unit.tryWrite(unit.count, REFERENCE), SlotOutcome.FULL);
   assert.is(unit.tryJunk(unit.count), SlotOutcome.FULL);
   assert.is(unit.stateOf(unit.count), SlotOutcome.UNWRITTEN);
-  assert.is(unit.writtenLimit(), unit.count, 'a refused address was not claimed');
+  assert.is(unit.writtenLimit(), unit.count, 'a rejected address was not claimed');
   // The watermark alone frees nothing: someone may still be reading below it.
   unit.raiseWatermark(1);
   assert.is(unit.tryWrite(unit.count, REFERENCE), SlotOutcome.FULL);
@@ -179,7 +179,7 @@ slots('end the trimmed run after its last trimmed address', () => {
   unit.tryJunk(1);
   unit.tryWrite(2, REFERENCE);
   unit.tryTrim(0);
-  assert.is(unit.trimmedRunEnd(), 1, 'junk alone does not carry the run on');
+  assert.is(unit.trimmedRunEnd(), 1, 'junk alone does not extend the run');
   unit.tryTrim(2);
   assert.is(unit.trimmedRunEnd(), 3, 'junk between trimmed addresses does');
   unit.raiseWatermark(3);

@@ -77,7 +77,7 @@ staging('retires its chunk when the unit is full, once its entries are settled',
   for (const offset of [first, last]) anne.willPublish(offset, 7);
   assert.is(anne.take(64), 0);
   anne.settle(first);
-  assert.is(chunks.reclaim(1000), 1, 'the last one is still under way');
+  assert.is(chunks.reclaim(1000), 1, 'the last entry is still in flight');
   anne.settle(last);
   assert.is(chunks.reclaim(1000), 1);
 });
@@ -150,7 +150,11 @@ staging('continues above what a dead tenant may have staged', () => {
   chunks.retireAllOf(ANNE, Number.MAX_SAFE_INTEGER);
   const heir = new Staging(chunks, BERTA);
   const offset = heir.take(64);
-  assert.is(chunks.chunkOf(offset), chunks.chunkOf(entry), 'what is left of it is leased first');
+  assert.is(
+    chunks.chunkOf(offset),
+    chunks.chunkOf(entry),
+    'the remainder of the chunk is leased first',
+  );
   assert.ok(offset >= entry + 5000 + 64);
   // The new tenant's lower address must not hide the entry of the dead tenant.
   heir.willPublish(offset, 3);

@@ -30,10 +30,14 @@ stalls('a thread without a heartbeat for a whole session timeout is stalled', ()
   const { views, looker, look } = watched();
   const session = views.beginSession(THREAD);
   views.beat(THREAD, session);
-  assert.is(look(POLLS), false, 'the first look has nothing to compare with');
+  assert.is(look(POLLS), false, 'the first poll has nothing to compare with');
   assert.is(look(1), true);
   views.beat(THREAD, session);
-  assert.is(views.endSession(THREAD, looker.stalledAt(THREAD, ANNE)!), false, 'it goes on');
+  assert.is(
+    views.endSession(THREAD, looker.stalledAt(THREAD, ANNE)!),
+    false,
+    'the thread has resumed',
+  );
   assert.is(look(1), false);
   assert.is(look(POLLS), true);
   assert.is(views.endSession(THREAD, looker.stalledAt(THREAD, ANNE)!), true);

@@ -1,7 +1,7 @@
 /**
  * Detects stalled threads by polling a heartbeat that each thread must keep changing. It counts polls
  * instead of measuring time, so suspending the whole process causes no false alarms. Any number of threads
- * may poll, each with its own Stalls instance.
+ * may poll, each with its own StallDetector.
  */
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
 import { hasHeartbeat, type ViewTable } from './view-table.ts';

@@ -89,7 +89,7 @@ for (const k of KS) {
           const { positions, complete } = roundTrip(k, position, history);
           assert.equal(positions, history.slice(0, positions.length));
           if (complete) assert.is(positions.length, history.length);
-          if (history.length > 0) assert.ok(positions.length > 0, 'a walk gets on');
+          if (history.length > 0) assert.ok(positions.length > 0, 'a walk makes progress');
         }),
         { numRuns: 1000 },
       );

@@ -104,7 +104,7 @@ threadTable('changes its membership version whenever a thread comes or goes', ()
   note();
   assert.is(new Set(versions).size, 5);
   table.claim(0, 1);
-  assert.is(table.membershipVersion(), versions[4], 'no thread came');
+  assert.is(table.membershipVersion(), versions[4], 'no thread has joined');
 });
 
 threadTable('counts flights, and is in flight while the count is odd', () => {
@@ -160,7 +160,7 @@ threadTable('clears the switches of a thread that left or died', () => {
     assert.is(table.flight(thread), flight + 1, `${name} ends the flight`);
     assert.not(table.isServing(thread), name);
     table.wake(thread);
-    assert.is(table.prepareToSleep(thread), heard, `${name}: no thread rings a dead one`);
+    assert.is(table.prepareToSleep(thread), heard, `${name}: a dead thread is not woken`);
   }
 });
 
@@ -168,7 +168,10 @@ threadTable('records an exit once, however many threads report it', () => {
   const table = freshTable();
   const thread = table.claim(0, 1);
   const incarnation = table.incarnation(thread);
-  assert.not(table.markExited(thread, incarnation + 1), 'no thread of that number lives here');
+  assert.not(
+    table.markExited(thread, incarnation + 1),
+    'the index has no thread with that incarnation',
+  );
   assert.is(table.state(thread), ALIVE);
   assert.ok(table.markExited(thread, incarnation));
   assert.not(table.markExited(thread, incarnation), 'another thread was faster');
@@ -202,7 +205,7 @@ threadTable('begins idle and awake for the next tenant, whatever the last one le
   const heard = table.prepareToSleep(1);
   table.markAwake(1);
   table.wake(1);
-  assert.is(table.prepareToSleep(1), heard, 'a thread that is awake is not rung for');
+  assert.is(table.prepareToSleep(1), heard, 'a thread that is awake is not notified');
 });
 
 threadTable('tolerates setting the sleeping and active flags twice', () => {
@@ -237,7 +240,11 @@ threadTable('counts heartbeats and wake-ups across the wrap', () => {
   words[wordOf(2, DOORBELL_OFFSET)] = 2 ** 31 - 1;
   const heard = table.prepareToSleep(2);
   table.wake(2);
-  assert.is(table.sleepAsync(2, heard, LATEST_MS), undefined, 'it was heard across the wrap');
+  assert.is(
+    table.sleepAsync(2, heard, LATEST_MS),
+    undefined,
+    'the wake-up is detected across the wrap',
+  );
 });
 
 threadTable('loses no wake-up between the last poll and the sleep', () => {

@@ -123,7 +123,7 @@ unitMemory('is an empty unit after a wipe, from a watermark on, for epochs above
   unit.claim(0, BERTA);
   assert.is(unit.wipe(20, 7), 1);
   assert.is(unit.tenancy(), 1);
-  assert.not(unit.lost(), 'what is here is to be trusted again');
+  assert.not(unit.lost(), 'the contents are valid again');
   assert.is(unit.claimant(), BERTA, 'a wipe does not end the claim');
   assert.is(slots.sealedEpoch(), 7);
   assert.equal([slots.watermark(), slots.writtenLimit(), slots.addressLimit()], [20, 20, 84]);

@@ -21,7 +21,7 @@ viewTable('wakes every thread that waits for a change', async () => {
   const table = freshTable();
   const waits = [1, 2].map(() => table.waitAsync(table.prepareToWait(), LATEST_MS));
   table.wakeWaiters();
-  for (const wait of waits) assert.is(await within(LATEST_MS, 'the ring', wait ?? fail()), 'ok');
+  for (const wait of waits) assert.is(await within(LATEST_MS, 'the wake-up', wait ?? fail()), 'ok');
 });
 
 viewTable('loses no wake-up between prepareToWait() and the wait', () => {
@@ -59,13 +59,13 @@ viewTable('a session survives attempts to end it as long as its thread sends hea
   const seen = table.beats(2);
   assert.ok(table.beat(2, session));
   assert.is.not(table.beats(2), seen);
-  assert.not(table.endSession(2, seen), 'it has beaten since');
+  assert.not(table.endSession(2, seen), 'the thread has sent a heartbeat since');
   assert.ok(table.isLive(2, session));
   assert.ok(table.endSession(2, table.beats(2)));
-  assert.not(table.beat(2, session), 'it is told that it has ended');
+  assert.not(table.beat(2, session), 'the heartbeat reports that the session has ended');
   assert.equal([table.isLive(2, session), table.isLive(2, session + 1)], [false, true]);
   assert.ok(table.beat(2, session + 1));
-  assert.ok(table.isLive(3, other), 'those of other threads are others');
+  assert.ok(table.isLive(3, other), 'the sessions of other threads are unaffected');
   assert.is(
     table.lowestHold(4, () => true),
     77,
@@ -81,15 +81,12 @@ viewTable('session numbers and heartbeats wrap independently', () => {
   assert.is(first, 0, 'after 4095');
   words.fill((5 << 20) | (2 ** 20 - 1));
   const seen = wrapped.beats(0);
-  assert.ok(wrapped.beat(0, 5 + 4096), 'a thread counts on');
+  assert.ok(wrapped.beat(0, 5 + 4096), 'session numbers are compared modulo 4096');
   assert.ok(wrapped.isLive(0, 5));
   assert.not(wrapped.endSession(0, seen));
   const before = table.beats(1);
   table.beginSession(1);
-  assert.not(
-    table.endSession(1, before),
-    'the thread has a tenant after the one that was looked at',
-  );
+  assert.not(table.endSession(1, before), 'the index has a new tenant since the check');
 });
 
 viewTable('gives a right to one thread at a time, and to another when its owner has died', () => {
@@ -100,7 +97,7 @@ viewTable('gives a right to one thread at a time, and to another when its owner 
   assert.ok(table.tryLock(PRECEDENCE, 6, () => true));
   assert.ok(table.tryLock(CHECKPOINT, 6, (incarnation) => incarnation !== 5));
   table.unlock(CHECKPOINT, 5);
-  assert.is(table.owner(CHECKPOINT), 6, 'a thread that has lost it gives nothing back');
+  assert.is(table.owner(CHECKPOINT), 6, 'a former owner cannot release the lock');
 });
 
 viewTable('returns the offer of a thread only for the matching mark', () => {
@@ -134,10 +131,10 @@ viewTable(
 );
 
 function fail(): never {
-  throw new Error('it has rung already');
+  throw new Error('expected a pending wait');
 }
 
-viewTable('rings only for news that a thread waits for', () => {
+viewTable('wakes only for changes that a thread waits for', () => {
   const table = freshTable();
   const heard = table.prepareToWait(0b001);
   table.wakeWaiters(0b110);

@@ -22,7 +22,7 @@ import { Replies } from './replies.ts';
 
 const ETCD = { endpoints: ['127.0.0.1:2379'], prefix: 'p' };
 
-const sender = suite('what threads ask their gateway to append');
+const sender = suite('batch sender');
 
 /** Returns a copy of the message as it would come out of a mailbox. */
 function received(message: Message): Message {
@@ -140,7 +140,7 @@ sender('a retry that is read after the reply was sent appends nothing', () => {
   assert.is(requests.length, 3);
   read(requests[0]);
   arrive(7);
-  assert.equal(ends, [], 'the thread waits for the answer to what it has asked last');
+  assert.equal(ends, [], 'the thread waits for the reply to its latest request');
   read(requests[1]);
   read(requests[2]);
   assert.equal([appended.length, ends], [1, [7]]);
@@ -180,7 +180,7 @@ sender("time spent queued behind another entry counts towards an entry's timeout
   read(requests[1]);
   pass(DEFAULT_TIMES.operationMs);
   sender.expireOverdue();
-  assert.equal(errors, [], 'the cluster may say more');
+  assert.equal(errors, [], 'the cluster may still report the outcome');
   pass(1000);
   append('third');
   read(requests[2]);

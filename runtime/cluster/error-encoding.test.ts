@@ -4,7 +4,7 @@ import { EXTRA_WORDS_MAX } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { decodeError, encodeError } from './error-encoding.ts';
 
-const errorWords = suite('errors in messages');
+const errorWords = suite('error encoding');
 
 function sent(error: unknown): TangoError {
   const extra = new Int32Array(EXTRA_WORDS_MAX);

@@ -14,7 +14,7 @@ import { changesSince, describeChange, describeRoles } from './log-changes.ts';
 import { panels } from './panels.ts';
 import { readTape } from './tape.ts';
 
-const figures = suite('figures of the dashboard');
+const figures = suite('dashboard statistics');
 const FIRST = firstProjection(4, 2, sequencerActor(0));
 const SIZES = {
   storageUnits: 4,

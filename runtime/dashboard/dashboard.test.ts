@@ -145,7 +145,7 @@ dashboards('closes with the log, and ends its event streams', async () => {
   await tango.close();
   await within(DEADLINE_MS, 'the end of the events', ended);
   const refused = new Promise((resolve) => get(dashboard.url).on('error', resolve));
-  const error = (await within(DEADLINE_MS, 'a refusal', refused)) as NodeJS.ErrnoException;
+  const error = (await within(DEADLINE_MS, 'a connection error', refused)) as NodeJS.ErrnoException;
   assert.is(error.code, 'ECONNREFUSED');
   assert.is((await failed({})).code, 'ERR_CLOSED');
 });

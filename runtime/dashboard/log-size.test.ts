@@ -9,7 +9,7 @@ import { open } from '../open.ts';
 import { StatsReader } from './dashboard-stats.ts';
 import { panels } from './panels.ts';
 
-const sizes = suite('size of a log in the dashboard');
+const sizes = suite('dashboard log size');
 const folder = mkdtempSync(join(tmpdir(), 'tangolog-size-'));
 const logBytes = 8 * 2 ** 20;
 

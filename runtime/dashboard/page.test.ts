@@ -4,7 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { page } from './page.ts';
 
-const pages = suite('page of the dashboard');
+const pages = suite('dashboard page');
 
 interface Source {
   /** 0 means connecting, 1 open, and 2 rejected. */

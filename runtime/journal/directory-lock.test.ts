@@ -90,7 +90,7 @@ async function isFree(path = directory): Promise<void> {
   const held = await lock(path);
   const left = readdirSync(path);
   await held.release();
-  assert.equal(left, ['lock'], 'the lock is all there is while it is held');
+  assert.equal(left, ['lock'], 'only the lock file exists while the lock is held');
   assert.equal(readdirSync(path), [], 'nothing is left of it');
 }
 
@@ -271,7 +271,7 @@ directoryLock('of a store stays held after the lock file is deleted', async () =
   assert.match(await refusal(), /^ERR_LOCKED: .* its lock file does not name the holder/);
   assert.ok((await holderOf(directory)) !== undefined);
   await held.release();
-  assert.equal(readdirSync(directory), ['log'], 'a refused process leaves nothing');
+  assert.equal(readdirSync(directory), ['log'], 'a rejected process leaves no files');
   assert.is(await holderOf(directory), undefined);
   await (await lock()).release();
 });

@@ -94,8 +94,8 @@ disk('ignores the file position of a shared descriptor', () => {
 disk('rejects an invalid offset, which Node would treat as the current position', () => {
   const file = new DiskFolder(path).create('log');
   for (const at of [-1, 0.5, Number.NaN, 2 ** 53]) {
-    assert.throws(() => file.write(bytes('a'), at), /a place in a file/);
-    assert.throws(() => file.read(new Uint8Array(1), at), /a place in a file/);
+    assert.throws(() => file.write(bytes('a'), at), /a file offset/);
+    assert.throws(() => file.read(new Uint8Array(1), at), /a file offset/);
   }
   assert.is(file.size(), 0);
   file.close();

@@ -216,7 +216,7 @@ function fileSizeLimit(): number {
 
 /** Validates a file offset. Node would treat an invalid one as "the current file position". */
 function assertOffset(at: number): void {
-  assert(Number.isSafeInteger(at) && at >= 0, 'a place in a file is a safe integer, not negative');
+  assert(Number.isSafeInteger(at) && at >= 0, 'a file offset must be a non-negative safe integer');
 }
 
 /** Returns a file's modification time. It opens the file first, because NFS may otherwise use its cache. */

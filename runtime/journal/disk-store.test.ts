@@ -29,7 +29,7 @@ import { journalOn } from './journaling.ts';
 import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
 
 const MIB = 1024 * 1024;
-const diskStore = suite('kept store');
+const diskStore = suite('disk store');
 
 let directory = '';
 
@@ -111,7 +111,7 @@ diskStore('a position granted while the log is closing is not granted again', as
     const tail = memory.sequencer.tail();
     journal.finish?.();
     const after = await fill({});
-    assert.is(after.sequencer.tail() > tail, isWithin, 'what it was granted is not given again');
+    assert.is(after.sequencer.tail() > tail, isWithin, 'granted positions are not granted again');
   }
 });
 

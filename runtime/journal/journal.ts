@@ -342,7 +342,7 @@ export class Journal implements Actor {
       sequencer.setRejectReason(DISK_FULL);
       return this.#pollIn(FULL_PAUSE_MS);
     }
-    // Stop for good. The disk's contents are unknown, and a second sync would wrongly report success.
+    // Stop permanently. The disk's contents are unknown, and a second sync would wrongly report success.
     this.#failure = failureOf(error);
     sequencer.setRejectReason(this.#failure);
     this.#answer(this.#failure);

@@ -6,7 +6,7 @@ import type { JournalWriter } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
 
 const SEGMENT_BYTES = 4096;
-const logBatches = suite('batches of a log');
+const logBatches = suite('log batches');
 
 logBatches('continue in the next segment, even for junk', () => {
   // The current segment has space only for an empty batch.
@@ -17,7 +17,7 @@ logBatches('continue in the next segment, even for junk', () => {
   batches.collect(writer, 10, true);
   assert.is(batches.batch.positions, 10);
   batches.collect(writer, 10);
-  assert.is(batches.batch.positions, 0, 'what is not decided waits');
+  assert.is(batches.batch.positions, 0, 'undecided positions are not collected');
 });
 
 logBatches.run();

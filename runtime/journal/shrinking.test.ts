@@ -145,7 +145,7 @@ shrinking('is not needed to write a batch without entries on a full disk', () =>
   disk.calls.fail({ code: 'ENOSPC', calls: ['write'], call: 1 });
   run.write([]);
   assert.is(run.writer.segments.count, 2);
-  assert.ok(run.writer.left < SHAPE.segmentBytes - 2 * BATCH_HEADER_BYTES, 'a reserve stays');
+  assert.ok(run.writer.left < SHAPE.segmentBytes - 2 * BATCH_HEADER_BYTES, 'a reserve remains');
   opened(disk.restarted(), model);
 });
 

@@ -16,7 +16,7 @@ export class EntryAppends {
   #pending = 0;
   #failure: { readonly error: unknown } | undefined;
 
-  /** @param urgent See Appended.urgent. */
+  /** @param urgent See AppendRequest.urgent. */
   constructor(client: LogAccess, urgent = true) {
     this.#client = client;
     this.urgent = urgent;

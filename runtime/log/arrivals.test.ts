@@ -19,14 +19,14 @@ arrivals('a notification wakes every waiter, including one that started later', 
   await within(5000, 'both', Promise.all([first, second]));
   const third = own.next(nothing);
   table.wakeWaiters();
-  await within(5000, 'one after a ring', third);
+  await within(5000, 'a wait that ends after a wake-up', third);
 });
 
 arrivals('does not wait if the first check finds new entries', async () => {
   const own = new Arrivals(new ViewTable(allocateViewTable(1)), NEVER_MS);
   await within(
     5000,
-    'one with news',
+    'a wait that ends after a change',
     own.next(() => true),
   );
 });

@@ -42,7 +42,7 @@ test('reports ERR_DISK_FULL without waiting for the disk', () => {
   });
   const completion = results.wrap({ done: () => {}, failed: (error) => reported.push(error) });
   const refusal = diskError(DISK_FULL, 'nothing was changed');
-  completion.failed(new Error('read from what the disk does not have'));
+  completion.failed(new Error('read from data that is not durable'));
   completion.failed(refusal);
   assert.equal(reported, [refusal]);
 });

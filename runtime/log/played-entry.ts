@@ -19,7 +19,7 @@ export interface PlayedEntry {
   readonly writer: WriterId;
 }
 
-/** Returns a copy function for Look.read() that refills the same PlayedEntry on every call. */
+/** Returns a copy function for PositionReader.read() that refills the same PlayedEntry on every call. */
 export function entryPlayer(entryBytesMax: number) {
   const copy = new PayloadCopy(entryBytesMax);
   const played = { position: 0, writer: { thread: 0, sequence: 0 }, payload: copy.payload };

@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Operation, Window } from './procedure-runs.ts';
 
-const windows = suite('window of operations');
+const windows = suite('operation window');
 
 function entered(window: Window, size: number, begin: (self: Operation) => void): Operation {
   const operation: Operation = {

@@ -74,7 +74,7 @@ requests('lists the open requests to a thread that has died', () => {
 requests('reports a request as overdue after one full period, until it is answered', () => {
   const table = new RequestTable();
   const early = table.issue(handler(), 7);
-  assert.equal(table.overdue(), [], 'the period it was issued in was not a whole one');
+  assert.equal(table.overdue(), [], 'the partial period in which it was issued does not count');
   const late = table.issue(handler(), 7);
   assert.equal(table.overdue(), [early]);
   assert.equal(table.overdue().toSorted(), [early, late].toSorted());
@@ -83,7 +83,7 @@ requests('reports a request as overdue after one full period, until it is answer
   table.take(late);
   assert.equal(table.overdue(), []);
   const again = table.issue(handler(), 7);
-  assert.equal(table.overdue(), [], 'a slot that is used again has a period of its own');
+  assert.equal(table.overdue(), [], 'a reused slot starts a new period');
   assert.equal(table.overdue(), [again]);
 });
 

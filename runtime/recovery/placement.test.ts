@@ -13,7 +13,7 @@ const HOUSEKEEPER = ACTOR_THREADS - 1;
 const UNITS = 4;
 const NONE: ReadonlySet<number> = new Set();
 
-const homes = suite('homes');
+const homes = suite('actor placement');
 
 interface Fixture {
   readonly memory: LogMemory;

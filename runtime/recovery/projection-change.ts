@@ -53,7 +53,8 @@ export function checkChange(client: LogAccess, change: ProjectionChange): void {
   if (add !== undefined) {
     const { replicas } = client.memory.sizes;
     if (hasOtherProcesses) {
-      const text = 'the log is that of a cluster, and has to fit the memory of each process';
+      const text =
+        'cannot add storage units in a cluster: the log must fit the memory of each process';
       throw new TangoError('ERR_UNSUPPORTED', text);
     }
     checkInteger('add', add, 1, STORAGE_UNITS_MAX);

@@ -67,7 +67,7 @@ for (const link of ['mailbox', 'direct'] as const) {
       while (done.length < 200) await new Promise((resolve) => setTimeout(resolve, 1));
       await within(DEADLINE_MS, 'the kill', tango.kill(servedBy(what)));
       killed = true;
-      await within(DEADLINE_MS, 'the end of every append under way', lanes);
+      await within(DEADLINE_MS, 'the completion of all appends in flight', lanes);
       done.push(await tango.log.append(payload(1), { streams: [5] }));
       await until('a new epoch', () => tango.log.projection().epoch > 1);
       await checkEntries(done, 1);

@@ -83,7 +83,7 @@ attaching('shows every thread the same log while all of them append', async () =
   const count = 200;
   const threads = await Promise.all(someOf([0, 1, 2, 3], 2).map(() => startWorker(tango)));
   const granted = await Promise.all(threads.map((one, i) => one.call('append', count, `t${i}-`)));
-  assert.is(new Set(granted.flat()).size, threads.length * count, 'every position is given once');
+  assert.is(new Set(granted.flat()).size, threads.length * count, 'every position is granted once');
   const [first, ...others] = await Promise.all(threads.map((one) => one.call('texts')));
   assert.is(first.length, threads.length * count);
   for (const other of others) assert.equal(other, first);

@@ -29,7 +29,7 @@ import(${JSON.stringify(INDEX_URL)})
   return (await run).stdout;
 }
 
-const settings = suite('settings of Node');
+const settings = suite('Node settings');
 
 inLongRun(settings)("the application's preloads do not run in the log's threads", async () => {
   // Mix in options that workers accept and options that only a process accepts.

@@ -98,7 +98,7 @@ class Load {
 
   async end(): Promise<void> {
     this.#ended = true;
-    await within(DEADLINE_MS, 'the appends under way', this.#lanes);
+    await within(DEADLINE_MS, 'the appends in flight', this.#lanes);
   }
 }
 
@@ -262,7 +262,7 @@ for (const link of LINKS) {
     for (const unit of chain) memory.unit(unit).markLost();
     const { epoch } = tango.log.projection();
     await until('the loss to be noticed', () => tango.log.projection().epoch > epoch);
-    await tango.log.append(bytes('the memory of the lost ones, wiped'));
+    await tango.log.append(bytes('the wipe of the lost units'));
   });
 
   for (const what of someOf(['a rebuild', 'a sequencer failover', 'growth'] as const, 1)) {
@@ -323,11 +323,11 @@ async function threadsAfterClose(tango: Tango): Promise<number> {
 const INVALID_CHANGES: readonly [name: string, change: unknown, text: RegExp][] = [
   ['an unknown key', { removed: 1 }, /removed/],
   ['nothing', {}, /one of remove, add, sequencer/],
-  ['something that is no object', 7, /./],
+  ['a value that is not an object', 7, /./],
   ['an unknown sequencer', { sequencer: 'new' }, /'replace' or 'none'/],
-  ['a unit that is not of the log', { remove: 17 }, /remove.*17/],
+  ['a unit of another log', { remove: 17 }, /remove.*17/],
   ['a unit of another generation', { remove: 128 }, /remove.*128/],
-  ['what is no unit', { remove: '1' }, /remove/],
+  ['a value that is not a unit', { remove: '1' }, /remove/],
   ['half a chain', { add: 1 }, /multiple of replicas=2/],
   ['no unit at all', { add: 0 }, /add/],
   ['a fraction', { add: 2.5 }, /add/],
@@ -391,7 +391,11 @@ reconfiguration('a rejected change has no effect and blocks no thread', async ()
   assert.is(memory.sequencer.sealedEpoch(), 0, 'nothing is sealed');
   await tango.log.reconfigure({ sequencer: 'none' });
   const { epoch } = tango.log.projection();
-  assert.is((await tango.log.reconfigure({ sequencer: 'none' })).epoch, epoch, 'it is so already');
+  assert.is(
+    (await tango.log.reconfigure({ sequencer: 'none' })).epoch,
+    epoch,
+    'a change without effect keeps the epoch',
+  );
 });
 
 reconfiguration('handles the same request twice, sequentially and concurrently', async () => {

@@ -15,7 +15,7 @@ import { Simulation } from './simulation.ts';
 /** Coverage marks: how often each named situation occurred. */
 export type Marks = Readonly<Record<string, number>> | ReadonlyMap<string, number>;
 
-/** Creates a World with this run's seed. Its marks, counts and trace are included in the report. */
+/** Creates a Simulation with this run's seed. Its marks, counts and trace are included in the report. */
 export type CreateSimulation = (options?: Omit<SimulationOptions, 'seed'>) => Simulation;
 
 /** How one seed is run. */
@@ -25,7 +25,7 @@ export interface SeedRun {
   readonly file?: string;
   /** Stops a simulation after this many events. That is no failure, but the remaining checks are skipped. */
   readonly steps?: number;
-  /** The number of trace lines that each World retains. */
+  /** The number of trace lines that each Simulation retains. */
   readonly traceLines?: number;
   /** Simulates one seed and throws if anything is wrong. */
   readonly run: (seed: number, createWorld: CreateSimulation) => Marks | undefined;

@@ -21,7 +21,7 @@ export class KillSignal extends Error {
   }
 }
 
-/** The part of the kernel that a Life uses. */
+/** The part of the kernel that a SimulatedActor uses. */
 export interface ActorEnvironment {
   now(): number;
   send(life: SimulatedActor, message: Message): void;
@@ -43,7 +43,7 @@ export class SimulatedActor implements ActorContext {
   running = false;
   /** True once the actor may perform no more effects. Set during a step, or together with `isDead`. */
   dying = false;
-  /** True if World.remove() removed the actor, so no listener is notified. */
+  /** True if Simulation.remove() removed the actor, so no listener is notified. */
   leaving = false;
   /** True once the actor's last step has finished. */
   isDead = false;

@@ -127,7 +127,7 @@ world('a duplicated message is identical both times, and may arrive between othe
     numbers(2000),
   );
   const isBackwards = recorder.values.some((value, i) => value < recorder.values[i - 1]);
-  assert.ok(isBackwards, 'the second time is a time of its own');
+  assert.ok(isBackwards, 'a duplicate has its own delivery time');
   assert.is(burst(1, NO_FAULTS, 2000)[0].counts.duplicated, 0);
 });
 

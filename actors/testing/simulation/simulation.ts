@@ -2,7 +2,7 @@
  * A deterministic simulation of actors on one thread, with a virtual clock and seeded randomness. It runs
  * the same Actor objects as production does.
  *
- *   const world = new World({ seed: 7, faults: { lossRate: 0, killable: [2] } });
+ *   const world = new Simulation({ seed: 7, faults: { lossRate: 0, killable: [2] } });
  *   world.add(1, sequencer);
  *   world.add(2, client);
  *   world.act(2, (context) => client.append(entry, context));

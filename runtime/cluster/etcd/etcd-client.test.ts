@@ -7,7 +7,7 @@ import { AUTHENTICATE, STATUS, TXN } from './etcd-messages.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd-options.ts';
 
 const OK = replyTo(STATUS, { version: '3.4.0' });
-const etcdClient = suite('the client of etcd');
+const etcdClient = suite('etcd client');
 
 let members: FakeMember[] = [];
 let client: EtcdClient;
@@ -29,7 +29,7 @@ async function open(
 
 async function failureOf(call: Promise<unknown>): Promise<EtcdFailure> {
   return call.then(
-    () => assert.unreachable('it should have failed') as never,
+    () => assert.unreachable('expected a failure') as never,
     (failure) => failure,
   );
 }
@@ -58,7 +58,7 @@ for (const [status, text, outcome, code] of [
   [12, 'unknown service etcdserverpb.KV', 'refused', 'ERR_CLUSTER'],
   [14, 'etcdserver: request timed out, possibly due to connection lost', 'unknown', 'ERR_TIMEOUT'],
   [14, 'etcdserver: server stopped', 'unknown', 'ERR_TIMEOUT'],
-  [3, 'what no etcd has ever said', 'unknown', 'ERR_TIMEOUT'],
+  [3, 'an unknown error message', 'unknown', 'ERR_TIMEOUT'],
 ] as const) {
   etcdClient(`after ${status} ${text} the outcome is ${outcome}`, async () => {
     await open([() => ({ status, text })]);

@@ -182,7 +182,8 @@ async function beginIncarnation(
   requestOptions?: RequestOptions,
 ): Promise<number> {
   const since = await claimNumber(client, process, lease, requestOptions);
-  if (since === undefined) throw new EtcdFailure('refused', `another process=${process} lives`);
+  if (since === undefined)
+    throw new EtcdFailure('refused', `the process number is in use: process=${process}`);
   return since;
 }
 

@@ -32,7 +32,7 @@ const ROUNDS = amount('CLUSTER_ROUNDS', { short: 40, long: 200 });
 export async function opened(fixture: Fixture, from = 0, first = 0): Promise<Opened> {
   const log = await within(WAIT_MS, 'the log is open', fixture.open());
   const seen = new Recorder(first);
-  await within(WAIT_MS, 'what is there was told', log.follow(seen, from));
+  await within(WAIT_MS, 'delivery of the existing batches', log.follow(seen, from));
   return { log, seen };
 }
 
@@ -51,7 +51,7 @@ async function rejection(promise: Promise<unknown>): Promise<unknown> {
   } catch (error) {
     return error;
   }
-  throw new Error('it should have been rejected');
+  throw new Error('expected a rejection');
 }
 
 export function testContract(test: Test, makeFixture: () => Fixture): void {
@@ -183,7 +183,7 @@ function testStatusTexts(test: Test, open: Open): void {
     const [a, b] = await openAll(open, 2);
     const { process } = a.log;
     for (let i = 0; i < 10; i++) {
-      await within(WAIT_MS, 'it is said', a.log.publish(`${i}: äöü`));
+      await within(WAIT_MS, 'the status is published', a.log.publish(`${i}: äöü`));
       await until('the other process receives it', () => b.seen.alive.get(process) === `${i}: äöü`);
     }
     const late = await open();

@@ -18,7 +18,9 @@ export const ETCD_VERSION = /etcd Version: (\S+)/.exec(
 )?.[1];
 
 if (ETCD_VERSION === undefined) {
-  console.log('There is no etcd on the PATH or in TANGOLOG_ETCD: what needs one is not tested.');
+  console.log(
+    'etcd was not found on the PATH or in TANGOLOG_ETCD. Tests that need etcd are skipped.',
+  );
 }
 
 /**

@@ -166,7 +166,7 @@ inLongRun(test)('survives trims and etcd compaction under load', async () => {
   await load.check();
   await logs[0].log.trim(logs[0].seen.batches.at(-1)!.position);
   const batches = (await admin.keys(`faults${prefixes}/log/`)).filter((key) => /\d+$/.test(key));
-  assert.is(batches.length, 1 + logs.length, 'one batch is left, and the living processes');
+  assert.is(batches.length, 1 + logs.length, 'only one batch and the live processes remain');
   load.checkErrors();
 });
 
@@ -190,7 +190,10 @@ inLongRun(test)('an attempt that arrives after its session expired changes nothi
   const [append] = await strandAppend(one, link, 'never', () => link.cut());
   const { process } = one.log;
   await until('its session expires', () => !other.seen.alive.has(process));
-  assert.ok(one.seen.livesUntilMs < monotonicMs(), 'not before the time that it was told');
+  assert.ok(
+    one.seen.livesUntilMs < monotonicMs(),
+    'the session does not expire before its reported deadline',
+  );
   link.restore();
   assert.is(await append.catch((error) => error.code), 'ERR_SESSION_EXPIRED');
   await until('it rejoins', () => one.seen.lapses === 1 && other.seen.alive.has(process));

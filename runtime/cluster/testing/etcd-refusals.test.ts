@@ -25,7 +25,7 @@ import { openIn, SHAPE } from './etcd-logs.ts';
 import { FakeMember, replyTo } from './fake-member.ts';
 
 const WAIT_MS = 30_000;
-const refusals = suite('refusals of etcd');
+const refusals = suite('etcd rejections');
 
 let cluster: EtcdCluster;
 let admin: EtcdAdmin;
@@ -55,13 +55,13 @@ async function refusal(promise: Promise<unknown>): Promise<TangoError> {
   } catch (error) {
     return error as TangoError;
   }
-  throw new Error('it should have been refused');
+  throw new Error('expected a rejection');
 }
 
 const RIGHT: EtcdOptions = { endpoints: ['localhost:2379'], prefix: 'a' };
 const WRONG: Readonly<Record<string, object>> = {
   'no endpoints': { endpoints: [] },
-  'endpoints that are no list': { endpoints: 'localhost:2379' },
+  'endpoints that are not an array': { endpoints: 'localhost:2379' },
   'an endpoint without a port': { endpoints: ['localhost'] },
   'an endpoint with a path': { endpoints: ['http://localhost:2379/v3'] },
   'an endpoint of another protocol': { endpoints: ['ftp://localhost:2379'] },
@@ -75,7 +75,7 @@ const WRONG: Readonly<Record<string, object>> = {
   'a password without a user': { password: 'secret' },
   'a certificate without its key': { cert: 'x' },
   'a file that does not exist': { ca: '/no/such/file' },
-  'a certificate that is none': { ca: '-----BEGIN CERTIFICATE-----\nx\n-----END CERTIFICATE-----' },
+  'an invalid certificate': { ca: '-----BEGIN CERTIFICATE-----\nx\n-----END CERTIFICATE-----' },
   'no time': { timeoutMs: 0 },
   'an unknown option': { endpoint: 'localhost:2379' },
 };
@@ -91,7 +91,7 @@ for (const [name, options] of Object.entries(WRONG)) {
       assert.not.match(message, /secret/);
       return;
     }
-    assert.unreachable('it should have been refused');
+    assert.unreachable('expected a rejection');
   });
 }
 

@@ -19,7 +19,7 @@ import { openIn, SHAPE } from './etcd-logs.ts';
 /** Long enough that no lease expires during these tests. */
 const SESSION_MS = 20_000;
 const { call } = GrpcConnection.prototype;
-const late = suite('late answers of etcd');
+const late = suite('late etcd replies');
 
 let cluster: EtcdCluster;
 let admin: EtcdAdmin;
@@ -128,7 +128,7 @@ if (ETCD_VERSION === undefined) {
         () => true,
         () => false,
       );
-    await until('it lives again', appends);
+    await until('the process has rejoined', appends);
     assert.equal([seen.lapses, leases], [1, 1]);
     await log.close();
   });

@@ -50,10 +50,10 @@ export class Load {
         places.set(text, position);
       }
       for (const [text, outcome] of this.#outcomes) {
-        if (outcome === 'absent') assert.not.ok(places.has(text), `${text} was refused`);
+        if (outcome === 'absent') assert.not.ok(places.has(text), `${text} was rejected`);
         const mustBePresent = typeof outcome === 'number' && seen.passes === 0;
         if (mustBePresent)
-          assert.is(places.get(text), outcome, `${text} is where it was said to be`);
+          assert.is(places.get(text), outcome, `${text} is at its acknowledged position`);
       }
     }
   }

@@ -33,7 +33,7 @@ memoryCluster('some appends time out, and some of those still take effect', asyn
   assert.equal([...load.errors], ['ERR_TIMEOUT']);
   assert.ok(
     all[0].seen.batches.length > load.appended,
-    'some are there although that was not said',
+    'some unacknowledged batches are in the log',
   );
   await Promise.all(all.map(({ log }) => log.close()));
 });

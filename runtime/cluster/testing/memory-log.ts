@@ -103,7 +103,7 @@ export class MemoryLog implements ClusterLog {
     const session = this.#session;
     await this.#reachCluster();
     if (session !== this.#session || !this.#isAlive) {
-      throw new TangoError('ERR_SESSION_EXPIRED', 'the process was taken for dead');
+      throw new TangoError('ERR_SESSION_EXPIRED', 'the process was presumed dead');
     }
     this.#cluster.say(this.process, text);
   }
@@ -239,7 +239,7 @@ export class MemoryLog implements ClusterLog {
     try {
       await this.#catchUp();
       this.#session++;
-      this.#rejectAppends(new TangoError('ERR_SESSION_EXPIRED', 'the process was taken for dead'));
+      this.#rejectAppends(new TangoError('ERR_SESSION_EXPIRED', 'the process was presumed dead'));
       this.#listener?.leaseExpired();
       await this.#reachCluster();
       this.#cluster.setAlive(this.process, true);

@@ -62,7 +62,7 @@ export class Recorder implements ClusterListener {
   }
 
   aliveUntil(untilMs: number): void {
-    this.#check(untilMs >= this.livesUntilMs, 'a life that becomes shorter');
+    this.#check(untilMs >= this.livesUntilMs, 'a session deadline that moves backwards');
     this.livesUntilMs = untilMs;
   }
 

@@ -74,7 +74,7 @@ export class CrashHistory {
     this.images++;
     const random = this.#random;
     const isThere = image.has(STORE_NAME);
-    assert(isThere || !this.#isCreated, 'a store that was there is there');
+    assert(isThere || !this.#isCreated, 'a created store still exists');
     if (!isThere) return;
     const before = random.chance(0.2) ? image.restarted() : undefined;
     const model = this.#model.copy();

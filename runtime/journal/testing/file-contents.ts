@@ -124,7 +124,7 @@ export class FileContents {
 
   /** Flips one bit, both on disk and in the cache. */
   flip(at: number, bit: number): void {
-    assert(at < this.size, 'there is a byte to damage');
+    assert(at < this.size, 'the byte to damage must exist');
     const byte = new Uint8Array(1);
     this.read(byte, at);
     byte[0] ^= 1 << bit;
@@ -134,7 +134,7 @@ export class FileContents {
 
   /** Truncates the file, both on disk and in the cache. */
   truncate(size: number): void {
-    assert(size <= this.size, 'there is something to cut off');
+    assert(size <= this.size, 'there must be bytes to cut off');
     this.settle();
     this.#sizes = [size];
     this.#synced.length = Math.min(this.#synced.length, Math.ceil(size / this.#sectorBytes));
@@ -176,5 +176,5 @@ export class FileContents {
 }
 
 function assertOffset(at: number): void {
-  assert(Number.isSafeInteger(at) && at >= 0, 'a place in a file is a safe integer, not negative');
+  assert(Number.isSafeInteger(at) && at >= 0, 'a file offset must be a non-negative safe integer');
 }

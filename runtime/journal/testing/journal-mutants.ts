@@ -11,7 +11,7 @@ const WRITER = 'runtime/journal/journal-writer';
 const JOURNAL = 'runtime/journal/journal';
 const CALLER = 'runtime/journal/caller-step';
 const LOST =
-  /the store is damaged|what was told is there|given twice|does not come back|a sound disk/;
+  /the store is damaged|acknowledged entries survive|given twice|does not come back|a healthy disk/;
 const STORE = 'runtime/journal/disk-store';
 const WINDOW = 'runtime/journal/window';
 const FILE_READER = 'runtime/journal/file-reader';
@@ -38,13 +38,13 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
         'folder.rename(NEW_NAME, STORE_NAME);',
       ],
     ],
-    seenBy: [IMAGES, /a store that was there is there/, FEW],
+    seenBy: [IMAGES, /a created store still exists/, FEW],
   },
   {
     what: 'records have no checksum',
     file: 'runtime/journal/batch',
     edits: [['return recordsChecksum(whole) ===', 'return true || recordsChecksum(whole) ===']],
-    seenBy: [IMAGES, /nothing comes after the end|what is read is what was written/, FEW],
+    seenBy: [IMAGES, /nothing comes after the end|reads return the written data/, FEW],
   },
   {
     what: 'a header has no checksum',
@@ -58,7 +58,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     edits: [[SYNC, `${WRITE} try { this.file.sync(); } catch { this.file.sync(); }`]],
     seenBy: [
       SIMULATION,
-      /the store is damaged|what was told is there|no position is given twice/,
+      /the store is damaged|acknowledged entries survive|no position is given twice/,
       { FIRST_SEED: '624' },
     ],
   },
@@ -66,7 +66,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     what: 'a prefix is trimmed before its replacement is durable',
     file: 'runtime/log/chain',
     edits: [['yield* untilDurable(client, client.tail());', ';']],
-    seenBy: [SIMULATION, /what replaces a trimmed prefix is there/],
+    seenBy: [SIMULATION, /the replacement of a trimmed prefix survives/],
   },
   {
     what: 'the next process reuses positions that were granted but not written',
@@ -105,7 +105,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     what: 'results are acknowledged before they are durable',
     file: 'runtime/log/durable-results',
     edits: [['onDurable(end) {', 'onDurable(end) { return end(undefined);']],
-    seenBy: [SIMULATION, /what was told is there/],
+    seenBy: [SIMULATION, /acknowledged entries survive/],
   },
   {
     what: 'a lock is granted before its release is on disk',
@@ -126,7 +126,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
       NO_FILL,
       ['this.#writeNext(steps, true);', 'this.#writeNext(steps, true), steps.announce();'],
     ],
-    seenBy: [SIMULATION, /what was told is there/],
+    seenBy: [SIMULATION, /acknowledged entries survive/],
   },
   {
     what: 'a hole at the end of a closed log is junk only on disk',

@@ -363,8 +363,8 @@ simulated('rejects calls on a closed file, and closes a file only once', () => {
   file.close();
   file.close();
   assert.is(disk.calls.openFiles, 0);
-  assert.throws(() => file.write(sectors('X'), 0), /is open/);
-  assert.throws(() => file.sync(), /is open/);
+  assert.throws(() => file.write(sectors('X'), 0), /must be open/);
+  assert.throws(() => file.sync(), /must be open/);
 });
 
 simulated.run();

@@ -146,7 +146,7 @@ export class SimulatedDisk implements JournalFolder {
 
   #get(name: string): FileContents {
     const contents = this.#names.get(name);
-    assert(contents !== undefined, 'there is a file of that name');
+    assert(contents !== undefined, 'the file must exist');
     return contents;
   }
 
@@ -237,7 +237,7 @@ class OpenFile implements JournalFile {
   }
 
   #assertOpen(): void {
-    assert(this.#isOpen, 'a file that is used is open');
+    assert(this.#isOpen, 'the file must be open');
   }
 }
 

@@ -57,7 +57,7 @@ export class Collected implements JournalVisitor {
 
   trimmed(position: number): void {
     if (this.first === -1) return;
-    assert(position < this.first + this.contents.length, 'it came before');
+    assert(position < this.first + this.contents.length, 'a trimmed position was reported earlier');
     if (position >= this.first) this.contents[position - this.first] = Absent.TRIMMED;
   }
 
@@ -115,10 +115,10 @@ export class StoreModel {
     const step = [this.#synced, ...this.#begun].find(({ serial }) => serial === threads);
     assert(step !== undefined, `the last batch is one that may be there: serial=${threads}`);
     const mark = step.first + step.contents.length;
-    assert(end.number === step.number && end.mark === mark, 'the end is that of the last batch');
-    assert(window === step.window, 'the window is that of the last batch');
-    assert(end.trimMark === step.trimMark, 'the trim mark is that of the last batch');
-    assert(found.trimMark === step.trimMark, 'the trim mark is told at the beginning');
+    assert(end.number === step.number && end.mark === mark, 'the end matches the last batch');
+    assert(window === step.window, 'the window matches the last batch');
+    assert(end.trimMark === step.trimMark, 'the trim mark matches the last batch');
+    assert(found.trimMark === step.trimMark, 'begin() receives the trim mark');
     checkContents(step, mark, found);
     return step;
   }
@@ -126,7 +126,7 @@ export class StoreModel {
 
 function checkContents(last: Step, mark: number, { first, contents }: Collected): void {
   const isAll = contents.length === 0 ? last.trimMark >= mark : first <= last.trimMark;
-  assert(isAll, 'everything that is not trimmed is there');
+  assert(isAll, 'every untrimmed position is present');
   assert(contents.length === 0 || first + contents.length === mark, 'nothing comes after the end');
   const trimmed = new Set<number>();
   for (let step: Step | undefined = last; step !== undefined; step = step.before) {
@@ -135,7 +135,7 @@ function checkContents(last: Step, mark: number, { first, contents }: Collected)
       if (first === -1 || position < first) return;
       const expected = trimmed.has(position) ? Absent.TRIMMED : step.contents[i];
       const isRight = isSame(contents[position - first], expected);
-      assert(isRight, `what is read is what was written: position=${position}`);
+      assert(isRight, `reads return the written data: position=${position}`);
     }
     for (const position of step.trimmed) trimmed.add(position);
   }

@@ -150,7 +150,7 @@ table('inspects only a few of many records', () => {
   reads = 0;
   assert.is(learnt.furthest(10 * COUNT - 5)?.position, 10 * (COUNT - 1) + 1);
   assert.is(learnt.verdictOf(COUNT, 0), undefined);
-  assert.ok(reads > 0 && reads < 50, `looked at ${reads} of ${COUNT}`);
+  assert.ok(reads > 0 && reads < 50, `read ${reads} of ${COUNT}`);
 });
 
 table('a judge that has passed several checkpoints knows the limits below each', () => {
@@ -175,7 +175,11 @@ table(
     assert.ok(judge.hasLearnt(201));
     const reads = [{ object: 1, key: 'a' }];
     const commit = { kind: RecordKind.COMMIT, snapshot: 199, reads, updates: [] };
-    assert.equal(judge.tryDecide(202, [commit]), new Set([0]), 'what it has read may be trimmed');
+    assert.equal(
+      judge.tryDecide(202, [commit]),
+      new Set([0]),
+      'the data that the transaction read may be trimmed',
+    );
   },
 );
 

@@ -29,7 +29,7 @@ export class Backpressure {
   readonly #garbage: LogGarbage;
   /** The tail after the last checkpoint that was written only because a change had no space. */
   #forcedAt: Position = -1;
-  /** A hold for which a change has waited in vain. Later changes do not wait for this hold. */
+  /** A hold that a change has timed out waiting for. Later changes do not wait for this hold. */
   #stuckHold: Position | undefined;
 
   constructor(context: CheckpointContext, compaction: Compactor, garbage: LogGarbage) {

@@ -4,7 +4,7 @@ import { clientOfLog } from '../../testing/client-of-log.ts';
 import { EntryLoader } from '../records/entry-loader.ts';
 import { CheckpointRequests } from './checkpoint-requests.ts';
 
-const requests = suite('requests for checkpoints');
+const requests = suite('checkpoint requests');
 
 /** Creates the checkpoint requests of the only thread of a log with `tail` positions. */
 function requestsOf(tail: number): [CheckpointRequests, ask: (position: number) => void] {

@@ -11,7 +11,7 @@ import type { LogClient } from '../records/log.ts';
 import { CheckpointTurns } from './checkpoint-turns.ts';
 import { RecordAppender } from './record-appender.ts';
 
-const turns = suite('turns of checkpoints');
+const turns = suite('checkpoint turns');
 
 const SESSION_MS = 1000;
 const [OWN, OTHER, THIRD] = [1, 2, 3].map((process) => firstIncarnation(process) + 1);

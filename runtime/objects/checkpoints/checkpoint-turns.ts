@@ -2,7 +2,7 @@
  * Decides which process writes a checkpoint when several processes share the log. Two concurrent
  * checkpoints would duplicate the work and use twice the space. The thread whose mark comes first in the
  * log continues. Other threads yield as long as that thread is alive and appends heartbeats. Within a
- * process, Right.CHECKPOINT in shared memory serves the same purpose.
+ * process, AdvisoryLock.CHECKPOINT in shared memory serves the same purpose.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import { isSameProcess } from '../../../shared-memory/process-table.ts';

@@ -2,7 +2,7 @@
  * Starts the checkpoints of one thread, and measures the size of the data. compaction.ts decides when a
  * checkpoint is due, and checkpoint-run.ts writes it.
  *
- * Only one thread writes a checkpoint at a time. It owns Right.CHECKPOINT in shared memory meanwhile, and
+ * Only one thread writes a checkpoint at a time. It holds AdvisoryLock.CHECKPOINT while it writes, and
  * checkpoint-turns.ts extends this across processes. Within a thread, checkpoints and measurements share one
  * encoder, and a checkpoint cancels a measurement.
  */

@@ -30,7 +30,7 @@ const STALE_SHARE = 1 / 8;
 /** Otherwise, measurements before rejections use at most this share of the time. */
 const MEASURING_SHARE = 1 / 10;
 const RETRY_MS = 10;
-/** On a full disk, this share of the reserve is kept for a clear() or drop, and the checkpoint after it. */
+/** On a full disk, this share of the reserve is saved for a clear() or drop, and the checkpoint after it. */
 const BULK_REMOVAL_SHARE = 1 / 8;
 
 interface LimitContext extends Pick<ThreadContext, 'client' | 'playback'> {
@@ -204,7 +204,7 @@ export class DataLimit {
     return new TangoError('ERR_LOG_FULL', `${text}; delete something, or ${space.adviceOnLimit()}`);
   }
 
-  /** Refuses deletions that have used up their reserve on a full disk, so that they do not wait for space. */
+  /** Rejects deletions that have used up their reserve on a full disk, so that they do not wait for space. */
   #reserveError(bytes: number): TangoError | undefined {
     const { space } = this.#context.client;
     const free = Math.max(0, Math.floor(space.free() - BULK_REMOVAL_SHARE * space.reserveBytes));
@@ -219,7 +219,7 @@ export class DataLimit {
     const percent = Math.round((100 * used) / max);
     const text = `objects take up ${percent} % of their limit: bytes=${Math.floor(used)}, bytesMax=${max}`;
     const remedy = space.isBoundByDisk() ? 'free disk space' : space.adviceOnLimit();
-    const detail = `Changes that add data will be refused: delete something, or ${remedy}.`;
+    const detail = `Changes that add data will be rejected: delete something, or ${remedy}.`;
     process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_NEARLY_FULL', detail });
   }
 }

@@ -127,7 +127,7 @@ export interface HistoryContext extends HostingContext {
 const KEYS = ['objects', 'from', 'to', 'signal'];
 
 /**
- * Creates a change feed. It validates the options immediately and reads lazily. Each iterator starts anew.
+ * Creates a change feed. It validates the options immediately and reads lazily. Each iterator starts over.
  */
 export function readChanges(
   context: HistoryContext,

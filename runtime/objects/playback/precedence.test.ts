@@ -53,7 +53,7 @@ function twoThreads(): TwoThreads {
       let looks = 0;
       const waiting = other.waitForPriority();
       for (let step = waiting.next(AFTER_PAUSE); !step.done; step = waiting.next(AFTER_PAUSE)) {
-        if (!('pauseMs' in step.value)) throw new Error('it only waits');
+        if (!('pauseMs' in step.value)) throw new Error('expected only pauses');
         now += step.value.pauseMs;
         looks++;
         each();
@@ -77,8 +77,8 @@ precedence(
       append();
       if (++waited === 30) loser.onCommit();
     });
-    assert.ok(all > 30 && all < 60, `looks: ${all}`);
-    assert.not(other.mustYield, 'the thread that has waited ends the turn');
+    assert.ok(all > 30 && all < 60, `polls: ${all}`);
+    assert.not(other.mustYield, 'the waiting thread ends the priority');
   },
 );
 
@@ -137,7 +137,7 @@ precedence('no thread waits forever, or for a dead thread', () => {
   ]) {
     loser.onConflict(conflicts, 7);
     const all = looks();
-    assert.ok(all > most / 10 && all < most, `looks: ${all}`);
+    assert.ok(all > most / 10 && all < most, `polls: ${all}`);
     assert.not(other.mustYield, 'the next change does not wait again');
   }
   views.takePriority(9, ANY_STREAM, () => true);
@@ -152,7 +152,7 @@ precedence('a thread that catches up delays each change briefly, a limited numbe
   loser.askToCatchUp();
   const all = Array.from({ length: 21 }, () => looks());
   const isShort = all.slice(0, 20).every((each) => each > 1 && each < 100);
-  assert.ok(isShort && all[20] === 0, `looks: ${all}`);
+  assert.ok(isShort && all[20] === 0, `polls: ${all}`);
   loser.end();
 });
 
@@ -162,7 +162,7 @@ precedence('a thread with a long backlog slows other threads but does not stop t
   for (const ask of [() => loser.onPlayed(20_000), () => loser.onConflict(1, ANY_STREAM)]) {
     ask();
     const waited = looks();
-    assert.ok(waited > 1 && waited < 100, `looks: ${waited}`);
+    assert.ok(waited > 1 && waited < 100, `polls: ${waited}`);
     loser.end();
   }
 });

@@ -216,7 +216,7 @@ records('reading one change loads only the bytes between two index points', () =
           assert.ok(typeof found === 'object' && isDeepStrictEqual(plain(found), plain(one)));
           assert.ok(
             loaded <= Math.max(INDEX_SPACING_BYTES, recordBytes(one)),
-            'no more than has to be',
+            'no more bytes are loaded than necessary',
           );
           assert.ok(isDeepStrictEqual(changeIn(payload, index, update), found));
         }

@@ -128,7 +128,7 @@ export const CONFIGURATIONS: readonly Configuration[] = [
     processes: [appender('a'), appender('b'), filler('f', [0]), repairer('g')],
   },
   {
-    name: '2A 1G that lives, 1 kill, sequencer crash: no process waits for ever',
+    name: '2A 1G that survives, 1 kill, sequencer crash: no process waits forever',
     replicas: 2,
     spares: 1,
     kills: 1,

@@ -37,7 +37,7 @@ function explore(configuration: Configuration): void {
   const { states, transitions, ends, stalls } = counts;
   const text = `${states} states, ${transitions} transitions, ${ends} ends, ${stalls} of them stalls`;
   console.log(`${configuration.name}: ${text}`);
-  assert.ok(ends > 0, 'something comes to an end');
+  assert.ok(ends > 0, 'at least one execution terminates');
 }
 
 function replay(configuration: Configuration, trace: string): void {

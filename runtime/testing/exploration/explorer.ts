@@ -357,7 +357,7 @@ export class Explorer {
     if (waiting < 0) return checkEnd(this.#view(row[0]));
     this.#stalls++;
     if (this.#configuration.mayStall) return undefined;
-    return `${this.#name(waiting)} waits for ever`;
+    return `${this.#name(waiting)} waits forever`;
   }
 
   #name(process: number): string {

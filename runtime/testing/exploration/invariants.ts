@@ -38,10 +38,10 @@ export function checkPlaces(
  * I8).
  */
 export function checkStep(before: LogView, after: LogView): string | undefined {
-  if (after.epoch < before.epoch) return `the epoch fell: ${before.epoch}, ${after.epoch}`;
-  if (after.tail < before.tail) return `the tail fell: ${before.tail}, ${after.tail}`;
+  if (after.epoch < before.epoch) return `the epoch decreased: ${before.epoch}, ${after.epoch}`;
+  if (after.tail < before.tail) return `the tail decreased: ${before.tail}, ${after.tail}`;
   for (const [i, sealed] of before.sealed.entries()) {
-    if (after.sealed[i] < sealed) return `a sealed epoch fell: ${sealed}, ${after.sealed[i]}`;
+    if (after.sealed[i] < sealed) return `a sealed epoch decreased: ${sealed}, ${after.sealed[i]}`;
   }
   for (let position = 0; position < before.positions.length; position++) {
     const was = completeAt(before, position);

@@ -95,7 +95,7 @@ export class ProcessRun {
   /** Performs the next step. If `over` is true, first advances the clock so that the wait times out. */
   step(over: boolean): void {
     this.request = '';
-    this.words = over ? 'has waited for too long' : 'looks again';
+    this.words = over ? 'has waited for too long' : 'polls again';
     if (over) this.#nowMs += TIMEOUT_JUMP_MS;
     if (this.#paced.pending[0].kind === 'reply') this.words = 'receives the answer';
     this.#inFlight(() => this.#paced.step());

@@ -77,7 +77,7 @@ paper('reads stay consistent when a value was only on a lost head', () => {
   assert.not(log.projection.ranges[0].extents[0].chain.includes(0));
   const [first, second] = [log.end(early), textOf(read(log, BERTA, 0))];
   const seen = first.kind === 'done' ? textOf(first.value) : 'junk';
-  assert.is(seen, second, 'whatever is read is read again');
+  assert.is(seen, second, 'a second read returns the same result');
 });
 
 paper('a value survives the loss of the tail, and its append succeeds once', () => {
@@ -112,7 +112,7 @@ paper('a waiting client takes over from a sealer that dies before it proposes', 
   log.memory.sequencer.requireBuild(2);
   const begin = log.world.now();
   assert.is(log.appended(ANNE, 'after'), 1);
-  assert.ok(log.world.now() - begin < 200, 'within the patience of a client');
+  assert.ok(log.world.now() - begin < 200, 'within the client timeout');
   assert.equal(allOf(log), ['before', 'after']);
 });
 

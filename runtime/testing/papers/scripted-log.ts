@@ -54,7 +54,7 @@ export class ScriptedLog extends SimulatedLog {
 
   /** Runs all threads that are not stopped, until `until` returns true. */
   runUntil(until: () => boolean): void {
-    assert(this.world.run({ until }) === 'until', 'what a script waits for happens');
+    assert(this.world.run({ until }) === 'until', 'the awaited condition must become true');
   }
 
   /** Runs only this client and the actors until `until` returns true, then stops the client. */

@@ -126,7 +126,7 @@ export class HostedActor implements Actor, ActorContext {
   }
 
   get #hostContext(): ActorContext {
-    assert(this.#context !== undefined, 'it was started');
+    assert(this.#context !== undefined, 'the actor must have started');
     return this.#context;
   }
 
@@ -147,7 +147,7 @@ export class HostedActor implements Actor, ActorContext {
   /** Stalls a step: freezes what the thread reads now, and runs the step later with those stale values. */
   #stall(step: Step): void {
     const { tears, memory } = this.#options;
-    assert(tears !== undefined && memory !== undefined, 'there is something to look at');
+    assert(tears !== undefined && memory !== undefined, 'the tears and memory options must be set');
     this.#waiting.push(step);
     this.thread.flight.enter();
     memory.freeze();

@@ -91,7 +91,7 @@ export function contentAt(
   if (outcome === SlotOutcome.TRIMMED) return 'trimmed';
   const { reader } = memory.unit(unit);
   const entry = copyEntry(reader, position);
-  assert(reader.confirm(address), 'no thread trims while a test looks');
+  assert(reader.confirm(address), 'no thread may trim during a scan');
   return entry;
 }
 

@@ -110,7 +110,7 @@ function edited(name: string, original: string, edits: Mutation['edits']): strin
   return edits.reduce((text, [from, to, where]) => {
     const pieces = text.split(from);
     const isFound = where === 'everywhere' ? pieces.length > 1 : pieces.length === 2;
-    if (!isFound) throw new Error(`${name} should have once: ${from}`);
+    if (!isFound) throw new Error(`expected exactly one match in ${name}: ${from}`);
     return pieces.join(to);
   }, original);
 }
@@ -177,7 +177,7 @@ export function testMutants(mutants: Suite, all: readonly SeenMutation[]): void 
         if (VERBOSE) console.log(`${what}\n${output}`);
         const isCaught = FAILED_CASE.test(output) && expected.test(output);
         if (isHarmless ? status === 0 : isCaught) return;
-        throw new Error(`${isHarmless ? 'success' : expected} was expected: ${output}`);
+        throw new Error(`expected ${isHarmless ? 'success' : expected}: ${output}`);
       });
     }
   }

@@ -15,7 +15,7 @@ import { Tango } from '../../tango.ts';
 import { LINKS, openLight } from '../in-thread-log.ts';
 import { SimulatedLog } from './simulated-log.ts';
 
-const regressions = suite('what reviews found');
+const regressions = suite('simulation regressions');
 const SMALL = { logBytes: 1024 * 1024, entryBytesMax: 4096 };
 const text = (payload: Uint8Array): string => new TextDecoder().decode(payload);
 const bytes = (value: string): Uint8Array => new TextEncoder().encode(value);
@@ -153,7 +153,7 @@ regressions('completing a value starts over when its head leaves the chain', () 
   // The writer stalls after it has written the head.
   const { slots } = log.clients[2].memory.unit(below);
   const stall = (): never => {
-    throw new Error('stands still');
+    throw new Error('stalled');
   };
   slots.tryWrite = stall;
   slots.tryWriteGranted = stall;

@@ -46,7 +46,7 @@ export class Invariants {
     if (map.sequencer === NO_SEQUENCER) return;
     const isBuilt = sequencer.builtEpoch() >= sequencer.requiredBuild();
     if (isBuilt && sequencer.tail() <= this.#highest) {
-      assert(false, `what is acknowledged is below the tail: position=${this.#highest}`);
+      assert(false, `acknowledged positions are below the tail: position=${this.#highest}`);
     }
   }
 
@@ -67,7 +67,7 @@ export class Invariants {
       const held = typeof entry === 'string' ? entry : decoder.decode(entry.payload);
       if (held !== value) {
         const where = `position=${position}, unit=${unit}, chain=${map.chainOf(position).join()}`;
-        assert(false, `what is acknowledged is on every replica: ${where}, ${value} is ${held}`);
+        assert(false, `acknowledged entries are on every replica: ${where}, ${value} is ${held}`);
       }
     }
   }

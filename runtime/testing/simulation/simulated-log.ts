@@ -207,7 +207,10 @@ export class SimulatedLog extends TestLog {
   /** Runs the simulator until the operation completes. */
   end<T>(operation: Operation<T>): Outcome<T> {
     this.world.run({ until: () => operation.outcome !== undefined });
-    assert(operation.outcome !== undefined, 'an operation ends while something is left to happen');
+    assert(
+      operation.outcome !== undefined,
+      'the operation must end before the simulation becomes idle',
+    );
     return operation.outcome;
   }
 

@@ -36,7 +36,7 @@ export const RARE_EVENTS = [
   'unknown outcome: it is not in the log',
   'append found the log full',
   'append after a full log',
-  'trim made room in the end',
+  'final trim freed space',
   'seal between epoch check and write',
   'token from an old epoch dropped',
   'settle kept its own value',

@@ -69,7 +69,7 @@ export class Supervisor {
 
   kill(thread: SimulatedThread): void {
     if (thread.dead) return;
-    assert(thread !== this.#thread, 'the owner lives as long as the log');
+    assert(thread !== this.#thread, 'the owner thread must not exit before the log closes');
     thread.dead = true;
     const { world, memory } = this.#log;
     const isActorThread = thread.index < memory.sizes.actorThreads;

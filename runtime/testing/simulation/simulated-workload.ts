@@ -212,7 +212,7 @@ class Seed {
   /** Trims the log, because a full log has no capacity for copying entries. */
   #freeSpace(): void {
     if (this.#shape.chunks === CHUNKS_PLENTY) return;
-    this.#world.mark('trim made room for a copy');
+    this.#world.mark('trim freed space for a copy');
     this.#trimAll();
   }
 
@@ -283,11 +283,11 @@ class Seed {
     let append = this.#log.append(this.#owner, 'in the end');
     let outcome = this.#log.end(append);
     while (outcome.kind === 'failed' && outcome.code === 'ERR_LOG_FULL') {
-      assert(this.#world.now() < end, 'a trimmed log takes appends');
+      assert(this.#world.now() < end, 'a trimmed log accepts appends');
       this.#trimAll();
       append = this.#log.append(this.#owner, 'after the trim');
       outcome = this.#log.end(append);
-      if (outcome.kind === 'done') this.#world.mark('trim made room in the end');
+      if (outcome.kind === 'done') this.#world.mark('final trim freed space');
     }
     if (outcome.kind === 'done') return;
     assert(mayLose && outcome.code === 'ERR_CORRUPT', `the log serves: ${append.reason}`);

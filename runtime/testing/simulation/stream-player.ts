@@ -61,7 +61,10 @@ export class StreamPlayer {
         for (;;) {
           const entry = yield* this.#reader.next();
           if (entry === undefined) return true;
-          assert(entry.streams.includes(this.stream), 'an entry is of the stream that is read');
+          assert(
+            entry.streams.includes(this.stream),
+            'the entry must belong to the stream being read',
+          );
           this.#deliver(entry.position, entry.payload);
         }
       }
@@ -69,7 +72,7 @@ export class StreamPlayer {
       return true;
     } catch (error) {
       if (!(error instanceof TangoError) || error.code !== 'ERR_TRIMMED') throw error;
-      assert(error.position !== undefined, 'it is told which position was trimmed');
+      assert(error.position !== undefined, 'the error must name the trimmed position');
       this.#reader.skipTo(error.position + 1);
       return false;
     }

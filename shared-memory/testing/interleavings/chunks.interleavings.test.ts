@@ -38,7 +38,7 @@ const stages: Tenant = (unit, tenant, addresses) => {
     words[offset / WORD_BYTES] = tenant + address;
     staging.willPublish(offset, address);
     slots.tryWrite(address, referenceTo(offset));
-    assert.is(words[offset / WORD_BYTES], tenant + address, 'the bytes are mine alone');
+    assert.is(words[offset / WORD_BYTES], tenant + address, 'no other thread owns the bytes');
     staging.settle(offset);
   }
   staging.leave();
@@ -61,7 +61,7 @@ function stagesSmall(limitFirst: boolean): Tenant {
       if (limitFirst) raiseLimit(chunks, chunk, address + 1);
       slots.tryWrite(address, referenceTo(offset));
       if (!limitFirst) raiseLimit(chunks, chunk, address + 1);
-      assert.is(words[offset / WORD_BYTES], tenant + address, 'the bytes are mine alone');
+      assert.is(words[offset / WORD_BYTES], tenant + address, 'no other thread owns the bytes');
       chunks.retire(chunk);
     }
     return taken;
@@ -88,7 +88,7 @@ const finishBlindly: Inherit = ({ chunks, words }, chunk) => {
   Atomics.store(words, stateIndex(chunk), ChunkState.FREE);
 };
 
-/** Two tenants, the unit that trims address 0 and reclaims, and the thread that cleans up after the dead. */
+/** Two tenants, the unit that trims address 0 and reclaims, and the thread that cleans up after a kill. */
 function program(tenant: Tenant, shape: Shape, inherit?: Inherit): Program {
   const unit = allocateSmallUnit({ slotCount: 4, chunkCount: shape.chunkCount });
   const memory = new UnitMemory(unit);
@@ -116,7 +116,7 @@ function program(tenant: Tenant, shape: Shape, inherit?: Inherit): Program {
     atEnd(glance) {
       for (let chunk = 0; chunk < shape.chunkCount; chunk++) {
         assert.is.not(stateOf(memory, chunk), ChunkState.RECLAIMING, 'a successor finishes it');
-        assert.is.not(stateOf(memory, chunk), ANNE, 'the chunks of the dead are retired');
+        assert.is.not(stateOf(memory, chunk), ANNE, 'the chunks of the dead thread are retired');
       }
       if (glance.kills > 0) return;
       const taken = ['anne', 'berta'].map((name) => Number(glance.thread(name).outcome));

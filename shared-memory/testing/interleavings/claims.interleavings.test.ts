@@ -51,7 +51,7 @@ function registers(): Program {
       }
       assert.ok(winners === 1 || glance.kills > 0, 'one proposer wins');
       const [first, second] = glance.thread('reader').outcome as (string | undefined)[];
-      assert.ok(first === undefined || first === kept, 'what was read stays');
+      assert.ok(first === undefined || first === kept, 'a value that was read never changes');
       assert.ok(second === undefined ? first === undefined : second === kept);
     },
   };
@@ -96,7 +96,8 @@ function threadTable(indexes: number, again: boolean): Program {
       assert.is(new Set(numbers).size, numbers.length, 'an incarnation is given once');
       const held = [...a.slice(-1), ...b].map(({ index }) => index);
       if (!again || a.length === 2) assert.is(new Set(held).size, held.length, 'one tenant each');
-      if (indexes === 2 && glance.kills === 0) assert.ok(b.length === 1, 'there is room for both');
+      if (indexes === 2 && glance.kills === 0)
+        assert.ok(b.length === 1, 'both threads get an index');
       if (glance.kills > 0) return;
       const host = glance.thread('host').outcome as { version: number; state: number };
       if (host.version !== after.membershipVersion()) return;
@@ -106,7 +107,7 @@ function threadTable(indexes: number, again: boolean): Program {
   };
 }
 
-/** Broken on purpose: the version changes before state and incarnation are there. */
+/** Broken on purpose: the version changes before state and incarnation are stored. */
 function versionFirst(): Program {
   const buffer = allocateThreadTable(1);
   const view = (): ThreadTable => readConstants(() => new ThreadTable(buffer));
@@ -187,15 +188,15 @@ function exits(reportExit: ReportExit, isNext: boolean): Program {
     atEnd(glance) {
       const [owner, monitor] = [glance.thread('owner'), glance.thread('monitor')];
       const told = [owner, monitor].filter(({ outcome }) => outcome === true).length;
-      assert.ok(told === 1 || (glance.kills > 0 && told === 0), 'a death is told once');
+      assert.ok(told === 1 || (glance.kills > 0 && told === 0), 'a death is reported once');
       if (isNext && owner.state === 'ended') {
-        assert.is(after.state(0), ThreadState.ALIVE, 'the next tenant lives');
+        assert.is(after.state(0), ThreadState.ALIVE, 'the next tenant is alive');
         assert.ok(inFlight(after, 0), 'the next tenant is in flight');
         const sleeps = new Int32Array(buffer)[wordAt(SLEEPS_OFFSET)];
-        assert.is(sleeps & 1, 1, 'the next tenant can be rung');
+        assert.is(sleeps & 1, 1, 'the next tenant can be woken');
       } else if (!isNext) {
-        assert.is(after.state(0), ThreadState.EXITED, 'the dead are seen as dead');
-        assert.not(inFlight(after, 0), 'the dead are not in flight');
+        assert.is(after.state(0), ThreadState.EXITED, 'a dead thread is seen as dead');
+        assert.not(inFlight(after, 0), 'a dead thread is not in flight');
         assert.ok(after.membershipVersion() > version, 'hosts learn of it');
       }
     },
@@ -225,16 +226,16 @@ claims('finds a version that changes too early', () => {
 
 claims('finds a flight that is cleared after the exit was recorded', () => {
   assertFinds(/the next tenant is in flight|leaves|data race/, () =>
-    explore('mutant told first', () => exits(reportFirst, true)),
+    explore('mutant reported first', () => exits(reportFirst, true)),
   );
 });
 
 claims('finds an exit that is recorded with a separate load and store', () => {
-  assertFinds(/a death is told once/, () =>
-    explore('mutant told in two steps', () => exits(reportInTwoSteps, false)),
+  assertFinds(/a death is reported once/, () =>
+    explore('mutant reported in two steps', () => exits(reportInTwoSteps, false)),
   );
-  assertFinds(/the next tenant lives|the index is free|a death is told once/, () =>
-    explore('mutant told in two steps, next tenant', () => exits(reportInTwoSteps, true)),
+  assertFinds(/the next tenant is alive|the index is free|a death is reported once/, () =>
+    explore('mutant reported in two steps, next tenant', () => exits(reportInTwoSteps, true)),
   );
 });
 

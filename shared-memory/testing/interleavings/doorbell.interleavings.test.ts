@@ -124,7 +124,7 @@ doorbell('finds a ring before the publish', () => {
 
 doorbell('finds a last poll that comes before the thread is marked as sleeping', () => {
   assertFinds(/no wake-up is lost/, () =>
-    explore('mutant look first', () => program({ ringers: 1, pollsFirst: true })),
+    explore('mutant poll first', () => program({ ringers: 1, pollsFirst: true })),
   );
 });
 

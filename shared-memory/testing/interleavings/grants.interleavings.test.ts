@@ -88,7 +88,7 @@ grants('random executions have no race by vector clocks', () => {
 
 grants('finds a reader that does not check the tail again', () => {
   assertFinds(/nothing of the stream is passed over/, () =>
-    explore('mutant tail not looked at', () => program(believing)),
+    explore('mutant tail not checked', () => program(believing)),
   );
 });
 

@@ -129,7 +129,7 @@ function against(stop: Stop, append: Append, writers: number): Program {
         const position = glance.thread(`writer ${thread}`).outcome as number | undefined;
         if (position === undefined || position === DECLINED) continue;
         const found = readEntry(after, position, position);
-        assert.equal(found, payloadOf(7), 'what was appended is there');
+        assert.equal(found, payloadOf(7), 'the appended entry is stored');
         assert.is(after.slots.stateOf(position), SlotOutcome.WRITTEN);
       }
     },
@@ -145,7 +145,7 @@ for (const [what, stop] of Object.entries(CONDITIONS)) {
 
   lanes(`finds a notice check that comes before the flight: ${what}`, () => {
     assertFinds(/is (written|granted) after/, () =>
-      explore(`early look, ${what}`, () => against(stop, looksEarly, 1), { races: false }),
+      explore(`early check, ${what}`, () => against(stop, looksEarly, 1), { races: false }),
     );
   });
 }

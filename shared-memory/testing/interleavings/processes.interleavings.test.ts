@@ -44,7 +44,11 @@ function read(write: Write): Program {
     startsAfter: { successor: ['gateway'] },
     killable: ['gateway'],
     atEnd(glance) {
-      assert.equal(glance.thread('thread').outcome, ['alive', 'dead'], 'no thread has said that');
+      assert.equal(
+        glance.thread('thread').outcome,
+        ['alive', 'dead'],
+        'only published states are read',
+      );
       assert.equal([after.sessionState(5, 0), after.sessionState(6, 0)], ['dead', 'alive']);
     },
   };
@@ -55,7 +59,9 @@ processes('a reader sees one consistent report, even if the gateway dies', () =>
 });
 
 processes('finds words that change while they are read', () => {
-  assertFinds(/no thread has said that/, () => explore('in place', () => read(writeInPlace)));
+  assertFinds(/only published states are read/, () =>
+    explore('in place', () => read(writeInPlace)),
+  );
 });
 
 processes.run();

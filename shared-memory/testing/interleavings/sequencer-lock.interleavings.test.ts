@@ -103,7 +103,7 @@ function locking({ grant = entering, take = breaking, awaits = true }: LockOptio
       assert.is(
         glance.thread('supervisor').outcome,
         false,
-        'a thread that never was loses no lock',
+        'an unknown thread has no lock to break',
       );
       const isBroken = glance.thread('supervisor').notes.includes('broken');
       assert.is(isBroken, isInside(glance, 'a'), 'the lock is taken from a dead owner only');
@@ -178,7 +178,7 @@ const readsEarly: Seal = (memory) => {
 };
 
 function assertCovered(glance: StateView, tail: number, now: number): void {
-  assert.is(now, tail, 'nothing is granted after the seal has told');
+  assert.is(now, tail, 'nothing is granted after the seal returns');
   const granted = ['a', 'b']
     .map((name) => glance.thread(name).outcome as number | undefined)
     .filter((position) => position !== undefined && position >= 0);
@@ -209,7 +209,7 @@ function sealing(grant: Grant, seal: Seal = sealThenCheck): Program {
       const sealed = glance.thread('sealer').outcome as number | undefined;
       if (sealed !== undefined) assertCovered(glance, sealed, after.tail());
       const again = glance.thread('again').outcome as number | undefined;
-      assert.is.not(again, undefined, 'the seal comes to an end once the dead are cleared');
+      assert.is.not(again, undefined, 'the seal completes once dead threads are cleared');
       assertCovered(glance, again as number, after.tail());
     },
   };
@@ -379,7 +379,7 @@ locks('finds a lock that is taken with a separate load and store', () => {
       return true;
     })(buffer, owner, epoch);
   assertFinds(/the thread that is inside has the lock/, () =>
-    explore('mutant look then store', () => locking({ grant: looking })),
+    explore('mutant check then store', () => locking({ grant: looking })),
   );
 });
 
@@ -400,9 +400,9 @@ locks('finds a lock that is broken before the exit was awaited', () => {
 });
 
 const sealMutants: readonly (readonly [string, () => Program])[] = [
-  ['a look at the epoch before the lock', () => sealing(checksFirst)],
-  ['a tail that follows after the lock', () => sealing(advancesLate)],
-  ['a seal after the look at the lock', () => sealing(grantLocked, checksThenSeals)],
+  ['an epoch check before the lock', () => sealing(checksFirst)],
+  ['a tail that advances after the unlock', () => sealing(advancesLate)],
+  ['a seal after the lock check', () => sealing(grantLocked, checksThenSeals)],
   ['a seal that waits for no thread', () => sealing(grantLocked, sealsOnly)],
   ['a tail that is read before the lock is free', () => sealing(grantLocked, readsEarly)],
   ['a grant that is not announced', () => sealingInFlight(false)],

@@ -44,10 +44,11 @@ function stalled(end: End): Program {
       );
       for (const one of ends) {
         const isOfBefore = one?.hasEnded === true && one.seen === before;
-        assert.not(isOfBefore && goesOn, 'a thread that was told that it goes on does');
+        assert.not(isOfBefore && goesOn, 'a successful heartbeat keeps the session live');
       }
       if (ends.some((one) => one?.hasEnded)) assert.not(after.isLive(0, session), 'ended');
-      if (!goesOn) assert.ok(after.isLive(0, session + 1), 'it is told so, and has the next one');
+      if (!goesOn)
+        assert.ok(after.isLive(0, session + 1), 'a failed heartbeat leaves the next session live');
     },
   };
 }
@@ -62,7 +63,7 @@ for (const kills of someOf([1, 0], 1)) {
 }
 
 sessions('ends a session only if there was no heartbeat since the last check', () => {
-  assertFinds(/that it goes on does/, () =>
+  assertFinds(/a successful heartbeat keeps the session live/, () =>
     explore('mutant session ended in two steps', () => stalled(endLater)),
   );
 });

@@ -60,12 +60,13 @@ function twoWriters(): Program {
       const winner = outcomes.indexOf(OK);
       assert.ok(outcomes.filter((outcome) => outcome === OK).length <= 1, 'one writer wins');
       const kept = readEntry(memory, 0, 0);
-      if (winner >= 0) assert.equal(kept, payloadOf(7 + winner), 'the value of the winner is kept');
+      if (winner >= 0)
+        assert.equal(kept, payloadOf(7 + winner), 'the value of the winner is stored');
       else if (glance.kills === 0) assert.unreachable('a writer that was not killed has won');
       for (const outcome of outcomes)
         assert.ok([OK, WRITTEN, undefined].includes(outcome as never));
       const read = glance.thread('reader').outcome;
-      if (read !== UNWRITTEN) assert.equal(read, kept, 'what was read is there for good');
+      if (read !== UNWRITTEN) assert.equal(read, kept, 'a value that was read never changes');
     },
   };
 }
@@ -90,7 +91,7 @@ function writerAndFiller(): Program {
       if (filled === WRITTEN) assert.equal(kept, payloadOf(7));
       if (memory.slots.load(0) !== SlotWord.UNWRITTEN) assert.ok(memory.slots.writtenLimit() >= 1);
       const read = glance.thread('reader').outcome;
-      if (read !== UNWRITTEN) assert.equal(read, kept, 'what was read is there for good');
+      if (read !== UNWRITTEN) assert.equal(read, kept, 'a value that was read never changes');
     },
   };
 }
@@ -246,7 +247,7 @@ function trimBeyond(raise: (unit: SharedArrayBuffer, address: number) => void): 
       const claimed = glance.thread('claimer').outcome;
       assert.ok(claimed === TRIMMED || claimed === FULL, `a claim above all slots: ${claimed}`);
       assert.is(memory.slots.load(3), SlotWord.UNWRITTEN, 'the slot of address 1 is not taken');
-      if (glance.kills === 0) assert.is(memory.slots.writtenLimit(), 5, 'what is trimmed counts');
+      if (glance.kills === 0) assert.is(memory.slots.writtenLimit(), 5, 'trimmed addresses count');
     },
   };
 }
@@ -288,7 +289,7 @@ function grantedWrite(isInFlight: boolean): Program {
     racyReads: [clearedSlots(unit)],
     atEnd(glance) {
       if (glance.thread('unit').outcome === undefined) return;
-      assert.is(memory.slots.load(2), SlotWord.JUNK, 'the slot is of the next lap');
+      assert.is(memory.slots.load(2), SlotWord.JUNK, 'the slot belongs to the next lap');
     },
   };
 }
@@ -357,7 +358,7 @@ slots('finds a read that loads the watermark before the slot', () => {
 });
 
 slots('finds a granted write that is in no flight', () => {
-  assertFinds(/of the next lap/, () =>
+  assertFinds(/belongs to the next lap/, () =>
     explore('mutant no flight', () => grantedWrite(false), { races: false }),
   );
 });

@@ -137,7 +137,7 @@ function wiping(options: Wiping): Program {
     killable,
     atEnd(glance) {
       for (let thread = 0; thread < writers; thread++) {
-        assert.not(inFlight(table, thread), 'no thread is in flight for ever');
+        assert.not(inFlight(table, thread), 'no thread is in flight forever');
       }
       if (glance.thread('wiper').outcome !== true) return;
       for (let address = 0; address < SIZES.slotCount; address++) {

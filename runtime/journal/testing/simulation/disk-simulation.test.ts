@@ -9,7 +9,7 @@ const HAPPENED = [
   'power lost',
   'process ended',
   'changes acknowledged',
-  'changes lost that no client was told of',
+  'unacknowledged changes lost',
   'all operations ended',
   'log closed',
   'log closed while it was used',

@@ -1,7 +1,7 @@
 /**
- * Simulates an on-disk log for one seed. The log has several runs, each in a new World, on the disk that
- * the previous run left. A run can end at any moment, even during a write or sync, by power loss or process
- * exit. During a run, threads die and the disk is slow or fails.
+ * Simulates an on-disk log for one seed. The log has several runs, each in a new Simulation, on the disk
+ * that the previous run left. A run can end at any moment, even during a write or sync, by power loss or
+ * process exit. During a run, threads die and the disk is slow or fails.
  */
 
 import { clientActor } from '../../../../actors/actor-ids.ts';
@@ -119,10 +119,10 @@ class Seed {
     clients.isOver = true;
     assert(
       fails || log.memory.sequencer.rejectReason() !== DISK_FAILED,
-      'a sound disk does not fail',
+      'a healthy disk does not fail',
     );
     if (clients.acknowledged > 0) world.mark('changes acknowledged');
-    if (this.#history.lost > 0) world.mark('changes lost that no client was told of');
+    if (this.#history.lost > 0) world.mark('unacknowledged changes lost');
   }
 
   /** Stops all faults and checks that every pending operation completes. */

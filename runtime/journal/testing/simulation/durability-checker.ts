@@ -41,7 +41,10 @@ export class DurabilityChecker {
   /** Records that an entry was acknowledged to its writer or returned to a reader. */
   acknowledge(position: Position, held: Held): void {
     const before = this.#acknowledged.get(position) ?? held;
-    assert(before === held, `what is told of a position stays: position=${position}`);
+    assert(
+      before === held,
+      `the reported content of a position never changes: position=${position}`,
+    );
     this.#acknowledged.set(position, held);
   }
 
@@ -90,13 +93,13 @@ export class DurabilityChecker {
     assert(tail >= last.tail, `no position is given twice: tail=${tail}, was ${last.tail}`);
     assert(trimMark <= last.trimMark, `no client has trimmed so much: ${trimMark}`);
     if (this.#isWhole) {
-      assert(
-        tail === last.tail && trimMark === last.trimMark,
-        'a log that was closed is as it was',
-      );
+      assert(tail === last.tail && trimMark === last.trimMark, 'a closed log reopens unchanged');
     }
     const least = this.#acknowledgedTrimMark;
-    assert(trimMark >= least, `what was told to be trimmed is: ${trimMark}, told ${least}`);
+    assert(
+      trimMark >= least,
+      `acknowledged trims persist: trimMark=${trimMark}, acknowledged=${least}`,
+    );
     this.#checkSummary(contents);
     // A trim reaches the disk first, and the trimming client may die before any other client sees it.
     const isGone = (position: Position): boolean =>
@@ -105,14 +108,14 @@ export class DurabilityChecker {
       const found = held.get(position);
       assert(
         isGone(position) || found === acknowledged,
-        `what was told is there: position=${position}, ${acknowledged}, ${found}`,
+        `acknowledged entries survive: position=${position}, ${acknowledged}, ${found}`,
       );
     }
     for (const position of this.#trimmed) {
       const isTrimmed = position < trimMark || held.get(position) === 'trimmed';
       assert(
         isTrimmed,
-        `what was trimmed does not come back: position=${position}, ${held.get(position)}`,
+        `a trimmed entry does not come back: position=${position}, ${held.get(position)}`,
       );
     }
     for (const [position, seen] of last.held) {
@@ -149,7 +152,7 @@ export class DurabilityChecker {
     for (const [position, summary] of this.#summaries) {
       if (held.get(position) === 'trimmed') visit(`:${summary}`);
     }
-    assert(most >= trimMark, `what replaces a trimmed prefix is there: ${most}, ${trimMark}`);
+    assert(most >= trimMark, `the replacement of a trimmed prefix survives: ${most}, ${trimMark}`);
   }
 }
 
