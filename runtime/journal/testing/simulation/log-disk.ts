@@ -28,7 +28,7 @@ import { createStore } from '../store-entries.ts';
 const SHORTEST_MS = 0.05;
 const LONGEST_MS = 50;
 /** The shared-memory methods through which a writer affects other threads. It may be killed before each. */
-const CHANGES = ['raiseDurableMark', 'grantBelow', 'refuse', 'pass', 'setEnd'];
+const CHANGES = ['raiseDurableMark', 'raiseGrantLimit', 'setRejectReason', 'transfer', 'setEnd'];
 /**
  * The window and the backlog are measured in MiB, and a simulated log has a few KiB. So each byte counts this
  * many times. With 1, only the number of slots bounds the window.
