@@ -132,7 +132,7 @@ const SEQUENCER_CHANGES = [
   'raiseWindowMark',
   'pauseUntilDurable',
 ];
-const VIEWS_CHANGES = ['hold', 'release', 'tryTake', 'give'];
+const VIEWS_CHANGES = ['hold', 'release', 'tryLock', 'unlock'];
 
 /** Replaces a method on this object only, without affecting its prototype. */
 export function replace(target: object, name: string, by: (original: Method) => Method): void {

@@ -99,8 +99,8 @@ export class Supervisor {
   /** Makes a thread that is neither dead nor stalled answer each wake-up signal with a heartbeat. */
   beatWhenNotified(table: ThreadTable): void {
     const { threads, world } = this.#log;
-    replace(table, 'ring', (ring) => (index) => {
-      ring(index);
+    replace(table, 'wake', (wake) => (index) => {
+      wake(index);
       const thread = threads[Number(index)];
       const moves = !thread.dead && thread.stalledUntil <= world.now();
       if (moves) table.beat(thread.index);
