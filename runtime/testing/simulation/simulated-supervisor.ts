@@ -69,7 +69,7 @@ export class Supervisor {
 
   kill(thread: SimulatedThread): void {
     if (thread.dead) return;
-    assert(thread !== this.#thread, 'the owner lives as long as the log');
+    assert(thread !== this.#thread, 'the owner thread must not exit before the log closes');
     thread.dead = true;
     const { world, memory } = this.#log;
     const isActorThread = thread.index < memory.sizes.actorThreads;
@@ -99,8 +99,8 @@ export class Supervisor {
   /** Makes a thread that is neither dead nor stalled answer each wake-up signal with a heartbeat. */
   beatWhenNotified(table: ThreadTable): void {
     const { threads, world } = this.#log;
-    replace(table, 'ring', (ring) => (index) => {
-      ring(index);
+    replace(table, 'wake', (wake) => (index) => {
+      wake(index);
       const thread = threads[Number(index)];
       const moves = !thread.dead && thread.stalledUntil <= world.now();
       if (moves) table.beat(thread.index);
