@@ -174,7 +174,7 @@ export class ObjectHost {
     const { client, ignoresVerdicts, mark } = this.#options;
     const { views, verdicts } = client.memory;
     if (ignoresVerdicts) replace(verdicts, 'get', () => () => undefined);
-    replace(views, 'tryTake', (tryTake) => (right, ...rest) => {
+    replace(views, 'tryLock', (tryTake) => (right, ...rest) => {
       const before = views.owner(right as 0 | 1);
       const isTaken = tryTake(right, ...rest);
       const isOthers = before !== 0 && before !== client.incarnation;
