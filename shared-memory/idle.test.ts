@@ -108,7 +108,7 @@ import(workerData.module).then(({ ThreadTable }) => {
   for (let rest = 0; rest < workerData.sleeps; rest++) {
     while (Atomics.load(words, 0) <= rest) Atomics.wait(words, 0, rest, 1000);
     if (rest === workerData.sleeps - 1) Atomics.store(words, 1, 1);
-    threads.ring(workerData.thread);
+    threads.wake(workerData.thread);
   }
 });
 `;

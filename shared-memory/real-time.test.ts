@@ -36,7 +36,7 @@ async function check(real: typeof loadedBefore): Promise<void> {
   await within(DEADLINE_MS, 'setImmediate', new Promise((done) => real.setImmediate(done)));
   await within(DEADLINE_MS, 'queueMicrotask', new Promise((done) => real.queueMicrotask(done)));
   const never = new AbortController();
-  await within(DEADLINE_MS, 'unheldDelay', real.unrefDelay(1, never.signal));
+  await within(DEADLINE_MS, 'unrefDelay', real.unrefDelay(1, never.signal));
   const ended = real.unrefDelay(1_000_000, never.signal);
   never.abort();
   await within(DEADLINE_MS, 'an aborted delay', ended);
