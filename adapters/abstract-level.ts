@@ -75,7 +75,7 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
       throw new TangoError('ERR_UNSUPPORTED', text);
     }
     const { stale } = checkOptions({ stale: options?.stale }, ['stale']);
-    // The manifest must not change later, so a promised map gets the defaults of abstract-level.
+    // The manifest must not change later, so a promise of a map gets the defaults of abstract-level.
     const capabilities = types.isPromise(map) ? {} : capabilitiesOf(accessTo(map, stale));
     super({ ...MANIFEST, ...capabilities }, options);
     this.#given = map;

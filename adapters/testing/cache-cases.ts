@@ -23,7 +23,7 @@ export const cacheCases: Cases = {
     }
   },
 
-  async 'keyv: has and delete tell whether a key was there'({ sortedMaps }) {
+  async 'keyv: has and delete report whether a key existed'({ sortedMaps }) {
     const [one, other] = (await sortedMaps()).map(store);
     assert.equal(new Keyv(one).store, one, 'used without a bridge');
     await one.set('a', 'value');
@@ -33,7 +33,7 @@ export const cacheCases: Cases = {
     assert.equal(await one.get('a'), undefined);
   },
 
-  async 'keyv: calls on many keys answer for each'({ sortedMaps }) {
+  async 'keyv: bulk calls return a result for each key'({ sortedMaps }) {
     const [one, other] = (await sortedMaps()).map(store);
     assert.deepEqual(await one.setMany(['a', 'c'].map((key) => ({ key, value: key }))), [
       true,
@@ -65,7 +65,7 @@ export const cacheCases: Cases = {
     ]);
   },
 
-  async 'keyv: namespaces are apart, even if one begins with another'({ sortedMaps }) {
+  async 'keyv: namespaces are separate, even if one is a prefix of another'({ sortedMaps }) {
     const [map] = await sortedMaps();
     const named = ['a', 'ab', 'a:b'].map((namespace) => new Keyv(store(map), { namespace }));
     const all = [new Keyv(store(map)), ...named];
@@ -87,7 +87,7 @@ export const cacheCases: Cases = {
     assert.deepEqual(codes, ['ERR_DROPPED']);
   },
 
-  async 'keyv, cache-manager: a store without a Keyv is refused'({ sortedMaps }) {
+  async 'keyv, cache-manager: rejects a store that is not wrapped in a Keyv'({ sortedMaps }) {
     const [map] = await sortedMaps();
     const refusal = { code: 'ERR_UNSUPPORTED', message: /createKeyv/ };
     for (const make of [store, storeOfKeyv5]) {
@@ -173,10 +173,7 @@ export const cacheCases: Cases = {
     assert.ok(await letsEventLoopRun(() => one.get('1')));
   },
 
-  async 'cache-manager: what one thread has computed serves others until it expires'({
-    sortedMaps,
-    pass,
-  }) {
+  async 'cache-manager: threads share a computed value until it expires'({ sortedMaps, pass }) {
     const maps = await sortedMaps();
     const [one, other] = maps.map((map) =>
       createCache({ stores: [createKeyv(map)], ttl: HOUR_MS }),
@@ -189,7 +186,7 @@ export const cacheCases: Cases = {
     assert.equal(await other.wrap('a', () => 3), 3);
   },
 
-  async 'cache-manager: many keys, iteration and clear keep to their namespace'({
+  async 'cache-manager: bulk calls, iteration and clear stay within their namespace'({
     sortedMaps,
     pass,
   }) {

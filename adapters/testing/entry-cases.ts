@@ -64,10 +64,7 @@ export const entryCases: Cases = {
     );
   },
 
-  async 'what is not the right map is refused, with the TangoError of the main entry'({
-    tango,
-    maps,
-  }) {
+  async 'rejects the wrong kind of map with the TangoError of the main entry'({ tango, maps }) {
     const [map] = await maps();
     for (const wrong of [undefined, 'name', new Map(), tango, await tango.counter('counter')]) {
       for (const make of [...OF_ANY_MAP, ...OF_SORTED_MAPS])
@@ -101,7 +98,7 @@ export const entryCases: Cases = {
     assert.equal(await new TangoLevel(map).get('level'), 'value');
   },
 
-  async 'a bad prefix or stale option is refused'({ sortedMaps }) {
+  async 'rejects an invalid prefix or stale option'({ sortedMaps }) {
     const [map] = await sortedMaps();
     const refuses = (make: Factory, options: object): void =>
       assert.throws(() => make(map as never, options as never), isInvalidArgument);
@@ -111,7 +108,7 @@ export const entryCases: Cases = {
       refuses(make, { prefx: 'a' });
   },
 
-  async 'bad options of a session store are refused'({ maps }) {
+  async 'rejects invalid session store options'({ maps }) {
     const [map] = await maps();
     for (const wrong of [
       null,

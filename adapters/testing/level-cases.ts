@@ -18,7 +18,7 @@ export const levelCases: Cases = {
     assert.deepEqual(await one.values({ gt: '' }).all(), ['a', '😀']);
   },
 
-  async 'level: an iterator keeps its moment, also when it seeks'({ sortedMaps }) {
+  async 'level: an iterator reads a snapshot, even after a seek'({ sortedMaps }) {
     const [one, other] = (await sortedMaps()).map((map) => new TangoLevel(map));
     await one.batch(['a', 'b', 'c'].map(put));
     const keys = one.keys();
@@ -31,7 +31,7 @@ export const levelCases: Cases = {
     assert.deepEqual(await keys.all(), ['b', 'c']);
   },
 
-  async 'level: a snapshot has every range as it was, for many iterators at once'({ sortedMaps }) {
+  async 'level: many iterators can read any range of one snapshot'({ sortedMaps }) {
     const [one, other] = (await sortedMaps()).map((map) => new TangoLevel(map));
     await one.batch(['', 'a', 'c', 'e'].map(put));
     const lows = [{}, { gt: '' }, { gte: 'a' }, { gt: 'b' }, { gt: 'e' }];
@@ -81,7 +81,7 @@ export const levelCases: Cases = {
     assert.deepEqual(await other.keys().all(), []);
   },
 
-  async 'level: opens once the promised map is there, and not with another object'({ tango }) {
+  async 'level: opens when the promise of a map resolves, and rejects other objects'({ tango }) {
     const database = new TangoLevel(tango.sortedMap('promised'));
     await database.put('a', 'b');
     assert.equal(database.getSync('a'), 'b');

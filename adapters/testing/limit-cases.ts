@@ -30,7 +30,7 @@ export const limitCases: Cases = {
     assert.equal((await other.increment('b')).totalHits, 2);
   },
 
-  async 'express-rate-limit: hits at the same time get different counts, in every kind of map'({
+  async 'express-rate-limit: concurrent hits get different counts, in every kind of map'({
     tango,
     maps,
     sortedMaps,
@@ -107,7 +107,7 @@ export const limitCases: Cases = {
     assert.deepEqual([...map.keys()], [...keys, ...keys.map((key) => `f:global|${key}`)]);
   },
 
-  async 'express-rate-limit: one key is reset, or all'({ maps }) {
+  async 'express-rate-limit: resets one key or all keys'({ maps }) {
     const [one, other] = (await maps()).map(hourly);
     for (const key of ['a', 'b']) await one.increment(key);
     await other.resetKey('a');
@@ -164,7 +164,7 @@ export const limitCases: Cases = {
     assert.equal(await ask('/b'), '200 for 1 h');
   },
 
-  async 'fastify-rate-limit: max and timeWindow hold when they equal other options'({
+  async 'fastify-rate-limit: max and timeWindow apply when they equal other options'({
     maps,
     pass,
   }) {
@@ -193,7 +193,7 @@ export const limitCases: Cases = {
     assert.equal(map.expiresAt('global|a'), Date.now() + HOUR_MS);
   },
 
-  async 'fastify-rate-limit: continueExceeding begins the window again'({ maps, pass }) {
+  async 'fastify-rate-limit: continueExceeding restarts the window'({ maps, pass }) {
     const ask = await limited(await maps(), { max: 2, continueExceeding: true });
     await ask('/');
     pass(HOUR_MS / 2);

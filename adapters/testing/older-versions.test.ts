@@ -96,8 +96,8 @@ for (const keyv of ['keyv-4', 'keyv-5.0', 'keyv']) testProgram('keyv', { keyv })
 for (const alias of ['cache-manager-6.1', 'cache-manager-6']) {
   testProgram('cache-manager', { 'cache-manager': alias });
 }
-testProgram('cache-manager is refused', { 'cache-manager': 'cache-manager-5' });
-testProgram('abstract-level is refused', { 'abstract-level': 'abstract-level-1' });
+testProgram('cache-manager is rejected', { 'cache-manager': 'cache-manager-5' });
+testProgram('abstract-level is rejected', { 'abstract-level': 'abstract-level-1' });
 
 ifAsked('abstract-level-2 passes its own suite', async () => {
   const aliases = { 'abstract-level': 'abstract-level-2', tape: 'tape' };

@@ -27,7 +27,7 @@ const OPTIONS = {
 };
 
 export const sessionCases: Cases = {
-  async 'express-session: a session goes from thread to thread until it ends'(setting) {
+  async 'express-session: threads share a session until it ends'(setting) {
     const views = await setting.maps();
     const app = express();
     for (const [i, map] of views.entries()) {
@@ -43,7 +43,7 @@ export const sessionCases: Cases = {
     });
   },
 
-  async 'fastify-session: a session goes from thread to thread until it ends'(setting) {
+  async 'fastify-session: threads share a session until it ends'(setting) {
     const views = await setting.maps();
     const apps = views.map((map) =>
       fastify()
@@ -72,7 +72,7 @@ export const sessionCases: Cases = {
     assert.equal(await one.get('a'), undefined);
   },
 
-  async 'express-session: a change to the cookie alone holds for later requests'({ maps }) {
+  async 'express-session: a change to only the cookie applies to later requests'({ maps }) {
     const views = await maps();
     const app = express();
     for (const [i, map] of views.entries()) {
@@ -136,10 +136,7 @@ export const sessionCases: Cases = {
     assert.equal(await sessions.get('a'), undefined);
   },
 
-  async 'express-session: a transaction that fails takes back its own calls, and no others'({
-    tango,
-    maps,
-  }) {
+  async 'express-session: a failed transaction rolls back only its own calls'({ tango, maps }) {
     const [map] = await maps();
     const sessions = promisifiedStore(map);
     const calls = [sessions.set('a', sessionOf('ann'))];
@@ -152,7 +149,7 @@ export const sessionCases: Cases = {
     assert.deepEqual([...map.keys()], ['a']);
   },
 
-  async 'express-session: a touch within the same second is left out, unless the session is short'({
+  async 'express-session: a touch within the same second is skipped, unless the session is short'({
     maps,
     pass,
   }) {
@@ -180,10 +177,7 @@ export const sessionCases: Cases = {
     }
   },
 
-  async 'express-session: without an end of the cookie, a session lasts a day or ttlMs'({
-    maps,
-    pass,
-  }) {
+  async 'express-session: without a cookie expiry, a session lasts a day or ttlMs'({ maps, pass }) {
     const [map] = await maps();
     const sessions = promisifiedStore(map);
     await sessions.set('day', sessionOf('ann'));

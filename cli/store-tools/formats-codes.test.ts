@@ -59,7 +59,7 @@ function isKnown(read: () => unknown): boolean {
 /** Discovers a type's operations by calling its feed describer with every code and length. */
 function operationsOf(type: ObjectType<unknown>): string[] {
   const describe = type.parts ?? type.describe;
-  assert.ok(describe, `${type.name} must describe its operations, and refuse unknown ones`);
+  assert.ok(describe, `${type.name} must describe its operations, and reject unknown ones`);
   const lengthOf = (code: number): number | string | undefined => {
     for (let length = LENGTH_MAX; length > 0; length--) {
       // Some fields must be lists, and others must be numbers.

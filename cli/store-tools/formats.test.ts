@@ -63,7 +63,7 @@ for (let format = 1; format <= FORMAT; format++) {
     assert.equal(digestsIn(directory), before, 'tools that read a store do not change it');
 
     const tango = await open({ directory });
-    assert.is(formatIn(directory), FORMAT, 'earlier versions must refuse it from here on');
+    assert.is(formatIn(directory), FORMAT, 'earlier versions must reject it from now on');
     const own: string[] = [];
     for await (const { payload } of tango.log.entries({ streams: [7] })) {
       own.push(Buffer.from(payload).toString());

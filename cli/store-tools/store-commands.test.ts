@@ -165,7 +165,7 @@ commands('verify reports the location of damage, and changes nothing', async () 
   assert.ok(at - Number(offset) > 0 && at - Number(offset) < 400, err);
   assert.equal(stateOf(damaged), before);
   assert.is((await run('export', damaged, join(folder, 'none'))).code, 1);
-  assert.not(existsSync(join(folder, 'none')), 'half an export is none');
+  assert.not(existsSync(join(folder, 'none')), 'a failed export leaves no file');
 });
 
 commands('import reads UTF-16 from standard input, and export writes a file', async () => {

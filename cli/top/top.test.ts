@@ -71,12 +71,12 @@ async function firstStats(): Promise<DashboardStats> {
     ending.abort();
     return figures;
   }
-  throw new Error('there are no figures');
+  throw new Error('the stream delivered no statistics');
 }
 
 tops('prints once if the output is not a terminal', async () => {
   const page = new Screen(false);
-  await within(DEADLINE_MS, 'a look', top(url, page));
+  await within(DEADLINE_MS, 'one screen', top(url, page));
   assert.match(page.text, /^tangolog: serving, epoch 1, tail 5, 0 streams\n/);
   assert.match(page.text, /Appends +0\/s/);
   assert.not.match(page.text, /NaN|undefined/);

@@ -253,7 +253,7 @@ inLongRun(cases)(
       if (round === 0) {
         const exited = once(worker, 'exit');
         own.sealSync(ledger);
-        await within(20_000, 'the writer to hear of it', exited);
+        await within(20_000, 'the writer to be notified', exited);
       } else await worker.terminate();
       const last = own.sealSync(ledger);
       const entries = texts(own.read(ledger));

@@ -491,7 +491,7 @@ locks('wakes one waiter per release, and none for other changes', async () => {
   } finally {
     LockQueues.prototype.tokenOf = tokenOf;
   }
-  assert.ok(checks < 10 * WAITING, `looks=${checks}`);
+  assert.ok(checks < 10 * WAITING, `checks=${checks}`);
 });
 
 locks.run();

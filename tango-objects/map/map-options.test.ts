@@ -88,9 +88,9 @@ options(
     };
     const throwing = (): void => {
       body();
-      throw new Error('thrown by the body');
+      throw new Error('thrown by the transaction function');
     };
-    assert.throws(() => tango.transactSync(throwing), /thrown by the body/);
+    assert.throws(() => tango.transactSync(throwing), /thrown by the transaction function/);
     assert.equal([keys(map, 'Ulm'), keys(map, 'Rome')], [['ann', 'bob'], []]);
     tango.transactSync(body);
     for (const one of [map, same]) {

@@ -210,9 +210,9 @@ maps('shows a transaction its own changes, and rolls them back if it throws', as
     assert.equal([...map.range()], []);
     map.setSync(7, 7);
     assert.equal([...map], [[7, 7]]);
-    throw new Error('thrown by the body');
+    throw new Error('thrown by the transaction function');
   };
-  assert.throws(() => tango.transactSync(body), /thrown by the body/);
+  assert.throws(() => tango.transactSync(body), /thrown by the transaction function/);
   assert.equal([...map], before);
   map.setSync(100, 100);
   assert.equal([...same], [...before, [100, 100]]);

@@ -82,9 +82,9 @@ sets('shows a transaction its own changes, and rolls them back if it throws', as
     assert.is(set.size, 0);
     set.addSync(3);
     assert.equal([...set], [3]);
-    throw new Error('thrown by the body');
+    throw new Error('thrown by the transaction function');
   };
-  assert.throws(() => tango.transactSync(body), /thrown by the body/);
+  assert.throws(() => tango.transactSync(body), /thrown by the transaction function/);
   assert.equal([...set], [1]);
   assert.equal([...same], [1]);
 });

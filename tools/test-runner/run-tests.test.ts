@@ -42,7 +42,7 @@ function run(...args: string[]): Promise<Run> {
 function sectionOf(output: string, fixture: string): string {
   const name = `\\S*${fixture}\\S*`;
   const line = new RegExp(`^(?:ok {2}|FAIL) {2}${name} .* s$`, 'm').exec(output);
-  assert.ok(line, `the runner says nothing of ${fixture}`);
+  assert.ok(line, `the runner does not mention ${fixture}`);
   const own = new RegExp(`^--- output of ${name}$.*^--- end of ${name}$`, 'ms').exec(output);
   const problems = new RegExp(`^FAIL {2}${name}\\n(?: {6}.*\\n)+`, 'm').exec(output);
   return [line, own, problems].map((found) => found?.[0] ?? '').join('\n');

@@ -65,7 +65,7 @@ const PROGRAMS = {
     assert.equal((await other.inject({ url: '/visit', headers })).body, '1');
   },
 
-  async 'cache-manager is refused'(map) {
+  async 'cache-manager is rejected'(map) {
     const { caching } = await import('cache-manager');
     const { createKeyv, store } = await adapter('cache-manager');
     const expected = refusal(/cache-manager 6 (and|or) 7/);
@@ -80,7 +80,7 @@ const PROGRAMS = {
     await assert.rejects(cache.reset(), expected);
   },
 
-  async 'abstract-level is refused'(map) {
+  async 'abstract-level is rejected'(map) {
     const { TangoLevel } = await adapter('abstract-level');
     assert.throws(() => new TangoLevel(map), refusal(/abstract-level 2 and 3/));
   },

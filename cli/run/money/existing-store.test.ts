@@ -8,7 +8,7 @@ import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { Bank } from './bank.ts';
 import { checkExistingStore } from './existing-store.ts';
 
-const existingStore = suite('a store that the main job finds');
+const existingStore = suite('running on an existing store');
 
 async function rejectionMessage(fill: (tango: Tango) => Promise<unknown>): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-found-'));

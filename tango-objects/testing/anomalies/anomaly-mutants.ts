@@ -33,7 +33,7 @@ export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
         'ReadSet.n ??= 0; if (ReadSet.n++ % 3 === 0) return false;',
       ),
     ],
-    seenBy: hermitage('G2-item', /views of . differ|was told|is lost/),
+    seenBy: hermitage('G2-item', /views of . differ|client received|is lost/),
   },
   {
     what: 'every change conflicts with every read',

@@ -85,7 +85,7 @@ export class Execution {
     for (;;) {
       const waits = program.state === 'waiting';
       program.step();
-      this.#note(program, waits ? 'waits' : (MESSAGE_NAMES.get(client.served) ?? 'goes on'));
+      this.#note(program, waits ? 'waits' : (MESSAGE_NAMES.get(client.served) ?? 'continues'));
       await this.#context.settle();
       if (isWait && program.state === 'waiting') continue;
       if (isWait || !this.#continuesStep(program) || (await this.#hasFailed(program))) break;

@@ -421,7 +421,7 @@ explores(4_400, {
 });
 
 explores(6, {
-  name: 'no false conflict: a change of another key aborts nothing',
+  name: 'no false conflict: a change to another key aborts nothing',
   keys: 'z',
   modes: [{ layout: 'partial hosts', fault: 'none', grain: 'parts' }],
   transactions: [{ name: 'T1', body: (s) => s.set('y', s.get('x') ?? 0) }, blind('T2', { z: 1 })],

@@ -52,7 +52,7 @@ function increment(name: string, retries: number): TransactionSpec {
 }
 
 explores(100, {
-  name: 'stale read: a transaction that begins later sees it, also if it only reads',
+  name: 'stale read: a later transaction sees a commit, even if it is read-only',
   transactions: [blind('T1', { x: 11 }), reader('T2', 'x')],
   expect(e) {
     const isLater = e.of('T2').call > e.of('T1').return;
@@ -67,7 +67,7 @@ explores(100, {
 });
 
 explores(850, {
-  name: 'a transaction reads its own changes, and no other does',
+  name: 'uncommitted changes are visible only to their own transaction',
   transactions: [
     {
       name: 'T1',
@@ -91,7 +91,7 @@ explores(850, {
 });
 
 explores(1_000, {
-  name: 'opacity: a body that will be in vain sees one snapshot',
+  name: 'opacity: a transaction that will abort still sees one snapshot',
   keys: 'z',
   transactions: [
     {
@@ -120,7 +120,7 @@ explores(1_000, {
 });
 
 explores(1_200, {
-  name: 'lost answer: a client that tries again, under the same id, does it once',
+  name: 'lost answer: a retry with the same id takes effect once',
   keys: 'd',
   transactions: ['T1', 'T2'].map((name) => ({
     name,
@@ -138,9 +138,9 @@ explores(1_200, {
     assert.is(last(e, 'xd'), '11,1');
     const doers = e.attempts.filter((one) => e.positionOf(one) >= 0);
     assert.is(doers.length, 1);
-    return doers[0].outcome === 'unfinished' ? 'done, and its client was not told' : 'done';
+    return doers[0].outcome === 'unfinished' ? 'done, but not acknowledged' : 'done';
   },
-  outcomes: { none: ['done'], kill: ['done', 'done, and its client was not told'] },
+  outcomes: { none: ['done'], kill: ['done', 'done, but not acknowledged'] },
   modes: modesOf('parts', 'coarse'),
 });
 
@@ -186,7 +186,7 @@ explores(
 explores(
   2_600,
   {
-    name: 'decision: a thread that hosts only what was changed decides as the others, also for the dead',
+    name: 'decision: a thread that hosts only the changed object agrees, even if the writer died',
     keys: 'z',
     transactions: [
       {
@@ -238,7 +238,7 @@ explores(260, {
 });
 
 explores(1_400, {
-  name: 'failover within a transaction: positions decide, and not epochs',
+  name: 'failover within a transaction: the outcome depends on positions, not epochs',
   transactions: [increment('T1', 3), increment('T2', 3)],
   expect(e) {
     if (e.mode.fault !== 'kill') assert.is(last(e, 'x'), '12');
@@ -284,7 +284,7 @@ const LONG = 'key'.repeat(8);
 explores(
   450,
   {
-    name: 'a commit in several entries is there as a whole or not at all',
+    name: 'a commit that spans several entries is atomic',
     transactions: [
       {
         name: 'T1',
@@ -322,7 +322,7 @@ const TRIMS: readonly Mode[] = [
 explores(
   2_500,
   {
-    name: 'snapshot below a trim: the commit is refused, everywhere',
+    name: 'snapshot below a trim: every thread aborts the commit',
     trims: true,
     transactions: [
       {

@@ -10,7 +10,7 @@ import type { Host } from './host.ts';
 import type { Grain } from './mode.ts';
 import { type TransactionSpec, VoluntaryAbort } from './transaction-spec.ts';
 
-const SUSPENDED = new Error('the body goes on later');
+const SUSPENDED = new Error('the transaction function is suspended');
 
 export class Program {
   readonly host: Host;
@@ -126,5 +126,6 @@ function checkSame(before: readonly ListOperation[], now: readonly ListOperation
   const common = Math.min(before.length, now.length);
   const was = JSON.stringify(before.slice(0, common));
   const is = JSON.stringify(now.slice(0, common));
-  if (was !== is) throw new Error(`a view has moved under a body: ${was}, then ${is}`);
+  if (was !== is)
+    throw new Error(`a view advanced during a transaction function: ${was}, then ${is}`);
 }

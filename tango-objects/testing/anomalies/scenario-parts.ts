@@ -63,5 +63,5 @@ export function last(e: Execution, keys = 'xy'): string {
 
 export function oneOf(value: string, allowed: readonly string[]): void {
   if (allowed.includes(value)) return;
-  throw new Error(`${value} is none of ${allowed.join(' | ')}`);
+  throw new Error(`${value} is not one of ${allowed.join(' | ')}`);
 }

@@ -39,7 +39,7 @@ function checkOutcome(execution: Execution, attempt: Attempt, trims: boolean): v
   if (outcome === 'failed') throw new Error(`${name} has failed: ${code}`);
   if (outcome === 'committed' && !happened) throw new Error(`${name} is lost`);
   if ((outcome === 'conflict' || outcome === 'aborted') && happened) {
-    throw new Error(`${name} is there, and its client was told: ${outcome}`);
+    throw new Error(`${name} took effect, but its client received: ${outcome}`);
   }
   const changes = changesSince(execution, attempt);
   const position = execution.positionOf(attempt);

@@ -13,7 +13,7 @@ const CALLS_MAX = 20_000;
 const POLL_MS = 20;
 const POLLS_MAX = 500;
 
-const calls = suite('promised calls');
+const calls = suite('async calls');
 const logs = new OpenedLogs({ logBytes: 2 ** 25 });
 
 calls.after.each(() => logs.close());

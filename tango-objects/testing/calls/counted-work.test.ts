@@ -194,7 +194,7 @@ inLongRun(work)('a checkpoint collects only a few object states per event-loop t
     isOn = false;
   }
   assert.ok(before >= OBJECTS / 2, 'all of them were asked');
-  assert.ok(most <= OBJECTS / 10, `${most} states in a turn`);
+  assert.ok(most <= OBJECTS / 10, `${most} states in one tick`);
 });
 
 work(
@@ -226,10 +226,10 @@ work(
         assert.is((error as { code?: string }).code, 'ERR_CORRUPT');
         break;
       }
-      assert.ok(Date.now() < end, 'the view that differs is told');
+      assert.ok(Date.now() < end, 'the diverged view reports an error');
       await new Promise((resolve) => setTimeout(resolve, 1));
     }
-    assert.is(same[0].value, 1, 'the others go on');
+    assert.is(same[0].value, 1, 'the other objects still work');
   },
 );
 

@@ -71,7 +71,7 @@ async function useAll(logs: OpenedLogs, { tick }: Fakes): Promise<void> {
   await tango.transact(() => map.setSync('c', 3));
   await tango.sync();
   tick(HOUR_MS);
-  assert.ok(hold.isHeld, 'a clock that jumps ends no session');
+  assert.ok(hold.isHeld, 'a clock jump does not end a session');
   await hold.release();
 
   const pool = tango.pool<typeof import('../pool/pool-tasks.ts')>({

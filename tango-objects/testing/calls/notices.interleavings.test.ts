@@ -63,7 +63,7 @@ const CONDITIONS: Readonly<Record<string, SetCondition>> = {
     sequencer.seal(EPOCH);
     new Quiescence(threads).begin();
   },
-  'the disk refuses': ({ sequencer }) => sequencer.setRejectReason(DISK_FULL),
+  'the disk rejects writes': ({ sequencer }) => sequencer.setRejectReason(DISK_FULL),
   'the log is closed': ({ threads }) => threads.markClosed(),
   'an object is dropped': ({ views }) => views.raiseDrops(1),
   'the session has ended': ({ views }) => {

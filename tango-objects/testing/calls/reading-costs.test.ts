@@ -6,7 +6,7 @@ import { inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
-const costs = suite('costs of reading');
+const costs = suite('read costs');
 const logs = new OpenedLogs({ logBytes: 2 ** 25, compaction: false, link: 'direct' });
 
 costs.after.each(() => logs.close());
@@ -138,7 +138,7 @@ inLongRun(costs)('iterating over history yields to the event loop', async () => 
         steps++;
       }
     });
-    assert.ok(steps >= 20 && ticks >= steps - 1, `${what}: ${steps} steps, ${ticks} turns`);
+    assert.ok(steps >= 20 && ticks >= steps - 1, `${what}: ${steps} steps, ${ticks} ticks`);
   }
 });
 
@@ -151,7 +151,7 @@ inLongRun(costs)('iterating over short ledger entries yields to the event loop',
   const ticks = await ticksDuring(async () => {
     for await (const _ of ledgers.entries(ledger)) count++;
   });
-  assert.ok(count === COUNT && ticks >= COUNT / 500, `${count} entries, ${ticks} turns`);
+  assert.ok(count === COUNT && ticks >= COUNT / 500, `${count} entries, ${ticks} ticks`);
 });
 
 costs('reading one entry after each sync does not copy the list of pending entries', async () => {

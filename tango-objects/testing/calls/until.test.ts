@@ -142,7 +142,7 @@ until('rejects use inside a transaction, and invalid arguments', async () => {
   assert.is(await codeOf(inBody), 'ERR_UNSUPPORTED');
   assert.is(await codeOf(() => tango.until(5 as never)), 'ERR_INVALID_ARGUMENT');
   const awaits = async (): Promise<never> => {
-    throw new RangeError('the caller is not told');
+    throw new RangeError('this error must not reach the caller');
   };
   assert.is(await codeOf(() => tango.until(awaits)), 'ERR_INVALID_ARGUMENT');
   const wrong = { signal: 'now' } as never;

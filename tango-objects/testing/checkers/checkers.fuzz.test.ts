@@ -160,7 +160,7 @@ function checkObject<S, Input>(
   );
   assert.ok(
     accepted > 50 && rejected > 50,
-    `SEED=${SEED} accepted=${accepted} refused=${rejected}`,
+    `SEED=${SEED} accepted=${accepted} rejected=${rejected}`,
   );
 }
 

@@ -25,7 +25,7 @@ export function eventsInOrder(intervals: readonly Interval[]): number[] {
   for (const [i, interval] of intervals.entries()) {
     const { call, return: end } = interval;
     if (!(call <= end) || call === Infinity) {
-      const text = `a call not after its return was expected: call=${call}, return=${end}, index=${i}`;
+      const text = `call must not be later than return: call=${call}, return=${end}, index=${i}`;
       throw new TangoError('ERR_INVALID_ARGUMENT', text);
     }
     calls.push(i);

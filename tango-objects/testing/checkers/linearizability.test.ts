@@ -193,7 +193,7 @@ linearizability(
     );
     assert.is(
       violation.explanation,
-      `not linearizable: no order of the operations gives what they gave.
+      `not linearizable: no order of the operations explains their results.
 The longest that does has 2 of the 5 that returned:
   0: set(1) gave undefined, from 0 to 10
   1: set(2) gave undefined, from 20 to 30

@@ -78,7 +78,7 @@ export function checkLinearizability<State, Input, Output>(
   { stepsMax = STEPS_MAX }: LinearizabilityOptions = {},
 ): LinearizabilityResult<Input, Output> {
   if (!(stepsMax >= 1)) {
-    const text = `a number of at least 1 was expected: stepsMax=${String(stepsMax)}`;
+    const text = `expected a number of at least 1: stepsMax=${String(stepsMax)}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text);
   }
   const partitions = partitionsOf(model, history);
@@ -156,7 +156,7 @@ function explain<State, Input, Output>(
   const skipped = prefix.length - PREFIX_SHOWN_MAX;
   const state = last === undefined ? model.init() : last.state;
   return [
-    `not linearizable${nameOf(partition)}: no order of the operations gives what they gave.`,
+    `not linearizable${nameOf(partition)}: no order of the operations explains their results.`,
     `The longest that does has ${last?.returned ?? 0} of the ${returned} that returned:`,
     ...(skipped > 0 ? [`  … ${skipped} before these`] : []),
     ...prefix.slice(-PREFIX_SHOWN_MAX).map((operation) => `  ${formatOperation(model, operation)}`),

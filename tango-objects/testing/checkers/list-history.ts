@@ -72,7 +72,7 @@ export class ListHistory {
       const list = this.#list(key);
       if (list.appends.has(value)) {
         const text =
-          `each value once in a list was expected: ` +
+          `expected each value at most once per list: ` +
           `key=${formatValue(key)}, value=${formatValue(value)}`;
         throw new TangoError('ERR_INVALID_ARGUMENT', text);
       }

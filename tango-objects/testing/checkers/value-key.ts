@@ -49,6 +49,6 @@ function objectKey(value: object): string {
 }
 
 function notAValue(value: unknown): TangoError {
-  const text = `primitives, arrays, bytes and plain objects were expected: value=${formatValue(value)}`;
+  const text = `expected primitives, arrays, bytes or plain objects: value=${formatValue(value)}`;
   return new TangoError('ERR_INVALID_ARGUMENT', text);
 }

@@ -388,7 +388,7 @@ inLongRun(bounded)(
       LogSpace.prototype.free = free;
     }
     assert.ok(one.stats().log.units[0].watermark > 30_000, 'the log is trimmed again and again');
-    assert.ok(checks < 15_000, `looks at the room: ${checks}`);
+    assert.ok(checks < 15_000, `free space checks: ${checks}`);
   },
 );
 

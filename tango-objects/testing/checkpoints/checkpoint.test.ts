@@ -49,7 +49,7 @@ for (const link of ['mailbox', 'direct'] as const) {
     const other = await logs.attach(tango);
     const same = await other.map<unknown, unknown>('m');
     assert.equal([...same], [...map]);
-    assert.is(same.versionOf(2), map.versionOf(2), 'versions are those of the history');
+    assert.is(same.versionOf(2), map.versionOf(2), 'the checkpoint preserves versions');
     assert.is((await other.counter('c')).value, 6);
     assert.equal((await other.register('r')).get(), new Map([[1, new Date(5)]]));
     assert.is(await same.delete({ compound: 1 }), true);
@@ -201,7 +201,7 @@ checkpoints('a failed view does not corrupt a checkpoint', async () => {
   const other = await logs.attach(tango);
   const same = await other.object(Journal, 'j');
   assert.is(await codeOf(() => same.lines), 'ERR_CORRUPT', 'it fails there like here');
-  assert.is((await other.counter('c')).value, 1, 'the others go on');
+  assert.is((await other.counter('c')).value, 1, 'the other objects still work');
 });
 
 class Dice extends TangoObject<null> {
@@ -248,7 +248,7 @@ checkpoints(
       assert.equal([code, object, position], ['ERR_CORRUPT', 'dice', covered]);
       assert.match(message, /thread=\d+/);
     }
-    assert.type(dice.value, 'number', 'the other goes on');
+    assert.type(dice.value, 'number', 'the other view still works');
   },
 );
 

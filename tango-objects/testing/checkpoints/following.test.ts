@@ -93,7 +93,7 @@ following('does not read the entries of objects that the thread has not opened',
   });
   assert.is(own.get('x'), ENTRIES);
   // Each thread reads the directory entry that created the other thread's object.
-  assert.ok(seen < 10, `entries that were looked at: ${seen}`);
+  assert.ok(seen < 10, `entries inspected: ${seen}`);
 });
 
 following('a write-only thread stays at the tail of the log', async () => {
@@ -227,7 +227,7 @@ following('threads that attach while another thread writes share a checkpoint', 
     });
     for (const other of others) assert.equal([...(await other.map('m'))], [...map]);
     isShared = taken > 0 && taken < others.length && seen < PLAYED_MAX;
-    assert.ok(isShared || round < ROUNDS_MAX, `checkpoints ${taken}, entries looked at ${seen}`);
+    assert.ok(isShared || round < ROUNDS_MAX, `checkpoints ${taken}, entries inspected ${seen}`);
     await Promise.all(others.map((other) => other.close()));
   }
 });

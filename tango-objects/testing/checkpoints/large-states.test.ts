@@ -223,12 +223,12 @@ for (const [name, kind] of someOf(Object.entries(KINDS), 1)) {
     })();
     const ticksWriting = await ticksUntil(written);
     await changed;
-    assert.ok(ticksWriting >= TICKS_MIN, `the loop turns meanwhile: ${ticksWriting}`);
+    assert.ok(ticksWriting >= TICKS_MIN, `event-loop ticks during the checkpoint: ${ticksWriting}`);
     const expected = await kind.elements(tango);
     const late = await logs.attach(tango);
     const opened = kind.elements(late);
     const ticksOpening = await ticksUntil(opened);
-    assert.ok(ticksOpening >= TICKS_MIN, `and while it is restored: ${ticksOpening}`);
+    assert.ok(ticksOpening >= TICKS_MIN, `event-loop ticks during the restore: ${ticksOpening}`);
     assert.equal(await opened, expected);
     // The writer's view is intact, and so is the next checkpoint.
     await kind.change(tango, 7);
@@ -247,7 +247,7 @@ inLongRun(large)('a view catches up incrementally, and a read can interrupt it',
   const late = await logs.attach(tango);
   const opened = KINDS.map.elements(late);
   const ticks = await ticksUntil(opened);
-  assert.ok(ticks >= TICKS_MIN, `the loop turns meanwhile: ${ticks}`);
+  assert.ok(ticks >= TICKS_MIN, `event-loop ticks while opening: ${ticks}`);
   assert.equal(await opened, await KINDS.map.elements(tango));
   const map = await tango.map<string, number>('map', { indexes: { mod } });
   const same = await late.map<string, number>('map', { indexes: { mod } });
@@ -258,7 +258,7 @@ inLongRun(large)('a view catches up incrementally, and a read can interrupt it',
   await setMany();
   // A few large entries.
   const ticksToTail = await ticksUntil(late.sync());
-  assert.ok(ticksToTail >= TICKS_MIN, `nor does it stand still for those: ${ticksToTail}`);
+  assert.ok(ticksToTail >= TICKS_MIN, `event-loop ticks while playing to the tail: ${ticksToTail}`);
   await setMany();
   const synced = late.sync();
   await new Promise((resolve) => setImmediate(resolve));
@@ -318,7 +318,7 @@ inLongRun(large)(
     await tango.sync();
     const late = await logs.attach(tango);
     assert.equal((await late.object(Journal, 'j')).lines, journal.lines);
-    assert.equal(same.lines, journal.lines, 'nor is it taken for another state');
+    assert.equal(same.lines, journal.lines, 'it is not mistaken for another state');
   },
 );
 

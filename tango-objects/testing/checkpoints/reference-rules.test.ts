@@ -144,7 +144,7 @@ rules('a value that is set while it is moved keeps the new value', async () => {
   await keeper.forget(await keeper.checkpoint());
   assert.ok(isTrimmed(tango, at));
   await assertAllAgree({ a: 'new', b: 'b' }, all);
-  assert.is(map.versionOf('a'), at, 'a move is no change');
+  assert.is(map.versionOf('a'), at, 'a move does not count as a change');
 });
 
 rules('a value that is deleted while it is moved stays deleted', async () => {

@@ -44,7 +44,7 @@ async function fill(
       return { count, error };
     }
   }
-  throw new Error('nothing was refused');
+  throw new Error('no change was rejected');
 }
 
 async function nextMilliseconds(): Promise<void> {

@@ -205,7 +205,7 @@ inLongRun(test)('calls time out when neither the gateway nor etcd is available',
     await one.kill('gateway');
     const asking = [() => one.sync(), () => one.log.trimPrefix(1), () => one.transact(() => 0)];
     const told = Promise.all([...asking, append].map(codeOf));
-    const [sync, trim, transact, change] = await within(60_000, 'what they are told', told);
+    const [sync, trim, transact, change] = await within(60_000, 'the results of the calls', told);
     assert.equal([sync, trim, transact], ['ERR_TIMEOUT', 'ERR_TIMEOUT', 'ERR_TIMEOUT']);
     assert.ok(['ERR_ACTOR_EXITED', 'ERR_TIMEOUT'].includes(change), change);
     // No replacement gateway starts while this thread blocks.

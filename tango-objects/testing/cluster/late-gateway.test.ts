@@ -13,7 +13,7 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../tango.ts';
 import type { LateGatewayData } from './late-gateway-worker.ts';
 
-const lateGateway = suite('a gateway that comes late');
+const lateGateway = suite('late gateway');
 
 const test = ETCD_VERSION === undefined ? lateGateway.skip : lateGateway;
 

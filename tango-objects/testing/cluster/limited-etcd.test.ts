@@ -16,7 +16,7 @@ const FLAGS = [
   ...['--max-txn-ops', '4'],
   ...['--max-concurrent-streams', '2'],
 ];
-const limited = suite('an etcd that allows less than by default');
+const limited = suite('etcd with lowered limits');
 
 if (ETCD_VERSION === undefined) {
   limited('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});

@@ -194,7 +194,7 @@ inLongRun(lostLocks)(
     await other.sync();
     assert.is(kept.holder?.token, first);
     await workers[0].terminate();
-    await within(TIMEOUT_MS, 'the lock that was kept', next);
+    await within(TIMEOUT_MS, 'the lock that was retained', next);
   },
 );
 

@@ -174,7 +174,7 @@ if (ETCD_VERSION !== undefined) {
       await once(worker, 'message');
       const ended = once(worker, 'message');
       const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
-      const [{ told, code }] = await within(30_000, 'the end of the thread', ended);
+      const [{ told, code }] = await within(30_000, 'the exit of the thread', ended);
       assert.is(code, 'ERR_CLOSED');
       assert.is((await moved.log.read(told)).kind, 'data');
       await Promise.all([moved.close(), worker.terminate()]);

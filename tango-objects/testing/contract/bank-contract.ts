@@ -37,7 +37,7 @@ export class Bank extends TangoObject<Transfer> {
 
   protected override check({ amount }: Transfer): void {
     if (amount >= 0) return;
-    throw new TangoError('ERR_INVALID_ARGUMENT', `at least 0 was expected: amount=${amount}`);
+    throw new TangoError('ERR_INVALID_ARGUMENT', `expected at least 0: amount=${amount}`);
   }
 
   /** The first transfer creates an account, so it has an effect even if the amount is 0. */

@@ -68,9 +68,7 @@ function pairsOf({ given, meanwhile, inBody }: Conflicts): Pair[] {
   return inBody.flatMap(([one, marks]) => {
     const marked = [...marks];
     if (marked.length !== meanwhile.length || !/^[x.]*$/.test(marks)) {
-      throw new Error(
-        `${formatCall(one)}: x or . for each call of meanwhile was expected: ${marks}`,
-      );
+      throw new Error(`${formatCall(one)}: expected x or . for each call in meanwhile: ${marks}`);
     }
     return meanwhile.map((other, i): Pair => {
       return { given, inBody: one, meanwhile: other, conflicts: marked[i] === 'x' };

@@ -241,10 +241,10 @@ const [
 ] = Object.keys(CONTRACT_CASES);
 const WRONG: readonly (readonly [caseName: string, type: typeof Correct, message: RegExp])[] = [
   [MODEL, ReturnsNewValue, /what set\(.*\) gives/],
-  [MODEL, NeverRollsBack, /the object|gives|the body/],
+  [MODEL, NeverRollsBack, /the object|gives|the transaction/],
   [REPLAY, ForgetsInCheckpoints, /a view that begins from a checkpoint/],
   [CONVERGES, ReadsWithoutPlayback, /gives/],
-  [CONVERGES, DependsOnTheView, /client \d|gives|the body/],
+  [CONVERGES, DependsOnTheView, /client \d|gives|the transaction/],
   [HISTORY, SharesItsState, /position/],
   [FEED, DescribesNondeterministically, /the feed of the other client/],
   [LISTED, PosesAsMap, /its lines|apply|restore/],
@@ -254,7 +254,7 @@ const WRONG: readonly (readonly [caseName: string, type: typeof Correct, message
     ChangesWholeObject,
     /get\('a'\) with set\('b', 2\) meanwhile: attempts=2, expected=1/,
   ],
-  [TRIAL, NeverRollsBack, /the object, once a body has thrown|the body/],
+  [TRIAL, NeverRollsBack, /the object, after a transaction has thrown|the transaction/],
   [NOTHING, AppendsAnyway, /the entries that set\(.*\) appends/],
   [NOTHING, LosesChanges, /the entries that set\(.*\) appends|gives/],
   [VALUES, StoresJson, /the value/],

@@ -31,18 +31,18 @@ export type ContractCase = (
 
 /** The cases, keyed by test name. */
 export const CONTRACT_CASES: Readonly<Record<string, ContractCase>> = {
-  'does what its model does, outside of transactions and within': checkMatchesModel,
-  'a view that is opened late is what the live one is, from the log or a checkpoint': checkReplay,
-  'two views that change it in turns are the same at the same position': checkConvergence,
-  'is in history what it was at each position': checkHistory,
-  'a feed tells of each step that changes it, and of no body that throws': checkFeed,
-  'is listed and exported alike from the log and from a checkpoint': checkExport,
-  'conflicts where it says so, and nowhere else': checkConflicts,
-  'a body that throws leaves the view as it was': checkRollback,
+  'matches its model, inside and outside transactions': checkMatchesModel,
+  'a view rebuilt from the log or a checkpoint matches the live view': checkReplay,
+  'two views that alternate changes are equal at the same position': checkConvergence,
+  'has the correct state in history at each position': checkHistory,
+  'a feed reports every change, and nothing from a transaction that throws': checkFeed,
+  'is listed and exported identically from the log and from a checkpoint': checkExport,
+  'conflicts exactly as its conflict table specifies': checkConflicts,
+  'a transaction that throws leaves the view unchanged': checkRollback,
   'a call that changes nothing appends nothing': checkNoOpsAppendNothing,
-  'values and keys come back as they went in': checkValuesRoundTrip,
-  'what cannot be encoded is refused before anything is appended': checkRejectsUnencodable,
-  'takes large values, and refuses a key of 1 MB': checkLargeValues,
+  'values and keys survive a round trip': checkValuesRoundTrip,
+  'rejects unencodable input before appending anything': checkRejectsUnencodable,
+  'accepts large values, and rejects a key of 1 MB': checkLargeValues,
 };
 
 const STEPS_MAX = 12;
@@ -162,7 +162,7 @@ async function checkFeed(
           'the feed of the other client',
         );
         if (!model.hasSameState(before))
-          expectSame(operations.length > 0, true, 'whether the feed tells a change');
+          expectSame(operations.length > 0, true, 'whether the feed reports a change');
         if (step.how.startsWith('transact') && step.end === 'throws')
           expectSame(operations, [], 'the feed');
       }
@@ -237,11 +237,11 @@ async function checkRollback(
     const tail = log.tailSync();
     for (const how of ['transact', 'transactSync'] as const) {
       await runStep(caller, model, { ...last, how, end: 'throws' });
-      expectSame(caller.observe(), model.observe(), 'the object, once a body has thrown');
+      expectSame(caller.observe(), model.observe(), 'the object, after a transaction has thrown');
     }
-    expectSame(log.tailSync(), tail, 'the tail, once a body has thrown');
+    expectSame(log.tailSync(), tail, 'the tail, after a transaction has thrown');
     for (const one of last.calls) {
-      expectSame(caller.callSync(one), model.call(one), 'a call, once a body has thrown');
+      expectSame(caller.callSync(one), model.call(one), 'a call, after a transaction has thrown');
     }
   });
 }

@@ -222,7 +222,7 @@ export function expectSame(actual: unknown, expected: unknown, what: string): vo
   const [is, was] = [actual, expected].map((one) => {
     return inspect(one, { depth: 8, maxArrayLength: 50, maxStringLength: 200 });
   });
-  throw new Error(`${what}:\n  is            ${is}\n  was expected  ${was}`);
+  throw new Error(`${what}:\n  actual    ${is}\n  expected  ${was}`);
 }
 
 /** Calls a method or reads a property. An iterator result is converted to an array. */

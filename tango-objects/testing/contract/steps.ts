@@ -20,7 +20,7 @@ export interface Step {
 }
 
 const CALLS_PER_STEP_MAX = 5;
-const ABANDONED = new Error('the body gives up');
+const ABANDONED = new Error('the transaction function throws');
 
 export function stepsOf(calls: fc.Arbitrary<Call>, maxLength: number): fc.Arbitrary<Step[]> {
   const step = fc.record<Step>(
@@ -97,7 +97,7 @@ function runInTransaction<O extends object>(
     });
   } catch (error) {
     if (error !== ABANDONED) throw error;
-    expectSame(caller.observe(), outer.observe(), 'the body, once a nested one has given up');
+    expectSame(caller.observe(), outer.observe(), 'the transaction, after a nested one has thrown');
     return outer;
   }
   return inner;
@@ -109,7 +109,7 @@ function callInTransaction<O extends object>(
   one: Call,
 ): void {
   expectResult(one, caller.callSync(one), model);
-  expectSame(caller.observe(), model.observe(), `the body, after ${formatCall(one)}`);
+  expectSame(caller.observe(), model.observe(), `the transaction, after ${formatCall(one)}`);
 }
 
 function expectResult(one: Call, result: unknown, model: ModelCaller): void {

@@ -18,12 +18,12 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { codeOf } from '../support/opened-logs.ts';
 
-const diskLog = suite('a log that is kept');
+const diskLog = suite('a log on disk');
 const opened: Tango[] = [];
 let directory = '';
 
 diskLog.before.each(() => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-kept-'));
+  directory = mkdtempSync(join(tmpdir(), 'tangolog-disk-'));
 });
 
 diskLog.after.each(async () => {
@@ -92,19 +92,19 @@ diskLog(
 diskLog('restores entries at the same positions and preserves trims', async () => {
   const first = await openStoreLog();
   assert.equal(readdirSync(directory).sort(), ['lock', 'log']);
-  const told = [];
-  for (const text of ['-', 'a', 'b', 'c']) told.push(await first.log.append(bytes(text)));
-  await first.log.trimPrefix(told[1]);
+  const acknowledged = [];
+  for (const text of ['-', 'a', 'b', 'c']) acknowledged.push(await first.log.append(bytes(text)));
+  await first.log.trimPrefix(acknowledged[1]);
   await first.close();
   assert.equal(readdirSync(directory), ['log']);
   const { log } = await openStoreLog();
   const texts = [];
-  for (const position of told) {
+  for (const position of acknowledged) {
     const entry = await log.read(position);
     texts.push(entry.kind === 'data' ? Buffer.from(entry.payload).toString() : entry.kind);
   }
   assert.equal(texts, ['trimmed', 'a', 'b', 'c']);
-  assert.ok((await log.append(bytes('d'))) > told[3]);
+  assert.ok((await log.append(bytes('d'))) > acknowledged[3]);
 });
 
 inLongRun(diskLog)(
@@ -160,13 +160,13 @@ inLongRun(diskLog)('rejects a trim of entries that objects need', async () => {
 inLongRun(diskLog)('continues when the journal thread dies while callers wait for it', async () => {
   const tango = await openStoreLog();
   const map = await tango.map<number, number>('numbers');
-  const told: Promise<unknown>[] = [];
+  const acknowledged: Promise<unknown>[] = [];
   for (let key = 0; key < 300; key++) {
-    told.push(map.set(key, key));
-    if (key % 100 === 50) told.push(tango.kill('journal'));
-    if (key % 10 === 0) await told[key];
+    acknowledged.push(map.set(key, key));
+    if (key % 100 === 50) acknowledged.push(tango.kill('journal'));
+    if (key % 10 === 0) await acknowledged[key];
   }
-  await Promise.all(told);
+  await Promise.all(acknowledged);
   await tango.close();
   const again = await (await openStoreLog()).map<number, number>('numbers');
   assert.is(again.size, 300);
@@ -262,16 +262,16 @@ diskLog('resolves calls in call order', async () => {
 inLongRun(diskLog)('reports disk statistics', async () => {
   const tango = await openStoreLog();
   const sizeOfFile = () => statSync(join(directory, 'log')).size;
-  assert.is(told(tango).recovered?.positions, 0);
-  assert.is(told(tango).fileBytes, sizeOfFile());
+  assert.is(diskStatsOf(tango).recovered?.positions, 0);
+  assert.is(diskStatsOf(tango).fileBytes, sizeOfFile());
   const position = await tango.log.append(bytes('a'));
   await tango.flush();
-  const { behind, syncs, bytes: written, slowestSyncMs, fileBytes } = told(tango);
+  const { behind, syncs, bytes: written, slowestSyncMs, fileBytes } = diskStatsOf(tango);
   assert.is(behind, 0);
   assert.ok(syncs > 0 && written > 0 && slowestSyncMs > 0);
   assert.is(fileBytes, sizeOfFile());
   await tango.close();
-  const again = told(await openStoreLog());
+  const again = diskStatsOf(await openStoreLog());
   assert.ok((again.recovered?.positions ?? 0) > position && again.recovered?.cutBytes === 0);
 });
 
@@ -385,7 +385,7 @@ inLongRun(diskLog)(
   },
 );
 
-function told(tango: Tango): DiskStats {
+function diskStatsOf(tango: Tango): DiskStats {
   return tango.stats().disk as DiskStats;
 }
 

@@ -15,7 +15,7 @@ import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 const ROUNDS = 5;
 const DEADLINE_MS = 10_000;
 
-const durableResults = withCaseFilter(suite('kept results'));
+const durableResults = withCaseFilter(suite('durable results'));
 const logs = new OpenedLogs();
 const directory = mkdtempSync(join(tmpdir(), 'tangolog-results-'));
 

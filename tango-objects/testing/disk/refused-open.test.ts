@@ -28,7 +28,7 @@ const MADE = { logBytes: 16 * MIB, entryBytesMax: 2 ** 15, storageUnits: 2, repl
 const LARGER = { entryBytesMax: 2 ** 16 };
 const KEYS = 300;
 
-const rejectedOpen = suite('refused open');
+const rejectedOpen = suite('rejected open');
 
 let folder = '';
 let directory = '';

@@ -80,7 +80,7 @@ for (const [event, [happen, left]] of Object.entries(EVENTS)) {
         const text = await within(DEADLINE_MS, 'an answer', outcome);
         assert.match(text, /^ERR_DISK_FAILED: the store was deleted or replaced/);
       }
-      assert.ok(map.has('key'), 'reads go on');
+      assert.ok(map.has('key'), 'reads still work');
       await tango.close();
       const next = await (await openStore()).map<string, string>('m');
       assert.is(next.get('key'), left);

@@ -36,7 +36,7 @@ const STEPS = amount('STEPS', { short: 240, long: 1500 });
 const WINDOW_STEPS = 110;
 const WORKER = new URL(`./window-worker${extname(import.meta.url)}`, import.meta.url);
 
-const window = withCaseFilter(suite('the window on a store'));
+const window = withCaseFilter(suite('the memory window of a store'));
 const logs = new OpenedLogs({ durability: 'later' });
 let folder = '';
 

@@ -11,7 +11,7 @@ import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 const DEADLINE_MS = 10_000;
 const DONE = { done: true, value: undefined };
 const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
-const feeds = suite('ends of feeds');
+const feeds = suite('ending feeds');
 
 feeds.after.each(() => logs.close());
 

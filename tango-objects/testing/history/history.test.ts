@@ -110,7 +110,7 @@ history('history is read-only and ends where the log was trimmed', async () => {
   assert.is(await codeOf(() => before.counter('m')), 'ERR_TYPE_MISMATCH');
   map.setSync('x', 100);
   await tango.forget(covered);
-  assert.is(old.get('x'), 8, 'what was read, is there');
+  assert.is(old.get('x'), 8, 'the data that was read exists');
   assert.is(await codeOf(() => tango.at(5)), 'ERR_TRIMMED');
   assert.is(await codeOf(() => tango.at(tango.log.tailSync() + 1)), 'ERR_UNWRITTEN');
   assert.is(await codeOf(() => tango.at(-1)), 'ERR_INVALID_ARGUMENT');

@@ -155,7 +155,7 @@ for (const isEarly of [false, true]) {
 }
 
 for (const isLate of [false, true]) {
-  const what = isLate ? 'fail where an entry was missed' : 'go on behind a trim of other streams';
+  const what = isLate ? 'fail where an entry was missed' : 'continue after a trim of other streams';
   trimmed(`a cursor and log.entries of a stream ${what}`, async () => {
     const tango = await logs.open();
     const { log } = tango;

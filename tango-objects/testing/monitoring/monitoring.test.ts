@@ -27,7 +27,7 @@ import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 const TIMEOUT_MS = 30_000;
 const MARKUP = '"><img src=x>&';
 
-const cases = withCaseFilter(suite('watching'));
+const cases = withCaseFilter(suite('monitoring'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, actorThreads: 1 });
 const cleanups: (() => unknown)[] = [];
 let etcd: EtcdCluster | undefined;

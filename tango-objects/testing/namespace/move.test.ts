@@ -116,9 +116,9 @@ moves('joins a transaction with other objects, and conflicts only on the moved n
   const thrown = (): void => {
     other.moveSync('/moved', one, '/back');
     assert.equal([one.children('/'), other.children('/')], [['back', 'beside'], []]);
-    throw new Error('thrown by the body');
+    throw new Error('thrown by the transaction function');
   };
-  assert.throws(() => tango.transactSync(thrown), /thrown by the body/);
+  assert.throws(() => tango.transactSync(thrown), /thrown by the transaction function/);
   assert.equal([one.children('/'), other.children('/')], [['beside'], ['moved']]);
 });
 

@@ -370,7 +370,11 @@ nodes('multi applies all changes or none, and each change sees the earlier chang
   );
   assert.equal([error.code, error.index, error.key], ['ERR_BAD_VERSION', 3, '/a']);
   assert.equal([same.get('/a'), paths(same)], [before, ['/', '/a']]);
-  assert.is(one.createSync('/', 0, SEQUENTIAL), '/0000000001', 'a failed multi uses up no number');
+  assert.is(
+    one.createSync('/', 0, SEQUENTIAL),
+    '/0000000001',
+    'a failed multi consumes no sequence number',
+  );
   assert.equal(await one.multi([]), []);
   assert.equal(one.multiSync([{ check: '/' }]), [undefined]);
 });
@@ -391,9 +395,9 @@ nodes('a transaction sees its own changes, which are undone if it throws', async
   };
   const thrown = (): void => {
     body();
-    throw new Error('thrown by the body');
+    throw new Error('thrown by the transaction function');
   };
-  assert.throws(() => tango.transactSync(thrown), /thrown by the body/);
+  assert.throws(() => tango.transactSync(thrown), /thrown by the transaction function/);
   assert.equal([one.get('/a'), one.get('/')], before);
   assert.equal([same.get('/a'), same.get('/')], before);
   tango.transactSync(body);

@@ -342,9 +342,9 @@ watches(
     };
     const thrown = (): void => {
       body();
-      throw new Error('thrown by the body');
+      throw new Error('thrown by the transaction function');
     };
-    assert.throws(() => tango.transactSync(thrown), /thrown by the body/);
+    assert.throws(() => tango.transactSync(thrown), /thrown by the transaction function/);
     assert.equal(await reported.events(), []);
     const position = tango.log.tailSync();
     tango.transactSync(body);

@@ -154,7 +154,7 @@ drop('a commit that read a dropped object aborts', async () => {
   client.write(stale(nextGeneration(FIRST_OBJECT_ID) as number));
   assert.is(sum.value, 0, 'the next one in its stream is another object, and was changed as well');
   client.write(updateOf(FIRST_OBJECT_ID, 'no operation of a map'));
-  assert.is(next.get('k'), 1, 'what comes late is of no object');
+  assert.is(next.get('k'), 1, 'late changes belong to no object');
 });
 
 drop('a thread that jumps past the drop to a checkpoint learns of the drop', async () => {

@@ -281,7 +281,7 @@ objects('a read-only transaction appends nothing, and a stale read plays nothing
   assert.is(
     tango.transactSync(() => map.get('x'), { stale: true }),
     1,
-    'no look at the log',
+    'the log is not read',
   );
   assert.is(
     tango.transactSync(() => map.get('x')),
@@ -367,9 +367,9 @@ objects(
           assert.is(map.size, 0);
           map.setSync('e', 1);
           assert.equal([...map], [['e', 1]]);
-          throw new Error('thrown by the body');
+          throw new Error('thrown by the transaction function');
         }),
-      /thrown by the body/,
+      /thrown by the transaction function/,
     );
     assert.equal([...map], before);
     assert.is(tango.log.tailSync(), 4, 'the name and three keys');
@@ -399,7 +399,7 @@ objects('a nested transaction is part of the outer transaction', async () => {
         throw new Error('inner');
       }),
     );
-    assert.is(map.has('inner'), false, 'what threw leaves nothing');
+    assert.is(map.has('inner'), false, 'a call that threw has no effect');
     assert.is(map.get('outer'), 1);
     tango.transactSync(() => map.setSync('joined', map.size));
     map.updateSync('outer', (value) => (value as number) + 1);

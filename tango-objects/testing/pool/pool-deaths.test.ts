@@ -300,7 +300,7 @@ inLongRun(deaths)(
       output += chunk;
     });
     const code = await soon(
-      'the end of the process',
+      'the exit of the process',
       new Promise((resolve) => child.once('close', resolve)),
     );
     assert.equal([code, output.trim()], [0, 'ended']);

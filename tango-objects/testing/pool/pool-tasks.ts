@@ -85,7 +85,7 @@ export async function fail(tango: Tango, how: string): Promise<never> {
     case 'type mismatch':
       await tango.counter('sum');
       await tango.map('sum');
-      throw new Error('the name stands for two objects');
+      throw new Error('the name refers to two objects');
     case 'range':
       throw new RangeError('out of range', { cause: 'the cause' });
     case 'own class':

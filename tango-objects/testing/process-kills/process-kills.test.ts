@@ -146,9 +146,9 @@ function begin(order: ProcessConfig, take: (report: Report) => void): ProcessRun
         if (told.has(kind) || !running.has(child)) resolve(told.has(kind));
         else waiting.set(kind, resolve);
       });
-      return within(DEADLINE_MS, `a process that says ${kind}`, telling);
+      return within(DEADLINE_MS, `a process that reports ${kind}`, telling);
     },
-    ended: within(DEADLINE_MS, 'the end of a process', ended),
+    ended: within(DEADLINE_MS, 'the exit of a process', ended),
   };
 }
 

@@ -37,7 +37,7 @@ const MOST: RecoveredState = {
   counter: 2,
 };
 
-const changes = suite('told changes');
+const changes = suite('report checker');
 
 function after(...reports: readonly Report[]): ReportChecker {
   const checker = new ReportChecker();
@@ -67,14 +67,14 @@ changes('detects missing changes and changes that no client made', () => {
   rejects(/acknowledged is there: position=4/, finds({ entries: [] }));
   rejects(/was begun, and is there once: z/, finds({ entries: [...LEAST.entries, [5, 'z']] }));
   rejects(/was begun, and is there once: x/, finds({ entries: [...LEAST.entries, [6, 'x']] }));
-  rejects(/every sum that was told counts/, finds({ counter: 0 }));
-  rejects(/every sum that was told counts/, finds({ counter: 3 }));
+  rejects(/every acknowledged increment is counted/, finds({ counter: 0 }));
+  rejects(/every acknowledged increment is counted/, finds({ counter: 3 }));
 });
 
 changes('detects reused tokens, sums, versions and positions', () => {
-  rejects(/tokens go on: 8, then 8/, { kind: 'locked', token: 8 });
-  rejects(/a sum is told once: 1/, { kind: 'counted', sum: 1 });
-  rejects(/versions go on: 3, then 3/, { kind: 'transferred', teller: 'a', version: 3 });
+  rejects(/tokens increase: 8, then 8/, { kind: 'locked', token: 8 });
+  rejects(/a sum is acknowledged once: 1/, { kind: 'counted', sum: 1 });
+  rejects(/versions increase: 3, then 3/, { kind: 'transferred', teller: 'a', version: 3 });
   rejects(
     /keeps its entry: position=5/,
     { kind: 'appends', text: 'z' },

@@ -92,7 +92,7 @@ export class ReportChecker {
   }
 
   #transferred(teller: Teller, version: number): void {
-    assert(version > teller.version, `versions go on: ${teller.version}, then ${version}`);
+    assert(version > teller.version, `versions increase: ${teller.version}, then ${version}`);
     this.acknowledged++;
     this.#apply(teller, version);
   }
@@ -109,7 +109,7 @@ export class ReportChecker {
 
   #appended([position, text]: Placed): void {
     assert(position >= this.#tail, `a position is given once: position=${position}`);
-    assert(!this.#placed.has(position), `a position is told once: position=${position}`);
+    assert(!this.#placed.has(position), `a position is acknowledged once: position=${position}`);
     this.acknowledged++;
     this.#place([position, text]);
   }
@@ -129,12 +129,12 @@ export class ReportChecker {
   #count(sum: number): void {
     this.acknowledged++;
     assert(sum > this.#sum && sum <= this.#sum + this.#counts, `a sum was begun: ${sum}`);
-    assert(!this.#sums.has(sum), `a sum is told once: ${sum}`);
+    assert(!this.#sums.has(sum), `a sum is acknowledged once: ${sum}`);
     this.#sums.add(sum);
   }
 
   #locked(token: number): void {
-    assert(token > this.#token, `tokens go on: ${this.#token}, then ${token}`);
+    assert(token > this.#token, `tokens increase: ${this.#token}, then ${token}`);
     this.#token = token;
   }
 
@@ -153,7 +153,10 @@ export class ReportChecker {
   #findSum(sum: number): void {
     const least = Math.max(this.#sum, ...this.#sums);
     const most = this.#sum + this.#counts;
-    assert(sum >= least && sum <= most, `every sum that was told counts: ${least}, found ${sum}`);
+    assert(
+      sum >= least && sum <= most,
+      `every acknowledged increment is counted: ${least}, found ${sum}`,
+    );
     this.#sum = sum;
     this.#sums.clear();
     this.#counts = 0;
@@ -165,7 +168,7 @@ export class ReportChecker {
     for (const [name, teller] of this.#tellers) {
       const { number, version } = numbers.get(name) ?? { number: 0, version: -1 };
       if (number === teller.open?.number) {
-        assert(version > teller.version, `versions go on: ${teller.version}, then ${version}`);
+        assert(version > teller.version, `versions increase: ${teller.version}, then ${version}`);
         this.landed++;
         this.#apply(teller, version);
       }

@@ -30,7 +30,7 @@ const CASES: readonly Case[] = [
   ['close', 'transactSync', { isOnDisk: true }],
 ];
 
-const endingOwner = suite('an owner that ends');
+const endingOwner = suite('owner exit');
 
 for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
   const where = `${isOnDisk ? 'on disk' : 'in memory'} ${JSON.stringify(given)}`;

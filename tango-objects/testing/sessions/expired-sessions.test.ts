@@ -102,7 +102,7 @@ for (const who of ['another thread', 'the thread itself']) {
     const notices = threads.notices();
     if (who === 'another thread') {
       assert.ok((await theirs.acquire()).isHeld);
-      assert.ok(threads.notices() > notices, 'a thread that was blocked looks again');
+      assert.ok(threads.notices() > notices, 'a blocked thread is notified');
     } else assert.not(hold.isHeld);
     assert.is(await codeOf(() => counter.addSync(1)), 'ERR_SESSION_EXPIRED');
     assert.is(counter.addSync(1), 4);
@@ -192,7 +192,7 @@ expired('the signal aborts for a lost lock, but not for a released lock', async 
   await released.release();
   tango.transactSync(() => transact.releaseSync());
   expire();
-  assert.ok(late.signal.aborted, 'at once, though no thread has looked before');
+  assert.ok(late.signal.aborted, 'aborted immediately, although no thread had checked yet');
   await within(TIMEOUT_MS, 'the signal', heard);
   assert.equal(
     signals.map(({ aborted }) => aborted),
@@ -201,7 +201,7 @@ expired('the signal aborts for a lost lock, but not for a released lock', async 
   const { reason } = signals[0];
   assert.ok(reason instanceof TangoError && reason.code === 'ERR_SESSION_EXPIRED');
   await lost.release();
-  assert.ok(lost.signal.aborted, 'also after it was given back in vain');
+  assert.ok(lost.signal.aborted, 'still aborted after a release that had no effect');
   assert.is(released.signal.aborted, false);
 });
 

@@ -44,7 +44,7 @@ export class AgreementChecker {
     for (const [place, isCommitted] of this.#verdicts) {
       const position = positionOf(place);
       if (position < Math.max(limit, limitBefore) || position >= covered) continue;
-      assert(isCommitted !== places.has(place), `a checkpoint knows what became of ${place}`);
+      assert(isCommitted !== places.has(place), `a checkpoint records the outcome of ${place}`);
     }
   }
 }

@@ -89,7 +89,7 @@ export class ObjectHost {
   /** Plays the log until every view includes all previously acknowledged changes. */
   *catchUp(): Procedure<void> {
     const tail = this.client.tail();
-    if (this.playback.isOccupied) this.#options.mark('read in the midst of a pass');
+    if (this.playback.isOccupied) this.#options.mark('read during a pass');
     if (!this.playback.tryPlayTo(tail)) yield* this.playback.playTo(tail);
   }
 
@@ -174,12 +174,12 @@ export class ObjectHost {
     const { client, ignoresVerdicts, mark } = this.#options;
     const { views, verdicts } = client.memory;
     if (ignoresVerdicts) replace(verdicts, 'get', () => () => undefined);
-    replace(views, 'tryTake', (tryTake) => (right, ...rest) => {
+    replace(views, 'tryLock', (tryLock) => (right, ...rest) => {
       const before = views.owner(right as 0 | 1);
-      const isTaken = tryTake(right, ...rest);
-      const isOthers = before !== 0 && before !== client.incarnation;
-      if (isTaken && isOthers) {
-        mark(`right taken over from the ${client.membership.lives(before) ? 'living' : 'dead'}`);
+      const isTaken = tryLock(right, ...rest);
+      const wasHeldByOther = before !== 0 && before !== client.incarnation;
+      if (isTaken && wasHeldByOther) {
+        mark(`lock taken over from a ${client.membership.lives(before) ? 'live' : 'dead'} thread`);
       }
       return isTaken;
     });

@@ -123,7 +123,7 @@ export class SimulatedObjectClients {
   checkAllEnded(): void {
     for (const i of this.#left.keys()) {
       if (!this.#isAlive(i)) continue;
-      const text = `client=${i}, underWay=${this.#inFlight[i]}, busy=${this.#log.clients[i].busy}`;
+      const text = `client=${i}, inFlight=${this.#inFlight[i]}, busy=${this.#log.clients[i].busy}`;
       assert(this.#inFlight[i] === 0, `every call ends: ${text}`);
       assert(this.#log.clients[i].busy === 0, `every operation ends: ${text}`);
       assert(this.#options.hosts[i].parts.holds.isEmpty, `nothing is held in the end: client=${i}`);
@@ -313,9 +313,9 @@ export class SimulatedObjectClients {
       const isDone = outcome.kind === 'done';
       const isUnknown = !isDone && outcome.position !== undefined;
       const isFull = !isDone && outcome.code === 'ERR_LOG_FULL';
-      assert(!isFull || !isUnknown, 'a full log refuses for certain');
+      assert(!isFull || !isUnknown, 'a full log never causes an unknown outcome');
       if (host.hasUnknownOutcome && !isUnknown)
-        this.#world.mark('unknown outcome resolved by looking');
+        this.#world.mark('unknown outcome resolved by reading');
       if (isUnknown) this.#world.mark('unknown outcome');
       host.hasUnknownOutcome = false;
       const isOk = isDone && isCommitted(outcome.value);
@@ -347,7 +347,7 @@ export class SimulatedObjectClients {
     assert(code !== 'ERR_CORRUPT', `nothing is corrupt: position=${position}`);
     assert(
       mayBeTrimmed || code !== 'ERR_TRIMMED',
-      `a view goes on from a checkpoint: at=${position}`,
+      `a view resumes from a checkpoint: at=${position}`,
     );
   }
 

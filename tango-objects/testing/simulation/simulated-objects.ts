@@ -256,11 +256,11 @@ class SeedRun {
       };
       this.#log.act(this.#owner, () => this.#clients[what](this.#owner, then));
       this.#world.run({ until: () => ended !== undefined });
-      assert(ended !== undefined, `the objects serve: ${what}`);
+      assert(ended !== undefined, `the objects still work: ${what}`);
       const isFull = ended.kind === 'failed' && ended.code === 'ERR_LOG_FULL';
       if (isFull) this.#world.mark('full of state in the end');
       const code = ended.kind === 'failed' ? ended.code : '';
-      assert(ended.kind === 'done' || isFull, `the objects serve: ${what}, ${code}`);
+      assert(ended.kind === 'done' || isFull, `the objects still work: ${what}, ${code}`);
     }
   }
 

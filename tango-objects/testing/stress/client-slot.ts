@@ -113,7 +113,7 @@ export class ClientSlot {
   /** Returns the digest of the thread's views at the tail of the log. */
   async digest(): Promise<string> {
     const answer = await this.#ask('digest');
-    if (typeof answer === 'string') throw new Error(`${this.name} tells no digest: ${answer}`);
+    if (typeof answer === 'string') throw new Error(`${this.name} reported no digest: ${answer}`);
     return answer.digest;
   }
 

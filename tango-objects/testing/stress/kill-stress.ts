@@ -219,7 +219,7 @@ export class KillStress {
       const open = slot.open().map(({ call, input }) => {
         return `${JSON.stringify(input)} for ${Math.round(monotonicMs() - call)} ms`;
       });
-      return `${slot.describe()}: ${open.join(' · ') || 'nothing under way'}`;
+      return `${slot.describe()}: ${open.join(' · ') || 'nothing in flight'}`;
     });
     const { log, busy, attached } = this.tango.stats();
     const { tail, decidedMark, epoch } = log;

@@ -47,7 +47,7 @@ const RETRIES = 3;
 const NESTED_CHANCE = 0.15;
 const THROWS_CHANCE = 0.04;
 
-const ABANDONED = new Error('the body gives up');
+const ABANDONED = new Error('the transaction function throws');
 
 export class ListClient extends StressClient {
   readonly #map: TangoMap<string, number[]>;

@@ -54,7 +54,7 @@ stress(`loses no entry and never hangs in ${CYCLES} kills`, () =>
   }),
 );
 
-for (const [when, options, told] of [
+for (const [when, options, message] of [
   [
     'an operation hangs',
     { hangMs: -1 },
@@ -72,7 +72,7 @@ for (const [when, options, told] of [
       await one.batch('log', { operations: 0, kills: 1000 });
     }).then(() => 'no error', String);
     assert.match(text, /SEED=\d+/);
-    assert.match(text, told);
+    assert.match(text, message);
   });
 }
 
@@ -107,12 +107,13 @@ const APPEND: ClientRecord = {
 };
 
 stress('treats the in-flight append of a dead thread as unknown', () => {
-  const told = (change: Partial<ClientRecord>) => operationsOf({ ...APPEND, ...change }, 100);
+  const operationsWith = (change: Partial<ClientRecord>) =>
+    operationsOf({ ...APPEND, ...change }, 100);
   const append = { kind: 'append', ...TIMES, position: -1, value: '5' };
-  assert.equal(told({}), [{ ...append, position: 1, outcome: 'ok' }]);
-  assert.equal(told({ outcome: 'unknown' }), [{ ...append, outcome: 'unknown' }]);
-  assert.equal(told({ outcome: 'fail' }), [{ ...append, outcome: 'failed' }]);
-  assert.equal(told({ input: { kind: 'read', position: 90 }, outcome: 'unknown' }), []);
+  assert.equal(operationsWith({}), [{ ...append, position: 1, outcome: 'ok' }]);
+  assert.equal(operationsWith({ outcome: 'unknown' }), [{ ...append, outcome: 'unknown' }]);
+  assert.equal(operationsWith({ outcome: 'fail' }), [{ ...append, outcome: 'failed' }]);
+  assert.equal(operationsWith({ input: { kind: 'read', position: 90 }, outcome: 'unknown' }), []);
 });
 
 stress('detects a lost acknowledged entry', () => {

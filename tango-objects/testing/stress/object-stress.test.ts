@@ -193,7 +193,7 @@ stress(
       number = successor.begin(long)
     )
       begun++;
-    assert.ok(begun > 2, 'a journal has room for some');
+    assert.ok(begun > 2, 'a journal has capacity for several operations');
     assert.equal(reader.collectDead().length, begun);
     assert.is.not(successor.begin(long), JOURNAL_FULL);
   },

@@ -54,7 +54,7 @@ export class OpenedLogs {
 
   #diskOptions(durability = DISK_DURABILITY): OpenOptions {
     if (durability === undefined) return {};
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-kept-'));
+    const directory = mkdtempSync(join(tmpdir(), 'tangolog-disk-'));
     this.#directories.push(directory);
     return { directory, durability };
   }

@@ -14,7 +14,7 @@ import { CONTRACTS } from '../contract/contracts.ts';
 import { Caller } from '../contract/object-contract.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
-const bodies = suite('bodies');
+const bodies = suite('transaction functions');
 const logs = new OpenedLogs();
 
 bodies.after.each(() => logs.close());

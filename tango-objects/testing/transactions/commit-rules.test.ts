@@ -80,12 +80,16 @@ async function inHistory(tango: Tango): Promise<number> {
 async function assertAllAgree(expected: number, { tango, eager }: Fixture): Promise<void> {
   forgetVerdicts(tango);
   assert.is(eager(), expected, 'a thread that has played all of it');
-  assert.is(await onNewClient(tango, ['a']), expected, 'one that begins now');
-  assert.is(await onNewClient(tango, []), expected, 'one that hosts b alone');
+  assert.is(await onNewClient(tango, ['a']), expected, 'a new client');
+  assert.is(await onNewClient(tango, []), expected, 'a client that hosts only b');
   assert.is(await inHistory(tango), expected, 'history');
   assert.is(await inFeed(tango, 0), expected, 'a feed');
   await onNewClient(tango, []);
-  assert.is((await (await tango.at(tango.log.tailSync())).counter('b')).value, expected, 'told');
+  assert.is(
+    (await (await tango.at(tango.log.tailSync())).counter('b')).value,
+    expected,
+    'history, after a client has cached the verdicts',
+  );
 }
 
 type Entry = (at: number) => readonly BatchRecord[];
@@ -330,14 +334,14 @@ rules(
     tango.log.appendSync(new Uint8Array(1));
     writer.beforeFastAppend(note);
     b.addSync(1);
-    assert.equal(all(), [at + 2, none], 'also if it waits for nothing');
+    assert.equal(all(), [at + 2, none], 'even if it waits for nothing');
     writer.transactSync(() => b.value);
     assert.throws(() =>
       writer.transactSync(() => {
         throw new Error('of the body');
       }),
     );
-    assert.equal(all(), [none], 'a body without changes, or one that throws');
+    assert.equal(all(), [none], 'a transaction that changes nothing or throws');
   },
 );
 

@@ -60,7 +60,7 @@ async function readAWriteC(conflicts: boolean): Promise<{ tango: Tango; committe
 
 for (const conflicts of [false, true]) {
   for (const hasCachedVerdict of [false, true]) {
-    const title = `${conflicts ? 'in conflict' : 'valid'}, ${hasCachedVerdict ? 'told' : 'not told'}`;
+    const title = `${conflicts ? 'in conflict' : 'valid'}, ${hasCachedVerdict ? 'cached' : 'uncached'}`;
     hosting(`a commit that read what is not hosted here is decided alike: ${title}`, async () => {
       const { tango, committed } = await readAWriteC(conflicts);
       assert.is(committed, !conflicts);
