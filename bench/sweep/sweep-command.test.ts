@@ -87,6 +87,7 @@ for (const args of [
   ['object-get', 'append-latency'],
   ['--json', 'append'],
   ['append', '--list'],
+  ['playback', '--'],
   [],
 ]) {
   command(`treats "bench ${args.join(' ')}" as experiments`, async () => {
@@ -98,6 +99,8 @@ for (const args of [
   ['playback', '--seconds=1'],
   ['append'],
   ['--out', 'x', 'read'],
+  ['--', 'append'],
+  ['--quick', '--', 'T5'],
   ['T5'],
   ['t5', '--quick'],
 ]) {

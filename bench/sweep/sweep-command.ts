@@ -91,11 +91,15 @@ export async function listSweeps(): Promise<string> {
   ].join('\n');
 }
 
-/** Returns the first positional argument and the names of all options. */
+/** Returns the first positional argument and the names of all options. A bare `--` ends the options. */
 function splitArguments(args: readonly string[]): { name?: string; flags: readonly string[] } {
   const flags: string[] = [];
   const names: string[] = [];
   for (let at = 0; at < args.length; at++) {
+    if (args[at] === '--') {
+      names.push(...args.slice(at + 1));
+      break;
+    }
     if (!args[at].startsWith('-')) {
       names.push(args[at]);
       continue;

@@ -166,7 +166,11 @@ function taskOf(point: Point, { tango }: BenchLog, client: number): ClientTask {
 
 const OPERATIONS = { append: 'appends', read: 'reads', transaction: 'transactions' } as const;
 
-/** Returns the duration of each phase for all failures, in milliseconds, and the copy rates. */
+/**
+ * Returns the duration of each phase for all failures, in milliseconds, and the copy rates. `noticed` ends
+ * when the thread has exited, `projected` when the next projection is installed, `resumed` when the first
+ * operation completes after that, and `whole` when the chain has all its replicas again.
+ */
 function timesOf(ended: readonly number[], deaths: readonly Death[]) {
   const parts = deaths.map((death, i) => {
     const { atMs, noticedMs, projectedMs, wholeMs, copiedPerSecond } = death;
