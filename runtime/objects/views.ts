@@ -168,7 +168,7 @@ export class Views {
     return untilFound(read, signal, { sync: this.follow, next });
   }
 
-  /** Sends this thread's queued changes and ends its session. Call it BEFORE the gate closes. */
+  /** Sends this thread's queued changes and ends its session. Call it BEFORE the log is closed. */
   close(): void {
     this.sessions.close();
     this.#plain.flush();

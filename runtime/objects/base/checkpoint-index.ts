@@ -45,7 +45,7 @@ export interface CheckpointIndex extends KnownVerdicts {
 export const INDEX_FIELDS = ['covered', 'limit', 'limitBefore', 'aborted', 'relocated', 'sections'];
 export const SECTION_FIELDS = ['object', 'bytes', 'digest', 'lowest', 'parts'];
 const WHAT = 'the index of a checkpoint';
-/** The number of KnownVerdicts properties, which are encoded first. */
+/** The number of properties in `KnownVerdicts`, which are encoded first. */
 const VERDICTS = 4;
 const SHAPED_HEAD = Uint8Array.of(SHAPED);
 
@@ -97,7 +97,7 @@ export function decodeIndex(bytes: Uint8Array, position: Position): CheckpointIn
   throw new TangoError('ERR_CORRUPT', text, { position });
 }
 
-/** Decodes only the KnownVerdicts fields of an index and skips the sections. */
+/** Decodes only the `KnownVerdicts` fields of an index and skips the sections. */
 export function decodeVerdicts(bytes: Uint8Array, position: Position): KnownVerdicts {
   const verdicts = decodeFirst(bytes, VERDICTS) as KnownVerdicts | undefined;
   return hasVerdicts(verdicts) ? verdicts : decodeIndex(bytes, position);

@@ -7,7 +7,7 @@ import { countOf } from '../values/count-of.ts';
 export interface KnownVerdicts {
   /** The limit that was in force at position `covered`, before this checkpoint raised it. */
   readonly limitBefore: Position;
-  /** A commit above this record whose snapshot is below `limit` aborts. */
+  /** The lowest position allowed as a snapshot. A commit above this record with a lower snapshot aborts. */
   readonly limit: Position;
   readonly covered: Position;
   /**

@@ -68,7 +68,8 @@ export interface ObjectBinding {
   learnDrops(): void;
   /**
    * @internal Appends an update. Resolves to its outcome, or to undefined if `asksResult` is false.
-   * @param term The session term under which the change is made. Defaults to the current term.
+   * @param term The session generation under which the change is made: the number of lost sessions that
+   *   the application has been notified of. Defaults to the current generation.
    * @param operation The operation before encoding, if the caller has it.
    */
   change(

@@ -1,10 +1,10 @@
 /**
- * Tracks the speculative changes that a transaction makes in its thread's views. A trial is an undo scope
- * in one object. A part is a nesting level of the transaction. Each object has a stack of trials, one for
- * each part that changed it, so that a nested transaction can be rolled back on its own:
+ * Tracks the speculative changes that a transaction makes in its thread's views. Each object has a stack
+ * of undo scopes, one for each nesting level of the transaction that changed it, so that a nested
+ * transaction can be rolled back on its own:
  *
- *   part 0   outermost function   ──▶ trial of a   trial of b
- *   part 1   nested function      ──▶              trial of b
+ *   level 0   outermost function   ──▶ scope in a   scope in b
+ *   level 1   nested function      ──▶              scope in b
  */
 import { SPECULATIVE_POSITION } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';

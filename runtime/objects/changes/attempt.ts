@@ -4,7 +4,7 @@
  *   pending ─┬─▶ succeeded    the commit took effect, or there was nothing to commit
  *            ├─▶ failed       the function threw, or the commit could not be appended
  *            ├─▶ conflicted   something that the function read was changed before the commit
- *            └─▶ lost         something that the function read from the log was trimmed while it ran
+ *            └─▶ trimmed      something that the function read from the log was trimmed while it ran
  *
  * The entries from the snapshot on decide the commit, so they must not be trimmed. An attempt holds its
  * snapshot for exactly as long as it is pending.
@@ -16,7 +16,7 @@ import { type Commit, recordBytes } from '../records/record.ts';
 import type { ChangeCompletion, Outcome } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
 
-export type AttemptStatus = 'pending' | 'succeeded' | 'failed' | 'conflicted' | 'lost';
+export type AttemptStatus = 'pending' | 'succeeded' | 'failed' | 'conflicted' | 'trimmed';
 
 export class Attempt<T> implements ChangeCompletion {
   status: AttemptStatus = 'pending';
@@ -69,7 +69,7 @@ export class Attempt<T> implements ChangeCompletion {
     }
   }
 
-  /** Returns a Settled that is settled when this attempt, which must be pending, has ended. */
+  /** Returns a `Settled` that is settled when this attempt, which must be pending, has ended. */
   whenEnded(): Settled<void> {
     this.#ended ??= new Settled();
     return this.#ended;
@@ -85,7 +85,7 @@ export class Attempt<T> implements ChangeCompletion {
   }
 
   lost(): void {
-    this.#end('lost');
+    this.#end('trimmed');
   }
 
   #end(status: AttemptStatus): void {

@@ -28,7 +28,7 @@ export interface Change {
   readonly completion: ChangeCompletion;
   /** Identifies the change among the changes that share `completion`. */
   readonly index: number;
-  /** The term of the thread's session when the change was made. */
+  /** The session generation (OwnSession.term) when the change was made. */
   readonly term: number;
 }
 
@@ -44,7 +44,7 @@ export interface ChangeBatch {
   bytes: number;
   /** Whether the batch is a single change that does not fit in an entry, and is appended in parts. */
   readonly isLarge: boolean;
-  /** The earliest term of any of the changes. */
+  /** The lowest session generation of any of the changes. */
   term: number;
 }
 

@@ -18,6 +18,7 @@ import type { DataLimit } from '../checkpoints/data-limit.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import type { Position } from '../records/log.ts';
 import { encodeBatch } from '../records/record-writer.ts';
+import type { OwnSession } from '../sessions/own-session.ts';
 import type { ChangeBatch } from './change-queue.ts';
 
 /** Larger entries use the slow path, whose overhead is small compared with copying them. */
@@ -26,7 +27,7 @@ const BYTES_MAX = 64 * 1024;
 const INVALID = Number.NaN;
 
 export interface FastPathContext extends ThreadContext {
-  readonly session: { readonly term: number; isOver(term: number): boolean };
+  readonly session: Pick<OwnSession, 'term' | 'isOver'>;
   readonly directory: { readonly drops: number };
   readonly compaction: Pick<Compaction, 'isBusy' | 'checksAgainAt'>;
   readonly limit: Pick<DataLimit, 'isNear'>;

@@ -89,7 +89,7 @@ export class Outbox {
     return this.#queue.length;
   }
 
-  /** Returns a Settled that is settled when the outbox next becomes idle. */
+  /** Returns a `Settled` that is settled when the outbox next becomes idle. */
   whenIdle(): Settled<void> {
     this.#idle ??= new Settled();
     return this.#idle;
@@ -277,7 +277,7 @@ export class Outbox {
   }
 
   /**
-   * Takes the first batch from the queue, and rejects the changes that exceed the size limit or whose session
+   * Takes the first batch from the queue, and rejects the changes that exceed the data quota or whose session
    * has ended. Returns the remaining changes, or undefined if there is nothing to append now.
    */
   *#takeAllowed(): CallSteps<ChangeBatch | undefined> {

@@ -37,7 +37,7 @@ export interface PlainChange {
   readonly participant: ObjectPlayer;
   readonly update: Update;
   readonly asksResult: boolean;
-  /** The session term under which the change is made. Defaults to the current term. */
+  /** The session generation under which the change is made. Defaults to the current generation. */
   readonly term: number | undefined;
   /** The operation before encoding, if it is available. */
   readonly operation: unknown;
@@ -65,12 +65,13 @@ export class PlainChanges {
   change(change: PlainChange): Promise<Outcome> {
     const { link, gate, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome, durableResults } = change;
+    const term = change.term ?? session.term;
     let bytes: number;
     try {
       if (!fastPath.isOpen) this.#check(change.participant);
       this.mayBePending = true;
-      if (!this.#sharesEntry && this.#seemsNoOp(change)) {
-        return this.#promiseOf(durableResults, this.#sendUnlessNoOp(change));
+      if (!this.#sharesEntry && this.#seemsNoOp(change, term)) {
+        return this.#promiseOf(durableResults, this.#sendUnlessNoOp(change, term));
       }
       bytes = outbox.checkSize(record);
     } catch (error) {
@@ -84,7 +85,6 @@ export class PlainChanges {
         : new TickPromises(gate, durableResults);
     // The promises are shared only until flush(): they belong to the async context of their first caller.
     this.#promises = isAlone ? undefined : promises;
-    const term = change.term ?? session.term;
     const queued = {
       record,
       bytes,
@@ -106,14 +106,15 @@ export class PlainChanges {
   changeSync(change: PlainChange): unknown {
     const { link, gate, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome } = change;
+    // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
+    const term = change.term ?? session.term;
     const isFast = !calls.isPending && fastPath.tryOpen();
     if (!isFast) {
       this.#check(change.participant);
       if (calls.first !== undefined) this.drain();
     }
-    if (this.#seemsNoOp(change)) return this.#changeUnlessNoOpSync(change);
+    if (this.#seemsNoOp(change, term)) return this.#changeUnlessNoOpSync(change, term);
     const bytes = recordBytes(record);
-    const term = change.term ?? session.term;
     // A change without a result is complete as soon as the fast path has accepted it.
     const asked = asksOutcome ? new Settled<Outcome>() : undefined;
     const completion = asked ?? IGNORED;
@@ -167,10 +168,10 @@ export class PlainChanges {
   }
 
   /** Runs #sendUnlessNoOp() in the call queue, and blocks until it has ended. */
-  #changeUnlessNoOpSync(change: PlainChange): unknown {
+  #changeUnlessNoOpSync(change: PlainChange, term: number): unknown {
     const { calls } = this.#context;
     const outcome = new Settled<Outcome>();
-    calls.call(this.#sendUnlessNoOp(change), outcome);
+    calls.call(this.#sendUnlessNoOp(change, term), outcome);
     if (!outcome.isSettled()) calls.drain();
     return this.#finishSync(outcome, change.durableResults);
   }
@@ -196,7 +197,7 @@ export class PlainChanges {
   }
 
   /** Whether the change appears to have no effect, as far as that can be determined without waiting. */
-  #seemsNoOp({ participant, update, operation, term }: PlainChange): boolean {
+  #seemsNoOp({ participant, update, operation }: PlainChange, term: number): boolean {
     if (operation !== undefined && !participant.mayLackEffect(operation)) return false;
     const { client, playback, session } = this.#context;
     // This is less exact than client.isTail(), which is safe because #sendUnlessNoOp() checks again.
@@ -204,7 +205,7 @@ export class PlainChanges {
     if (!isTail) this.#playIfChanged(streamOf(update.object));
     if (participant.hasEffect(update, operation)) return false;
     // Send the change so that it is rejected, and the caller learns that the session has ended.
-    if (session.isOver(term ?? session.term)) return false;
+    if (session.isOver(term)) return false;
     return !this.#sharesEntry && !client.flight.isOnStack;
   }
 
@@ -219,20 +220,21 @@ export class PlainChanges {
 
   /**
    * Catches up with the log, and appends the change only if it has an effect then. Runs in the call queue,
-   * after all earlier calls. `ownTerm` is a parameter so that it is evaluated when the change is made.
+   * after all earlier calls.
+   * @param term The session generation when the change was made.
    */
   *#sendUnlessNoOp(
-    { participant, update, asksResult, term }: PlainChange,
-    ownTerm = term ?? this.#context.session.term,
+    { participant, update, asksResult }: PlainChange,
+    term: number,
   ): CallSteps<Outcome> {
     const { client, outbox, playback, session } = this.#context;
     if (client.gateway !== undefined) yield* runProcedure(client, client.gateway.sync());
     yield* caughtUp(client, playback);
-    if (!participant.hasEffect(update) && !session.isOver(ownTerm)) {
+    if (!participant.hasEffect(update) && !session.isOver(term)) {
       return asksResult ? { committed: true, results: [participant.make(update)] } : undefined;
     }
     const outcome = new Settled<Outcome>();
-    outbox.submit(update, asksResult, outcome, ownTerm);
+    outbox.submit(update, asksResult, outcome, term);
     if (!outcome.isSettled()) yield outcome;
     return outcome.take();
   }

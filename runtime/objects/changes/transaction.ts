@@ -4,7 +4,7 @@
  * changed, its changes are applied to the view speculatively. They are rolled back when the function
  * returns.
  *
- * A nested transaction is called a part. A part can be rolled back on its own.
+ * A nested transaction starts at a savepoint, so it can be rolled back on its own.
  */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -49,9 +49,9 @@ export class Transaction {
   #firstEffect = NO_EFFECT;
   /** The index of each object's first change. */
   #firsts: readonly number[] = NO_ELEMENTS;
-  /** The speculative changes in the views, or undefined if there are none. */
+  /** The undo log of the speculative changes in the views, or undefined if there are none. */
   trials: UndoScopes | undefined;
-  /** For each part in progress, outermost first, the number of changes when it began. */
+  /** For each nested transaction in progress, outermost first, the number of changes when it began. */
   #parts: number[] = NO_ELEMENTS;
   /** Set if something that the function reads was trimmed. The attempt cannot succeed then. */
   isLost = false;
@@ -59,12 +59,11 @@ export class Transaction {
   beganAt: number | undefined;
   /** See RunningTransaction.atEnd. */
   #lastSteps: (() => void)[] | undefined;
-  /**
-   * Whether any object that was read, or changed, waits for the disk. Undefined if there is no such object.
-   */
+  /** Whether any object that was read waits for the disk. Undefined if nothing was read. */
   readsWait: boolean | undefined;
+  /** Whether any change waits for the disk. Undefined if nothing was changed. */
   changesWait: boolean | undefined;
-  /** Whether a part has asked to wait for the disk. An enclosing transaction cannot override that. */
+  /** Whether a nested transaction has asked to wait for the disk. An enclosing one cannot override that. */
   partWaits = false;
 
   /**
@@ -131,7 +130,7 @@ export class Transaction {
     this.#parts = [...this.#parts, this.#changes.length];
   }
 
-  /** Ends the innermost part, and retains or rolls back its changes. Its reads remain in either case. */
+  /** Ends the innermost nested transaction, and retains or rolls back its changes. Its reads remain. */
   endPart(shouldRetain: boolean): void {
     const part = this.#parts.length;
     const first = this.#parts.pop() ?? 0;

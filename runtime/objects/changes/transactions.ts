@@ -1,8 +1,14 @@
 /**
  * Runs the transactions of one thread, one at a time and in order with the thread's other calls.
  *
- *   fast path   one attempt within the call, if no earlier call is pending and nothing has to be waited for
+ *   fast path   starts the first attempt within the call, if no earlier call is pending
  *   slow path   a retry loop in the call queue, for every transaction that has not succeeded on the fast path
+ *
+ * These two paths decide when the transaction function runs. The two paths of the outbox (outbox.ts) decide
+ * how the commit record is appended: through the lane (shared-memory/lane.ts) on its fast path, and through
+ * the log client, which may wait, on its slow path. A transaction's fast path is tried only while the
+ * outbox's fast path is open, and first tries the lane at the position of the snapshot. Every other commit is
+ * submitted to the outbox like a plain change, and may be appended on either of its paths.
  *
  * Each attempt (attempt.ts) runs the transaction function, called `body` here, against one snapshot. After
  * repeated conflicts, the thread gets priority over other threads (precedence.ts).
@@ -18,7 +24,6 @@ import {
   type Completion,
   type Durability,
   type DurableResults,
-  invalid,
   publish,
   Settled,
   type StreamId,
@@ -69,11 +74,12 @@ export class Transactions {
   /** See Tango.transact. Inside a transaction it runs synchronously, so that errors reach the outer one. */
   transact<T>(body: () => T, options?: TransactOptions): Promise<T> {
     if (this.isInBody) return Promise.resolve(this.transactSync(body, options));
-    const { gate, calls, link, afterChange } = this.#context;
+    const { gate, calls, link, session, afterChange } = this.#context;
+    const { term } = session;
     const result = new Promise<T>((done) => {
       gate.check();
       const checked = checkTransact(body, options);
-      const first = this.#tryFastPath(body, checked);
+      const first = this.#tryFastPath(body, checked, term);
       if (first?.status === 'succeeded' && this.#durableResults === undefined)
         return done(first.result);
       const caller = this.#whenDurable<T>({ done, failed: (error) => done(gate.failed(error)) });
@@ -81,7 +87,7 @@ export class Transactions {
       if (first === undefined) this.#checkCall();
       let scope: AsyncResource | undefined;
       const inScope = (): T => (scope ? scope.runInAsyncScope<undefined, T>(body) : body());
-      calls.call(this.#slowPath(inScope, checked, first), caller);
+      calls.call(this.#slowPath(inScope, checked, first, term), caller);
       // If the call is still queued, its function runs later from some other call. Save the async context.
       if (calls.first !== undefined) scope = new AsyncResource('TangoTransaction');
       afterChange(false);
@@ -93,8 +99,10 @@ export class Transactions {
   transactSync<T>(body: () => T, options?: TransactOptions): T {
     const checked = checkTransact(body, options);
     if (this.current !== undefined) return this.#runNested(body, checked);
-    const first = this.#tryFastPath(body, checked);
-    if (first?.status !== 'succeeded') return this.#slowPathSync(body, checked, first);
+    // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
+    const { term } = this.#context.session;
+    const first = this.#tryFastPath(body, checked, term);
+    if (first?.status !== 'succeeded') return this.#slowPathSync(body, checked, first, term);
     if (this.#durableResults !== undefined)
       this.#context.gate.runSync(this.#context.link.blockUntilDurable);
     return first.result;
@@ -127,7 +135,9 @@ export class Transactions {
         'a transaction cannot change objects of two logs: change this object before or after the transaction';
       throw new TangoError('ERR_UNSUPPORTED', text);
     }
-    if (this.isReadOnly) throw invalid('readOnly', true, 'false: the body changes something');
+    if (this.isReadOnly) {
+      throw new TangoError('ERR_INVALID_ARGUMENT', 'cannot write in a read-only transaction');
+    }
     if (this.current !== undefined) {
       this.current.changesWait ||= this.#durability
         ? this.#durability === 'commit'
@@ -139,11 +149,12 @@ export class Transactions {
   }
 
   /**
-   * Makes the first attempt, including its commit, without waiting for anything. Returns undefined, without
-   * running `body`, if that is not possible.
+   * Runs the first attempt and submits its commit. Never waits: if the outcome of the commit is not known at
+   * once, the returned attempt is still pending and the slow path waits for it. Returns undefined, without
+   * running `body`, if the attempt cannot start now.
    */
-  #tryFastPath<T>(body: () => T, checked: CheckedTransact): Attempt<T> | undefined {
-    const { client, fastPath, gate, calls, link, outbox, playback, session } = this.#context;
+  #tryFastPath<T>(body: () => T, checked: CheckedTransact, term: number): Attempt<T> | undefined {
+    const { client, fastPath, gate, calls, link, outbox, playback } = this.#context;
     if (checked.stale || checked.signal?.aborted) return undefined;
     // Catch up FIRST: an entry that is played here may close the fast path.
     if (!client.isTail(playback.position)) {
@@ -154,13 +165,13 @@ export class Transactions {
     const attempt = this.#runBody(body, checked, false);
     if (attempt.record === undefined) return attempt;
     const isAtTail = client.memory.sequencer.isTail(attempt.record.snapshot);
-    if (isAtTail && attempt.tryCommitAtSnapshot(outbox, session.term)) return attempt;
+    if (isAtTail && attempt.tryCommitAtSnapshot(outbox, term)) return attempt;
     if (!gate.isOpen) {
       // The log was closed while the function ran.
       attempt.failed(gate.closedError());
       throw attempt.error;
     }
-    attempt.commit(outbox, session.term);
+    attempt.commit(outbox, term);
     link.kick();
     return attempt;
   }
@@ -169,22 +180,23 @@ export class Transactions {
    * Makes attempts until one succeeds or fails. Runs in the call queue, so no other call of this thread is in
    * progress meanwhile.
    * @param first The attempt that the fast path has made, if any.
-   * @param term The session term when the transaction was called, however much later it runs.
+   * @param term The session generation when the transaction was called, however much later it runs.
    */
   *#slowPath<T>(
     body: () => T,
     checked: CheckedTransact,
     first: Attempt<T> | undefined,
-    term = this.#context.session.term,
+    term: number,
   ): CallSteps<T> {
     const { outbox, precedence } = this.#context;
     try {
       precedence.onPlayed();
       let wasLost = false;
+      let trimmed = 0;
       for (let count = 1; ; count++) {
         let attempt: Attempt<T> | undefined = count === 1 ? first : undefined;
         if (attempt === undefined) {
-          checkMayAttempt(checked, count - 1);
+          checkMayAttempt(checked, count - 1, trimmed);
           attempt = yield* this.#runBodyWhenReady(body, checked, wasLost);
           attempt.commit(outbox, term);
         }
@@ -195,7 +207,8 @@ export class Transactions {
           if (record !== undefined) precedence.onCommit();
           return attempt.result;
         }
-        wasLost = status === 'lost';
+        wasLost = status === 'trimmed';
+        if (wasLost) trimmed++;
         precedence.onConflict(count, record === undefined ? ANY_STREAM : contestedStream(record));
         if (record !== undefined) this.#publishConflict(record, count);
       }
@@ -205,12 +218,17 @@ export class Transactions {
   }
 
   /** Blocks until the slow path has ended. Returns the transaction's result or throws its error. */
-  #slowPathSync<T>(body: () => T, checked: CheckedTransact, first: Attempt<T> | undefined): T {
+  #slowPathSync<T>(
+    body: () => T,
+    checked: CheckedTransact,
+    first: Attempt<T> | undefined,
+    term: number,
+  ): T {
     const { gate, calls, link, afterChange } = this.#context;
     const settled = new Settled<T>();
     if (first === undefined) this.#checkCall();
     calls.drain();
-    calls.call(this.#slowPath(body, checked, first), settled);
+    calls.call(this.#slowPath(body, checked, first, term), settled);
     if (!settled.isSettled()) calls.drain();
     const durableResults = this.#durableResults;
     afterChange(true);
@@ -256,7 +274,7 @@ export class Transactions {
     const { client, playback } = this.#context;
     const { gateway } = client;
     if (gateway === undefined || stale) return false;
-    if (attempt.status === 'lost' || attempt.record !== undefined) return false;
+    if (attempt.status === 'trimmed' || attempt.record !== undefined) return false;
     // Read BEFORE waiting: other calls of this thread may advance the views in the meantime.
     const snapshot = playback.position;
     yield* runProcedure(client, gateway.sync());
@@ -268,7 +286,7 @@ export class Transactions {
   /**
    * Starts an attempt, and runs the transaction function against the views as they are. If the function
    * changes something, the attempt is still pending and the caller must commit it.
-   * @param wasLost Whether the previous attempt was lost.
+   * @param wasLost Whether the previous attempt read a value that was trimmed.
    */
   #runBody<T>(body: () => T, checked: CheckedTransact, wasLost: boolean): Attempt<T> {
     const { readOnly, stale, durability } = checked;
@@ -279,7 +297,7 @@ export class Transactions {
     const transaction = new Transaction(snapshot, outbox.bytesMax, isStale);
     if (this.clock !== undefined) transaction.beganAt = this.clock();
     const attempt = new Attempt<T>(holds, snapshot);
-    // After a lost attempt, also hold everything that the function may read from the log.
+    // After a trim ended an attempt, also hold everything that the function may read from the log.
     const lowest = wasLost ? this.#lowestReference() : undefined;
     if (lowest !== undefined) holds.hold(lowest);
     // The views must stay at the snapshot, whatever the function calls.
@@ -311,7 +329,7 @@ export class Transactions {
     return attempt;
   }
 
-  /** Runs a nested transaction as a part of the running one. If it throws, its changes are rolled back. */
+  /** Runs a nested transaction under a savepoint. If it throws, its changes are rolled back. */
   #runNested<T>(body: () => T, { readOnly, durability }: CheckedTransact): T {
     const transaction = this.current;
     const wasReadOnly = this.isReadOnly;
@@ -370,13 +388,22 @@ export class Transactions {
   }
 }
 
-/** Throws ERR_ABORTED if the signal is aborted, and ERR_CONFLICT if the retries are used up. */
-function checkMayAttempt({ retries, signal }: CheckedTransact, conflicts: number): void {
+/**
+ * Throws ERR_ABORTED if the signal is aborted, and ERR_CONFLICT if the retries are used up.
+ * @param trimmed How many of the `attempts` so far ended because of a trim rather than a conflict.
+ */
+function checkMayAttempt(
+  { retries, signal }: CheckedTransact,
+  attempts: number,
+  trimmed: number,
+): void {
   if (signal?.aborted) throw abortedError(signal);
-  if (conflicts > retries) {
-    const text = `other transactions committed first each time: attempts=${conflicts}`;
-    throw new TangoError('ERR_CONFLICT', text);
-  }
+  if (attempts <= retries) return;
+  const text =
+    trimmed === 0
+      ? `other transactions committed first each time: attempts=${attempts}`
+      : `values were trimmed while the transaction read them: attempts=${attempts}, trimmed=${trimmed}`;
+  throw new TangoError('ERR_CONFLICT', text);
 }
 
 /** Returns the stream that caused a conflict, or ANY_STREAM if the commit read from several streams. */

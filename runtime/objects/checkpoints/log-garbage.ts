@@ -68,7 +68,7 @@ export class LogGarbage {
     this.#addCounts(this.#counts);
   }
 
-  /** `count`: the number of elements in the state from which a new view of the object has started. */
+  /** Called when a new view of `object` has started from a state with `count` elements. */
   opened(object: ObjectId, count: number): void {
     if (count > 0) this.#counts.set(object, count);
   }

@@ -213,7 +213,7 @@ export class Judge {
     return undefined;
   }
 
-  /** Returns the entry at `position` with its verdicts, or a Case if the verdicts are not known yet. */
+  /** Returns the entry at `position` with its verdicts, or a PendingEntry if they are not known yet. */
   *#entryAt(
     position: Position,
     found: Map<Position, JudgedEntry>,

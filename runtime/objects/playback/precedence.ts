@@ -27,8 +27,9 @@ const FAR_BEHIND = 64;
 const BACKLOG = 1024;
 /** For this long after a conflict, a thread asks for priority as soon as it falls far behind. */
 const CONTESTED_MS = 200;
-/** How long other threads wait for a transaction with priority for one object, and over all threads. */
+/** How long other threads wait for a transaction that has priority for one object. */
 const TRIES_MS_MAX = 100;
+/** How long other threads wait for a transaction that has priority over all threads. */
 const TRIES_ALONE_MS_MAX = 1000;
 /** How long a thread keeps its priority after succeeding. */
 const GRACE_MS = 2;

@@ -7,9 +7,11 @@ import type { Precedence } from './precedence.ts';
 export interface ThreadContext {
   readonly link: ViewsLink;
   readonly client: LogClient;
+  /** Tracks whether the log is open, and rejects calls once it is closed. */
   readonly gate: OpenGate;
   readonly playback: Playback;
   readonly holds: Holds;
+  /** Decides which thread has priority after repeated conflicts. */
   readonly precedence: Precedence;
   readonly run: <T>(procedure: Procedure<T>) => Promise<T>;
   /** These three play the log to its tail. play() blocks, and only sync() waits for the cluster. */

@@ -90,7 +90,7 @@ export function lowestOf({ snapshot, parts }: Large): Position {
 }
 
 export function corruptPart(position: Position): TangoError {
-  const text = `a part of a large record is missing: position=${position}`;
+  const text = `a part of a large record is missing or has the wrong size: position=${position}`;
   return new TangoError('ERR_CORRUPT', text, { position });
 }
 

@@ -9,6 +9,7 @@ import { NONE_ABORTED, RecentEntries, retainedBytes } from '../playback/recent-e
 import { decodeFlat } from '../values/flat-value.ts';
 import { decodeKey, encodeKey } from '../values/object-key.ts';
 import type { EntryLoader } from './entry-loader.ts';
+import { readParts } from './large-record.ts';
 import { INDEX_SPACING_BYTES, indexEntry } from './offset-index.ts';
 import { ReadSet } from './read-set.ts';
 import {
@@ -35,6 +36,17 @@ function codeOf(body: () => unknown): string {
   }
   return 'none';
 }
+
+records('reports the parts of a large record whose total size is wrong', () => {
+  const batch = { records: [{ kind: RecordKind.PART, bytes: new Uint8Array(4) }] };
+  const load = () => ({
+    [Symbol.iterator]: () => ({ next: () => ({ done: true, value: batch }) }),
+  });
+  const loader = { load } as unknown as EntryLoader;
+  for (const bytes of [3, 5]) {
+    assert.throws(() => readParts(loader, [7], bytes).next(), /wrong size: position=7/);
+  }
+});
 
 records('keys are equal as in a Map, and round-trip', () => {
   const key = fc.oneof(fc.string({ unit: 'binary' }), fc.double(), fc.integer(), fc.bigInt());

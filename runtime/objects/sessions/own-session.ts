@@ -26,7 +26,7 @@ export type SessionId = number;
 /** The maximum number of successive sessions of one thread. */
 const SESSIONS_MAX = 2 ** 20;
 
-/** The term for changes that are never rejected: those made on behalf of all threads, and releases. */
+/** The generation of changes that are never rejected: releases, and changes on behalf of all threads. */
 export const ANY_TERM = Number.POSITIVE_INFINITY;
 
 export class OwnSession {
@@ -44,9 +44,12 @@ export class OwnSession {
   #held = 0;
   /** The number of lost holds that the application has not been notified of. */
   #unreported = 0;
-  /** The number of sessions lost while they had holds. A change with a lower term is rejected. */
+  /** The number of sessions lost while they had holds. A change of a lower generation is rejected. */
   losses = 0;
-  /** The term of new changes: the number of losses that the application has been notified of. */
+  /**
+   * The session generation: the number of losses that the application has been notified of. A call reads it
+   * on entry, and its change is rejected if `losses` is greater by the time of the append.
+   */
   term = 0;
   /** The holds whose `signal` is in use. They are aborted when the session is lost. */
   readonly signalled = new Set<SessionHold>();
@@ -121,7 +124,8 @@ export class OwnSession {
   }
 
   /**
-   * Returns true if a change made in `term` predates a loss and must be rejected. Call it BEFORE appending.
+   * Returns true if a change of session generation `term` predates a loss and must be rejected. Call it
+   * BEFORE appending.
    */
   isOver(term: number): boolean {
     this.#checkLiveness();

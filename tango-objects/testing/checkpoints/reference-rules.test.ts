@@ -9,6 +9,7 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { TangoError } from '../../../common/tango-error.ts';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
@@ -298,6 +299,19 @@ rules('a transaction that lost a value to a trim holds what it may read on the r
   assert.ok(held[0] > second);
   assert.is(held[1], second, 'the lowest place of all');
   assert.is(keeper.lowestHold, Number.POSITIVE_INFINITY);
+});
+
+rules('a transaction that runs out of retries because of a trim reports the trim', async () => {
+  const { tango, map, keeper, writer } = await setUp();
+  const at = writer.write(setOf('a', 'A'));
+  const readTrimmed = (): unknown => {
+    keeper.write(relocationOf('a', 'A', at));
+    keeper.trim(at + 1);
+    return map.get('a');
+  };
+  const error = await tango.transact(readTrimmed, { retries: 0 }).catch((thrown) => thrown);
+  assert.ok(error instanceof TangoError && error.code === 'ERR_CONFLICT');
+  assert.match(error.message, /values were trimmed .*: attempts=1, trimmed=1/);
 });
 
 rules('a manual trim of a referenced value causes ERR_TRIMMED for that value only', async () => {

@@ -298,6 +298,10 @@ objects('a read-only transaction appends nothing, and a stale read plays nothing
     await codeOf(() => tango.transactSync(() => map.setSync('x', 9), { readOnly: true })),
     'ERR_INVALID_ARGUMENT',
   );
+  assert.throws(
+    () => tango.transactSync(() => map.setSync('x', 9), { readOnly: true }),
+    /cannot write in a read-only transaction/,
+  );
   assert.is(map.get('x'), 2);
 });
 

@@ -138,6 +138,35 @@ expired(
   },
 );
 
+for (const link of ['direct', 'mailbox']) {
+  expired(`transactSync is rejected after it drains a rejected change: ${link}`, async () => {
+    const { tango, expire } = await opened({ link });
+    const map = await tango.map<string, number>('map');
+    await (await tango.lock('l')).acquire();
+    const earlier = codeOf(() => map.set('a', 1));
+    expire();
+    const blocking = codeOf(() => tango.transactSync(() => map.setSync('b', 1)));
+    assert.equal([await earlier, await blocking], ['ERR_SESSION_EXPIRED', 'ERR_SESSION_EXPIRED']);
+    assert.equal([...map.keys()], []);
+    map.setSync('c', 1);
+  });
+}
+
+for (const call of ['setSync', 'deleteSync'] as const) {
+  expired(`${call} is rejected after it drains a rejected transaction`, async () => {
+    const { tango, expire } = await opened({ link: 'mailbox' });
+    const map = await tango.map<string, number>('map');
+    await (await tango.lock('l')).acquire();
+    // The transaction stays in the call queue while this change is in flight.
+    void map.set('a', 1).catch(() => {});
+    const earlier = codeOf(() => tango.transact(() => map.setSync('b', 1)));
+    expire();
+    const blocking = codeOf(() => (call === 'setSync' ? map.setSync('c', 1) : map.deleteSync('c')));
+    assert.equal([await earlier, await blocking], ['ERR_SESSION_EXPIRED', 'ERR_SESSION_EXPIRED']);
+    assert.equal([map.has('b'), map.has('c')], [false, false]);
+  });
+}
+
 expired(
   'locks and nodes acquired after the loss belong to the next session and survive',
   async () => {
