@@ -137,6 +137,8 @@ const VIEWS_CHANGES = ['hold', 'release', 'tryLock', 'unlock'];
 /** Replaces a method on this object only, without affecting its prototype. */
 export function replace(target: object, name: string, by: (original: Method) => Method): void {
   const original = Reflect.get(target, name) as Method;
+  // Without this check, a renamed method would silently lose its hook.
+  if (typeof original !== 'function') throw new Error(`no such method: name=${name}`);
   Reflect.set(
     target,
     name,

@@ -69,7 +69,7 @@ export const mayWrite = (access: Access): boolean => !READ_ONLY.has(access.kind)
 let recorder: Recorder | undefined;
 let buffers = new Map<ArrayBufferLike, { base: number; words: Int32Array }>();
 let bytesMapped = 0;
-/** Words read by quietly(): no thread may write them. */
+/** Words read by readConstants(): no thread may write them. */
 let constants = new Set<number>();
 let targets = new WeakMap<object, Elements>();
 
@@ -113,7 +113,7 @@ export function recording<T>(to: Recorder, body: () => T): T {
  */
 export function readConstants<T>(body: () => T): T {
   const quiet: Recorder = (access) => {
-    if (access.kind !== 'read') throw new Error(`quietly() does no ${access.kind}`);
+    if (access.kind !== 'read') throw new Error(`readConstants() does no ${access.kind}`);
     constants.add(access.at >> 2);
     return access.perform();
   };
