@@ -198,8 +198,8 @@ actorSystem(
     const version = one.memory.threads.membershipVersion();
     const pending = system.stats();
     await within(DEADLINE_MS, 'the kill', system.kill(2));
-    const told = await within(DEADLINE_MS, 'statistics requested before the kill', pending);
-    assert.ok(told.length >= 2, 'the surviving threads still report statistics');
+    const reported = await within(DEADLINE_MS, 'statistics requested before the kill', pending);
+    assert.ok(reported.length >= 2, 'the surviving threads still report statistics');
     assert.is(one.state(2), ThreadState.EXITED);
     assert.not(inFlight(one.memory.threads, 2));
     assert.is(one.state(1), ThreadState.ALIVE);

@@ -42,18 +42,18 @@ class Serving {
     this.#fly(() => this.#actor.onTimer?.(1, SILENT));
   }
 
-  /** Runs `meanwhile` once, after the thread's next call of the method `what`. */
-  after(what: 'watermark' | 'reclaim', meanwhile: () => void): void {
+  /** Runs `interleave` once, after the thread's next call of the method `what`. */
+  after(what: 'watermark' | 'reclaim', interleave: () => void): void {
     const { slots, chunks } = this.memory.unit(UNIT);
     const target = (what === 'watermark' ? slots : chunks) as unknown as Record<
       string,
       (...given: unknown[]) => unknown
     >;
-    const looked = target[what].bind(target);
+    const original = target[what].bind(target);
     target[what] = (...given) => {
       delete target[what];
-      const seen = looked(...given);
-      meanwhile();
+      const seen = original(...given);
+      interleave();
       return seen;
     };
   }

@@ -96,12 +96,12 @@ localSocket('removes the files of processes that are gone, and nothing else', as
 });
 
 localSocket('reports why listening failed', async () => {
-  const refused = async (path: string): Promise<unknown> =>
+  const listenError = async (path: string): Promise<unknown> =>
     listen(createServer(), path).then(
       () => undefined,
       (error) => error,
     );
-  const error = await refused('/no/such/folder/socket');
+  const error = await listenError('/no/such/folder/socket');
   assert.instance(error, TangoError);
   assert.is((error as TangoError).code, 'ERR_UNSUPPORTED');
   assert.match((error as TangoError).message, '/no/such/folder/socket');

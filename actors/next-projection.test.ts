@@ -436,8 +436,8 @@ class ModelLog {
 
   forget(position: number): void {
     const { ranges } = this.current;
-    const kept = ranges.filter(({ to }) => to === undefined || to > position);
-    this.#forgottenTo = Math.max(this.#forgottenTo, kept[0].from);
+    const retained = ranges.filter(({ to }) => to === undefined || to > position);
+    this.#forgottenTo = Math.max(this.#forgottenTo, retained[0].from);
     for (const done of this.#complete) if (done < this.#forgottenTo) this.#complete.delete(done);
     this.#step(forgotten(this.current, position), [], (chain) => chain);
   }

@@ -42,8 +42,8 @@ function serve(steps: OneSided, to: number, type: number, position = 0): Message
 oneSided('executes a request on the addressed unit', () => {
   const { memory, steps } = fresh();
   assert.is(serve(steps, unitActor(1), MessageType.UNIT_FILL, 5).outcome, OK);
-  const looks = [0, 1, 2].map((unit) => memory.unit(unit).slots.stateOf(5));
-  assert.equal(looks, [SlotOutcome.UNWRITTEN, SlotOutcome.JUNK, SlotOutcome.UNWRITTEN]);
+  const states = [0, 1, 2].map((unit) => memory.unit(unit).slots.stateOf(5));
+  assert.equal(states, [SlotOutcome.UNWRITTEN, SlotOutcome.JUNK, SlotOutcome.UNWRITTEN]);
   assert.is(serve(steps, unitActor(1), MessageType.UNIT_FILL, 5).outcome, SlotOutcome.JUNK);
   memory.unit(2).slots.tryWrite(1, 4096);
   const spare = unitActor(unitId(2, 3));

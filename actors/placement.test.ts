@@ -26,9 +26,9 @@ function unitsOn({ units }: Placement, thread: number): number[] {
 }
 
 function settled(placed: Placement): HostTable {
-  const homes = new HostTable(allocateHostTable(HOST_TABLE_LENGTH));
-  applyPlacement(homes, placed);
-  return homes;
+  const hosts = new HostTable(allocateHostTable(HOST_TABLE_LENGTH));
+  applyPlacement(hosts, placed);
+  return hosts;
 }
 
 placement('leaves most cores to the clients, and uses at least one actor thread', () => {
@@ -93,26 +93,26 @@ placement('finds no thread for an actor that was not placed', () => {
 });
 
 placement('follows an actor that moves, from the next lookup on', () => {
-  const homes = settled(placeActors(3, 2));
-  const directory = hostLookupOf(homes);
+  const hosts = settled(placeActors(3, 2));
+  const directory = hostLookupOf(hosts);
   assert.is(directory(unitActor(0)), 1);
-  homes.move(hostIndexOf(unitActor(0)), 2);
+  hosts.move(hostIndexOf(unitActor(0)), 2);
   assert.equal(
     [0, 1].map((unit) => directory(unitActor(unit))),
     [2, 2],
   );
-  homes.move(hostIndexOf(sequencerActor(0)), NO_THREAD);
+  hosts.move(hostIndexOf(sequencerActor(0)), NO_THREAD);
   assert.is(directory(sequencerActor(0)), NO_THREAD);
 });
 
 placement('maps all units of one memory to one actor, and each sequencer to its own', () => {
-  const homes = settled(placeActors(2, 128));
+  const hosts = settled(placeActors(2, 128));
   const found = new Set([...Array(128).keys()].map((unit) => hostIndexOf(unitActor(unit))));
   for (let i = 0; i < 16; i++) found.add(hostIndexOf(sequencerActor(i)));
   assert.is(found.size, HOST_TABLE_LENGTH);
   assert.ok([...found].every((index) => index >= 0 && index < HOST_TABLE_LENGTH));
   assert.is(unitActor(5 + 128), unitActor(5));
-  assert.is(homes.count, HOST_TABLE_LENGTH);
+  assert.is(hosts.count, HOST_TABLE_LENGTH);
 });
 
 placement.run();

@@ -297,25 +297,26 @@ projection('rejects a malformed projection', () => {
   const extents = extentsAt(0);
   const good: Projection = { ...firstProjection(1, 1, SEQUENCER), ranges: [{ from: 0, extents }] };
   checkProjection(good);
-  const refuses = (change: Partial<Projection>, why: RegExp): void => {
+  const assertRejected = (change: Partial<Projection>, why: RegExp): void => {
     assert.throws(() => checkProjection({ ...good, ...change }), why);
     assert.throws(() => new ProjectionMap({ ...good, ...change }), why);
   };
-  for (const epoch of [0, -1, 1.5, 2 ** 53, Number.NaN]) refuses({ epoch }, /positive integer/);
+  for (const epoch of [0, -1, 1.5, 2 ** 53, Number.NaN])
+    assertRejected({ epoch }, /positive integer/);
   for (const sequencerSince of [0, 2, 0.5, Number.NaN]) {
-    refuses({ sequencerSince }, /sequencerSince must be/);
+    assertRejected({ sequencerSince }, /sequencerSince must be/);
   }
-  refuses({ ranges: [] }, /start at position 0/);
-  refuses({ ranges: [{ from: 1, extents }] }, /start at position 0/);
-  refuses({ ranges: [{ from: 0, extents: [] }] }, /at least one extent/);
-  refuses(
+  assertRejected({ ranges: [] }, /start at position 0/);
+  assertRejected({ ranges: [{ from: 1, extents }] }, /start at position 0/);
+  assertRejected({ ranges: [{ from: 0, extents: [] }] }, /at least one extent/);
+  assertRejected(
     { ranges: [{ from: 0, extents: [{ chain: [4, 4], start: 0 }] }] },
     /one place of a range/,
   );
   const twice = [...extents, ...extents];
-  refuses({ ranges: [{ from: 0, extents: twice }] }, /one place of a range/);
+  assertRejected({ ranges: [{ from: 0, extents: twice }] }, /one place of a range/);
   for (const start of [-1, 0.5, Number.NaN]) {
-    refuses(
+    assertRejected(
       { ranges: [{ from: 0, extents: [{ chain: [0], start }] }] },
       /begin at a valid address/,
     );
@@ -324,13 +325,13 @@ projection('rejects a malformed projection', () => {
     { from: 0, to: 9, extents },
     { from: 9, extents: [{ chain: extents[0].chain, start: 8 }] },
   ];
-  refuses({ ranges: overlapping }, /must not share an address/);
-  refuses({ ranges: [{ from: 0, to: 9, extents }] }, /must have no end/);
+  assertRejected({ ranges: overlapping }, /must not share an address/);
+  assertRejected({ ranges: [{ from: 0, to: 9, extents }] }, /must have no end/);
   const last = { from: 9, extents };
-  refuses({ ranges: [{ from: 0, extents }, last] }, /must be contiguous/);
-  refuses({ ranges: [{ from: 0, to: 8, extents }, last] }, /must be contiguous/);
-  refuses({ ranges: [{ from: 0, to: 10, extents }, last] }, /must be contiguous/);
-  refuses({ ranges: [{ from: 0, to: 0, extents }, good.ranges[0]] }, /must be contiguous/);
+  assertRejected({ ranges: [{ from: 0, extents }, last] }, /must be contiguous/);
+  assertRejected({ ranges: [{ from: 0, to: 8, extents }, last] }, /must be contiguous/);
+  assertRejected({ ranges: [{ from: 0, to: 10, extents }, last] }, /must be contiguous/);
+  assertRejected({ ranges: [{ from: 0, to: 0, extents }, good.ranges[0]] }, /must be contiguous/);
 });
 
 projection.run();

@@ -193,14 +193,14 @@ registering('survives arbitrary input on its socket', async () => {
 
 registering('notifies attached threads when it closes', async () => {
   const { registrar } = await listen();
-  let told = 0;
-  const first = await register(registrar.address, () => told++);
-  const second = await register(registrar.address, () => told++);
+  let notifications = 0;
+  const first = await register(registrar.address, () => notifications++);
+  const second = await register(registrar.address, () => notifications++);
   await first.leave();
   await soon('the registrar closing', registrar.close());
-  await until('the other thread is notified', () => told === 1);
+  await until('the other thread is notified', () => notifications === 1);
   await second.leave();
-  assert.is(told, 1, 'a thread that has left is not notified');
+  assert.is(notifications, 1, 'a thread that has left is not notified');
   assert.is(await codeOf(register(registrar.address)), 'ERR_CLOSED');
 });
 

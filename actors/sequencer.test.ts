@@ -42,7 +42,7 @@ interface Request {
   readonly value?: number;
 }
 
-const ROOMY: LogCapacity = { limit: () => 2 ** 40 };
+const UNLIMITED: LogCapacity = { limit: () => 2 ** 40 };
 
 function builtMemory(k: number, streamsMax: number): SequencerMemory {
   const memory = new SequencerMemory(allocateSequencer({ backpointers: k, streamsMax }));
@@ -60,7 +60,7 @@ class Bench implements ActorContext {
   #reply: Reply | undefined;
   #operation = 0;
 
-  constructor(k = 4, capacity = ROOMY, streamsMax = 100, memory = builtMemory(k, streamsMax)) {
+  constructor(k = 4, capacity = UNLIMITED, streamsMax = 100, memory = builtMemory(k, streamsMax)) {
     this.k = k;
     this.memory = memory;
     this.serveWith(capacity);
@@ -176,7 +176,7 @@ sequencer('rejects a sealed epoch and changes nothing', () => {
 
 sequencer('rejects every request until its state is built', () => {
   const memory = new SequencerMemory(allocateSequencer({ backpointers: 4, streamsMax: 100 }));
-  const bench = new Bench(4, ROOMY, 100, memory);
+  const bench = new Bench(4, UNLIMITED, 100, memory);
   assert.is(bench.next([7]).outcome, SEQUENCER_BUSY);
   assert.is(bench.tails(1).outcome, SEQUENCER_BUSY);
   assert.equal([memory.tail(), memory.streamsKnown, memory.lockOwner()], [0, 0, 0]);
@@ -270,7 +270,7 @@ sequencer('locks under its incarnation and always unlocks, whatever it replies',
 
 sequencer('gives two threads a single order of positions and streams', () => {
   const bench = new Bench();
-  const other = new SequencerHandler(bench.memory, ROOMY, OTHER);
+  const other = new SequencerHandler(bench.memory, UNLIMITED, OTHER);
   bench.next([7]);
   const [request, reply] = [new Message(), new Message()];
   request.type = MessageType.SEQUENCER_NEXT;
@@ -295,7 +295,7 @@ sequencer('is full at the last slot, also for urgent entries', () => {
 sequencer('on a full disk grants only urgent entries, and none while appends are paused', () => {
   const bench = new Bench();
   bench.memory.raiseGrantLimit(100);
-  bench.serveWith(ROOMY);
+  bench.serveWith(UNLIMITED);
   bench.memory.setRejectReason(DISK_FULL);
   assert.equal([bench.next().outcome, bench.next([], URGENT).outcome], [DISK_FULL, OK]);
   bench.memory.setRejectReason(0);
@@ -352,8 +352,8 @@ sequencer('links a granted position into the next header, whether or not it was 
 sequencer('accepts the maximum number of streams for an entry, and no more', () => {
   const bench = new Bench(16);
   const streams = Array.from({ length: STREAMS_PER_ENTRY_MAX + 1 }, (_, stream) => stream);
-  const refused = bench.next(streams);
-  assert.equal([refused.outcome, refused.extra.length], [TOO_MANY_STREAMS, 0]);
+  const rejected = bench.next(streams);
+  assert.equal([rejected.outcome, rejected.extra.length], [TOO_MANY_STREAMS, 0]);
   assert.is(bench.memory.tail(), 0);
   assert.is(bench.memory.streamsKnown, 0);
   const granted = bench.next(streams.slice(1));
@@ -364,7 +364,7 @@ sequencer('accepts the maximum number of streams for an entry, and no more', () 
 sequencer(
   'rejects an entry whose new streams do not all fit the table, and changes nothing',
   () => {
-    const bench = new Bench(4, ROOMY, 3);
+    const bench = new Bench(4, UNLIMITED, 3);
     bench.next([1]);
     bench.next([2]);
     assert.is(bench.next([1, 3, 4]).outcome, TOO_MANY_STREAMS);
@@ -415,7 +415,7 @@ sequencer('links positions further apart than 65,535 in the absolute format', ()
   const bench = new Bench();
   bench.next([5]);
   bench.memory.setTail(70_000);
-  bench.serveWith(ROOMY);
+  bench.serveWith(UNLIMITED);
   const reply = bench.next([5]);
   assert.is(reply.position, 70_000);
   assert.equal(bench.header(reply).slice(0, 2), [5, [0]]);

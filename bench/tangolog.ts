@@ -81,8 +81,14 @@ function experimentsCommand(onExit: (code: number) => void): Command {
 async function runExperiments(given: readonly string[], options: BenchOptions): Promise<number> {
   // Imported lazily, so that `tangolog run` does not load their packages.
   const { benchCommand } = await import('./experiments/bench-command.ts');
-  const { experimentNamed, experiments } = await import('./experiments/experiments.ts');
-  const { listSweeps, sweepNamed, sweepNames } = await import('./sweep/sweep-command.ts');
+  const { findExperiment: experimentNamed, experiments } = await import(
+    './experiments/experiments.ts'
+  );
+  const {
+    listSweeps,
+    normalizeSweepName: sweepNamed,
+    sweepNames,
+  } = await import('./sweep/sweep-command.ts');
   const sweeps = await sweepNames();
   const names = given.map(sweepNamed);
   // `--list` prints the same list for any valid names.

@@ -41,8 +41,8 @@ tangoError('has only the details it was given', () => {
 tangoError('keeps a key that is null or false', () => {
   for (const key of [null, false, 0, '']) {
     assert.is(new TangoError('ERR_CONFLICT', 'text', { key }).key, key);
-    const { key: told } = new TangoError('ERR_CONFLICT', 'text', { key }).toJSON();
-    assert.is(told, key);
+    const { key: serializedKey } = new TangoError('ERR_CONFLICT', 'text', { key }).toJSON();
+    assert.is(serializedKey, key);
   }
 });
 

@@ -15,12 +15,12 @@ import {
   toPublicEntry,
 } from './log/log-entry.ts';
 import type { MailboxLink } from './log/mailbox-link.ts';
-import type { OpenGate } from './log/open-gate.ts';
+import type { OpenState } from './log/open-gate.ts';
 import type { PlayedEntry } from './log/played-entry.ts';
 import type { Procedure } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwrittenError } from './log/read.ts';
 import { trimBelow, trimEntry } from './log/requested-trim.ts';
-import { Settled } from './log/settled.ts';
+import { Deferred } from './log/settled.ts';
 import { StreamReader } from './log/stream-reader.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';
 import {
@@ -126,13 +126,13 @@ export interface StreamCursor {
  */
 export class SharedLog {
   readonly #link: MailboxLink;
-  readonly #gate: OpenGate;
+  readonly #openState: OpenState;
   #pending = new PendingAppends();
 
   /** @internal Use `open` or `attach`. */
-  constructor(link: MailboxLink, gate: OpenGate) {
+  constructor(link: MailboxLink, openState: OpenState) {
     this.#link = link;
-    this.#gate = gate;
+    this.#openState = openState;
   }
 
   /**
@@ -168,7 +168,7 @@ export class SharedLog {
         };
         const failed = (error: unknown): void => {
           pending.end();
-          resolve(this.#gate.failed(error));
+          resolve(this.#openState.failed(error));
         };
         const completion = this.#link.durableResults?.wrap({ done, failed }) ?? { done, failed };
         this.#link.client.append(bytes, streams, false, completion);
@@ -203,7 +203,9 @@ export class SharedLog {
     outcome.begin();
     this.#link.client.append(bytes, streams, false, outcome);
     this.#link.drive(outcome.isSettled);
-    return this.#gate.runSync(() => this.#link.takeWhenDurable(outcome, this.#link.durableResults));
+    return this.#openState.runSync(() =>
+      this.#link.takeWhenDurable(outcome, this.#link.durableResults),
+    );
   }
 
   /**
@@ -226,7 +228,7 @@ export class SharedLog {
    * {@link read}.
    */
   readSync(position: Position): LogEntry {
-    this.#gate.check();
+    this.#openState.check();
     checkPosition(position);
     return toPublicEntry(this.#runSync(readPosition(this.#link.client, position)));
   }
@@ -244,7 +246,7 @@ export class SharedLog {
 
   /** Returns the next free position. It only reads shared memory, and never blocks. See {@link tail}. */
   tailSync(options: TailOptions = {}): Position {
-    this.#gate.check();
+    this.#openState.check();
     checkKeys('tail', options, ['slow']);
     const { client } = this.#link;
     if (options.slow !== undefined && typeof options.slow !== 'boolean') {
@@ -341,11 +343,11 @@ export class SharedLog {
    * ```
    */
   entries(options: EntriesOptions = {}): FeedIterable<DataEntry> {
-    this.#gate.check();
+    this.#openState.check();
     const access: EntriesContext = {
       client: this.#link.client,
       run: (procedure) => this.#run(procedure),
-      checkOpen: () => this.#gate.check(),
+      checkOpen: () => this.#openState.check(),
     };
     return readEntries(access, options);
   }
@@ -366,7 +368,7 @@ export class SharedLog {
    * ```
    */
   stream(stream: StreamId, from?: Position): StreamCursor {
-    this.#gate.check();
+    this.#openState.check();
     checkStreams([stream]);
     if (from !== undefined) checkPosition(from, 'from');
     const reader = new StreamReader(this.#link.client, stream, from);
@@ -390,7 +392,7 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   projection(): Projection {
-    this.#gate.check();
+    this.#openState.check();
     this.#link.client.refreshProjection();
     return structuredClone(this.#link.client.map.projection);
   }
@@ -415,17 +417,17 @@ export class SharedLog {
    */
   reconfigure(change: ProjectionChange): Promise<Projection> {
     return runTimeSliced(async () => {
-      this.#gate.check();
+      this.#openState.check();
       checkChange(this.#link.client, change);
       return structuredClone(await this.#run(applyProjectionChange(this.#link.client, change)));
     });
   }
 
   /** Reused by every appendSync(), since a thread runs only one blocking append at a time. */
-  readonly #outcome = new Settled<Position>();
+  readonly #outcome = new Deferred<Position>();
 
   async #read(position: Position): Promise<LogEntry> {
-    this.#gate.check();
+    this.#openState.check();
     checkPosition(position);
     const { client } = this.#link;
     const entry = readComplete(client, position);
@@ -435,7 +437,7 @@ export class SharedLog {
   }
 
   #checkAppend(payload: Uint8Array, options: AppendOptions): Uint8Array {
-    this.#gate.check();
+    this.#openState.check();
     if (options !== NO_OPTIONS) checkKeys('append', options, APPEND_KEYS);
     return checkPayload(payload, this.#link.client.memory.sizes.entryBytesMax);
   }
@@ -444,7 +446,7 @@ export class SharedLog {
     position: Position,
     procedure: (client: LogClient, position: Position) => Procedure<T>,
   ): Procedure<T> {
-    this.#gate.check();
+    this.#openState.check();
     checkPosition(position);
     const { client } = this.#link;
     if (position >= client.tail()) throw unwrittenError(position);
@@ -452,7 +454,7 @@ export class SharedLog {
   }
 
   #prefix(position: Position): Procedure<void> {
-    this.#gate.check();
+    this.#openState.check();
     checkPosition(position);
     const { client } = this.#link;
     if (position > client.tail()) throw unwrittenError(position);
@@ -460,13 +462,13 @@ export class SharedLog {
   }
 
   async #run<T>(procedure: Procedure<T>): Promise<T> {
-    this.#gate.check();
-    return this.#gate.run(this.#link.run(procedure));
+    this.#openState.check();
+    return this.#openState.run(this.#link.run(procedure));
   }
 
   #runSync<T>(procedure: Procedure<T>): T {
-    this.#gate.check();
-    return this.#gate.runSync(() => this.#link.runSync(procedure));
+    this.#openState.check();
+    return this.#openState.runSync(() => this.#link.runSync(procedure));
   }
 }
 

@@ -9,7 +9,7 @@ import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashboard.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
 import type { FeedIterable } from './log/feed.ts';
-import { OpenGate } from './log/open-gate.ts';
+import { OpenState } from './log/open-gate.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';
@@ -50,7 +50,7 @@ export class Tango implements AsyncDisposable {
   /** The shared log beneath the objects, for appending and reading raw entries. */
   readonly log: SharedLog;
   readonly #parts: TangoParts;
-  readonly #gate: OpenGate;
+  readonly #openState: OpenState;
   readonly #views: Views;
   readonly #follower: Follower;
   /** @internal */
@@ -77,9 +77,14 @@ export class Tango implements AsyncDisposable {
     };
     Object.defineProperty(this, 'handle', { get, enumerable: true, configurable: true });
     this.#counterBaseline = memory.counters.read(link.thread);
-    this.#gate = new OpenGate(memory.threads);
-    this.log = new SharedLog(link, this.#gate);
-    this.#views = new Views({ link, gate: this.#gate, compactAt: handle.compactAt, types });
+    this.#openState = new OpenState(memory.threads);
+    this.log = new SharedLog(link, this.#openState);
+    this.#views = new Views({
+      link,
+      openState: this.#openState,
+      compactAt: handle.compactAt,
+      types,
+    });
     this.#follower = new Follower(link.client, this.#views);
     this.stateSizes = new StateSizes(this.#views);
     this.#waitingClient = {
@@ -90,7 +95,8 @@ export class Tango implements AsyncDisposable {
     };
     addClient(this.#waitingClient);
     const { isOwnerGone } = parts;
-    if (isOwnerGone) pollOwnerWhileBlocked(link, this.#gate, isOwnerGone, () => this.ownerClosed());
+    if (isOwnerGone)
+      pollOwnerWhileBlocked(link, this.#openState, isOwnerGone, () => this.ownerClosed());
   }
 
   /** @internal Does nothing. Released type declarations include it. */
@@ -390,7 +396,7 @@ export class Tango implements AsyncDisposable {
   /** @internal Like migrate(), but resolves to the options that open the log in etcd. */
   async moveTo(etcd: EtcdOptions): Promise<OpenOptions> {
     const { owner } = this.#parts;
-    this.#gate.check();
+    this.#openState.check();
     if (owner === undefined) throw notOwnerError();
     const { migrate } = await inRootContext(() => import('./cluster/migrate.ts'));
     const { backend } = owner;
@@ -418,7 +424,7 @@ export class Tango implements AsyncDisposable {
 
   /** Runs a call that consists of several procedures, and makes close() wait for all of it. */
   async #trackMultiStep<T>(call: () => Promise<T>): Promise<T> {
-    this.#gate.check();
+    this.#openState.check();
     this.#multiStepCalls++;
     try {
       return await call();
@@ -429,8 +435,8 @@ export class Tango implements AsyncDisposable {
 
   async #runStep<T>(procedure: Procedure<T>): Promise<T> {
     // Once this thread has left the log, a procedure would never complete.
-    if (this.#left.signal.aborted) throw this.#gate.closedError();
-    return this.#gate.run(this.#parts.link.run(procedure));
+    if (this.#left.signal.aborted) throw this.#openState.closedError();
+    return this.#openState.run(this.#parts.link.run(procedure));
   }
 
   /**
@@ -477,9 +483,9 @@ export class Tango implements AsyncDisposable {
    */
   dashboard(options: DashboardOptions = {}): Promise<Dashboard> {
     return runTimeSliced(async () => {
-      this.#gate.check();
+      this.#openState.check();
       const { openDashboard } = await inRootContext(() => import('./dashboard/dashboard.ts'));
-      const closed = (): TangoError => this.#gate.closedError();
+      const closed = (): TangoError => this.#openState.closedError();
       const objects = await inRootContext(() => this.objectPages?.());
       return inRootContext(() =>
         openDashboard(this.#parts, options, this.#left.signal, closed, objects),
@@ -511,7 +517,7 @@ export class Tango implements AsyncDisposable {
    */
   kill(what: ServedBy): Promise<void> {
     return runTimeSliced(async () => {
-      this.#gate.check();
+      this.#openState.check();
       const { system, thread } = hostOf(this.#parts, what);
       await system.kill(thread);
     });
@@ -529,7 +535,7 @@ export class Tango implements AsyncDisposable {
   stall(what: ServedBy, ms: number): Promise<void> {
     return runTimeSliced(async () => {
       checkInteger('ms', ms, 1, 60_000);
-      this.#gate.check();
+      this.#openState.check();
       const { system, thread } = hostOf(this.#parts, what);
       await system.stall(thread, ms);
     });
@@ -549,7 +555,7 @@ export class Tango implements AsyncDisposable {
     if (this.#closed === undefined) {
       this.#closed = inRootContext(() => this.#close());
       // AFTER #close() has sent the changes that were made in this event-loop tick.
-      this.#gate.close();
+      this.#openState.close();
     }
     return this.#left.signal.aborted ? timeSliced(this.#closed) : this.#closed;
   }
@@ -563,7 +569,7 @@ export class Tango implements AsyncDisposable {
   ownerClosed(): void {
     this.#hasLogEnded = true;
     removeClient(this.#waitingClient);
-    this.#gate.ownerEnded();
+    this.#openState.ownerEnded();
     this.#leave();
     this.#views.sessions.logEnded();
   }
@@ -591,7 +597,7 @@ export class Tango implements AsyncDisposable {
   #leave(): void {
     this.#left.abort();
     this.#follower.end();
-    this.#views.calls.leave(this.#gate.closedError());
+    this.#views.calls.leave(this.#openState.closedError());
     this.#parts.link.leave();
     this.#parts.watched.leave();
   }

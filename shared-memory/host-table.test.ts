@@ -3,15 +3,15 @@ import * as assert from 'uvu/assert';
 import { allocateHostTable, HostTable } from './host-table.ts';
 import { NO_THREAD } from './thread-table.ts';
 
-const homes = suite('host table');
+const hostTable = suite('host table');
 
-homes('has no host for any actor in fresh memory', () => {
+hostTable('has no host for any actor in fresh memory', () => {
   const table = new HostTable(allocateHostTable(5));
   assert.is(table.count, 5);
   for (let index = 0; index < 5; index++) assert.is(table.hostOf(index), NO_THREAD);
 });
 
-homes('finds each actor where it has moved last, through every view', () => {
+hostTable('finds each actor where it has moved last, through every view', () => {
   const buffer = allocateHostTable(4);
   const [mover, looker] = [new HostTable(buffer), new HostTable(buffer)];
   mover.move(0, 0);
@@ -29,7 +29,7 @@ homes('finds each actor where it has moved last, through every view', () => {
   );
 });
 
-homes('distinguishes two placements on the same thread', () => {
+hostTable('distinguishes two placements on the same thread', () => {
   const table = new HostTable(allocateHostTable(2));
   assert.is(table.placementId(0, NO_THREAD + 1), 0);
   table.move(0, 5);
@@ -45,10 +45,10 @@ homes('distinguishes two placements on the same thread', () => {
   assert.is(table.hostOf(0), 1, 'the count wraps, the thread stays');
 });
 
-homes('accepts only valid thread indexes', () => {
+hostTable('accepts only valid thread indexes', () => {
   const table = new HostTable(allocateHostTable(1));
   assert.throws(() => table.move(0, -2), /a host must be a valid thread/);
   assert.is(table.hostOf(0), NO_THREAD);
 });
 
-homes.run();
+hostTable.run();

@@ -69,13 +69,13 @@ function fresh(): Bench {
 }
 
 /** Resolves when the duty goes to sleep for the `rest`-th time. */
-function atSleep(duty: TestDuty, rest: number): Promise<void> {
+function atSleep(duty: TestDuty, sleepNumber: number): Promise<void> {
   return within(
     LATEST_MS,
-    `sleep ${rest}`,
+    `sleep ${sleepNumber}`,
     new Promise((resolve) => {
       duty.onRest = () => {
-        if (duty.rests >= rest) resolve();
+        if (duty.rests >= sleepNumber) resolve();
       };
       duty.onRest();
     }),
@@ -225,7 +225,7 @@ idle('does not poll while it sleeps', async () => {
   const { loop, duty } = bench;
   loop.run(duty);
   await atSleep(duty, 1);
-  for (let look = 0; look < 20; look++) {
+  for (let check = 0; check < 20; check++) {
     const { turns, rests } = duty;
     assert.is(loop.asleep, duty.asleep);
     await new Promise((resolve) => setTimeout(resolve, 2));

@@ -219,13 +219,13 @@ mailbox('carries 300,000 records of many lengths from one thread to another', as
 
 /** Every word of record number n is checked: its length, then n, n + 1, ... */
 async function verifyAll(receiver: MailboxReceiver, stress: MailboxStress): Promise<void> {
-  let looks = 0;
+  let polls = 0;
   for (let number = 0; number < stress.records; ) {
     const index = receiver.next();
     if (index === NO_RECORD) {
       receiver.release();
       // Poll for a while, and then sleep so that the sender can use this core.
-      if (++looks % 100 === 0) await sleep(1);
+      if (++polls % 100 === 0) await sleep(1);
       else await new Promise(setImmediate);
       continue;
     }

@@ -63,9 +63,9 @@ processTable('a thread that no report covers is alive', () => {
 processTable('a session has ended if its thread has had another since', () => {
   const { say, lifeOf } = tables();
   say([1, 14, LIVING]);
-  const lives = [2, 3, 4].map((session) => lifeOf(1, 14, session));
+  const statuses = [2, 3, 4].map((session) => lifeOf(1, 14, session));
   assert.equal(
-    lives,
+    statuses,
     ['ended', 'alive', 'alive'],
     'a later session may have begun since the report',
   );

@@ -61,12 +61,12 @@ stalls(
   () => {
     const threads = new ThreadTable(allocateThreadTable(4));
     const looker = actorStallDetector(threads);
-    const told = (who: number): number[] =>
+    const reportedAt = (who: number): number[] =>
       [...new Array(100).keys()].filter(() => looker.poll(THREAD, who) === 'stalled');
-    assert.equal(told(ANNE), [60]);
+    assert.equal(reportedAt(ANNE), [60]);
     threads.beat(THREAD);
-    assert.equal(told(ANNE), [6]);
-    assert.equal(told(BERTA), [60]);
+    assert.equal(reportedAt(ANNE), [6]);
+    assert.equal(reportedAt(BERTA), [60]);
   },
 );
 

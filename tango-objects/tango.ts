@@ -164,7 +164,7 @@ export class Tango extends TangoOfLog {
   }
 
   #closeLog(): Promise<void> {
-    if (this.world.gate.isOpen) this.#threadsAtClose = stopAtClose(this.world);
+    if (this.world.openState.isOpen) this.#threadsAtClose = stopAtClose(this.world);
     return super.close();
   }
 
@@ -279,7 +279,7 @@ export class Tango extends TangoOfLog {
    */
   objects(): Promise<ObjectInfo[]> {
     return runTimeSliced(async () => {
-      this.world.gate.check();
+      this.world.openState.check();
       await this.settled();
       return objectInfos(this.world, this.stateSizes);
     });
@@ -315,7 +315,7 @@ export class Tango extends TangoOfLog {
     const { exportOpenLog: runningExport } = await timeSliced(
       inRootContext(() => import('./export/running-export.ts')),
     );
-    this.world.gate.check();
+    this.world.openState.check();
     await this.settled();
     yield* runningExport(this.world, names);
   }

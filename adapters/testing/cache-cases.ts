@@ -89,18 +89,18 @@ export const cacheCases: Cases = {
 
   async 'keyv, cache-manager: rejects a store that is not wrapped in a Keyv'({ sortedMaps }) {
     const [map] = await sortedMaps();
-    const refusal = { code: 'ERR_UNSUPPORTED', message: /createKeyv/ };
+    const expectedError = { code: 'ERR_UNSUPPORTED', message: /createKeyv/ };
     for (const make of [store, storeOfKeyv5]) {
       const cache = (ttl = 0) => createCache({ stores: [make(map) as never], ...(ttl && { ttl }) });
-      await assert.rejects(cache(HOUR_MS).set('a', 1), refusal);
+      await assert.rejects(cache(HOUR_MS).set('a', 1), expectedError);
       await assert.rejects(
         cache().wrap('a', () => 1),
-        refusal,
+        expectedError,
       );
     }
     const cache = createCache({ stores: [store(map) as never], ttl: HOUR_MS });
-    await assert.rejects(cache.mset([{ key: 'a', value: 1 }]), refusal);
-    await assert.rejects(storeOfKeyv5(map).set('a', 1), refusal);
+    await assert.rejects(cache.mset([{ key: 'a', value: 1 }]), expectedError);
+    await assert.rejects(storeOfKeyv5(map).set('a', 1), expectedError);
     assert.equal(map.size, 0);
   },
 

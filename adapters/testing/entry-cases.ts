@@ -100,12 +100,12 @@ export const entryCases: Cases = {
 
   async 'rejects an invalid prefix or stale option'({ sortedMaps }) {
     const [map] = await sortedMaps();
-    const refuses = (make: Factory, options: object): void =>
+    const assertRejects = (make: Factory, options: object): void =>
       assert.throws(() => make(map as never, options as never), isInvalidArgument);
-    for (const make of [...OF_ANY_MAP, ...OF_SORTED_MAPS]) refuses(make, { stale: 'yes' });
-    for (const make of OF_ANY_MAP) refuses(make, { prefix: 5 });
+    for (const make of [...OF_ANY_MAP, ...OF_SORTED_MAPS]) assertRejects(make, { stale: 'yes' });
+    for (const make of OF_ANY_MAP) assertRejects(make, { prefix: 5 });
     for (const make of [...OF_ANY_MAP, keyv.store, cacheManager.store])
-      refuses(make, { prefx: 'a' });
+      assertRejects(make, { prefx: 'a' });
   },
 
   async 'rejects invalid session store options'({ maps }) {

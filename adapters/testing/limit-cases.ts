@@ -62,13 +62,13 @@ export const limitCases: Cases = {
   }) {
     const one = hourly((await maps())[0]);
     const calls = [one.increment('a'), one.increment('a'), one.resetKey('a'), one.increment('a')];
-    const refused = assert.rejects(one.increment('x'.repeat(2 ** 17)), {
+    const rejected = assert.rejects(one.increment('x'.repeat(2 ** 17)), {
       code: 'ERR_INVALID_ARGUMENT',
     });
     const after = [one.get('a'), one.increment('a'), one.resetAll(), one.increment('a')];
     const counts = (await Promise.all([...calls, ...after])).map((hits) => hits?.totalHits);
     assert.deepEqual(counts, [1, 2, undefined, 1, 1, 2, undefined, 1]);
-    await refused;
+    await rejected;
   },
 
   async 'express-rate-limit: stores with different prefixes share a map'({ maps }) {

@@ -18,7 +18,7 @@ const SUITES = 'adapters/testing/suites';
 type Aliases = Readonly<Record<string, string>>;
 
 const older = suite('older versions of the packages');
-const ifAsked = process.env.SUITES === '1' ? older : older.skip;
+const optionalTest = process.env.SUITES === '1' ? older : older.skip;
 
 /** Runs Node in a copy of the adapters in which the packages in `aliases` resolve to the older versions. */
 async function run(aliases: Aliases, args: string[], env: object = {}): Promise<string> {
@@ -59,7 +59,7 @@ async function run(aliases: Aliases, args: string[], env: object = {}): Promise<
 
 /** Defines a test that expects exactly `count` cases to match `pattern` and pass. */
 function testCases(aliases: Aliases, pattern: string, count: number): void {
-  ifAsked(`${Object.values(aliases)[0]} passes the cases of the current version`, async () => {
+  optionalTest(`${Object.values(aliases)[0]} passes the cases of the current version`, async () => {
     const env = { CASE: pattern, LONG: '', NO_COLOR: '1' };
     const output = await run(aliases, ['dist/adapters/testing/adapters.test.js'], env);
     assert.is(Number(/Passed: +(\d+)/.exec(output)?.[1]), count);
@@ -67,7 +67,7 @@ function testCases(aliases: Aliases, pattern: string, count: number): void {
 }
 
 function testProgram(program: string, aliases: Aliases): void {
-  ifAsked(`${Object.values(aliases)[0]}: ${program}`, async () => {
+  optionalTest(`${Object.values(aliases)[0]}: ${program}`, async () => {
     assert.is(await run(aliases, [`${SUITES}/older-versions.js`, program]), 'passed\n');
   });
 }
@@ -99,7 +99,7 @@ for (const alias of ['cache-manager-6.1', 'cache-manager-6']) {
 testProgram('cache-manager is rejected', { 'cache-manager': 'cache-manager-5' });
 testProgram('abstract-level is rejected', { 'abstract-level': 'abstract-level-1' });
 
-ifAsked('abstract-level-2 passes its own suite', async () => {
+optionalTest('abstract-level-2 passes its own suite', async () => {
   const aliases = { 'abstract-level': 'abstract-level-2', tape: 'tape' };
   const output = await run(aliases, [`${SUITES}/abstract-level.js`], { OPEN: '{}' });
   assert.is(/^# pass +(\d+)$/m.exec(output)?.[1], '3900');

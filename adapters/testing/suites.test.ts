@@ -13,7 +13,7 @@ import { PLACES, type Place } from './places.ts';
 const FOLDER = join(findRoot(import.meta.dirname), 'adapters', 'testing', 'suites');
 
 const suites = suite('the suites of other packages');
-const ifAsked = process.env.SUITES === '1' ? suites : suites.skip;
+const optionalTest = process.env.SUITES === '1' ? suites : suites.skip;
 
 async function run(place: Place, ...args: string[]): Promise<string> {
   using prepared = place.prepare();
@@ -27,12 +27,12 @@ async function run(place: Place, ...args: string[]): Promise<string> {
 }
 
 for (const place of PLACES) {
-  ifAsked(`abstract-level: ${place.name}`, async () => {
+  optionalTest(`abstract-level: ${place.name}`, async () => {
     const output = await run(place, 'abstract-level.js');
     assert.is(/^# pass +(\d+)$/m.exec(output)?.[1], '5162');
   });
 
-  ifAsked(`@fastify/rate-limit: ${place.name}`, async () => {
+  optionalTest(`@fastify/rate-limit: ${place.name}`, async () => {
     // This test expects a backoff that is reported but not enforced, as in the plugin's default store.
     const skip = '--test-skip-pattern=the peek reports the base window';
     const attempt = () => run(place, '--test-reporter=tap', skip, 'fastify-rate-limit.js');
@@ -41,7 +41,7 @@ for (const place of PLACES) {
     assert.is(/^# pass +(\d+)$/m.exec(output)?.[1], '101');
   });
 
-  ifAsked(`keyv 5: ${place.name}`, async () => {
+  optionalTest(`keyv 5: ${place.name}`, async () => {
     // Some of its tests have to read an entry within 100 ms, which a busy disk may not allow.
     const flags = ['--reporter=json', '--retry=5', '--testTimeout=60000'];
     const output = await run(place, 'node_modules/vitest/vitest.mjs', 'run', ...flags);

@@ -75,9 +75,9 @@ export function checkSameLoad(a: RunFile, b: RunFile, anyMachine: boolean): void
   }
   const differences = machineDifferences(a, b);
   if (differences.length === 0 || anyMachine) return;
-  const what = differences.join(', ');
+  const differenceList = differences.join(', ');
   throw new UsageError(
-    `A and B ran on different machines (${what}): pass --anyway to compare them`,
+    `A and B ran on different machines (${differenceList}): pass --anyway to compare them`,
   );
 }
 

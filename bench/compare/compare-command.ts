@@ -127,8 +127,9 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
   const apart = b.coreToCoreNs / a.coreToCoreNs;
   const isKnown = isCoreToCore(a.coreToCoreNs) && isCoreToCore(b.coreToCoreNs);
   if (isKnown && Math.max(apart, 1 / apart) > CORE_TO_CORE_FACTOR) {
-    const what = 'The core-to-core latency was more than twice as long in one run as in the other';
-    found.push(`${what}, which alone changes multi-threaded results.`);
+    const message =
+      'The core-to-core latency was more than twice as long in one run as in the other';
+    found.push(`${message}, which alone changes multi-threaded results.`);
   }
   const ofA = points.flatMap((point) => point.a);
   const ofB = points.flatMap((point) => point.b);

@@ -14,8 +14,8 @@ export async function readRun(folder: string): Promise<RunFile> {
     text = await readFile(path, 'utf8');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const why = code === 'ENOENT' || code === 'ENOTDIR' ? 'it has no run.json' : `${code}`;
-    throw new UsageError(`${show(folder)} is not the folder of a sweep: ${why}`);
+    const reason = code === 'ENOENT' || code === 'ENOTDIR' ? 'it has no run.json' : `${code}`;
+    throw new UsageError(`${show(folder)} is not the folder of a sweep: ${reason}`);
   }
   const run = parse(text);
   if (!isObject(run)) throw new UsageError(`${path} is damaged: it is not a JSON object`);
@@ -25,7 +25,7 @@ export async function readRun(folder: string): Promise<RunFile> {
       `${path} has an unsupported format: expected ${RUN_FORMAT}, found ${found}`,
     );
   }
-  const missing = whatIsMissing(run);
+  const missing = describeMissingField(run);
   if (missing !== undefined) throw new UsageError(`${path} is damaged: ${missing}`);
   return withAllKnobs(run as unknown as RunFile);
 }
@@ -49,7 +49,7 @@ function parse(text: string): unknown {
 }
 
 /** Checks the fields that a comparison reads. Returns the first problem, or undefined if there is none. */
-function whatIsMissing(run: Readonly<Record<string, unknown>>): string | undefined {
+function describeMissingField(run: Readonly<Record<string, unknown>>): string | undefined {
   const { machine, seconds, coreToCoreNs, points, trials } = run;
   if (!isObject(machine) || typeof machine.processor !== 'string' || !isNumber(machine.cores)) {
     return 'its machine is missing';

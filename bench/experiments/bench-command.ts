@@ -15,7 +15,7 @@ import { listParameters, resultTable } from '../harness/result-table.ts';
 import { commitOfSource } from '../harness/source-commit.ts';
 import { ScratchFolders } from '../sweep/scratch-folders.ts';
 import type { ExperimentTask } from './experiment-worker.ts';
-import { experimentNamed, experiments } from './experiments.ts';
+import { experiments, findExperiment } from './experiments.ts';
 
 const WORKER = new URL(`./experiment-worker${extname(import.meta.url)}`, import.meta.url);
 /** The exit code that shells use for SIGINT. */
@@ -42,7 +42,7 @@ export async function benchCommand(
   print: (text: string) => void = console.log,
   printError: (text: string) => void = console.error,
 ): Promise<number> {
-  const unknown = names.find((name) => experimentNamed(name) === undefined);
+  const unknown = names.find((name) => findExperiment(name) === undefined);
   if (unknown !== undefined) {
     printError(unknownName(unknown));
     return 2;

@@ -1,7 +1,7 @@
 /** The task of the process pool: runs one experiment in a new process. */
 
 import { type ExperimentRun, runExperiment } from '../harness/experiment.ts';
-import { experimentNamed } from './experiments.ts';
+import { findExperiment } from './experiments.ts';
 
 export interface ExperimentTask {
   readonly name: string;
@@ -12,7 +12,7 @@ export interface ExperimentTask {
 process.once('disconnect', () => process.exit(1));
 
 export default async function runTask({ name, quick }: ExperimentTask): Promise<ExperimentRun> {
-  const experiment = experimentNamed(name);
+  const experiment = findExperiment(name);
   if (experiment === undefined) throw new Error(`unknown experiment: name=${name}`);
   return await runExperiment(experiment, { quick });
 }

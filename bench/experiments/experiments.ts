@@ -91,6 +91,6 @@ export const experiments: readonly Experiment[] = [
   growth,
 ];
 
-export function experimentNamed(name: string): Experiment | undefined {
+export function findExperiment(name: string): Experiment | undefined {
   return experiments.find((experiment) => experiment.name === name);
 }

@@ -201,7 +201,7 @@ async function measureMessages(count: number): Promise<Histogram> {
 }
 
 /** The placements of the storage units, by the thread that serves them. */
-const PLACES = {
+const PLACEMENTS = {
   "the clients' own": { link: 'direct', actorThreads: 1 },
   'one thread': { link: 'mailbox', actorThreads: 1 },
   'a thread each': { link: 'mailbox', actorThreads: 1 + REPLICAS },
@@ -217,8 +217,8 @@ export const coLocation = pointsExperiment({
     clients: { quick: [1, 2], full: [1, 2] },
   },
   rows({ payloadBytes, windows, clients: counts }, report) {
-    noteCoreContention(report, PLACES['a thread each'].actorThreads + Math.max(...counts));
-    return Object.entries(PLACES).flatMap(([units, { link, actorThreads }]) =>
+    noteCoreContention(report, PLACEMENTS['a thread each'].actorThreads + Math.max(...counts));
+    return Object.entries(PLACEMENTS).flatMap(([units, { link, actorThreads }]) =>
       windows.flatMap((window) =>
         counts.map((clients): Row => {
           const knobs = {

@@ -208,12 +208,12 @@ export const objectViews = pointsExperiment({
     const sets = { keys, burst, call: 'promise' };
     return all.flatMap((views): Row[] => {
       const one = { unit: 'sets/s', parameters: { views } };
-      const atRest = { name: 'set, views at rest', ...one };
-      if (views === 0) return [{ ...atRest, ...pointOn({ ...sets, writeRatio: 1 }) }];
+      const idleViews = { name: 'set, views at rest', ...one };
+      if (views === 0) return [{ ...idleViews, ...pointOn({ ...sets, writeRatio: 1 }) }];
       const beside = { clients: views, writeRatio: 0, writesPerSecond: UNLIMITED_RATE };
       const writer = { ...pointOn({ ...sets, ...beside }), figure: 'writes_per_s' };
       return [
-        { ...atRest, ...writer, rate: 1 },
+        { ...idleViews, ...writer, rate: 1 },
         { name: 'set, views read', ...one, ...writer, rate: 1000 * burst * views },
       ];
     });

@@ -10,7 +10,7 @@ import { within } from '../../shared-memory/testing/within.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
 import { type Experiment, type ExperimentRun, runExperiment } from '../harness/experiment.ts';
 import { benchCommand } from './bench-command.ts';
-import { experimentNamed, experiments } from './experiments.ts';
+import { experiments, findExperiment } from './experiments.ts';
 import { CASES } from './objects/growth-cases.ts';
 
 const smoke = suite('experiments');
@@ -179,7 +179,7 @@ smoke('registers every *.bench.ts file under its name', () => {
   const files = readdirSync(folder, { recursive: true }).map((file) => basename(String(file)));
   const names = files.flatMap((file) => /^(.*)\.bench\.[jt]s$/.exec(file)?.[1] ?? []);
   assert.equal(
-    names.filter((name) => experimentNamed(name) === undefined),
+    names.filter((name) => findExperiment(name) === undefined),
     [],
   );
   assert.equal(Object.keys(RESULTS).sort(), experiments.map(({ name }) => name).sort());

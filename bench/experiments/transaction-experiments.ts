@@ -66,7 +66,7 @@ export const objectTransactions = pointsExperiment({
 });
 
 /** Maps each result name to the knob `objects`, which decides what the threads share. */
-const PLACES = {
+const SHARING_MODES = {
   'maps of their own': 'own',
   'keys of their own': 'own-keys',
   'one key': 'shared',
@@ -89,7 +89,7 @@ export const objectThreads = pointsExperiment({
     if (numbers.length < threads.length) {
       report.note(`This machine has ${cores} cores, so higher thread counts were skipped.`);
     }
-    return Object.entries(PLACES).flatMap(([name, objects]) => {
+    return Object.entries(SHARING_MODES).flatMap(([name, objects]) => {
       const knobs = { ...UPDATE, keys: 1, objects };
       return numbers.map(
         (clients): Row => ({

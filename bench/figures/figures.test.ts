@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { experimentNamed } from '../experiments/experiments.ts';
+import { findExperiment } from '../experiments/experiments.ts';
 import { measureFigures, PAGE } from '../figures.ts';
 import type { Result } from '../harness/experiment.ts';
 import { experimentsIn, writeFigures } from './write-figures.ts';
@@ -18,7 +18,7 @@ figures('leaves the page unchanged if there are no new results', () => {
 
 figures('names only experiments that exist', () => {
   for (const [heading, names] of experimentsIn(page)) {
-    for (const name of names) assert.ok(experimentNamed(name), `${heading}: ${name}`);
+    for (const name of names) assert.ok(findExperiment(name), `${heading}: ${name}`);
   }
   assert.is(experimentsIn(page).size, page.split('<!-- bench ').length - 1);
 });

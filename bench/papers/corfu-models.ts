@@ -11,7 +11,7 @@ const ALL = { units: 32, clients: CLIENTS };
 /** The second configuration of C1, a server that stores entries in RAM. */
 const RAM = { ...CORFU, flashReadUs: 0, flashWriteUs: 0 };
 
-const ALONE = 'One operation on an otherwise idle log.';
+const IDLE_LOG_NOTE = 'One operation on an otherwise idle log.';
 const FULL =
   `${CLIENTS} client processes have ${IN_FLIGHT} operations in flight each. Reads are spread at ` +
   'random.';
@@ -24,7 +24,7 @@ export const seals: Model = {
 
 export const latencies: Model = {
   parameters: CORFU,
-  load: ALONE,
+  load: IDLE_LOG_NOTE,
   series: (['read', 'append', 'fill'] as const).map((operation) => ({
     series: operation,
     xs: [1, 2],

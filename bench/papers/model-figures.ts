@@ -57,7 +57,7 @@ export async function computeModel(
 ): Promise<ModelFigure[]> {
   const figures: ModelFigure[] = [];
   for (const { compute, ...figure } of planned) {
-    begin(`${figure.series}, ${placeOf(figure)}`);
+    begin(`${figure.series}, ${describeX(figure)}`);
     await new Promise((resolve) => setImmediate(resolve));
     figures.push({ ...figure, model: compute() });
   }
@@ -84,7 +84,7 @@ export function modelTable(figures: readonly ModelFigure[]): string {
     ['series', isShared ? headOf(xName) : 'at', 'paper', 'model', 'model/paper'],
     figures.map((one) => [
       one.series,
-      isShared ? String(one.x) : placeOf(one),
+      isShared ? String(one.x) : describeX(one),
       one.paper === undefined ? '' : show(one.paper, one.yName),
       show(one.model, one.yName),
       agreementOf(one),
@@ -114,7 +114,7 @@ function headOf(name: string): string {
 }
 
 /** Formats a point's x value, such as `8 clients` or `1 client`. */
-function placeOf({ x, xName }: Pick<ModelFigure, 'x' | 'xName'>): string {
+function describeX({ x, xName }: Pick<ModelFigure, 'x' | 'xName'>): string {
   const head = headOf(xName);
   return `${x} ${x === 1 ? head.replace(/s$/, '') : head}`;
 }
@@ -133,7 +133,7 @@ export function describeFit(figures: readonly ModelFigure[]): string {
   const all = figures.filter(({ paper }) => paper !== undefined);
   if (all.length === 0) return 'The paper has no values to compare these with.';
   const given = all.filter(({ isGiven }) => isGiven).length;
-  const kept = all.flatMap((figure) => (figure.isGiven ? [] : (meetsBound(figure) ?? [])));
+  const boundsMet = all.flatMap((figure) => (figure.isGiven ? [] : (meetsBound(figure) ?? [])));
   const others = all.filter((figure) => meetsBound(figure) === undefined);
   const curves = new Set(others.map(({ series }) => series));
   const rows = [...curves].flatMap((curve) => fitRow(curve, others));
@@ -141,9 +141,9 @@ export function describeFit(figures: readonly ModelFigure[]): string {
   if (rows.length > 0) {
     lines.push(textTable(['model/paper', 'median', 'worst', 'worst at', 'of'], rows));
   }
-  if (kept.length > 0) {
-    const within = kept.filter((isMet) => isMet).length;
-    lines.push(`The model meets ${within} of the paper's ${kept.length} bounds.`);
+  if (boundsMet.length > 0) {
+    const within = boundsMet.filter((isMet) => isMet).length;
+    lines.push(`The model meets ${within} of the paper's ${boundsMet.length} bounds.`);
   }
   if (given > 0) lines.push(`Parameters are calibrated from ${countOf(given)}, marked as given.`);
   return lines.join('\n');
@@ -161,7 +161,7 @@ export function ratiosOf(figures: readonly ModelFigure[]): number[] {
 function fitRow(curve: string, figures: readonly ModelFigure[]): string[][] {
   const points = figures
     .filter(({ series, isGiven }) => series === curve && !isGiven)
-    .map((one) => ({ place: placeOf(one), ratio: one.model / (one.paper ?? Number.NaN) }));
+    .map((one) => ({ place: describeX(one), ratio: one.model / (one.paper ?? Number.NaN) }));
   if (points.length === 0) return [];
   const { median } = spreadOf(points.map(({ ratio }) => ratio));
   const distance = (ratio: number): number => Math.abs(Math.log(ratio));

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { UsageError } from '../../cli/text/option-values.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
-import { experimentNamed } from '../experiments/experiments.ts';
+import { findExperiment } from '../experiments/experiments.ts';
 import { describeFit, type ModelFigure, modelCsv, modelTable, planModel } from './model-figures.ts';
 import { paperExperiment, paperExperiments } from './paper-experiments.ts';
 import { paperValues } from './paper-values.ts';
@@ -36,7 +36,7 @@ papers('defines every experiment of the papers, each with something to show', ()
   );
   for (const { name, sweep, experiments = [], model, constants } of paperExperiments) {
     assert.ok(sweep ?? experiments[0] ?? model ?? constants, name);
-    for (const one of experiments) assert.ok(experimentNamed(one), `${name}: ${one}`);
+    for (const one of experiments) assert.ok(findExperiment(one), `${name}: ${one}`);
   }
 });
 

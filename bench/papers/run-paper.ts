@@ -58,7 +58,7 @@ export async function runPaper(
   name: string,
   options: PaperOptions = {},
   print: (text: string) => void = console.log,
-  place: SweepContext = {},
+  context: SweepContext = {},
 ): Promise<number> {
   const experiment = paperExperiment(name);
   const plan = await planOf(experiment, options);
@@ -85,7 +85,7 @@ export async function runPaper(
       run = found;
       await writeReport(path, found, parts);
     };
-    exitCode = await runSweep({ ...plan, ...(folder && { folder }), report }, place);
+    exitCode = await runSweep({ ...plan, ...(folder && { folder }), report }, context);
     if (exitCode === EXIT_INTERRUPTED || experiment.experiments === undefined) return exitCode;
   }
   if (folder !== undefined) run ??= await beginRun(plan);
@@ -128,13 +128,13 @@ async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptio
     throw new UsageError(`--${flag} applies to a sweep, and ${name} has none: --${flag}=${value}`);
   }
   const points = await pointsOf(sweep);
-  const usual = quick ? QUICK_TRIALS : DEFAULT_TRIALS;
+  const defaults = quick ? QUICK_TRIALS : DEFAULT_TRIALS;
   return {
     paper: name,
     command,
     points: quick ? endsOf(points) : points,
-    seconds: seconds ?? usual.seconds,
-    repeats: repeats ?? usual.repeats,
+    seconds: seconds ?? defaults.seconds,
+    repeats: repeats ?? defaults.repeats,
     ...(seed === undefined ? {} : { seed }),
   };
 }

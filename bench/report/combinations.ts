@@ -111,8 +111,11 @@ function appearancesOf(
 ): (measured: MeasuredPoint) => Combination['look'] {
   const { coloured, styled } = splitByAppearance(knobs, styles);
   return (measured) => {
-    const places = indexes(measured, coloured);
-    const colour = coloured.reduce((sum, { values }, i) => sum * values.length + places[i], 0);
+    const valueIndexes = indexes(measured, coloured);
+    const colour = coloured.reduce(
+      (sum, { values }, i) => sum * values.length + valueIndexes[i],
+      0,
+    );
     const [style = 0] = indexes(measured, styled);
     return {
       name: knobs.map(({ name }) => nameValue(name, knobValue(measured.point, name))).join(', '),

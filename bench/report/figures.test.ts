@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type MeasuredRun, measureRun } from './measured-run.ts';
-import { labelAt, placeOn, ticksAcross, ticksBetween, ticksUp } from './page/axes.ts';
+import { labelAt, positionOnAxis, ticksAcross, ticksBetween, ticksUp } from './page/axes.ts';
 import { showValue } from './page/numbers.ts';
 import { parsePercentiles, valueAt } from './percentile-table.ts';
 import type { Axis } from './plot.ts';
@@ -60,7 +60,7 @@ figures('labels axes with round values', () => {
   const narrow = ticksAcross(keys, 0.8, 6.2, 300).map((place) => labelAt(keys, place));
   assert.equal(narrow, ['10', '1,000', '100,000'], 'labels do not overlap');
   const nines: Axis = { label: '', unit: 'percent', scale: 'percentile' };
-  assert.ok(Math.abs(placeOn(nines, 99) - 2) < 1e-9);
+  assert.ok(Math.abs(positionOnAxis(nines, 99) - 2) < 1e-9);
   assert.equal(labels(nines, 0, 3, 300), ['0 %', '90 %', '99 %', '99.9 %']);
 });
 

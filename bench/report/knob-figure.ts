@@ -47,7 +47,7 @@ function mainFigure(run: MeasuredRun): string | undefined {
 }
 
 function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
-  const curves = curvesOf(combine(run, knob), figure, (point) => placeOf(point, knob));
+  const curves = curvesOf(combine(run, knob), figure, (point) => axisPositionOf(point, knob));
   const guide = figure === RATE && knob.name === 'clients' ? linearGrowth(curves) : [];
   const { label, unit } = describeFigure(figure);
   const heights = curves.flatMap(({ line }) => line.map(({ y }) => y));
@@ -91,7 +91,10 @@ export function curvesOf(
 }
 
 /** Returns the position of a point on the knob's axis. */
-export function placeOf({ point }: MeasuredPoint, { name, values, isNumeric }: Knob): number {
+export function axisPositionOf(
+  { point }: MeasuredPoint,
+  { name, values, isNumeric }: Knob,
+): number {
   const value = knobValue(point, name);
   return isNumeric ? Number(value) : values.indexOf(value ?? '');
 }

@@ -3,7 +3,7 @@
  * it.
  */
 import { combine, mainKnob } from './combinations.ts';
-import { curvesOf, knobAxis, placeOf } from './knob-figure.ts';
+import { axisPositionOf, curvesOf, knobAxis } from './knob-figure.ts';
 import { scaleFor } from './load-figure.ts';
 import type { Knob, MeasuredPoint, Points, Spread } from './measured-run.ts';
 import type { Axis, Curve } from './plot.ts';
@@ -21,18 +21,18 @@ export interface OwnSide {
 export function ownSide(measured: Points, xName: string, yName: string): OwnSide | undefined {
   const points = measured.points.map(withGoodput);
   const own = { ...measured, points };
-  const figure = figureNamed(own, yName);
+  const figure = findFigure(own, yName);
   if (figure === undefined) return undefined;
   const y = figureAxis(figure);
-  const common = knobNamed(own, xName);
-  const across = common === undefined ? figureNamed(own, xName) : undefined;
+  const common = findKnob(own, xName);
+  const across = common === undefined ? findFigure(own, xName) : undefined;
   if (across !== undefined) {
     const place = ({ figures }: MeasuredPoint) => figures[across]?.median ?? Number.NaN;
     const curves = curvesOf(combine(own, mainKnob(own)), figure, place);
     return { curves, y, x: axisFor(figureAxis(across), curves, 'x') };
   }
   const along = common ?? own.varying[0];
-  const place = (point: MeasuredPoint) => (along === undefined ? 0 : placeOf(point, along));
+  const place = (point: MeasuredPoint) => (along === undefined ? 0 : axisPositionOf(point, along));
   const curves = curvesOf(combine(own, along), figure, place);
   const x = along === undefined ? SINGLE : knobAxis(along);
   return { curves, y, x, ...(common && { common }) };
@@ -42,7 +42,7 @@ export function ownSide(measured: Points, xName: string, yName: string): OwnSide
 const SINGLE: Axis = { label: '', unit: '', scale: 'words', words: [''] };
 
 /** Finds a knob by its name in the paper's data: `write_ratio` is the knob `writeRatio`. */
-function knobNamed({ varying }: Points, name: string): Knob | undefined {
+function findKnob({ varying }: Points, name: string): Knob | undefined {
   const camel = name.replace(/_([a-z])/g, (_all, letter: string) => letter.toUpperCase());
   return varying.find((one) => one.isNumeric && [name, camel].includes(one.name));
 }
@@ -51,7 +51,7 @@ function knobNamed({ varying }: Points, name: string): Knob | undefined {
  * Finds a metric by its name in the paper's data. `latency_us` maps to the gap after a failure if the run
  * has one, and otherwise to the median latency.
  */
-function figureNamed({ points }: Points, name: string): string | undefined {
+function findFigure({ points }: Points, name: string): string | undefined {
   const median = name.replace(/_([a-z]+)$/, '_p50_$1');
   const names = [...(name === 'latency_us' ? ['gap_median_ms'] : []), name, median];
   return names.find((one) => points.some(({ figures }) => one in figures));

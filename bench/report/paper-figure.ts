@@ -123,10 +123,10 @@ function paperView(
   });
   if (found === undefined && modelled.length === 0) return undefined;
   const own = found?.own;
-  const theirs = paperCurves(series);
+  const publishedCurves = paperCurves(series);
   const computed = modelCurves(modelled, series);
   // The model simulates the paper's machines, so it shares the paper's axes.
-  const large = [...theirs, ...computed];
+  const large = [...publishedCurves, ...computed];
   const across = paperAxis(x, large, own);
   const plot = (curves: readonly Curve[]): Panel => ({
     x: across,
@@ -134,7 +134,7 @@ function paperView(
     curves,
   });
   const sides: Sides = {
-    paper: theirs.length === 0 ? undefined : plot(theirs),
+    paper: publishedCurves.length === 0 ? undefined : plot(publishedCurves),
     model: computed.length === 0 ? undefined : plot(computed),
     run: own && {
       x: own.common ? across : own.x,
@@ -159,8 +159,14 @@ function paperAxis(name: string, large: readonly Curve[], own: OwnSide | undefin
   const all = own?.common ? [...large, ...own.curves] : large;
   const values = new Set(all.flatMap(({ line }) => line.map((point) => point.x)));
   const ticks = [...values].sort((a, b) => a - b);
-  const named = own?.common ? own.x : { label: capital(label), unit: '' };
-  return { label: named.label, unit: named.unit, scale: scaleFor(ticks), ticks, includes: ticks };
+  const axisLabel = own?.common ? own.x : { label: capital(label), unit: '' };
+  return {
+    label: axisLabel.label,
+    unit: axisLabel.unit,
+    scale: scaleFor(ticks),
+    ticks,
+    includes: ticks,
+  };
 }
 
 /** Plots the rate over time during a failure, for the paper and for this run's first trial with a failure. */

@@ -11,7 +11,7 @@ import {
 } from './keyed-calls.ts';
 import { loadPeer } from './peer-packages.ts';
 
-export interface FilePlace {
+export interface FileLocation {
   readonly store: 'lmdb' | 'sqlite';
   readonly path: string;
   readonly isOnDisk: boolean;
@@ -26,12 +26,12 @@ export interface FileStore extends AsyncDisposable {
   readonly transact: (body: () => void) => void;
 }
 
-export function openFile(place: FilePlace): FileStore {
-  return place.store === 'lmdb' ? openLmdb(place) : openSqlite(place);
+export function openFile(location: FileLocation): FileStore {
+  return location.store === 'lmdb' ? openLmdb(location) : openSqlite(location);
 }
 
-export function openFileAccess(place: FilePlace, kind: ObjectKind): ObjectAccess {
-  const { blocking, awaited, ...store } = openFile(place);
+export function openFileAccess(location: FileLocation, kind: ObjectKind): ObjectAccess {
+  const { blocking, awaited, ...store } = openFile(location);
   return {
     ...store,
     blocking: objectOf(kind, blocking),
@@ -72,7 +72,7 @@ const MAP_BYTES = 2 ** 33;
 /** The key that stores the next key to push. lmdb 3.5 cannot iterate backwards over integer keys. */
 const NEXT = 2 ** 32 - 1;
 
-function openLmdb({ path, isOnDisk, hasTextKeys }: FilePlace): FileStore {
+function openLmdb({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
   // By default, lmdb acknowledges a write before it is durable. `overlappingSync: false` prevents that.
   const options = { path, noSubdir: true, noSync: !isOnDisk, overlappingSync: false };
   const database = (loadPeer('lmdb') as Lmdb).open({
@@ -158,7 +158,7 @@ type Sqlite = new (path: string, options: { timeout: number }) => SqliteDatabase
 /** Longer than any wait for another thread's write. A write that timed out would inflate the rate. */
 const BUSY_MS_MAX = 60_000;
 
-function openSqlite({ path, isOnDisk, hasTextKeys }: FilePlace): FileStore {
+function openSqlite({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
   const Database = loadPeer('better-sqlite3') as Sqlite;
   const database = new Database(path, { timeout: BUSY_MS_MAX });
   database.pragma('journal_mode = WAL');

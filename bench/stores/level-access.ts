@@ -6,7 +6,7 @@ import { loadPeer } from './peer-packages.ts';
 
 export const LEVEL = 'classic-level';
 
-export interface LevelPlace {
+export interface LevelLocation {
   readonly store: 'level';
   readonly path: string;
   readonly isOnDisk: boolean;
@@ -29,13 +29,16 @@ interface Package {
   readonly ClassicLevel: new (path: string, options: object) => Database;
 }
 
-export async function openLevelAccess(place: LevelPlace, kind: ObjectKind): Promise<ObjectAccess> {
+export async function openLevelAccess(
+  location: LevelLocation,
+  kind: ObjectKind,
+): Promise<ObjectAccess> {
   const { ClassicLevel } = loadPeer(LEVEL) as Package;
   // Without `multithreading`, only the first thread could open the database.
-  const database = new ClassicLevel(place.path, { multithreading: true });
+  const database = new ClassicLevel(location.path, { multithreading: true });
   await database.open();
   return {
-    awaited: objectOf(kind, callsOf(database, place.isOnDisk)),
+    awaited: objectOf(kind, callsOf(database, location.isOnDisk)),
     [Symbol.asyncDispose]: () => database.close(),
   };
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
 import type { Point } from '../sweep/trial.ts';
-import type { ObjectPlace } from '../workloads/clients/object-client.ts';
+import type { ObjectLocation } from '../workloads/clients/object-client.ts';
 import { type Durability, numberOf, wordOf } from '../workloads/knobs.ts';
 import { openTrialLog, TrialFolder } from '../workloads/trial-log.ts';
 import { LEVEL } from './level-access.ts';
@@ -14,11 +14,11 @@ import { isPeerInstalled } from './peer-packages.ts';
 import { findRedis, RedisServer } from './redis-server.ts';
 import { findZooKeeper, ZooKeeperServer } from './zookeeper-server.ts';
 
-export type Store = ObjectPlace['store'];
+export type Store = ObjectLocation['store'];
 
-export interface Places extends AsyncDisposable {
+export interface StoreLocations extends AsyncDisposable {
   /** Returns the connection details for one more client. */
-  next(): ObjectPlace;
+  next(): ObjectLocation;
   /** Returns what tangolog has written to disk since the log was opened. */
   written?(): { readonly bytes: number; readonly syncs: number };
 }
@@ -57,11 +57,11 @@ function missingServer(store: Store): string | undefined {
 }
 
 /** Starts a store for a point that the workload has checked. `options` apply only to tangolog. */
-export async function openPlaces(
+export async function openLocations(
   store: Store,
   point: Point,
   options: OpenOptions = {},
-): Promise<Places> {
+): Promise<StoreLocations> {
   const durability =
     'durability' in point.knobs ? wordOf<Durability>(point, 'durability') : 'memory';
   const isOnDisk = durability !== 'memory';
@@ -71,31 +71,31 @@ export async function openPlaces(
       const { handle } = bench.tango;
       const { link = 'direct' } = options;
       const written = () => bench.tango.stats().disk ?? { bytes: 0, syncs: 0 };
-      return { ...placesAt(bench, () => ({ store, handle, link })), written };
+      return { ...locationsOf(bench, () => ({ store, handle, link })), written };
     }
     case 'postMessage': {
       const owner = new MapOwner(wordOf(point, 'object'));
-      return placesAt(owner, () => ({ store, port: owner.port() }));
+      return locationsOf(owner, () => ({ store, port: owner.port() }));
     }
     case 'zookeeper': {
       const server = await ZooKeeperServer.start(present(zooKeeper()).jars);
-      return placesAt(server, () => ({ store, serverPort: server.port }));
+      return locationsOf(server, () => ({ store, serverPort: server.port }));
     }
     case 'redis': {
       const server = await RedisServer.start(present(redis()).program, isOnDisk);
       const retainedChanges = numberOf(point, 'keys') + CHANGES_BEHIND_MAX;
-      return placesAt(server, () => ({ store, socket: server.socket, retainedChanges }));
+      return locationsOf(server, () => ({ store, socket: server.socket, retainedChanges }));
     }
     default: {
       const folder = new TrialFolder(isOnDisk ? tmpdir() : memoryFolder());
       const path = join(folder.path, 'pairs');
       const removed = { [Symbol.asyncDispose]: async () => folder[Symbol.dispose]() };
-      return placesAt(removed, () => ({ store, path, isOnDisk }));
+      return locationsOf(removed, () => ({ store, path, isOnDisk }));
     }
   }
 }
 
-function placesAt(resource: AsyncDisposable, next: Places['next']): Places {
+function locationsOf(resource: AsyncDisposable, next: StoreLocations['next']): StoreLocations {
   return {
     next,
     async [Symbol.asyncDispose]() {

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
 
-export interface OwnerPlace {
+export interface OwnerLocation {
   readonly store: 'postMessage';
   /** The port to the owner thread. It must be transferred. */
   readonly port: MessagePort;
@@ -41,11 +41,11 @@ export class MapOwner implements AsyncDisposable {
   }
 }
 
-export function openOwnerAccess({ port }: OwnerPlace, kind: ObjectKind): ObjectAccess {
+export function openOwnerAccess({ port }: OwnerLocation, kind: ObjectKind): ObjectAccess {
   const waiting = new Map<number, (value: unknown) => void>();
-  let asked = 0;
-  const ask = (call: keyof KeyedCalls, key = 0, value = 0): Promise<unknown> => {
-    const id = asked++;
+  let nextId = 0;
+  const request = (call: keyof KeyedCalls, key = 0, value = 0): Promise<unknown> => {
+    const id = nextId++;
     port.postMessage([id, call, key, value] satisfies OwnerRequest);
     return new Promise((resolve) => waiting.set(id, resolve));
   };
@@ -54,15 +54,15 @@ export function openOwnerAccess({ port }: OwnerPlace, kind: ObjectKind): ObjectA
     waiting.delete(id);
   });
   const awaited: KeyedCalls = {
-    get: (key) => ask('get', key),
-    put: (key, value) => ask('put', key, value),
-    remove: (key) => ask('remove', key),
-    addOne: (key) => ask('addOne', key),
-    push: (value) => ask('push', value),
-    shift: () => ask('shift'),
-    range: (key) => ask('range', key),
-    acquire: () => ask('acquire'),
-    release: () => ask('release'),
+    get: (key) => request('get', key),
+    put: (key, value) => request('put', key, value),
+    remove: (key) => request('remove', key),
+    addOne: (key) => request('addOne', key),
+    push: (value) => request('push', value),
+    shift: () => request('shift'),
+    range: (key) => request('range', key),
+    acquire: () => request('acquire'),
+    release: () => request('release'),
   };
   return {
     awaited: objectOf(kind, awaited),

@@ -48,10 +48,10 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
 
 function run(port: MessagePort, kind: ObjectKind): void {
   const calls = callsOf(kind);
-  port.on('message', (asker: MessagePort) => {
-    asker.on('message', ([id, call, key, value]: OwnerRequest) => {
+  port.on('message', (clientPort: MessagePort) => {
+    clientPort.on('message', ([id, call, key, value]: OwnerRequest) => {
       const result = calls[call](key, value);
-      const answer = (found: unknown) => asker.postMessage([id, found] satisfies Answer);
+      const answer = (found: unknown) => clientPort.postMessage([id, found] satisfies Answer);
       if (result instanceof Promise) void result.then(answer);
       else answer(result);
     });

@@ -1,7 +1,7 @@
 /** A common interface to tangolog, lmdb and SQLite: numeric keys and values, with blocking transactions. */
 import { attach, type Tango } from '../../index.ts';
-import { type FilePlace, openFile } from './file-access.ts';
-import type { TangoPlace } from './tango-access.ts';
+import { type FileLocation, openFile } from './file-access.ts';
+import type { TangoLocation } from './tango-access.ts';
 
 export interface Pairs extends AsyncDisposable {
   get(key: number): number | undefined;
@@ -15,9 +15,10 @@ export interface Pairs extends AsyncDisposable {
 const MAP = 'keys';
 
 /** Opens the store for the calling thread. */
-export async function openPairs(place: TangoPlace | FilePlace): Promise<Pairs> {
-  if (place.store === 'tangolog') return pairsIn(await attach(place.handle, { link: place.link }));
-  const { blocking, transact, ...store } = openFile(place);
+export async function openPairs(location: TangoLocation | FileLocation): Promise<Pairs> {
+  if (location.store === 'tangolog')
+    return pairsIn(await attach(location.handle, { link: location.link }));
+  const { blocking, transact, ...store } = openFile(location);
   return {
     get: (key) => blocking.get(key) as number | undefined,
     set: (key, value) => void blocking.put(key, value),

@@ -10,7 +10,7 @@ import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from '.
 import { loadPeer } from './peer-packages.ts';
 import { REDIS_CLIENT } from './redis-server.ts';
 
-export interface RedisPlace {
+export interface RedisLocation {
   readonly store: 'redis';
   /** The path of the server's Unix socket. */
   readonly socket: string;
@@ -49,9 +49,12 @@ const READ_AT_ONCE = 1000;
 const REMOVE = '-';
 const ADD_ONE = '+';
 
-export async function openRedisAccess(place: RedisPlace, kind: ObjectKind): Promise<ObjectAccess> {
+export async function openRedisAccess(
+  location: RedisLocation,
+  kind: ObjectKind,
+): Promise<ObjectAccess> {
   // Use two connections, because a connection that blocks on the next change cannot send other commands.
-  const [asking, following] = [connectionTo(place.socket), connectionTo(place.socket)];
+  const [asking, following] = [connectionTo(location.socket), connectionTo(location.socket)];
   await Promise.all([asking.connect(), following.connect()]);
   const copy = new Copy();
   let isClosing = false;
@@ -59,7 +62,7 @@ export async function openRedisAccess(place: RedisPlace, kind: ObjectKind): Prom
     if (!isClosing) throw error;
   });
   return {
-    awaited: objectOf(kind, callsOf(asking, copy, place.retainedChanges)),
+    awaited: objectOf(kind, callsOf(asking, copy, location.retainedChanges)),
     async [Symbol.asyncDispose]() {
       isClosing = true;
       following.destroy();

@@ -20,12 +20,13 @@ const ANSWER_MS_MAX = 10_000;
 export function findRedis(
   clients: readonly string[] = [REDIS_CLIENT],
 ): { readonly program: string } | { readonly missing: string } {
-  const named = process.env.TANGOLOG_REDIS;
-  const program = named ?? 'redis-server';
+  const configuredPath = process.env.TANGOLOG_REDIS;
+  const program = configuredPath ?? 'redis-server';
   const options = { encoding: 'utf8', timeout: ANSWER_MS_MAX } as const;
   const version = /\bv=(\d+)/.exec(spawnSync(program, ['--version'], options).stdout ?? '')?.[1];
   if (version === undefined) {
-    if (named !== undefined) return { missing: `TANGOLOG_REDIS=${named} is not a redis-server` };
+    if (configuredPath !== undefined)
+      return { missing: `TANGOLOG_REDIS=${configuredPath} is not a redis-server` };
     const how = 'run apt-get install redis-server, or set TANGOLOG_REDIS';
     return { missing: `there is no redis-server on the PATH: ${how}` };
   }

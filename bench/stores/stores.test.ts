@@ -7,10 +7,10 @@ import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { openAccess } from '../workloads/clients/object-client.ts';
 import { objects, STORES } from '../workloads/objects.ts';
-import { runTiny, whyRejected } from '../workloads/testing/tiny-trial.ts';
+import { rejectionReason, runTiny } from '../workloads/testing/tiny-trial.ts';
 import { pointOf } from '../workloads/workload.ts';
 import type { ObjectCalls, ObjectKind } from './keyed-calls.ts';
-import { openPlaces, type Store } from './open-places.ts';
+import { openLocations, type Store } from './open-places.ts';
 
 type Use = (one: ObjectCalls, other: ObjectCalls) => Promise<void>;
 
@@ -21,7 +21,7 @@ const AT_ONCE = 10;
 const stores = suite('stores');
 
 for (const store of someOf(STORES, 2)) {
-  const refusal = whyRejected(objects, { store });
+  const refusal = rejectionReason(objects, { store });
   if (refusal !== undefined) {
     console.log(`skipped: ${refusal}`);
     continue;
@@ -49,7 +49,8 @@ for (const store of someOf(STORES, 2)) {
   });
 
   // Some stores reject certain object kinds or the disk.
-  const canDo = (knobs: object): boolean => whyRejected(objects, { store, ...knobs }) === undefined;
+  const canDo = (knobs: object): boolean =>
+    rejectionReason(objects, { store, ...knobs }) === undefined;
 
   if (canDo({ object: 'counter' })) {
     stores(`${store}: a counter loses no concurrent increments`, async () => {
@@ -108,7 +109,10 @@ for (const store of someOf(STORES, 2)) {
 /** Runs `use` with two clients of the same object. */
 async function withTwo(store: Store, object: ObjectKind, use: Use): Promise<void> {
   const tried = async (): Promise<void> => {
-    await using places = await openPlaces(store, pointOf(objects, { store, object, keys: WRITES }));
+    await using places = await openLocations(
+      store,
+      pointOf(objects, { store, object, keys: WRITES }),
+    );
     await using one = await openAccess(places.next(), object);
     await using other = await openAccess(places.next(), object);
     const [first, second] = [one, other].map(({ awaited, blocking }) => awaited ?? blocking);

@@ -9,7 +9,7 @@ import {
   RANGE,
 } from './keyed-calls.ts';
 
-export interface TangoPlace {
+export interface TangoLocation {
   readonly store: 'tangolog';
   readonly handle: TangoHandle;
   readonly link: LinkKind;
@@ -17,8 +17,11 @@ export interface TangoPlace {
 
 const NAME = 'measured';
 
-export async function openTangoAccess(place: TangoPlace, kind: ObjectKind): Promise<ObjectAccess> {
-  const tango = await attach(place.handle, { link: place.link });
+export async function openTangoAccess(
+  location: TangoLocation,
+  kind: ObjectKind,
+): Promise<ObjectAccess> {
+  const tango = await attach(location.handle, { link: location.link });
   return { ...(await openObject(tango, kind)), [Symbol.asyncDispose]: () => tango.close() };
 }
 

@@ -8,7 +8,7 @@ import {
   type ZooKeeperClient,
 } from './zookeeper-client.ts';
 
-export interface ZooKeeperPlace {
+export interface ZooKeeperLocation {
   readonly store: 'zookeeper';
   /** The server's port on 127.0.0.1. */
   readonly serverPort: number;
@@ -20,7 +20,7 @@ const BAD_VERSION = -103;
 const NODE_EXISTS = -110;
 
 export async function openZooKeeperAccess(
-  { serverPort }: ZooKeeperPlace,
+  { serverPort }: ZooKeeperLocation,
   kind: ObjectKind,
 ): Promise<ObjectAccess> {
   const client = await connectZooKeeper(serverPort);
@@ -35,8 +35,8 @@ function callsOf(client: ZooKeeperClient): KeyedCalls {
     request<Buffer>((done) => client.getData(pathOf(key), done), NO_NODE);
   const write = (key: number, value: number, version = ANY_VERSION) => {
     const data = Buffer.from(String(value));
-    const refused = version === ANY_VERSION ? NO_NODE : BAD_VERSION;
-    return request((done) => client.setData(pathOf(key), data, version, done), refused);
+    const expectedError = version === ANY_VERSION ? NO_NODE : BAD_VERSION;
+    return request((done) => client.setData(pathOf(key), data, version, done), expectedError);
   };
   const create = (key: number, value: number) =>
     request((done) => client.create(pathOf(key), Buffer.from(String(value)), done), NODE_EXISTS);

@@ -39,12 +39,15 @@ const ADDRESS = '127.0.0.1';
 
 /** Returns the folder with the jars, or a clause that says what is missing. */
 export function findZooKeeper(): { readonly jars: string } | { readonly missing: string } {
-  const named = process.env.TANGOLOG_ZOOKEEPER;
+  const configuredPath = process.env.TANGOLOG_ZOOKEEPER;
   const peers = peersFolder();
-  const usual = [...(peers === undefined ? [] : [join(peers, 'zookeeper')]), '/usr/share/java'];
-  const places = named === undefined ? usual : [named];
-  const jars = places.find((folder) => existsSync(join(folder, JAR)));
-  if (jars === undefined) return { missing: `there is no ${JAR} in ${places.join(' or ')}` };
+  const defaultFolders = [
+    ...(peers === undefined ? [] : [join(peers, 'zookeeper')]),
+    '/usr/share/java',
+  ];
+  const folders = configuredPath === undefined ? defaultFolders : [configuredPath];
+  const jars = folders.find((folder) => existsSync(join(folder, JAR)));
+  if (jars === undefined) return { missing: `there is no ${JAR} in ${folders.join(' or ')}` };
   if (spawnSync('java', ['-version']).status !== 0) return { missing: 'java is not installed' };
   if (isPeerInstalled(ZOOKEEPER_CLIENT)) return { jars };
   return { missing: `${ZOOKEEPER_CLIENT} is not installed` };

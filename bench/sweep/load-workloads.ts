@@ -7,7 +7,8 @@ interface WorkloadModule {
 
 /** Loads the workloads of the module at `url`, or the built-in workloads if `url` is undefined. */
 export async function loadWorkloads(url?: string): Promise<readonly Workload[]> {
-  const usual = (): Promise<WorkloadModule> => import('../workloads/workloads.ts');
-  const { workloads } = url === undefined ? await usual() : ((await import(url)) as WorkloadModule);
+  const loadDefault = (): Promise<WorkloadModule> => import('../workloads/workloads.ts');
+  const { workloads } =
+    url === undefined ? await loadDefault() : ((await import(url)) as WorkloadModule);
   return workloads;
 }

@@ -50,6 +50,8 @@ export function varyingKnobs(points: readonly Point[]): string[] {
 
 /** Returns a label that distinguishes a point within its sweep, such as `clients=1 window=16`. */
 export function labelOf({ workload, knobs }: Point, varying: readonly string[]): string {
-  const named = varying.filter((name) => name in knobs).map((name) => `${name}=${knobs[name]}`);
-  return named.length === 0 ? workload : named.join(' ');
+  const assignments = varying
+    .filter((name) => name in knobs)
+    .map((name) => `${name}=${knobs[name]}`);
+  return assignments.length === 0 ? workload : assignments.join(' ');
 }

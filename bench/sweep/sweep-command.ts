@@ -45,34 +45,34 @@ type OnExit = (code: number) => void;
 export async function sweepCommand(
   args: readonly string[],
   onExit: OnExit,
-  place: SweepContext = {},
+  context: SweepContext = {},
 ): Promise<Command | undefined> {
   const { name, flags } = splitArguments(args);
   if (name === undefined || flags.includes('--list')) return undefined;
-  const paper = sweepNamed(name);
+  const paper = normalizeSweepName(name);
   if (PAPERS.includes(paper)) return paperCommand(paper, args, onExit);
-  const workloads = await loadWorkloads(place.workloads?.href);
+  const workloads = await loadWorkloads(context.workloads?.href);
   const workload = workloads.find((one) => one.name === name);
   if (workload === undefined) return undefined;
-  const command = workloadCommand(workload, args, onExit, place);
-  const isPlain = flags.every((flag) => EXPERIMENT_FLAGS.has(flag));
+  const command = workloadCommand(workload, args, onExit, context);
+  const hasOnlyExperimentFlags = flags.every((flag) => EXPERIMENT_FLAGS.has(flag));
   const wantsHelp = flags.some((flag) => HELP.has(flag));
-  if (!isPlain && !wantsHelp) return command;
-  const { experimentNamed } = await import('../experiments/experiments.ts');
+  if (!hasOnlyExperimentFlags && !wantsHelp) return command;
+  const { findExperiment: experimentNamed } = await import('../experiments/experiments.ts');
   if (experimentNamed(name) === undefined) return command;
-  return isPlain ? undefined : command.addHelpText('after', explainBoth(name));
+  return hasOnlyExperimentFlags ? undefined : command.addHelpText('after', sharedNameHelp(name));
 }
 
-function explainBoth(name: string): string {
+function sharedNameHelp(name: string): string {
   return `
 An experiment has the same name. It runs if no option other than --quick and --json is given.
 To run the sweep, add any other option, as in \`tangolog bench ${name} --seconds 1\`.`;
 }
 
 /** Normalizes a name, so that `t5` becomes `T5`. */
-export function sweepNamed(name: string): string {
-  const inCapitals = name.toUpperCase();
-  return PAPERS.includes(inCapitals) ? inCapitals : name;
+export function normalizeSweepName(name: string): string {
+  const upperCase = name.toUpperCase();
+  return PAPERS.includes(upperCase) ? upperCase : name;
 }
 
 /** Resolves to the names that `bench` accepts in addition to the names of experiments. */
@@ -127,7 +127,7 @@ function workloadCommand(
   workload: Workload,
   args: readonly string[],
   onExit: OnExit,
-  place: SweepContext,
+  context: SweepContext,
 ): Command {
   const { name, summary, knobs } = workload;
   const command = new Command('bench')
@@ -147,22 +147,22 @@ function workloadCommand(
   return command.action(async (_name: string, flags: WorkloadFlags & KnobLists) => {
     const lists = Object.fromEntries(knobs.map((knob) => [knob.name, flags[knob.name]]));
     const { points, leftOut } = combineKnobs(workload, lists);
-    for (const why of leftOut) console.error(`Left out: ${why}`);
+    for (const reason of leftOut) console.error(`Left out: ${reason}`);
     const { rate, seed, out } = flags;
-    const usual = flags.quick ? QUICK_TRIALS : DEFAULT_TRIALS;
+    const defaults = flags.quick ? QUICK_TRIALS : DEFAULT_TRIALS;
     const { ResultsFolder } = await import('./results-folder.ts');
     const folder = out === undefined ? undefined : await ResultsFolder.create(out);
     const { runSweep } = await import('./sweep.ts');
     const sweep = {
       points,
-      seconds: flags.seconds ?? usual.seconds,
-      repeats: flags.repeat ?? usual.repeats,
+      seconds: flags.seconds ?? defaults.seconds,
+      repeats: flags.repeat ?? defaults.repeats,
       ...(rate === undefined ? {} : { rate }),
       ...(seed === undefined ? {} : { seed }),
       ...(folder && { folder }),
       command: ['bench', ...args],
     };
-    onExit(await runSweep(sweep, place));
+    onExit(await runSweep(sweep, context));
   });
 }
 

@@ -51,7 +51,7 @@ interface Ended {
   readonly run: RunFile;
 }
 
-async function run(plan: Plan, place: SweepContext = {}): Promise<Ended> {
+async function run(plan: Plan, context: SweepContext = {}): Promise<Ended> {
   const said = { text: '', progress: '' };
   const sweep = { ...plan, folder: await ResultsFolder.create(out) };
   const done = runSweep(sweep, {
@@ -59,7 +59,7 @@ async function run(plan: Plan, place: SweepContext = {}): Promise<Ended> {
     measureWord: async () => 50,
     print: (line) => (said.text += `${line}\n`),
     progress: { write: (line) => (said.progress += line) },
-    ...place,
+    ...context,
   });
   const code = await within(SWEEP_MS_MAX, 'the sweep', done);
   return { code, ...said, run: JSON.parse(readFileSync(join(out, 'run.json'), 'utf8')) };

@@ -49,20 +49,20 @@ export interface SweepContext {
  * Resolves to the exit code: 0 on success, 1 if a trial failed (the others still run), and 130 after an
  * interrupt. After an interrupt, the folder contains the finished trials.
  */
-export async function runSweep(sweep: Sweep, place: SweepContext = {}): Promise<number> {
-  const { print = console.log, progress: stream = process.stderr } = place;
+export async function runSweep(sweep: Sweep, context: SweepContext = {}): Promise<number> {
+  const { print = console.log, progress: stream = process.stderr } = context;
   const { folder } = sweep;
   return interruptible(INTERRUPTS, async (stop) => {
     const seed = sweep.seed ?? Math.floor(Math.random() * SEED_END);
     // Record a command line that reproduces the order of the trials.
     const { command: given } = sweep;
     const command = sweep.seed === undefined ? [...given, '--seed', String(seed)] : given;
-    const run = await beginRun({ ...sweep, command }, place.measureWord);
+    const run = await beginRun({ ...sweep, command }, context.measureWord);
     print(introduceSweep(run, seed));
     await folder?.write(run);
     const order = orderTrials(sweep.points.length, sweep.repeats, seed);
     using progress = new SweepProgress(stream, order.length);
-    const failures = await runTrials({ run, order, folder, progress, place, stop });
+    const failures = await runTrials({ run, order, folder, progress, place: context, stop });
     progress[Symbol.dispose]();
     print(concludeSweep(run, process.stdout.columns || DEFAULT_COLUMNS));
     const isReported = folder === undefined || (await report(sweep, folder, run, progress));
@@ -80,8 +80,8 @@ async function report(
   progress: SweepProgress,
 ): Promise<boolean> {
   try {
-    const usual = await import('../report/write-report.ts');
-    await (sweep.report ?? usual.writeReport)(path, run);
+    const defaultWriter = await import('../report/write-report.ts');
+    await (sweep.report ?? defaultWriter.writeReport)(path, run);
     return true;
   } catch (error) {
     progress.print(`Could not write report.html: ${(error as Error).message}`);

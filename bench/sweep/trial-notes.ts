@@ -22,10 +22,10 @@ export function mergeNotes(trials: readonly Pick<RunTrial, 'notes'>[]): string[]
 
 function rangesOf(notes: readonly string[]): string {
   const numbers = notes.map((note) => note.match(NUMBERS) ?? []);
-  let place = 0;
+  let numberIndex = 0;
   return notes[0].replace(NUMBERS, () => {
-    const same = numbers.map((found) => found[place]);
-    place++;
+    const same = numbers.map((found) => found[numberIndex]);
+    numberIndex++;
     const sorted = same.sort((a, b) => sizeOf(a) - sizeOf(b));
     const [least, most] = [sorted[0], sorted[sorted.length - 1]];
     return least === most ? least : `${least} to ${most}`;

@@ -67,6 +67,6 @@ async function answer({ trial, workloads }: TrialOrder): Promise<TrialAnswer> {
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const isBug = error instanceof TypeError || error instanceof RangeError;
-  const place = isBug ? /^ +(at .*)$/m.exec(error.stack ?? '')?.[1] : undefined;
-  return place === undefined ? error.message : `${error.message} (${place})`;
+  const stackFrame = isBug ? /^ +(at .*)$/m.exec(error.stack ?? '')?.[1] : undefined;
+  return stackFrame === undefined ? error.message : `${error.message} (${stackFrame})`;
 }

@@ -44,8 +44,8 @@ export interface TrialOptions {
 }
 
 /** Resolves after the trial's process and all its children have exited. */
-export async function runTrial(trial: Trial, place: TrialOptions): Promise<TrialOutcome> {
-  const { stop, deadlineMs = PREPARATION_MS_MAX + SLOWDOWN_MAX * trial.seconds * 1000 } = place;
+export async function runTrial(trial: Trial, options: TrialOptions): Promise<TrialOutcome> {
+  const { stop, deadlineMs = PREPARATION_MS_MAX + SLOWDOWN_MAX * trial.seconds * 1000 } = options;
   if (stop.aborted) return 'interrupted';
   using scratch = new ScratchFolders();
   const others = new OtherLoad();
@@ -77,7 +77,7 @@ export async function runTrial(trial: Trial, place: TrialOptions): Promise<Trial
     trial,
     parent: process.pid,
     folders: scratch.paths,
-    workloads: place.workloads?.href,
+    workloads: options.workloads?.href,
   };
   // Ignore a send error: if the child has died, its exit reports that.
   child.send(order, () => {});

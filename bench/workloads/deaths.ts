@@ -24,7 +24,7 @@ import { numberOf, wordOf } from './knobs.ts';
 export const VICTIMS = ['sequencer', 'unit', 'client', 'none', 'handover'] as const;
 export type Victim = (typeof VICTIMS)[number];
 
-const WHOLE_MS_MAX = 10_000;
+const REPAIR_TIMEOUT_MS = 10_000;
 /** Poll with a timer instead of spinning, to leave the cores to the threads that repair the log. */
 const POLL_MS = 1;
 
@@ -83,7 +83,7 @@ export class Deaths {
     this.#begin(startMs, startMs);
     for (let dueMs = startMs + everyMs / 2; dueMs < endMs; ) {
       await setTimeout(Math.max(0, dueMs - processMs()));
-      await untilRecovered(memory, () => processMs() > dueMs + WHOLE_MS_MAX);
+      await untilRecovered(memory, () => processMs() > dueMs + REPAIR_TIMEOUT_MS);
       const diedMs = processMs();
       if (diedMs >= endMs) return;
       const death: Death = { atMs: diedMs - startMs };
@@ -130,9 +130,10 @@ export class Deaths {
 }
 
 async function until(isReached: () => boolean): Promise<void> {
-  const lateMs = processMs() + WHOLE_MS_MAX;
+  const lateMs = processMs() + REPAIR_TIMEOUT_MS;
   while (!isReached()) {
-    if (processMs() > lateMs) throw new Error(`the log did not recover within ${WHOLE_MS_MAX} ms`);
+    if (processMs() > lateMs)
+      throw new Error(`the log did not recover within ${REPAIR_TIMEOUT_MS} ms`);
     await setTimeout(POLL_MS);
   }
 }

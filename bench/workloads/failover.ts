@@ -111,14 +111,14 @@ export const failover: Workload = {
     });
     const times = timesOf(measured.ended, deaths.all);
     const { gap, copied } = times;
-    const gapFigures = (): Record<string, number> => {
+    const gapMetrics = (): Record<string, number> => {
       const { median, max } = spreadOf(gap);
       return { gap_median_ms: median, gap_max_ms: max };
     };
     return resultOf(trial, measured, {
       operations: OPERATIONS[wordOf<keyof typeof OPERATIONS>(point, 'operation')],
       figures: {
-        ...(gap.length > 0 ? gapFigures() : {}),
+        ...(gap.length > 0 ? gapMetrics() : {}),
         kills: deaths.kills,
         ...(copied.length > 0 ? { copied_per_s: spreadOf(copied).median } : {}),
       },
@@ -146,9 +146,9 @@ function taskOf(point: Point, { tango }: BenchLog, client: number): ClientTask {
   const link = wordOf<LinkKind>(point, 'link');
   if (wordOf(point, 'operation') === 'append') {
     const entryBytes = numberOf(point, 'entryBytes');
-    const kept = numberOf(point, 'entries');
-    const usual = { streams: 1, call: 'usual', window: 1 } as const;
-    return { kind: 'append', handle, link, entryBytes, ...usual, kept };
+    const retainedEntries = numberOf(point, 'entries');
+    const defaults = { streams: 1, call: 'usual', window: 1 } as const;
+    return { kind: 'append', handle, link, entryBytes, ...defaults, kept: retainedEntries };
   }
   if (wordOf(point, 'operation') === 'read') {
     const tail = tango.log.tailSync();
@@ -171,15 +171,15 @@ const OPERATIONS = { append: 'appends', read: 'reads', transaction: 'transaction
  * when the thread has exited, `projected` when the next projection is installed, `resumed` when the first
  * operation completes after that, and `whole` when the chain has all its replicas again.
  */
-function timesOf(ended: readonly number[], deaths: readonly Death[]) {
-  const parts = deaths.map((death, i) => {
+function timesOf(completedCounts: readonly number[], deaths: readonly Death[]) {
+  const phases = deaths.map((death, i) => {
     const { atMs, noticedMs, projectedMs, wholeMs, copiedPerSecond } = death;
     const resumed =
       projectedMs === undefined
         ? undefined
-        : ended.findIndex((count, at) => count > 0 && at * INTERVAL_MS >= projectedMs);
+        : completedCounts.findIndex((count, at) => count > 0 && at * INTERVAL_MS >= projectedMs);
     return {
-      gap: gapAfter(ended, atMs, deaths[i + 1]?.atMs),
+      gap: gapAfter(completedCounts, atMs, deaths[i + 1]?.atMs),
       noticed: noticedMs && noticedMs - atMs,
       projected: projectedMs && Math.max(0, projectedMs - (noticedMs ?? atMs)),
       resumed: resumed && projectedMs && resumed * INTERVAL_MS - projectedMs,
@@ -187,38 +187,40 @@ function timesOf(ended: readonly number[], deaths: readonly Death[]) {
       copied: copiedPerSecond,
     };
   });
-  const known = (name: keyof (typeof parts)[number]): number[] =>
-    parts.flatMap((part) => part[name] ?? []);
+  const valuesOf = (name: keyof (typeof phases)[number]): number[] =>
+    phases.flatMap((part) => part[name] ?? []);
   return {
-    gap: known('gap'),
-    noticed: known('noticed'),
-    projected: known('projected'),
-    resumed: known('resumed').filter((ms) => ms > 0),
-    whole: known('whole'),
-    copied: known('copied'),
+    gap: valuesOf('gap'),
+    noticed: valuesOf('noticed'),
+    projected: valuesOf('projected'),
+    resumed: valuesOf('resumed').filter((ms) => ms > 0),
+    whole: valuesOf('whole'),
+    copied: valuesOf('copied'),
   };
 }
 
 /** Returns the longest time between `fromMs` and `toMs` in which no operation completed. */
 function gapAfter(
-  ended: readonly number[],
+  completedCounts: readonly number[],
   fromMs: number,
-  toMs = ended.length * INTERVAL_MS,
+  toMs = completedCounts.length * INTERVAL_MS,
 ): number {
   let longest = 0;
   let run = 0;
   for (let i = Math.floor(fromMs / INTERVAL_MS); i < Math.floor(toMs / INTERVAL_MS); i++) {
-    run = ended[i] === 0 ? run + 1 : 0;
+    run = completedCounts[i] === 0 ? run + 1 : 0;
     longest = Math.max(longest, run);
   }
   return longest * INTERVAL_MS;
 }
 
-function timelineOf(ended: readonly number[], { all, event }: Deaths): TimelineRow[] {
+function timelineOf(completedCounts: readonly number[], { all, event }: Deaths): TimelineRow[] {
   const perRow = ROW_MS / INTERVAL_MS;
   const rows: TimelineRow[] = [];
-  for (let first = 0; first < ended.length; first += perRow) {
-    const operations = ended.slice(first, first + perRow).reduce((sum, one) => sum + one, 0);
+  for (let first = 0; first < completedCounts.length; first += perRow) {
+    const operations = completedCounts
+      .slice(first, first + perRow)
+      .reduce((sum, one) => sum + one, 0);
     const ms = (first / perRow + 1) * ROW_MS;
     const hasEvent =
       event !== undefined && all.some(({ atMs }) => atMs >= ms - ROW_MS && atMs < ms);

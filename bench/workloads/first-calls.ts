@@ -3,12 +3,12 @@
 import { performance } from 'node:perf_hooks';
 import { open } from '../../index.ts';
 import { openPairs, pairsIn } from '../stores/pairs.ts';
-import type { TransactionPlace } from './clients/transaction-client.ts';
+import type { TransactionLocation } from './clients/transaction-client.ts';
 import { TENTH_MS } from './measure-load.ts';
 
 export interface FirstCallsTask {
   /** If undefined, the thread opens its own log, as the first lines of a program would. */
-  readonly place: TransactionPlace | undefined;
+  readonly place: TransactionLocation | undefined;
   readonly operation: 'set' | 'transaction';
   readonly keys: number;
   /** The thread makes at least `calls` calls and runs for at least `ms`. */

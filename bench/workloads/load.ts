@@ -182,13 +182,13 @@ class CallsInFlight {
 
   add(call: Promise<void>): void {
     this.#count++;
-    const ended = (): void => {
+    const onComplete = (): void => {
       this.#count--;
       this.#onEnd();
     };
-    call.then(ended, (error) => {
+    call.then(onComplete, (error) => {
       this.#failure ??= { error };
-      ended();
+      onComplete();
     });
   }
 

@@ -4,10 +4,10 @@ import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
 import type { Distribution } from '../harness/random.ts';
 import { kindKnob, type ObjectKind } from '../stores/keyed-calls.ts';
-import { checkInstalled, openPlaces, type Store } from '../stores/open-places.ts';
+import { checkInstalled, openLocations, type Store } from '../stores/open-places.ts';
 import type { Point, Trial } from '../sweep/trial.ts';
 import { type ClientThread, startClient } from './client-threads.ts';
-import type { ObjectPlace, ObjectTask } from './clients/object-client.ts';
+import type { ObjectLocation, ObjectTask } from './clients/object-client.ts';
 import * as knob from './knobs.ts';
 import { type Call, type Durability, numberOf, wordOf } from './knobs.ts';
 import { measureLoad } from './measure-load.ts';
@@ -132,7 +132,7 @@ export const objects: Workload = {
     objects.check(point);
     const store = wordOf<Store>(point, 'store');
     const options = store === 'tangolog' ? objectLogOptions(point) : {};
-    await using places = await openPlaces(store, point, options);
+    await using places = await openLocations(store, point, options);
     const clients = numberOf(point, 'clients');
     const tasks = Array.from({ length: clients }, (_, client) =>
       taskOf(point, places.next(), client),
@@ -250,9 +250,9 @@ function checkAbilities(store: Store, point: Point): void {
   }
 }
 
-function taskOf(point: Point, place: ObjectPlace, client: number): ObjectTask {
+function taskOf(point: Point, location: ObjectLocation, client: number): ObjectTask {
   return {
-    ...place,
+    ...location,
     kind: 'object',
     object: wordOf<ObjectKind>(point, 'object'),
     writeRatio: numberOf(point, 'writeRatio'),

@@ -7,8 +7,8 @@ import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { UsageError } from '../../cli/text/option-values.ts';
-import { checkInstalled, openPlaces } from '../stores/open-places.ts';
-import type { TransactionPlace } from './clients/transaction-client.ts';
+import { checkInstalled, openLocations } from '../stores/open-places.ts';
+import type { TransactionLocation } from './clients/transaction-client.ts';
 import { type FirstCalls, type FirstCallsTask, makeFirstCalls } from './first-calls.ts';
 import * as knob from './knobs.ts';
 import { numberOf, wordOf } from './knobs.ts';
@@ -68,9 +68,11 @@ export const startup: Workload = {
     const store = wordOf<(typeof STORES)[number]>(point, 'store');
     const isThread = wordOf(point, 'fresh') === 'thread';
     const isOwner = store === 'tangolog' && !isThread;
-    await using places = isOwner ? undefined : await openPlaces(store, point, { link: 'direct' });
+    await using places = isOwner
+      ? undefined
+      : await openLocations(store, point, { link: 'direct' });
     const task: FirstCallsTask = {
-      place: places?.next() as TransactionPlace | undefined,
+      place: places?.next() as TransactionLocation | undefined,
       operation: wordOf(point, 'operation'),
       keys: numberOf(point, 'keys'),
       calls: numberOf(point, 'calls'),

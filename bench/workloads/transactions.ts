@@ -3,9 +3,9 @@
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
 import type { Distribution } from '../harness/random.ts';
-import { checkInstalled, openPlaces } from '../stores/open-places.ts';
+import { checkInstalled, openLocations } from '../stores/open-places.ts';
 import type { Point } from '../sweep/trial.ts';
-import type { TransactionPlace, TransactionTask } from './clients/transaction-client.ts';
+import type { TransactionLocation, TransactionTask } from './clients/transaction-client.ts';
 import * as knob from './knobs.ts';
 import { numberOf, wordOf } from './knobs.ts';
 import { type Measured, measureLoad } from './measure-load.ts';
@@ -100,24 +100,24 @@ export const transactions: Workload = {
     transactions.check(point);
     const store = wordOf<keyof typeof NOTES>(point, 'store');
     const options = store === 'tangolog' ? optionsOf(point) : {};
-    await using places = await openPlaces(store, point, options);
+    await using places = await openLocations(store, point, options);
     const tasks = Array.from({ length: numberOf(point, 'clients') }, (_, client) =>
-      taskOf(point, places.next() as TransactionPlace, client),
+      taskOf(point, places.next() as TransactionLocation, client),
     );
     const window = numberOf(point, 'window');
     const measured = await measureLoad({ trial, tasks, window, warmUpMs });
     const call = measured.blocked ? 'transactSync, which blocks' : 'transact';
     return resultOf(trial, measured, {
       operations: 'transactions',
-      figures: attemptFigures(measured, trial.seconds),
+      figures: attemptMetrics(measured, trial.seconds),
       notes: [`Measured: ${call}. ${NOTES[store]}`],
     });
   },
 };
 
-function taskOf(point: Point, place: TransactionPlace, client: number): TransactionTask {
+function taskOf(point: Point, location: TransactionLocation, client: number): TransactionTask {
   return {
-    ...place,
+    ...location,
     kind: 'transaction',
     client,
     reads: numberOf(point, 'reads'),
@@ -134,7 +134,7 @@ function taskOf(point: Point, place: TransactionPlace, client: number): Transact
 const OWN = { shared: 'nothing', own: 'map', 'own-keys': 'keys' } as const;
 
 /** Computes the abort metrics. Each attempt either commits, or aborts and is retried. */
-export function attemptFigures({ counts }: Measured, seconds: number): Record<string, number> {
+export function attemptMetrics({ counts }: Measured, seconds: number): Record<string, number> {
   const { attempts, committed, retried } = counts;
   const aborted = attempts - committed;
   const percent = (part: number, whole: number): number => (whole === 0 ? 0 : (100 * part) / whole);

@@ -100,8 +100,11 @@ export async function openTrialLog(
   if (durability === 'memory') return await openBenchLog(options);
   const folder = new TrialFolder(tmpdir());
   try {
-    const kept = { directory: folder.path, ...(durability === 'later' ? { durability } : {}) };
-    const bench = await openBenchLog({ ...options, ...kept });
+    const diskOptions = {
+      directory: folder.path,
+      ...(durability === 'later' ? { durability } : {}),
+    };
+    const bench = await openBenchLog({ ...options, ...diskOptions });
     return {
       ...bench,
       async [Symbol.asyncDispose]() {

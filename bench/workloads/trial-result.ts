@@ -33,8 +33,8 @@ export function resultOf(trial: Trial, measured: Measured, parts: ResultParts): 
   return {
     figures: {
       rate_per_s: perSecond,
-      ...latencyFigures('latency', latency),
-      ...(isPaced ? latencyFigures('service', service) : {}),
+      ...latencyMetrics('latency', latency),
+      ...(isPaced ? latencyMetrics('service', service) : {}),
       count: latency.totalCount,
       ...parts.figures,
     },
@@ -69,7 +69,7 @@ function notReached(perSecond: number, rate: number, { operations }: ResultParts
   );
 }
 
-function latencyFigures(name: string, histogram: Histogram): Record<string, number> {
+function latencyMetrics(name: string, histogram: Histogram): Record<string, number> {
   const { totalCount, mean, maxValue } = histogram;
   if (totalCount === 0) return {};
   const figures: Record<string, number> = { [`${name}_mean_us`]: mean / NANOSECONDS_PER_US };

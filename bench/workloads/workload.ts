@@ -27,8 +27,8 @@ export type Knobs = Readonly<Record<string, KnobValue>>;
 
 /** Builds a point from the workload's default knobs and the given overrides. */
 export function pointOf({ name, knobs }: Workload, given: Knobs = {}): Point {
-  const usual = Object.fromEntries(knobs.map((knob) => [knob.name, knob.defaultValue]));
-  return { workload: name, knobs: { ...usual, ...given } };
+  const defaults = Object.fromEntries(knobs.map((knob) => [knob.name, knob.defaultValue]));
+  return { workload: name, knobs: { ...defaults, ...given } };
 }
 
 export interface Workload {

@@ -17,18 +17,18 @@ const simulation = suite('simulate');
 const never = new AbortController().signal;
 
 /** A small simulated world with two communicating actors, faults and marks. */
-function relay(createWorld: CreateSimulation): void {
-  const world = createWorld({ faults: { killable: [1] } });
+function relay(createSimulation: CreateSimulation): void {
+  const sim = createSimulation({ faults: { killable: [1] } });
   const caller = new Caller([1], 20, 100);
-  world.add(1, new Echo());
-  world.add(2, caller);
-  world.run({ untilMs: 5000 });
-  if (caller.finished) world.mark('caller finished');
+  sim.add(1, new Echo());
+  sim.add(2, caller);
+  sim.run({ untilMs: 5000 });
+  if (caller.finished) sim.mark('caller finished');
 }
 
 const GOOD: Simulation = {
-  run: (_seed, createWorld) => {
-    relay(createWorld);
+  run: (_seed, createSimulation) => {
+    relay(createSimulation);
     return undefined;
   },
   rareEvents: ['caller finished', 'sky fell'],
@@ -37,8 +37,8 @@ const GOOD: Simulation = {
 /** Breaks a rule in seed 17. */
 const BROKEN: Simulation = {
   rareEvents: [],
-  run: (seed, createWorld) => {
-    relay(createWorld);
+  run: (seed, createSimulation) => {
+    relay(createSimulation);
     if (seed !== 17) return undefined;
     const origin = new Error('position 4 has two values');
     throw new Error('rule 3 of the log is broken: position 4 has two values', { cause: origin });
@@ -141,8 +141,8 @@ simulation('counts a seed with several worlds once, and accepts returned marks',
     { seeds: 3 },
     {
       rareEvents: [],
-      run: (_seed, createWorld) => {
-        for (const world of [createWorld(), createWorld()]) world.mark('met');
+      run: (_seed, createSimulation) => {
+        for (const sim of [createSimulation(), createSimulation()]) sim.mark('met');
         return new Map([['met', 5]]);
       },
     },

@@ -39,16 +39,16 @@ export class Totals {
     this.seeds += 1;
     this.steps += steps;
     if (cutShort) this.cutShort += 1;
-    for (const world of worlds) {
-      this.virtualMs += world.now();
-      for (const digit of world.traceHash) {
+    for (const simulation of worlds) {
+      this.virtualMs += simulation.now();
+      for (const digit of simulation.traceHash) {
         const mixed = (this.#hash ^ BigInt(digit.charCodeAt(0))) * FNV_PRIME;
         this.#hash = BigInt.asUintN(64, mixed);
       }
     }
     tally(this.faults, worlds.map(faultsOf).map(Object.entries));
     const returned = marks instanceof Map ? marks.entries() : Object.entries(marks ?? {});
-    tally(this.marks, [...worlds.map((world: Simulation) => world.marks), returned]);
+    tally(this.marks, [...worlds.map((simulation: Simulation) => simulation.marks), returned]);
   }
 }
 

@@ -347,8 +347,8 @@ roundTrip('imports the complete part of a truncated export only with --partial',
   const sizes = '{"tangolog":2,"logBytes":262144,"entryBytesMax":4096}';
   const state = '{"object":"own","class":"journal","state":"AAAAAAAA"}';
   const whole = `${sizes}\n${MAP}${state}\n`;
-  const told = 'the end of the export is missing: it was cut, or not completed';
-  assert.is((await importError(whole)).message, `${told}; --partial imports what is there`);
+  const errorText = 'the end of the export is missing: it was cut, or not completed';
+  assert.is((await importError(whole)).message, `${errorText}; --partial imports what is there`);
   const cut = Buffer.from(`${whole}{"object":"m","class":"map","key":"é`).subarray(0, -1);
   assert.match(
     (await importError(cut)).message,
@@ -362,7 +362,7 @@ roundTrip('imports the complete part of a truncated export only with --partial',
   const copy = newDirectory();
   const { objects, notes } = await importStore(copy, pieceOf(cut), { isPartial: true });
   assert.is(objects, 1);
-  assert.equal(notes, [told, '"own" is incomplete and was skipped']);
+  assert.equal(notes, [errorText, '"own" is incomplete and was skipped']);
   const text = await exported(copy);
   assert.equal(linesOf(text, 'm'), [{ key: 1, value: 2 }]);
   assert.not.match(text, 'own');
@@ -448,8 +448,8 @@ const INVALID_INPUTS = [
 
 for (const [what, text, message] of someOf(INVALID_INPUTS, 1)) {
   roundTrip(`an import rejects ${what}, and leaves nothing behind`, async () => {
-    const { message: told } = await importError(text);
-    assert.ok(told.startsWith(message), told);
+    const { message: errorText } = await importError(text);
+    assert.ok(errorText.startsWith(message), errorText);
   });
 }
 

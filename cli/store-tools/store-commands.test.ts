@@ -128,11 +128,11 @@ commands(
       assert.match(out, new RegExp(`^open {8}in process ${process.pid} on `, 'm'));
       assert.not.match(out, 'accounts');
       for (const command of ['verify', 'export']) {
-        const refused = await run(command, store);
-        assert.is(refused.code, 1);
-        assert.is(refused.out, '');
+        const rejected = await run(command, store);
+        assert.is(rejected.code, 1);
+        assert.is(rejected.out, '');
         assert.match(
-          refused.err,
+          rejected.err,
           /^ERR_LOCKED: the directory of a log is already open in this process: /,
         );
       }

@@ -37,8 +37,8 @@ const CHANGES_FIRST = 3;
 /** How many counters fit on one line. */
 const COUNTS_SHOWN = 4;
 
-export function screen(figures: DashboardStats): string[] {
-  const { epoch, tail, streams, isReconfiguring, threads, moreThreads, changes } = figures;
+export function screen(stats: DashboardStats): string[] {
+  const { epoch, tail, streams, isReconfiguring, threads, moreThreads, changes } = stats;
   const state = isReconfiguring ? 'RECONFIGURING' : 'serving';
   const events = changes.map(
     ({ secondsAgo, what }) => `${formatAge(secondsAgo).padEnd(12)}${what}`,
@@ -49,12 +49,12 @@ export function screen(figures: DashboardStats): string[] {
       `${formatCount(streams, 'stream')}`,
     ...events.slice(0, CHANGES_FIRST),
     '',
-    ...RATES.map((rate) => rateLine(figures, rate)),
-    countsLine(figures),
+    ...RATES.map((rate) => rateLine(stats, rate)),
+    countsLine(stats),
     '',
-    ...tapeLines(figures.tape),
+    ...tapeLines(stats.tape),
     '',
-    ...chainLines(figures),
+    ...chainLines(stats),
     '',
     threadColumns('thread', 'roles', 'appends/s', 'reads/s', 'messages/s'),
     ...threads.map(threadLine),
@@ -134,9 +134,9 @@ function chainLines({ ranges, units, earlierRanges, spareUnits, size }: Dashboar
   return [...lines.reverse(), `${formatCount(spareUnits, 'spare unit')}${more}${log}`];
 }
 
-function threadLine(figures: DashboardThread): string {
-  const { thread, isAlive, rates } = figures;
-  const who = `${isAlive ? '' : 'exited: '}${describeRoles(figures)}`;
+function threadLine(threadStats: DashboardThread): string {
+  const { thread, isAlive, rates } = threadStats;
+  const who = `${isAlive ? '' : 'exited: '}${describeRoles(threadStats)}`;
   const cells = [rates?.appends, rates?.reads, rates?.received];
   return threadColumns(
     String(thread),

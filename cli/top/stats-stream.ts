@@ -63,13 +63,13 @@ async function connect(url: URL, signal: AbortSignal): Promise<IncomingMessage> 
 }
 
 function parse(event: string, url: URL): DashboardStats {
-  let figures: Partial<DashboardStats> | null;
+  let stats: Partial<DashboardStats> | null;
   try {
-    figures = JSON.parse(event.replace(/^data: /, ''));
+    stats = JSON.parse(event.replace(/^data: /, ''));
   } catch {
     throw notADashboardError(url);
   }
-  if (figures?.format === STATS_FORMAT) return figures as DashboardStats;
+  if (stats?.format === STATS_FORMAT) return stats as DashboardStats;
   throw notADashboardError(url);
 }
 

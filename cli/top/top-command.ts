@@ -47,9 +47,9 @@ export async function top(
   const url = statsUrl(address);
   await interruptible(SIGNALS, async (stop) => {
     try {
-      const figures = streamStats(url, stop);
-      if (terminal.isTTY) await redraw(figures, terminal, silenceMsMax);
-      else if (await printOnce(figures, terminal)) return;
+      const statsStream = streamStats(url, stop);
+      if (terminal.isTTY) await redraw(statsStream, terminal, silenceMsMax);
+      else if (await printOnce(statsStream, terminal)) return;
       if (!stop.aborted) terminal.write('the dashboard has closed\n');
     } catch (error) {
       if (!stop.aborted) throw error;
@@ -58,14 +58,14 @@ export async function top(
 }
 
 async function redraw(
-  figures: AsyncIterable<DashboardStats>,
+  statsStream: AsyncIterable<DashboardStats>,
   terminal: Terminal,
   silenceMsMax: number,
 ): Promise<void> {
   let hasEntered = false;
   let silence: NodeJS.Timeout | undefined;
   try {
-    for await (const now of figures) {
+    for await (const now of statsStream) {
       if (!hasEntered) terminal.write(ENTER);
       hasEntered = true;
       // Leave the last row empty: a newline there would scroll the screen.
@@ -89,10 +89,10 @@ async function redraw(
  * closes first.
  */
 async function printOnce(
-  figures: AsyncIterable<DashboardStats>,
+  statsStream: AsyncIterable<DashboardStats>,
   terminal: Terminal,
 ): Promise<boolean> {
-  for await (const now of figures) {
+  for await (const now of statsStream) {
     if (now.history.length === 0) continue;
     terminal.write(`${screen(now).join('\n')}\n`);
     return true;

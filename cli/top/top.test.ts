@@ -51,14 +51,14 @@ class Screen {
   }
 }
 
-/** Starts a fake dashboard that sends `figures` once, and then passes the response to `go`. */
+/** Starts a fake dashboard that sends `stats` once, and then passes the response to `go`. */
 async function serving(
-  figures: DashboardStats,
+  stats: DashboardStats,
   go: (response: ServerResponse) => void,
 ): Promise<{ readonly address: string; readonly server: Server }> {
   const server = createServer((_request, response) => {
     response.writeHead(200, { 'Content-Type': 'text/event-stream' });
-    response.write(`data: ${JSON.stringify(figures)}\n\n`);
+    response.write(`data: ${JSON.stringify(stats)}\n\n`);
     go(response);
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -67,9 +67,9 @@ async function serving(
 
 async function firstStats(): Promise<DashboardStats> {
   const ending = new AbortController();
-  for await (const figures of streamStats(statsUrl(url), ending.signal)) {
+  for await (const stats of streamStats(statsUrl(url), ending.signal)) {
     ending.abort();
-    return figures;
+    return stats;
   }
   throw new Error('the stream delivered no statistics');
 }
@@ -107,11 +107,11 @@ tops('reports that the dashboard has closed while the log stays open', async () 
 
 tops('shows recent events and a thread on a 24-row terminal', async () => {
   const changes = ['epoch 2: a new sequencer', 'thread 0 exited'];
-  const figures: DashboardStats = {
+  const stats: DashboardStats = {
     ...(await firstStats()),
     changes: changes.map((what) => ({ secondsAgo: 1, what })),
   };
-  const { address, server } = await serving(figures, (response) => response.end());
+  const { address, server } = await serving(stats, (response) => response.end());
   const terminal = new Screen(true, 24);
   await within(DEADLINE_MS, 'the end', top(address, terminal));
   server.close();
@@ -130,9 +130,9 @@ tops('warns when a blocked thread stops sending', async () => {
 });
 
 tops('fits in 80 columns, and replaces control characters from the server', async () => {
-  const figures = await firstStats();
-  const threads = [{ ...figures.threads[0], roles: [`\x1b[2J${'attached, '.repeat(20)}`] }];
-  const lines = screen({ ...figures, threads, tail: 2 ** 52 });
+  const stats = await firstStats();
+  const threads = [{ ...stats.threads[0], roles: [`\x1b[2J${'attached, '.repeat(20)}`] }];
+  const lines = screen({ ...stats, threads, tail: 2 ** 52 });
   assert.equal(
     lines.filter((line) => line.length > WIDTH || line.includes('\x1b')),
     [],
@@ -161,8 +161,8 @@ tops('fails if the server is not a dashboard, or is not running', async () => {
   server.close();
   server.closeAllConnections();
   assert.match(error.message, /is not a dashboard of this tangolog version/);
-  const refused = await top(`127.0.0.1:${port}`, new Screen(true)).catch((thrown) => thrown);
-  assert.match(refused.message, /^no dashboard answers at .*ECONNREFUSED/);
+  const connectError = await top(`127.0.0.1:${port}`, new Screen(true)).catch((thrown) => thrown);
+  assert.match(connectError.message, /^no dashboard answers at .*ECONNREFUSED/);
 });
 
 tops.run();

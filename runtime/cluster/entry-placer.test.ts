@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { readPosition } from '../log/read.ts';
-import { Settled } from '../log/settled.ts';
+import { Deferred } from '../log/settled.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
 import type { ClusterEntry } from './entry-batch.ts';
 import { EntryPlacer } from './entry-placer.ts';
@@ -19,7 +19,7 @@ placing(
     const client = clientOfLog(0);
     const placer = new EntryPlacer(client, function* () {});
     const run = <T>(procedure: Parameters<typeof client.run<T>>[0]): T => {
-      const result = new Settled<T>();
+      const result = new Deferred<T>();
       client.run(procedure, result);
       return result.take();
     };

@@ -272,18 +272,18 @@ export class Gateway implements Actor, ClusterListener {
     ask: (log: ClusterLog, one: PendingRequest) => Promise<Position>,
   ): void {
     const log = this.#log;
-    const asked = requestOf(message);
-    if (log === undefined) return this.#replies.rejected(asked, GATEWAY_STARTING);
-    const key = `${asked.tenant}:${asked.sequence}`;
+    const pendingRequest = requestOf(message);
+    if (log === undefined) return this.#replies.rejected(pendingRequest, GATEWAY_STARTING);
+    const key = `${pendingRequest.tenant}:${pendingRequest.sequence}`;
     const isKnown = this.#requests.has(key);
-    this.#requests.set(key, asked);
+    this.#requests.set(key, pendingRequest);
     if (isKnown) return;
     const take = (): PendingRequest => {
-      const latest = this.#requests.get(key) ?? asked;
+      const latest = this.#requests.get(key) ?? pendingRequest;
       this.#requests.delete(key);
       return latest;
     };
-    ask(log, asked)
+    ask(log, pendingRequest)
       .then(
         (position) => this.#replies.done(take(), position),
         (error) => this.#replies.failed(take(), this.#endError ?? error),

@@ -195,14 +195,14 @@ function* entriesFrom(
 }
 
 function* entryAt(client: LogClient, position: Position): Procedure<ClusterEntry> {
-  const look = new PositionReader(client);
+  const positionReader = new PositionReader(client);
   for (;;) {
-    const found = look.read(position, copyEntry);
+    const found = positionReader.read(position, copyEntry);
     if (found === 'junk') return JUNK;
     if (found === 'trimmed') return TRIMMED;
     if (found === 'undecided') yield* readPosition(client, position);
     else {
-      const { kind } = look.reader;
+      const { kind } = positionReader.reader;
       const { writer, streams, payload } = found;
       return { kind, writer: writer.thread, sequence: writer.sequence, streams, payload };
     }

@@ -14,7 +14,7 @@ import { changesSince, describeChange, describeRoles } from './log-changes.ts';
 import { panels } from './panels.ts';
 import { readTape } from './tape.ts';
 
-const figures = suite('dashboard statistics');
+const dashboardStats = suite('dashboard statistics');
 const FIRST = firstProjection(4, 2, sequencerActor(0));
 const SIZES = {
   storageUnits: 4,
@@ -36,37 +36,40 @@ function emptyLog(): LogMemory {
   return memory;
 }
 
-figures('distinguishes entries, junk, trimmed and unwritten positions as readers see them', () => {
-  const memory = emptyLog();
-  const unitAt = (unit: number) => memory.unit(unit).slots;
-  // Positions 0, 2 and 4 are on units 0 and 1, the others on 2 and 3.
-  for (const unit of [0, 1]) unitAt(unit).tryWrite(0, ENTRY);
-  for (const unit of [2, 3]) unitAt(unit).tryJunk(0);
-  for (const unit of [0, 1]) unitAt(unit).tryWrite(1, ENTRY);
-  for (const unit of [0, 1]) unitAt(unit).tryTrim(1);
-  // This entry's writer has not reached the end of the chain.
-  unitAt(2).tryWrite(1, ENTRY);
-  const tape = readTape(memory, new ProjectionMap(FIRST), 5);
-  assert.equal(tape.last, ['entry', 'junk', 'trimmed', 'open', 'open']);
-  assert.equal(tape.cells[1], { junk: 1 });
-});
+dashboardStats(
+  'distinguishes entries, junk, trimmed and unwritten positions as readers see them',
+  () => {
+    const memory = emptyLog();
+    const unitAt = (unit: number) => memory.unit(unit).slots;
+    // Positions 0, 2 and 4 are on units 0 and 1, the others on 2 and 3.
+    for (const unit of [0, 1]) unitAt(unit).tryWrite(0, ENTRY);
+    for (const unit of [2, 3]) unitAt(unit).tryJunk(0);
+    for (const unit of [0, 1]) unitAt(unit).tryWrite(1, ENTRY);
+    for (const unit of [0, 1]) unitAt(unit).tryTrim(1);
+    // This entry's writer has not reached the end of the chain.
+    unitAt(2).tryWrite(1, ENTRY);
+    const tape = readTape(memory, new ProjectionMap(FIRST), 5);
+    assert.equal(tape.last, ['entry', 'junk', 'trimmed', 'open', 'open']);
+    assert.equal(tape.cells[1], { junk: 1 });
+  },
+);
 
-figures('shows positions that are only in the file as entries', () => {
+dashboardStats('shows positions that are only in the file as entries', () => {
   const memory = emptyLog();
   for (const unit of [0, 1, 2, 3]) memory.unit(unit).slots.wipe(1);
   memory.sequencer.raiseWindowMark(2);
   assert.equal(readTape(memory, new ProjectionMap(FIRST), 3).last, ['entry', 'entry', 'open']);
 });
 
-figures('uses a fixed number of samples for a long log', () => {
+dashboardStats('uses a fixed number of samples for a long log', () => {
   const memory = emptyLog();
   const { cells, last } = readTape(memory, new ProjectionMap(FIRST), 1_000_000);
-  const looks = cells.flatMap((cell) => Object.values(cell)).reduce((sum, one) => sum + one, 0);
-  assert.is(looks, 960);
+  const samples = cells.flatMap((cell) => Object.values(cell)).reduce((sum, one) => sum + one, 0);
+  assert.is(samples, 960);
   assert.is(last.length, 96);
 });
 
-figures('describes the changes between two projections', () => {
+dashboardStats('describes the changes between two projections', () => {
   const [{ extents }] = FIRST.ranges;
   const next: Projection = {
     ...FIRST,
@@ -94,27 +97,30 @@ figures('describes the changes between two projections', () => {
   assert.is(describeRoles({ roles: [], units: [] }), 'idle');
 });
 
-figures('computes rates between two samples, and reports an actor thread that exited', () => {
-  const memory = emptyLog();
-  let ms = 0;
-  const link = { thread: 2 };
-  const thread = memory.threads.claim(0, 1);
-  const reader = new StatsReader({ memory, link, clock: { now: () => ms } });
-  assert.equal(reader.read().history, []);
-  memory.sequencer.setTail(100);
-  memory.threads.markExited(thread, memory.threads.incarnation(thread));
-  ms = 2000;
-  const { history, changes, threads } = reader.read();
-  assert.is(history[0].positions, 50);
-  assert.is(history[0].appendNs, 0, 'none was timed');
-  assert.is(threads[0].isAlive, false);
-  assert.match(changes[0].what, /^thread 0 exited/);
-  // The exit is reported only once, whichever thread replaces it.
-  memory.threads.release(thread);
-  assert.is(reader.read().changes.length, 1);
-});
+dashboardStats(
+  'computes rates between two samples, and reports an actor thread that exited',
+  () => {
+    const memory = emptyLog();
+    let ms = 0;
+    const link = { thread: 2 };
+    const thread = memory.threads.claim(0, 1);
+    const reader = new StatsReader({ memory, link, clock: { now: () => ms } });
+    assert.equal(reader.read().history, []);
+    memory.sequencer.setTail(100);
+    memory.threads.markExited(thread, memory.threads.incarnation(thread));
+    ms = 2000;
+    const { history, changes, threads } = reader.read();
+    assert.is(history[0].positions, 50);
+    assert.is(history[0].appendNs, 0, 'none was timed');
+    assert.is(threads[0].isAlive, false);
+    assert.match(changes[0].what, /^thread 0 exited/);
+    // The exit is reported only once, whichever thread replaces it.
+    memory.threads.release(thread);
+    assert.is(reader.read().changes.length, 1);
+  },
+);
 
-figures('identifies the gateway thread of a cluster', () => {
+dashboardStats('identifies the gateway thread of a cluster', () => {
   const sizes = { ...SIZES, actorThreads: 3, isClustered: true };
   const memory = new LogMemory(allocateLog(sizes, { streamsMax: 16 }));
   memory.layoutStore.propose(FIRST);
@@ -125,7 +131,7 @@ figures('identifies the gateway thread of a cluster', () => {
   assert.equal(roles.slice(1), ['gateway', 'housekeeper', 'owner', 'attached']);
 });
 
-figures('shows an empty log', () => {
+dashboardStats('shows an empty log', () => {
   const link = { thread: 2 };
   const reader = new StatsReader({ memory: emptyLog(), link, clock: { now: () => 0 } });
   const all = panels(reader.read());
@@ -133,7 +139,7 @@ figures('shows an empty log', () => {
   assert.not.match(Object.values(all).join(''), /NaN|undefined|Infinity/);
 });
 
-figures('disconnects the viewers without crashing if the log cannot be read', async () => {
+dashboardStats('disconnects the viewers without crashing if the log cannot be read', async () => {
   const link = { thread: 2 };
   const now = (): number => {
     throw new Error('no clock');
@@ -143,7 +149,7 @@ figures('disconnects the viewers without crashing if the log cannot be read', as
   await within(1000, 'the end', ended);
 });
 
-figures('the server survives errors in accepting connections', () => {
+dashboardStats('the server survives errors in accepting connections', () => {
   const link = { thread: 2 };
   const source = { memory: emptyLog(), link, clock: { now: () => 0 } };
   const server = dashboardServer(new Viewers(source));
@@ -151,17 +157,17 @@ figures('the server survives errors in accepting connections', () => {
   for (let i = 0; i < 2; i++) server.emit('error', new Error('EMFILE'));
 });
 
-figures('escapes text in HTML', () => {
+dashboardStats('escapes text in HTML', () => {
   const name = `<img src=x onerror="alert('1')">&`;
   const safe = '&lt;img src=x onerror=&quot;alert(&#39;1&#39;)&quot;&gt;&amp;';
   assert.is(html`<p title="${name}">${[html`${name}`]}</p>`.text, `<p title="${safe}">${safe}</p>`);
 });
 
-figures('rounds numbers to three significant digits', () => {
+dashboardStats('rounds numbers to three significant digits', () => {
   assert.equal([0, 1.234, 999.6, 12_345].map(formatShort), ['0', '1.2', '1 K', '12.3 K']);
   assert.equal([0, 0.4, 999_600, 2e12].map(shortTime), ['–', '0.4 ns', '1 ms', '2,000 s']);
   assert.equal([0, 1500, 33_100_000].map(shortBytes), ['0 B', '1.5 kB', '33.1 MB']);
   assert.equal([0, 0.001, 0.5, 0.999, 1].map(percent), ['0 %', '< 1 %', '50 %', '> 99 %', '100 %']);
 });
 
-figures.run();
+dashboardStats.run();

@@ -248,7 +248,7 @@ function rolesIn({ hosts, sizes }: LogMemory, map: ProjectionMap) {
 const SAMPLE_INTERVAL_MS = 1000;
 
 interface Viewer {
-  show(figures: DashboardStats): void;
+  show(stats: DashboardStats): void;
   /** Called when sampling has failed. No more samples follow. */
   end(): void;
 }

@@ -78,12 +78,12 @@ dashboards('times one append in 64', async () => {
 
 dashboards('shows the contents of the log', async () => {
   for (let i = 0; i < 10; i++) await tango.log.append(new Uint8Array(8));
-  const figures = (await firstEvent('/figures')) as DashboardStats;
-  assert.is(figures.tail, 10);
-  assert.equal(figures.tape.last, new Array(10).fill('entry'));
-  assert.equal(figures.ranges[0].extents, [{ chain: [0, 1], start: 0 }]);
-  assert.is(figures.totals.appends, 10);
-  const self = figures.threads.filter(({ isThis }) => isThis);
+  const stats = (await firstEvent('/figures')) as DashboardStats;
+  assert.is(stats.tail, 10);
+  assert.equal(stats.tape.last, new Array(10).fill('entry'));
+  assert.equal(stats.ranges[0].extents, [{ chain: [0, 1], start: 0 }]);
+  assert.is(stats.totals.appends, 10);
+  const self = stats.threads.filter(({ isThis }) => isThis);
   assert.equal(self[0].roles, ['owner']);
   const panels = (await firstEvent('/events')) as Record<string, string>;
   assert.match(panels.state, /epoch 1 · tail 10/);

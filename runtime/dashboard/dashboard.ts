@@ -143,18 +143,18 @@ export async function openDashboard(
 }
 
 export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?: string): Server {
-  const allPanels = (figures: DashboardStats, showsData: boolean) => ({
-    ...panels(figures),
+  const allPanels = (stats: DashboardStats, showsData: boolean) => ({
+    ...panels(stats),
     ...objects?.panels(showsData),
   });
   const [events, dataEvents] = [false, true].map((showsData) =>
-    encodedOnce((figures) => {
+    encodedOnce((stats) => {
       // Refresh the objects for the next event, so that the log's statistics do not wait for them.
       void objects?.look();
-      return JSON.stringify(allPanels(figures, showsData));
+      return JSON.stringify(allPanels(stats, showsData));
     }),
   );
-  const data = encodedOnce((figures) => JSON.stringify(figures));
+  const data = encodedOnce((stats) => JSON.stringify(stats));
   const server = createServer((request, response) => {
     if (!HOST.test(request.headers.host ?? '')) {
       return sendError(response, 403, 'only localhost and loopback addresses are allowed');
@@ -212,16 +212,16 @@ async function sendPage(response: ServerResponse, make: () => Promise<string>): 
   response.end(text);
 }
 
-type Encoder = (figures: DashboardStats) => string;
+type Encoder = (stats: DashboardStats) => string;
 
 function stream(viewers: Viewers, response: ServerResponse, encode: Encoder): void {
   if (viewers.count >= VIEWERS_MAX)
     return sendError(response, 503, `too many viewers: max=${VIEWERS_MAX}`);
   response.writeHead(200, { ...HEADERS, 'Content-Type': 'text/event-stream' });
   const leave = viewers.add({
-    show(figures) {
+    show(stats) {
       // A slow viewer skips this event instead of buffering it.
-      if (!response.writableNeedDrain) response.write(`data: ${encode(figures)}\n\n`);
+      if (!response.writableNeedDrain) response.write(`data: ${encode(stats)}\n\n`);
     },
     end: () => response.end(),
   });
@@ -232,9 +232,9 @@ function stream(viewers: Viewers, response: ServerResponse, encode: Encoder): vo
 function encodedOnce(encode: Encoder): Encoder {
   let last: DashboardStats | undefined;
   let text = '';
-  return (figures) => {
-    if (figures !== last) text = encode(figures);
-    last = figures;
+  return (stats) => {
+    if (stats !== last) text = encode(stats);
+    last = stats;
     return text;
   };
 }

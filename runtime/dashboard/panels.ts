@@ -23,14 +23,14 @@ export type PanelId = 'state' | 'rates' | 'tape' | 'chains' | 'threads' | 'chang
 /** These panels are rendered by tango-objects/, which knows the object classes. */
 export type ObjectPanels = Readonly<Record<'objects' | 'locks' | 'jobs', string>>;
 
-export function panels(figures: DashboardStats): Record<PanelId, string> {
+export function panels(statistics: DashboardStats): Record<PanelId, string> {
   return {
-    state: statePanel(figures).text,
-    rates: ratesPanel(figures).text,
-    tape: tapePanel(figures).text,
-    chains: chainsPanel(figures).text,
-    threads: threadsPanel(figures).text,
-    changes: changesPanel(figures).text,
+    state: statePanel(statistics).text,
+    rates: ratesPanel(statistics).text,
+    tape: tapePanel(statistics).text,
+    chains: chainsPanel(statistics).text,
+    threads: threadsPanel(statistics).text,
+    changes: changesPanel(statistics).text,
   };
 }
 
@@ -71,9 +71,9 @@ function chart(values: readonly number[]): Html {
 <path class="area" d="${area}"/><path class="line" d="${line}"/></svg>`;
 }
 
-function chainsPanel(figures: DashboardStats): Html {
-  const { ranges, earlierRanges, spareUnits, size } = figures;
-  const all = ranges.map((range) => rangeRow(range, figures)).reverse();
+function chainsPanel(statistics: DashboardStats): Html {
+  const { ranges, earlierRanges, spareUnits, size } = statistics;
+  const all = ranges.map((range) => rangeRow(range, statistics)).reverse();
   const earlier =
     earlierRanges > 0 ? ` ${formatCount(earlierRanges, 'earlier range')} not shown.` : '';
   const log = size === undefined ? '' : html`<p>The log: ${describeSize(size)}</p>`;
@@ -81,9 +81,9 @@ function chainsPanel(figures: DashboardStats): Html {
 }
 
 /** Renders a range. For a closed range, shows only the units of its chains. */
-function rangeRow({ from, to, extents }: Range, figures: DashboardStats): Html {
+function rangeRow({ from, to, extents }: Range, statistics: DashboardStats): Html {
   if (to === undefined) {
-    const chains = extents.map((extent) => chainRow(extent, figures));
+    const chains = extents.map((extent) => chainRow(extent, statistics));
     return html`<h3>from ${formatInteger(from)} on</h3>${chains}`;
   }
   const chains = extents.map(({ chain }) => (chain.length === 0 ? 'lost' : chain.join(' → ')));
@@ -95,9 +95,9 @@ function chainRow({ chain }: Extent, { units, newUnits, threads, size }: Dashboa
   if (chain.length === 0) return html`<p class="chain lost">every replica is lost</p>`;
   const boxes = chain.map((unit, i) => {
     const stats = units.find((one) => one.unit === unit);
-    const home = threads.find((thread) => thread.units.includes(unit));
-    const where = home === undefined ? 'no thread' : `thread ${home.thread}`;
-    const kind = home?.isAlive ? (newUnits.includes(unit) ? 'unit new' : 'unit') : 'unit dead';
+    const host = threads.find((thread) => thread.units.includes(unit));
+    const where = host === undefined ? 'no thread' : `thread ${host.thread}`;
+    const kind = host?.isAlive ? (newUnits.includes(unit) ? 'unit new' : 'unit') : 'unit dead';
     const arrow = i === 0 ? html`` : html`<span class="arrow">→</span>`;
     return html`${arrow}<span class="${kind}"><b>unit ${unit}</b> <small>${where}</small>
 ${usageBar(stats, size)}</span>`;
@@ -125,9 +125,9 @@ function threadsPanel({ threads, moreThreads }: DashboardStats): Html {
 <th>reads/s</th><th>messages/s</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
 }
 
-function threadRow(figures: DashboardThread): Html {
-  const { thread, isAlive, isThis, rates } = figures;
-  const what = `${describeRoles(figures)}${isThis ? ' (serves this page)' : ''}`;
+function threadRow(statistics: DashboardThread): Html {
+  const { thread, isAlive, isThis, rates } = statistics;
+  const what = `${describeRoles(statistics)}${isThis ? ' (serves this page)' : ''}`;
   const cell = (value = 0): Html => html`<td>${value === 0 ? '' : formatShort(value)}</td>`;
   const ended = isAlive ? '' : 'exited: ';
   return html`<tr class="${isAlive ? '' : 'dead'}"><td>${thread}</td><td>${ended}${what}</td>

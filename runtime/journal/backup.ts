@@ -1,7 +1,7 @@
 /** Online backup: copies a running log, up to its tail at one moment, into a new store. */
 import { randomInt } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
-import { untilDurableOrRefused } from '../log/durable-results.ts';
+import { untilDurableOrRejected } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
@@ -115,7 +115,7 @@ function* copy(
     } while (writer.mark < end);
     if (batches.trimmedPositions !== trimmedBefore) return undefined;
     // Wait for the source to be durable, so the backup is ahead of it only if its disk is full or failed.
-    yield* untilDurableOrRefused(client, end);
+    yield* untilDurableOrRejected(client, end);
     return end;
   } finally {
     holds.release(held);

@@ -62,7 +62,7 @@ async function said(child: ChildProcess, what: string): Promise<void> {
   assert.is(message, what);
 }
 
-function tell(child: ChildProcess, order: LockCommand): void {
+function sendCommand(child: ChildProcess, order: LockCommand): void {
   child.send(order);
 }
 
@@ -78,7 +78,7 @@ function lock(path = directory): Promise<DirectoryLock> {
   return within(DEADLINE_MS, 'a lock', lockDirectory(path));
 }
 
-async function refusal(path = directory): Promise<string> {
+async function lockError(path = directory): Promise<string> {
   const error = await lock(path).then(
     () => undefined,
     (cause: { code: string; message: string }) => cause,
@@ -96,7 +96,7 @@ async function isFree(path = directory): Promise<void> {
 
 directoryLock('is held until it is released, even against the same process', async () => {
   const held = await lock();
-  const text = await refusal();
+  const text = await lockError();
   assert.match(text, /^ERR_LOCKED: .* already open in this process: holder=this thread /);
   await held.release();
   await held.release();
@@ -108,8 +108,8 @@ directoryLock(
   async () => {
     // A lock file left by a killed process.
     writeFileSync(join(directory, 'lock'), JSON.stringify({ pid: 7, host: 'elsewhere' }));
-    const asked = Array.from({ length: 30 }, () => lockDirectory(directory));
-    const answers = await within(DEADLINE_MS, 'all answers', Promise.allSettled(asked));
+    const attempts = Array.from({ length: 30 }, () => lockDirectory(directory));
+    const answers = await within(DEADLINE_MS, 'all answers', Promise.allSettled(attempts));
     const held = answers.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
     const errors = answers.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []));
     assert.is(held.length, 1);
@@ -124,7 +124,7 @@ directoryLock(
 
 directoryLock('names the process that holds it, and is free once that is killed', async () => {
   const child = await startHolder();
-  const text = await refusal();
+  const text = await lockError();
   assert.match(text, /^ERR_LOCKED: .* open in another process/);
   assert.match(text, `directory=${directory} pid=${child.pid} host=${hostname()} since=20`);
   await kill(child);
@@ -137,7 +137,10 @@ directoryLock('names a backup or an import that holds it', async () => {
     ['import', 'tangolog import'],
   ] as const) {
     const held = await lockDirectory(directory, use);
-    assert.match(await refusal(), `being written by ${name} in this process: holder=this thread `);
+    assert.match(
+      await lockError(),
+      `being written by ${name} in this process: holder=this thread `,
+    );
     await held.release();
   }
 });
@@ -149,9 +152,9 @@ directoryLock('distinguishes a process with the same pid in another container', 
 
 directoryLock('stays held by a process whose event loop is blocked', async () => {
   const child = await startHolder();
-  tell(child, 'block');
+  sendCommand(child, 'block');
   await said(child, 'blocked');
-  assert.match(await refusal(), `pid=${child.pid} `);
+  assert.match(await lockError(), `pid=${child.pid} `);
   await kill(child);
   await isFree();
 });
@@ -159,7 +162,7 @@ directoryLock('stays held by a process whose event loop is blocked', async () =>
 directoryLock('does not keep a process alive', async () => {
   const child = await startHolder();
   const exit = once(child, 'exit');
-  tell(child, 'end');
+  sendCommand(child, 'end');
   assert.equal(await within(DEADLINE_MS, 'its end', exit), [0, null]);
   await isFree();
 });
@@ -176,7 +179,7 @@ directoryLock('is free once the thread that holds it is terminated', async () =>
     try {
       await within(DEADLINE_MS, 'the lock of a thread', once(worker, 'message'));
       const holder = `holder=another thread (threadId ${worker.threadId})`;
-      assert.match(await refusal(), `already open in this process: ${holder} `);
+      assert.match(await lockError(), `already open in this process: ${holder} `);
     } finally {
       await worker.terminate();
     }
@@ -188,7 +191,7 @@ directoryLock('works for directories with long paths', async () => {
   const path = join(directory, 'long'.repeat(30), 'path'.repeat(30));
   mkdirSync(path, { recursive: true });
   const child = await startHolder(path);
-  assert.match(await refusal(path), `pid=${child.pid} `);
+  assert.match(await lockError(path), `pid=${child.pid} `);
   await kill(child);
   await isFree(path);
 });
@@ -218,7 +221,7 @@ directoryLock('has one holder at a time while processes race and are killed', as
     const next = (held: ChildProcess): void => {
       const victim = random.chance(0.25) ? random.pick([held, ...racers]) : undefined;
       holder = undefined;
-      if (victim !== held) tell(held, 'release');
+      if (victim !== held) sendCommand(held, 'release');
       if (victim === undefined) return;
       racers.splice(racers.indexOf(victim), 1);
       void kill(victim);
@@ -253,7 +256,7 @@ directoryLock('is free despite any files that a killed process may leave', async
 directoryLock('is free even if a child process of its holder is still running', async () => {
   const child = await startHolder();
   const answer = once(child, 'message');
-  tell(child, 'start');
+  sendCommand(child, 'start');
   const [text] = await within(DEADLINE_MS, 'a process of the holder', answer);
   await kill(child);
   try {
@@ -268,7 +271,7 @@ directoryLock('of a store stays held after the lock file is deleted', async () =
   const held = await lock();
   await held.lockStore();
   rmSync(join(directory, 'lock'));
-  assert.match(await refusal(), /^ERR_LOCKED: .* its lock file does not name the holder/);
+  assert.match(await lockError(), /^ERR_LOCKED: .* its lock file does not name the holder/);
   assert.ok((await holderOf(directory)) !== undefined);
   await held.release();
   assert.equal(readdirSync(directory), ['log'], 'a rejected process leaves no files');
@@ -280,13 +283,13 @@ directoryLock('of a store is granted while others check which process holds it',
   writeFileSync(join(directory, 'log'), '');
   const held = await lock();
   let isGranted = false;
-  const look = async (): Promise<void> => {
+  const probe = async (): Promise<void> => {
     while (!isGranted) await holderOf(directory);
   };
-  const looks = Array.from({ length: 8 }, look);
+  const probes = Array.from({ length: 8 }, probe);
   await within(DEADLINE_MS, 'the lock of a store', held.lockStore());
   isGranted = true;
-  await Promise.all(looks);
+  await Promise.all(probes);
   await held.release();
 });
 
@@ -298,7 +301,7 @@ directoryLock('does not release the lock of a directory that has replaced its ow
   mkdirSync(path);
   const next = await lock(path);
   await held.release();
-  assert.match(await refusal(path), /^ERR_LOCKED: /);
+  assert.match(await lockError(path), /^ERR_LOCKED: /);
   await next.release();
 });
 
@@ -316,7 +319,7 @@ directoryLock('does not delete the files of another program in a folder named lo
   const file = join(directory, 'lock', 'package.json');
   mkdirSync(join(directory, 'lock'));
   writeFileSync(file, '{}');
-  assert.match(await refusal(), /^ERR_INVALID_ARGUMENT: .*package\.json/);
+  assert.match(await lockError(), /^ERR_INVALID_ARGUMENT: .*package\.json/);
   assert.is(readFileSync(file, 'utf8'), '{}');
 });
 
@@ -324,9 +327,12 @@ directoryLock('reports why a directory is unusable', async () => {
   const file = join(directory, 'file');
   writeFileSync(file, '');
   const missing = join(directory, 'missing');
-  assert.match(await refusal(missing), `ERR_INVALID_ARGUMENT: the directory of a log has to exist`);
-  assert.match(await refusal(missing), `directory=${missing}: ENOENT`);
-  assert.match(await refusal(file), `directory=${file}: ENOTDIR`);
+  assert.match(
+    await lockError(missing),
+    `ERR_INVALID_ARGUMENT: the directory of a log has to exist`,
+  );
+  assert.match(await lockError(missing), `directory=${missing}: ENOENT`);
+  assert.match(await lockError(file), `directory=${file}: ENOTDIR`);
   assert.ok(statSync(file).isFile());
 });
 
@@ -338,7 +344,7 @@ directoryLock('reports a directory that is not writable', async () => {
   const isRoot = process.geteuid?.() === 0;
   // Drop root privileges, because root can write anywhere.
   if (isRoot) process.seteuid?.(65534);
-  const text = await refusal(path).finally(() => {
+  const text = await lockError(path).finally(() => {
     if (isRoot) process.seteuid?.(0);
   });
   assert.match(text, `ERR_INVALID_ARGUMENT`);

@@ -16,7 +16,7 @@ import { assert } from '../../shared-memory/assert.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { performance } from '../../shared-memory/real-time.ts';
-import { untilRefused, untilTrimsDurable } from '../log/durable-results.ts';
+import { untilRejected, untilTrimsDurable } from '../log/durable-results.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { checkOpenOptions } from '../options/open-options.ts';
@@ -188,7 +188,7 @@ export class DiskStore {
     };
     // If the disk fails now, the first change reports it.
     link.run(untilTrimsDurable(client)).then(answered, answered);
-    await link.run(untilRefused(client, () => hasAnswered));
+    await link.run(untilRejected(client, () => hasAnswered));
   }
 
   async close(): Promise<void> {

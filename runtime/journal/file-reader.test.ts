@@ -27,11 +27,16 @@ class Bench {
 
   constructor(disk = new SimulatedDisk()) {
     const world = new Simulation({ seed: 1, faults: NO_FAULTS });
-    const kept = new LogDisk(disk, world, smallShape(1024), new Random(1));
-    kept.slowness = 0;
-    kept.byteWeight = 1;
+    const logDisk = new LogDisk(disk, world, smallShape(1024), new Random(1));
+    logDisk.slowness = 0;
+    logDisk.byteWeight = 1;
     this.disk = disk;
-    this.log = new SimulatedLog(world, { kept, links: ['direct'], slots: 256, chunks: 256 });
+    this.log = new SimulatedLog(world, {
+      kept: logDisk,
+      links: ['direct'],
+      slots: 256,
+      chunks: 256,
+    });
     this.log.ran(WRITER, (client) => buildSequencer(client, new Deadline(client)));
   }
 

@@ -79,8 +79,8 @@ folderLock(
     assert.is((await holderOf(directory, ENDLESS_MS))?.pid, pid);
     await kill();
     assert.is(await holderOf(directory, ENDLESS_MS), undefined);
-    const asked = Array.from({ length: 30 }, () => lockDirectory(directory, 'open', ENDLESS_MS));
-    const answers = await within(DEADLINE_MS, 'all answers', Promise.allSettled(asked));
+    const attempts = Array.from({ length: 30 }, () => lockDirectory(directory, 'open', ENDLESS_MS));
+    const answers = await within(DEADLINE_MS, 'all answers', Promise.allSettled(attempts));
     const held = answers.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
     const codes = answers.flatMap((one) => (one.status === 'rejected' ? [one.reason.code] : []));
     assert.is(held.length, 1);

@@ -15,7 +15,7 @@ import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition } from '../log/chain.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { Settled } from '../log/settled.ts';
+import { Deferred } from '../log/settled.ts';
 import type { FileCheck } from './disk-folder.ts';
 import { isFailedSync, isFull, type JournalFolder } from './journal-folder.ts';
 import { JournalReader } from './journal-reader.ts';
@@ -165,7 +165,7 @@ export class Journal implements Actor {
    * entry that is junk on disk. Returns false if that would mean waiting, as in a reconfiguration.
    */
   #tryFill(position: number): boolean {
-    const filled = new Settled<unknown>();
+    const filled = new Deferred<unknown>();
     this.#client.run(fillPosition(this.#client, position), filled);
     return filled.isSettled() && filled.error === undefined;
   }

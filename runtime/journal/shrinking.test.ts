@@ -30,12 +30,12 @@ function opened(disk = new SimulatedDisk(), model = new StoreModel()): Store {
   return { disk, model, run };
 }
 
-/** Writes batches of one entry each, and then trims all but the last `kept` of them. */
-function fill({ run }: Store, random: Random, batches: number, kept: number): void {
+/** Writes batches of one entry each, and then trims all but the last `retained` of them. */
+function fill({ run }: Store, random: Random, batches: number, retained: number): void {
   for (let i = 0; i < batches; i++) {
     run.write([entryWith(run.writer.mark, new Uint8Array(200 + random.below(500)).fill(i))]);
   }
-  run.write([], { trimMark: run.writer.mark - kept });
+  run.write([], { trimMark: run.writer.mark - retained });
 }
 
 function mostlyFree(random: Random): Store {
@@ -71,9 +71,9 @@ shrinking('leaves the segments in use and two more, also if they were moved befo
   const random = new Random(1);
   const store = opened();
   fill(store, random, 200, 60);
-  for (const kept of [60, 15, 0]) {
+  for (const retained of [60, 15, 0]) {
     const { writer } = store.run;
-    store.run.write([], { trimMark: Math.max(writer.trimMark, writer.mark - kept) });
+    store.run.write([], { trimMark: Math.max(writer.trimMark, writer.mark - retained) });
     shrink(store, random);
     const { segments } = opened(store.disk.crashed(random), store.model.copy()).run.writer;
     assert.ok(segments.count <= segments.usedCount + 2);

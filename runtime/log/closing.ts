@@ -8,7 +8,7 @@ import type { TangoError } from '../../common/tango-error.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import { unflushedChangesError } from './disk-error.ts';
-import { untilDurableOrRefused } from './durable-results.ts';
+import { untilDurableOrRejected } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { MailboxLink } from './mailbox-link.ts';
 
@@ -22,7 +22,7 @@ export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError 
   const { sequencer, threads } = client.memory;
   const tail = client.tail();
   // The wait rejects if the owner exits in the meantime. The durable mark decides in that case too.
-  await link.run(untilDurableOrRefused(client, tail)).catch(() => {});
+  await link.run(untilDurableOrRejected(client, tail)).catch(() => {});
   if (sequencer.durableMark() >= tail || threads.closed()) return undefined;
   return unflushedChangesError(sequencer.rejectReason());
 }

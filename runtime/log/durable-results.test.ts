@@ -41,10 +41,10 @@ test('reports ERR_DISK_FULL without waiting for the disk', () => {
     schedule: () => {},
   });
   const completion = results.wrap({ done: () => {}, failed: (error) => reported.push(error) });
-  const refusal = diskError(DISK_FULL, 'nothing was changed');
+  const rejection = diskError(DISK_FULL, 'nothing was changed');
   completion.failed(new Error('read from data that is not durable'));
-  completion.failed(refusal);
-  assert.equal(reported, [refusal]);
+  completion.failed(rejection);
+  assert.equal(reported, [rejection]);
 });
 
 test('a lone caller syncs in its own tick, until a second caller arrives', () => {

@@ -47,7 +47,7 @@ export function* untilDurable(
 }
 
 /** Waits until every position below `position` is durable, or until the disk is full or has failed. */
-export function* untilDurableOrRefused(client: LogAccess, position: Position): Procedure<void> {
+export function* untilDurableOrRejected(client: LogAccess, position: Position): Procedure<void> {
   const { sequencer, capabilities } = client.memory;
   if (!capabilities.hasDurableMark) return;
   while (sequencer.durableMark() < position && sequencer.rejectReason() === 0) {
@@ -72,7 +72,7 @@ export function* untilTrimsDurable(client: LogAccess): Procedure<void> {
 }
 
 /** Waits until `isDone()` returns true, or until the disk rejects writes. */
-export function* untilRefused(client: LogAccess, isDone: () => boolean): Procedure<void> {
+export function* untilRejected(client: LogAccess, isDone: () => boolean): Procedure<void> {
   while (!isDone() && client.memory.sequencer.rejectReason() === 0) yield* pause(POLL_MS);
 }
 
@@ -117,14 +117,14 @@ export function durableTail(client: LogAccess): Position {
 /** Throws ERR_DISK_FAILED if durableTail() will never reach the tail. */
 export function checkCanBecomeDurable(client: LogAccess): void {
   const { sequencer } = client.memory;
-  const refused = sequencer.rejectReason();
-  const hasFailed = refused === DISK_FAILED || refused === STORE_REPLACED;
-  if (hasFailed && sequencer.durableMark() < client.tail()) throw diskError(refused, MAY_BE_LOST);
+  const reason = sequencer.rejectReason();
+  const hasFailed = reason === DISK_FAILED || reason === STORE_REPLACED;
+  if (hasFailed && sequencer.durableMark() < client.tail()) throw diskError(reason, MAY_BE_LOST);
 }
 
 interface Waiter {
   readonly position: Position;
-  readonly end: (refusal: TangoError | undefined) => void;
+  readonly end: (rejection: TangoError | undefined) => void;
 }
 
 /** Lets a thread that waits for durability write the store's file itself, instead of waking the journal. */
@@ -177,8 +177,8 @@ export class DurableResults {
   wrap<T>(completion: Completion<T>): Completion<T> {
     return {
       done: (value) =>
-        this.onDurable((refusal) =>
-          refusal === undefined ? completion.done(value) : completion.failed(refusal),
+        this.onDurable((rejection) =>
+          rejection === undefined ? completion.done(value) : completion.failed(rejection),
         ),
       failed: (error) =>
         isDiskFullError(error)
@@ -199,8 +199,8 @@ export class DurableResults {
       if (!isDiskFullError(error)) await new Promise((done) => this.onDurable(done));
       throw error;
     }
-    const refusal = await new Promise<TangoError | undefined>((done) => this.onDurable(done));
-    if (refusal !== undefined) throw refusal;
+    const rejection = await new Promise<TangoError | undefined>((done) => this.onDurable(done));
+    if (rejection !== undefined) throw rejection;
     return value;
   }
 
@@ -279,11 +279,11 @@ export class DurableResults {
   }
 
   /** Reports the result to every caller that waits for a position up to `position`. */
-  #resolveUpTo(position: Position, refusal: TangoError | undefined): void {
+  #resolveUpTo(position: Position, rejection: TangoError | undefined): void {
     const ended: Waiter[] = [];
     while (this.#waiting.first !== undefined && this.#waiting.first.position <= position) {
       ended.push(this.#waiting.take() as Waiter);
     }
-    for (const { end } of ended) end(refusal);
+    for (const { end } of ended) end(rejection);
   }
 }

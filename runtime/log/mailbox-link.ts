@@ -29,7 +29,7 @@ import { LogClient, type LogClientOptions } from './log-client.ts';
 import { isJournalMissing, membershipOf } from './membership.ts';
 import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';
-import { Settled } from './settled.ts';
+import { Deferred } from './settled.ts';
 import { isSliceOver, settleNextTick } from './time-slices.ts';
 
 const WORK_MS = 2;
@@ -178,7 +178,7 @@ export class MailboxLink {
 
   /** Runs a procedure, and blocks until it has completed. */
   runSync<T>(procedure: Procedure<T>): T {
-    const outcome = new Settled<T>();
+    const outcome = new Deferred<T>();
     this.noteBlockingCall();
     this.client.run(procedure, outcome);
     this.drive(outcome.isSettled);
@@ -231,7 +231,7 @@ export class MailboxLink {
    * Returns the value of a blocking call, or throws its error. With `durableResults`, first waits for
    * durability.
    */
-  takeWhenDurable<T>(outcome: Settled<T>, durableResults: DurableResults | undefined): T {
+  takeWhenDurable<T>(outcome: Deferred<T>, durableResults: DurableResults | undefined): T {
     this.noteBlockingCall();
     if (durableResults !== undefined && !isDiskFullError(outcome.error)) this.blockUntilDurable();
     return outcome.take();
@@ -240,7 +240,7 @@ export class MailboxLink {
   /** Blocks until the log is durable up to its current tail. Throws ERR_DISK_FAILED or ERR_ACTOR_EXITED. */
   readonly blockUntilDurable = (): void => {
     if (this.#disk === undefined || this.#disk.trySyncInline()) return;
-    const ended = new Settled<void>();
+    const ended = new Deferred<void>();
     this.#disk.wrap(ended).done();
     this.#disk.requestSync();
     this.drive(() => ended.isSettled() || this.#blocksJournalRestart());

@@ -1,11 +1,11 @@
 /** Lets an attached thread detect that the owner has exited while its own event loop is blocked. */
 import type { MailboxLink } from './mailbox-link.ts';
-import type { OpenGate } from './open-gate.ts';
+import type { OpenState } from './open-gate.ts';
 
 /** @param leave Fails all operations of this thread. It may be called more than once. */
 export function pollOwnerWhileBlocked(
   link: MailboxLink,
-  gate: OpenGate,
+  openState: OpenState,
   isOwnerGone: () => boolean,
   leave: () => void,
 ): void {
@@ -14,6 +14,6 @@ export function pollOwnerWhileBlocked(
   };
   // A thread cannot leave in the middle of an append, so this only rejects its later calls.
   link.client.onTimedAppend = () => {
-    if (isOwnerGone()) gate.ownerEnded();
+    if (isOwnerGone()) openState.ownerEnded();
   };
 }

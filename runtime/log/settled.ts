@@ -5,7 +5,7 @@ export interface Completion<T> {
 }
 
 /** Stores the value or error of an operation, like a promise whose state can be read synchronously. */
-export class Settled<T> implements Completion<T> {
+export class Deferred<T> implements Completion<T> {
   /** The error, or undefined if the operation has not failed. */
   error: unknown;
   #settled = false;

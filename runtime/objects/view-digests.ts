@@ -47,7 +47,7 @@ export class ViewDigests {
   }
 
   /** Called at a mark, when exactly the entries below `covered` have been played. */
-  marked(covered: Position): void {
+  onMark(covered: Position): void {
     // Views left over from the last mark stay first, so every view is checked even with frequent marks.
     for (const [object, { player }] of this.#hosted) {
       if (!this.#large.has(object) && !player.failure()) this.#scan.add(object, player);
@@ -68,7 +68,7 @@ export class ViewDigests {
   }
 
   /** Called at a checkpoint record. A view that differs is failed now, or when its digest is computed. */
-  checkpointed({ covered, sections }: CheckpointIndex): void {
+  onCheckpoint({ covered, sections }: CheckpointIndex): void {
     const mark = this.#marks.get(covered);
     for (const { object, bytes, digest } of sections) {
       if (bytes > COMPARED_BYTES_MAX) this.#large.add(object);

@@ -20,12 +20,12 @@ import { Transactions } from './changes/transactions.ts';
 import { CheckpointRequests } from './checkpoints/checkpoint-requests.ts';
 import { Checkpointer } from './checkpoints/checkpointer.ts';
 import { Compaction } from './checkpoints/compaction.ts';
-import { DataLimit } from './checkpoints/data-limit.ts';
+import { DataQuota } from './checkpoints/data-limit.ts';
 import { Directory } from './hosting/directory.ts';
 import { HostedObjects, type ObjectEntry } from './hosting/hosted-objects.ts';
 import { Holds } from './playback/holds.ts';
 import { Playback } from './playback/playback.ts';
-import { Precedence } from './playback/precedence.ts';
+import { Priority } from './playback/precedence.ts';
 import { running } from './playback/running.ts';
 import type { ViewsLink } from './playback/thread-context.ts';
 import { untilFound } from './playback/until-found.ts';
@@ -35,7 +35,7 @@ import {
   commitIn,
   durabilityIn,
   type LogClient,
-  type OpenGate,
+  type OpenState,
   type Position,
   type Procedure,
   pause,
@@ -49,7 +49,7 @@ import { ViewDigests } from './view-digests.ts';
 
 export interface ViewsOptions {
   readonly link: ViewsLink;
-  readonly gate: OpenGate;
+  readonly openState: OpenState;
   /** The option `compaction.trigger`, or 0 if compaction is disabled. */
   readonly compactAt: number;
   /** The classes for which this thread can build views, even of objects that it has not opened. */
@@ -58,12 +58,12 @@ export interface ViewsOptions {
 
 export class Views {
   readonly client: LogClient;
-  readonly precedence: Precedence;
+  readonly priority: Priority;
   readonly session: Sessions['own'];
-  readonly limit: DataLimit;
+  readonly quota: DataQuota;
   readonly calls: CallQueue;
   readonly link: ViewsLink;
-  readonly gate: OpenGate;
+  readonly openState: OpenState;
   readonly listener: PlaybackListener;
   readonly playback: Playback;
   readonly outbox: Outbox;
@@ -81,11 +81,11 @@ export class Views {
   readonly hosted: HostedObjects;
   readonly #references: ReferenceReader;
 
-  constructor({ link, gate, compactAt, types }: ViewsOptions) {
+  constructor({ link, openState, compactAt, types }: ViewsOptions) {
     const { client } = link;
     this.client = client;
     this.link = link;
-    this.gate = gate;
+    this.openState = openState;
     this.holds = new Holds(client.memory.views, link.thread);
     this.sessions = new Sessions(client, link.thread, this.follow);
     this.session = this.sessions.own;
@@ -93,12 +93,12 @@ export class Views {
     this.playback = new Playback(client, this.listener);
     this.#references = new ReferenceReader(this.playback.loader);
     this.requests = new CheckpointRequests(client, this.playback.loader, compactAt > 0);
-    this.precedence = new Precedence(client, this.playback);
+    this.priority = new Priority(client, this.playback);
     this.hosted = new HostedObjects(this, types);
     this.#digests = new ViewDigests(link, this.playback, this.hosted.byId);
     this.checkpointer = new Checkpointer(this);
     this.compaction = new Compaction(this, compactAt);
-    this.limit = new DataLimit(this);
+    this.quota = new DataQuota(this);
     this.fastPath = new FastPath(this);
     link.onIdle = () => this.fastPath.invalidate();
     this.outbox = new Outbox(this);
@@ -141,16 +141,16 @@ export class Views {
   };
 
   readonly follow = async (): Promise<Position> => {
-    this.gate.check();
+    this.openState.check();
     const tail = this.client.tail();
     if (!this.playback.tryPlayTo(tail)) await this.run(this.playback.catchUp());
     return this.playback.position;
   };
 
   /** Call periodically: other threads may be waiting for a checkpoint, or the data may have shrunk. */
-  tend(): void {
-    this.compaction.tend();
-    this.#time.tend();
+  maintain(): void {
+    this.compaction.maintain();
+    this.#time.maintain();
     this.compactSoon();
   }
 
@@ -185,13 +185,13 @@ export class Views {
 
   /** See Tango.checkpoint. */
   async checkpoint(): Promise<Position> {
-    this.gate.check();
+    this.openState.check();
     return this.run(this.compaction.checkpoint());
   }
 
   /** See Tango.forget. */
   async forget(position: Position): Promise<void> {
-    this.gate.check();
+    this.openState.check();
     checkPosition(position);
     if (position > this.client.tail()) throw unwrittenError(position);
     await this.run(this.compaction.history.forget(position));
@@ -202,24 +202,24 @@ export class Views {
       played: (batch, outcomes) => {
         if (batch.writer === client.incarnation) this.outbox.played(batch, outcomes);
       },
-      marked: (mark, writer, position) => {
-        this.checkpointer.marked(mark, writer, position);
+      onMark: (mark, writer, position) => {
+        this.checkpointer.onMark(mark, writer, position);
         // Another thread has requested states. Make sure that they are sent even if this thread is idle.
         if (this.compaction.isBusy) {
           this.fastPath.invalidate();
           this.link.kick();
         }
         if (!isOfCheckpoint(mark)) return;
-        this.compaction.marked();
+        this.compaction.onMark();
         // Digests are compared only at the marks of other threads; a writer compares at its own marks
         // itself.
-        if (writer !== client.incarnation) this.#digests.marked(position + 1);
+        if (writer !== client.incarnation) this.#digests.onMark(position + 1);
       },
-      checkpointed: (index) => {
-        this.checkpointer.checkpointed(index);
-        this.requests.checkpointed(index.covered);
-        this.compaction.checkpointed(index);
-        this.#digests.checkpointed(index);
+      onCheckpoint: (index) => {
+        this.checkpointer.onCheckpoint(index);
+        this.requests.onCheckpoint(index.covered);
+        this.compaction.onCheckpoint(index);
+        this.#digests.onCheckpoint(index);
       },
       mayJump: () => this.holds.isEmpty,
       farBehind: (position) => this.#awaitCheckpoint(position),
@@ -250,7 +250,7 @@ export class Views {
     host: (player: ObjectPlayer) => void,
   ): ObjectBinding => {
     /** Set by bind(), which the object calls in its constructor. */
-    let participant = undefined as unknown as ObjectPlayer;
+    let boundPlayer = undefined as unknown as ObjectPlayer;
     let durableResults = this.link.durableResultsFor(durabilityIn(options));
     const whenDurable = <T>(result: Promise<T>): Promise<T> =>
       durableResults?.whenDurable(result) ?? result;
@@ -260,19 +260,33 @@ export class Views {
       options,
       sessions: this.sessions,
       time: this.#time,
-      bind: (player) => host((participant = player)),
+      bind: (player) => host((boundPlayer = player)),
       read: (key) => {
         const { current } = this.transactions;
         if (current === undefined) return this.#catchUp();
-        current.readsWait ||= durableResults !== undefined;
-        current.read(participant, key === undefined ? undefined : encodeKey(key));
+        current.readsNeedDurability ||= durableResults !== undefined;
+        current.read(boundPlayer, key === undefined ? undefined : encodeKey(key));
       },
       isInBody: () => running.length > 0 && this.transactions.isInBody,
       learnDrops: this.learnDrops,
-      change: (update, asksResult, term, operation) =>
-        this.#plain.change({ participant, update, asksResult, term, operation, durableResults }),
-      changeSync: (update, asksResult, term, operation) => {
-        const change = { participant, update, asksResult, term, operation, durableResults };
+      change: (update, asksResult, generation, operation) =>
+        this.#plain.change({
+          player: boundPlayer,
+          update,
+          asksResult,
+          generation,
+          operation,
+          durableResults,
+        }),
+      changeSync: (update, asksResult, generation, operation) => {
+        const change = {
+          player: boundPlayer,
+          update,
+          asksResult,
+          generation,
+          operation,
+          durableResults,
+        };
         const isInBody = running.length > 0 && this.transactions.isInBody;
         return isInBody ? this.transactions.buffer(change) : this.#plain.changeSync(change);
       },
@@ -299,8 +313,8 @@ export class Views {
   };
 
   #sendNow(): void {
-    const { client, gate, playback, transactions } = this;
-    if (transactions.isInBody || playback.isApplying || !gate.isOpen) return;
+    const { client, openState, playback, transactions } = this;
+    if (transactions.isInBody || playback.isApplying || !openState.isOpen) return;
     if (client.memory.capabilities.appendsLocally && !client.isMigrating) this.#plain.drain();
     else this.#plain.flush();
   }
@@ -312,12 +326,12 @@ export class Views {
   #updateAt(at: LogReference): Update | undefined {
     const update = this.updateAt(at);
     const { current } = this.transactions;
-    if (update === undefined && current) current.isLost = true;
+    if (update === undefined && current) current.isSnapshotTrimmed = true;
     return update;
   }
 
   readonly updateAt = (at: LogReference): Update | undefined => {
-    this.gate.check();
+    this.openState.check();
     try {
       return this.#references.tryRead(at) ?? this.#runSync(this.#references.read(at));
     } catch (error) {
@@ -339,7 +353,7 @@ export class Views {
   #catchUp(): void {
     // apply() sees the view as it is.
     if (this.playback.isApplying) return;
-    this.gate.checkSampled();
+    this.openState.checkSampled();
     // A read sees this thread's changes even if they were not awaited. In a cluster it does not wait for
     // them, because that would block the whole thread.
     const { client } = this;
@@ -360,7 +374,7 @@ export class Views {
    * further call while other threads wait for the checkpoint.
    */
   compactSoon(): void {
-    if (!this.compaction.isDue() || !this.gate.isOpen) return;
+    if (!this.compaction.isDue() || !this.openState.isOpen) return;
     this.fastPath.invalidate();
     // A failed compaction is retried when the log has grown.
     this.link.run(this.compaction.run()).catch(() => {});
@@ -377,9 +391,9 @@ export class Views {
   };
 
   readonly run = <T>(procedure: Procedure<T>): Promise<T> =>
-    this.gate.run(this.link.run(procedure));
+    this.openState.run(this.link.run(procedure));
 
   #runSync<T>(procedure: Procedure<T>): T {
-    return this.gate.runSync(() => this.link.runSync(procedure));
+    return this.openState.runSync(() => this.link.runSync(procedure));
   }
 }

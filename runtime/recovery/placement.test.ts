@@ -13,7 +13,7 @@ const HOUSEKEEPER = ACTOR_THREADS - 1;
 const UNITS = 4;
 const NONE: ReadonlySet<number> = new Set();
 
-const homes = suite('actor placement');
+const placement = suite('actor placement');
 
 interface Fixture {
   readonly memory: LogMemory;
@@ -47,7 +47,7 @@ function pick({ memory, map }: Fixture, suspects = NONE, peers: readonly number[
   return pickHostThread(memory, map, suspects, peers);
 }
 
-homes('lists only the actors of a thread that are in the projection', () => {
+placement('lists only the actors of a thread that are in the projection', () => {
   const { memory, map } = newFixture();
   assert.equal(actorsAt(memory, map, 0), [sequencerActor(0)]);
   assert.equal(actorsAt(memory, map, 1), [unitActor(0), unitActor(2)]);
@@ -61,12 +61,12 @@ homes('lists only the actors of a thread that are in the projection', () => {
   assert.equal(actorsAt(memory, map, 1), [unitActor(0)]);
 });
 
-homes('lists no sequencer if the projection has none', () => {
+placement('lists no sequencer if the projection has none', () => {
   const { memory, map } = newFixture([0], NO_SEQUENCER);
   assert.equal(actorsAt(memory, map, 0), []);
 });
 
-homes('reports whether any actor thread is alive, ignoring client threads', () => {
+placement('reports whether any actor thread is alive, ignoring client threads', () => {
   const { memory } = newFixture([]);
   assert.not(hasActorThreads(memory));
   begin(memory, ACTOR_THREADS);
@@ -77,14 +77,14 @@ homes('reports whether any actor thread is alive, ignoring client threads', () =
   assert.not(hasActorThreads(memory));
 });
 
-homes('picks the thread with the fewest actors', () => {
+placement('picks the thread with the fewest actors', () => {
   assert.is(pick(newFixture()), 0);
   const fixture = newFixture();
   for (const unit of [0, 2]) fixture.memory.hosts.move(hostIndexOf(unitActor(unit)), 0);
   assert.is(pick(fixture), 1);
 });
 
-homes('picks only a thread that is alive and not suspected', () => {
+placement('picks only a thread that is alive and not suspected', () => {
   const fixture = newFixture();
   end(fixture.memory, 0);
   assert.is(pick(fixture), 1);
@@ -92,7 +92,7 @@ homes('picks only a thread that is alive and not suspected', () => {
   assert.is(pick(newFixture([2])), 2);
 });
 
-homes('separates the replicas of a chain, even if that means a busier thread', () => {
+placement('separates the replicas of a chain, even if that means a busier thread', () => {
   const fixture = newFixture();
   fixture.memory.hosts.move(hostIndexOf(unitActor(1)), 0);
   // Thread 0 hosts the sequencer and unit 1, thread 1 hosts units 0 and 2, and thread 2 hosts unit 3.
@@ -102,7 +102,7 @@ homes('separates the replicas of a chain, even if that means a busier thread', (
   assert.is(pick(fixture, new Set([0, 1]), [unitActor(3)]), 2, 'unless there is no other');
 });
 
-homes('picks the housekeeper’s thread only if there is no other', () => {
+placement('picks the housekeeper’s thread only if there is no other', () => {
   const fixture = newFixture();
   assert.is(pick(fixture, new Set([0, 1])), 2);
   assert.is(pick(fixture, new Set([0, 1]), [unitActor(1), unitActor(3)]), 2, 'peers or not');
@@ -111,7 +111,7 @@ homes('picks the housekeeper’s thread only if there is no other', () => {
   assert.is(pick(newFixture([])), undefined);
 });
 
-homes('prefers a running thread to a thread that is still starting', () => {
+placement('prefers a running thread to a thread that is still starting', () => {
   const { memory, map } = newFixture([1, 2, 3]);
   // A replacement thread has claimed its index, but does not process messages yet.
   memory.threads.claim(0, 1);
@@ -122,11 +122,11 @@ homes('prefers a running thread to a thread that is still starting', () => {
   assert.is(pick({ memory, map }), 0);
 });
 
-homes('treats a sleeping thread as running', () => {
+placement('treats a sleeping thread as running', () => {
   const { memory, map } = newFixture([1]);
   memory.threads.claim(0, 1);
   memory.threads.prepareToSleep(0);
   assert.is(pick({ memory, map }), 0);
 });
 
-homes.run();
+placement.run();

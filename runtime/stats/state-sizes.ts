@@ -73,7 +73,7 @@ export class StateSizes {
   }
 
   get #isOpen(): boolean {
-    return !this.#hasEnded && this.#views.gate.isOpen;
+    return !this.#hasEnded && this.#views.openState.isOpen;
   }
 
   #now(): number {

@@ -98,10 +98,10 @@ attaching('rejects more threads than attachMax, and accepts one after another le
   const tango = await openLog({ ...SMALL, attachMax: 3 });
   const worker = await startWorker(tango);
   const second = await attach(tango.handle);
-  const refused = await attach(tango.handle).catch((error: unknown) => error);
-  assert.instance(refused, TangoError);
-  assert.is((refused as TangoError).code, 'ERR_TOO_MANY_THREADS');
-  assert.match((refused as TangoError).message, 'attachMax=3');
+  const rejection = await attach(tango.handle).catch((error: unknown) => error);
+  assert.instance(rejection, TangoError);
+  assert.is((rejection as TangoError).code, 'ERR_TOO_MANY_THREADS');
+  assert.match((rejection as TangoError).message, 'attachMax=3');
   await second.close();
   await until('the thread index is released', () => tango.stats().attached === 2);
   const third = await attach(tango.handle);

@@ -9,26 +9,26 @@
  * - A lock is broken before its owner has died, or a read does not recheck the projection. Simulated
  *   threads never stall inside a lock or a read; the explorers cover these cases.
  */
-import type { SeenBy, SeenMutation } from './simulation/mutant-copy.ts';
+import type { CatchingTest, Mutant } from './simulation/mutant-copy.ts';
 
 /**
  * Runs the simulation from seed `first`, which catches the mutant. Code changes can alter what a seed does,
  * so later seeds are tried too.
  */
-export function seedsFrom(first: number): SeenBy {
+export function seedsFrom(first: number): CatchingTest {
   const env = { FIRST_SEED: `${first}`, SEEDS: '6000' };
   return ['runtime/testing/simulation/simulation', /seed \d+ fails.*/, env];
 }
 
-export function explored(configuration: string, violation?: RegExp): SeenBy {
+export function explored(configuration: string, violation?: RegExp): CatchingTest {
   return ['runtime/testing/exploration/exploration', violation, { CONFIGURATION: configuration }];
 }
 
-export function paper(name: string): SeenBy {
+export function paper(name: string): CatchingTest {
   return [`runtime/testing/papers/${name}`];
 }
 
-export const LOG_MUTANTS: readonly SeenMutation[] = [
+export const LOG_MUTANTS: readonly Mutant[] = [
   {
     what: 'a unit serves its sealed epoch',
     file: 'actors/unit-steps',

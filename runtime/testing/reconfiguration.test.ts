@@ -159,8 +159,8 @@ for (const link of LINKS) {
         assert.is(await textAt(tango, position), `${lane}.${i}`);
       }
     }
-    const refused = tango.log.append(bytes('red'), { streams: [RED] });
-    assert.is((await failed(refused)).code, 'ERR_UNSUPPORTED');
+    const rejected = tango.log.append(bytes('red'), { streams: [RED] });
+    assert.is((await failed(rejected)).code, 'ERR_UNSUPPORTED');
     await tango.log.reconfigure({ sequencer: 'replace' });
     const second = await tango.log.append(bytes('red'), { streams: [RED] });
     assert.ok(second > Math.max(...positions));

@@ -3,7 +3,7 @@
  * mutants.test.ts).
  */
 import { explored, paper, seedsFrom } from './log-mutants.ts';
-import type { Mutation, SeenMutation } from './simulation/mutant-copy.ts';
+import type { Mutant, Mutation } from './simulation/mutant-copy.ts';
 
 const TWO_WRITERS = '2A of a stream, 1G of the sequencer';
 const TWO_ENTRIES = '1A of two entries of a stream, 1F, 1G of the sequencer';
@@ -27,7 +27,7 @@ const EXTRA_PAUSES: Mutation = {
   ],
 };
 
-export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
+export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     what: 'a spare joins the chain before it has copied the existing entries',
     file: 'runtime/recovery/rebuild',

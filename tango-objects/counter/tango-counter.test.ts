@@ -59,7 +59,7 @@ counters('rejects a sum beyond the safe integers, and never returns a number twi
   assert.is(await counter.add(MOST - 1), MOST - 1);
   assert.is(await counter.next(), MOST - 1, 'the last number');
   assert.is(counter.value, MOST);
-  for (const refused of [
+  for (const invalidCall of [
     () => counter.next(),
     () => same.nextSync(),
     () => counter.add(1),
@@ -67,7 +67,7 @@ counters('rejects a sum beyond the safe integers, and never returns a number twi
     () => tango.transact(() => void counter.next()),
     () => tango.transactSync(() => counter.addSync(2)),
   ]) {
-    assert.is(await codeOf(refused), 'ERR_INVALID_ARGUMENT', String(refused));
+    assert.is(await codeOf(invalidCall), 'ERR_INVALID_ARGUMENT', String(invalidCall));
     assert.equal([counter.value, same.value], [MOST, MOST]);
   }
   await counter.increase(1);

@@ -4,7 +4,7 @@
  */
 import { invalid } from '../../common/arguments.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
-import { untilDurableOrRefused } from '../../runtime/log/durable-results.ts';
+import { untilDurableOrRejected } from '../../runtime/log/durable-results.ts';
 import { isSliceOver } from '../../runtime/log/time-slices.ts';
 import type { NewObject, ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
@@ -24,7 +24,7 @@ export async function* exportOpenLog(
   const copies = new Copies(context, { typeOf: (one) => classOfObject(one).type, hasValues: true });
   const objects = await copies.follow((all) => selectObjects(all, names));
   // Only a full or failed disk lets the export contain changes that are not durable.
-  await context.run(untilDurableOrRefused(context.client, context.playback.position));
+  await context.run(untilDurableOrRejected(context.client, context.playback.position));
   const { memory } = context.client;
   const sizes = { ...memory.sizes, logBytes: memory.usage.limit() };
   for await (const line of exportLines({ source: sourceOf(copies, objects), objects, sizes })) {

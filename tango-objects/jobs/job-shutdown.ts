@@ -4,7 +4,7 @@
  * a write fails, the jobs are recovered like those of a crashed thread.
  */
 import { updateOf } from '../../runtime/objects/records/record-writer.ts';
-import { ANY_TERM } from '../../runtime/objects/sessions/own-session.ts';
+import { ANY_GENERATION } from '../../runtime/objects/sessions/own-session.ts';
 import type { Views } from '../../runtime/objects/views.ts';
 import { hasHeartbeat } from '../../shared-memory/view-table.ts';
 import {
@@ -82,7 +82,7 @@ function writeToAll(views: Views, operation: Operation<unknown>): Promise<unknow
     new Promise((done, failed) => {
       // Without keys, so that it conflicts with every transaction that finishes a job.
       const update = updateOf(object, [], operation, () => 1);
-      views.outbox.submit(update, false, { done, failed }, ANY_TERM);
+      views.outbox.submit(update, false, { done, failed }, ANY_GENERATION);
       views.link.kick();
     });
   return Promise.allSettled(jobsObjects(views).map(write));
@@ -90,7 +90,7 @@ function writeToAll(views: Views, operation: Operation<unknown>): Promise<unknow
 
 /** Returns the ids of all jobs objects, or an empty list if this thread cannot write now. */
 function jobsObjects(views: Views): number[] {
-  if (!views.gate.isOpen || views.client.isMigrating) return [];
+  if (!views.openState.isOpen || views.client.isMigrating) return [];
   try {
     if (views.transactions.isInBody || views.playback.isApplying) return [];
     views.play();

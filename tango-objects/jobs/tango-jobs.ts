@@ -18,7 +18,7 @@ import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growt
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import {
-  ANY_TERM,
+  ANY_GENERATION,
   firstSessionOf,
   incarnationOf,
   type SessionId,
@@ -170,7 +170,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       change: (operation) => this.#change(operation),
       changeSync: (operation, durability) =>
         binding.withDurability(durability, () =>
-          this.changeSync(operation, conflictKeysOf(operation), ANY_TERM),
+          this.changeSync(operation, conflictKeysOf(operation), ANY_GENERATION),
         ),
     });
     this.#workers = new JobWorkers<T>(
@@ -520,11 +520,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return [...new Set(workers.map(incarnationOf))];
   }
 
-  /** Writes a worker's operation. ANY_TERM lets it through even if the thread's session has expired. */
+  /** Writes a worker's operation. ANY_GENERATION lets it through even if the thread's session has expired. */
   #change<R>(operation: Operation<T>): Promise<R> {
     // Registers this object now, so that close() finds it while its first take is still in flight.
     if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) this.#sessions?.watch(this);
-    return this.change<R>(operation, conflictKeysOf(operation), ANY_TERM);
+    return this.change<R>(operation, conflictKeysOf(operation), ANY_GENERATION);
   }
 }
 

@@ -20,7 +20,7 @@ import { ALWAYS_ALLOWED, GROWTH_OF } from '../../runtime/objects/base/state-grow
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isCorrupt, isFull } from '../../runtime/objects/records/change-errors.ts';
 import {
-  ANY_TERM,
+  ANY_GENERATION,
   incarnationOf,
   type SessionId,
 } from '../../runtime/objects/sessions/own-session.ts';
@@ -186,7 +186,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   tryAcquireSync(lock: string, use: LockSettings): LockHold | undefined {
     const dead = this.#endDeadHolderOperation(lock);
-    if (dead !== undefined) this.changeSync(dead, [lock], ANY_TERM);
+    if (dead !== undefined) this.changeSync(dead, [lock], ANY_GENERATION);
     const request = this.#newRequest(lock, use);
     try {
       const token = this.#sendSync<number>(TRY, request);
@@ -209,7 +209,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   async endSession(session: SessionId, isDead: boolean): Promise<void> {
     while (this.#queues.hasSession(session) || (isDead && this.#ended.has(session))) {
       const locks = this.#queues.locksOf(session, END_SESSION_LOCKS_MAX);
-      await this.change([END_SESSION, session, isDead, locks], locks, ANY_TERM);
+      await this.change([END_SESSION, session, isDead, locks], locks, ANY_GENERATION);
     }
   }
 
@@ -300,7 +300,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   async #tryAcquire(lock: string, use: LockSettings): Promise<LockHold | undefined> {
     const dead = this.#endDeadHolderOperation(lock);
-    if (dead !== undefined) await this.change(dead, [lock], ANY_TERM);
+    if (dead !== undefined) await this.change(dead, [lock], ANY_GENERATION);
     const request = this.#newRequest(lock, use);
     try {
       const token = await this.#send<number>(TRY, request);
@@ -342,7 +342,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   async #giveUp(request: OwnRequest): Promise<boolean> {
     try {
-      const wasQueued = await this.#send<boolean>(GIVE_UP, request, ANY_TERM);
+      const wasQueued = await this.#send<boolean>(GIVE_UP, request, ANY_GENERATION);
       this.#abandoned.delete(request.number);
       return wasQueued;
     } catch (error) {
@@ -353,7 +353,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   #giveUpSync(request: OwnRequest): boolean {
     try {
-      return this.#sendSync<boolean>(GIVE_UP, request, ANY_TERM);
+      return this.#sendSync<boolean>(GIVE_UP, request, ANY_GENERATION);
     } catch (error) {
       if (!this.#binding.isInBody()) this.#giveUpLater(request, error);
       throw error;

@@ -93,8 +93,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** Converts a stored value for a reader. Throws ERR_TYPE_MISMATCH if it was set without the codec. */
-  protected decoded(kept: StoredValue): V {
-    const value = forReader(kept);
+  protected decoded(storedValue: StoredValue): V {
+    const value = forReader(storedValue);
     if (this.valueCodec === undefined) return value as V;
     if (value instanceof Uint8Array) return this.valueCodec.decode(value);
     const text = `a value was set without the codec: object=${this.name}`;
@@ -107,8 +107,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** The inverse of kept(): returns the value for what the view stores. */
-  protected read(kept: StoredValue): V {
-    return this.decoded(kept);
+  protected read(storedValue: StoredValue): V {
+    return this.decoded(storedValue);
   }
 
   /** Returns the indexes, covering all entries of the view. Call ready() first. */
@@ -223,8 +223,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** Serializes an entry for a checkpoint. freeze() appends the deadline, if there is one. */
-  protected stateOf(key: K, kept: StoredValue, version: number): unknown[] {
-    return [key, contentOf(kept), version];
+  protected stateOf(key: K, storedValue: StoredValue, version: number): unknown[] {
+    return [key, contentOf(storedValue), version];
   }
 
   /** The inverse of stateOf(): parses an entry of a checkpoint. */

@@ -103,13 +103,13 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   }
 
   /** Reads the value that `kept` refers to, even if the key has been set again since. */
-  protected override read(kept: ValueLocation<K>): V {
-    const found = this.tryOperationAt(kept.at);
+  protected override read(location: ValueLocation<K>): V {
+    const found = this.tryOperationAt(location.at);
     if (found !== undefined) return this.#valueOf(found) as V;
     const operation = this.operationAt(() => {
-      const current = this.#locations.get(kept.key);
-      if (current?.version === kept.version) return current.at;
-      throw new ValueTrimmedError(this.name, kept.at.from);
+      const current = this.#locations.get(location.key);
+      if (current?.version === location.version) return current.at;
+      throw new ValueTrimmedError(this.name, location.at.from);
     });
     return this.#valueOf(operation) as V;
   }
@@ -124,8 +124,8 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return this.indexes;
   }
 
-  protected override stateOf(key: K, kept: ValueLocation<K>, version: number): unknown[] {
-    const { position, index, update, from } = kept.at;
+  protected override stateOf(key: K, location: ValueLocation<K>, version: number): unknown[] {
+    const { position, index, update, from } = location.at;
     return [key, version, position, index, update, from];
   }
 

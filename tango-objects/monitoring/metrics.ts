@@ -31,7 +31,7 @@ export function metricsText(
   checkKeys('metrics', options, ['labels']);
   const { labels = {} } = options;
   const common = checkLabels(labels, OWN_LABELS);
-  context.gate.check();
+  context.openState.check();
   const { memory, all, attached, disk } = stats;
   const { jobs, elements } = objectSamples(context);
   const family = (suffix: string, help: string, values: number | readonly Sample[]): string => {

@@ -31,7 +31,7 @@ export async function objectInfos(
   sizes: StateSizes,
 ): Promise<ObjectInfo[]> {
   await context.sync();
-  context.gate.check();
+  context.openState.check();
   const { bytes } = await sizes.read();
   const objects = listObjects(context).filter((object) => !isLockTable(object));
   return objects.map(({ id, name, type }) => {

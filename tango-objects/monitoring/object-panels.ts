@@ -83,8 +83,8 @@ function threadOf({ threads, processes }: LogMemory, writer: number): string {
     return `process ${processOf(writer)}`;
   }
   for (let thread = 0; thread < threads.count; thread++) {
-    const lives = threads.state(thread) === ThreadState.ALIVE;
-    if (lives && threads.incarnation(thread) === writer) return `thread ${thread}`;
+    const isAlive = threads.state(thread) === ThreadState.ALIVE;
+    if (isAlive && threads.incarnation(thread) === writer) return `thread ${thread}`;
   }
   return 'an ended thread';
 }

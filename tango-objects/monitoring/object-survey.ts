@@ -83,12 +83,12 @@ export class ObjectSurvey {
    */
   async collect(): Promise<Survey> {
     const context = this.#context;
-    context.gate.check();
+    context.openState.check();
     const now = { tail: context.client.tail(), ms: context.client.context.now() };
     const before = this.#before ?? now;
     this.#before = now;
     const counts = await context.run(countChanges(context, before.tail, now.tail));
-    context.gate.check();
+    context.openState.check();
     const sizes = await this.#sizes.read();
     await this.#copies.follow((all) => this.#toCopy(all, sizes));
     const all = listObjects(context);

@@ -16,8 +16,8 @@ import {
   MULTI,
   type NodeContext,
   type NodeOperation,
+  NodeRejection,
   type Operation,
-  Refusal,
   SET,
 } from './node-operations.ts';
 import { newNode, type TreeNode } from './node-tree.ts';
@@ -50,7 +50,7 @@ function applyAndMeasure(
   for (const change of changes) {
     const before = tree.get(change[1]) as TreeNode;
     const result = changeNode(change, context);
-    if (result instanceof Refusal) return undefined;
+    if (result instanceof NodeRejection) return undefined;
     if (change[0] === CREATE) growth += nodeSize(tree.get(result as string) as TreeNode);
     else if (change[0] === SET) growth += overwriteGrowth(before.data, change[2]);
     else if (change[0] === DELETE) growth -= nodeSize(before);

@@ -69,7 +69,7 @@ export interface NodeEvent {
 export type NodeResult = string | Stat | undefined;
 
 /** The result of a change whose precondition failed. Nothing was changed. */
-export class Refusal {
+export class NodeRejection {
   readonly code: TangoErrorCode;
   readonly path: string;
   /** The index of the change within a multi. */
@@ -154,45 +154,49 @@ export function ephemeralOf(operation: Operation): CreateOperation | undefined {
  */
 export function hasEffect(operation: Operation, context: NodeContext): boolean {
   if (operation[0] === END_SESSION) return true;
-  if (operation[0] !== MULTI) return isEffect(operation, refusalOf(operation, context));
-  const refusal = firstRefusal(operation[1], context);
-  return operation[1].some((one) => isEffect(one, refusal));
+  if (operation[0] !== MULTI) return isEffect(operation, rejectionOf(operation, context));
+  const rejection = firstRejection(operation[1], context);
+  return operation[1].some((one) => isEffect(one, rejection));
 }
 
 function isEffect([kind]: NodeOperation, result: unknown): boolean {
-  return result instanceof Refusal ? result.code === 'ERR_SESSION_EXPIRED' : kind !== CHECK;
+  return result instanceof NodeRejection ? result.code === 'ERR_SESSION_EXPIRED' : kind !== CHECK;
 }
 
 /** Applies all changes or none. Returns one result per change, or the first Refusal. */
 export function changeNodes(
   operations: readonly NodeOperation[],
   context: NodeContext,
-): NodeResult[] | Refusal {
-  const refusal = firstRefusal(operations, context);
-  return refusal ?? operations.map((one) => changeNode(one, context) as NodeResult);
+): NodeResult[] | NodeRejection {
+  const rejection = firstRejection(operations, context);
+  return rejection ?? operations.map((one) => changeNode(one, context) as NodeResult);
 }
 
 /**
  * Returns the Refusal of the first change that would fail. Applies the changes speculatively, because each
  * change sees the changes before it. Throws for data that cannot be encoded.
  */
-function firstRefusal(
+function firstRejection(
   operations: readonly NodeOperation[],
   context: NodeContext,
-): Refusal | undefined {
+): NodeRejection | undefined {
   const silent = { ...context, emit: () => {} };
   return context.tree.dryRun(() => {
     for (const [index, operation] of operations.entries()) {
       const result = changeNode(operation, silent);
-      if (result instanceof Refusal) return new Refusal(result.code, result.path, index);
+      if (result instanceof NodeRejection)
+        return new NodeRejection(result.code, result.path, index);
     }
     return undefined;
   });
 }
 
-export function changeNode(operation: NodeOperation, context: NodeContext): NodeResult | Refusal {
-  const refusal = refusalOf(operation, context);
-  if (refusal !== undefined) return refusal;
+export function changeNode(
+  operation: NodeOperation,
+  context: NodeContext,
+): NodeResult | NodeRejection {
+  const rejection = rejectionOf(operation, context);
+  if (rejection !== undefined) return rejection;
   const [kind, path] = operation;
   if (kind === CREATE) return create(operation, context);
   if (kind === DELETE) remove(path, context);
@@ -206,28 +210,28 @@ export function changeNode(operation: NodeOperation, context: NodeContext): Node
 }
 
 /** Checks the preconditions of a change. Returns undefined if the change can be applied. */
-export function refusalOf(
+export function rejectionOf(
   operation: NodeOperation,
   { tree, isEnded }: Pick<NodeContext, 'tree' | 'isEnded'>,
-): Refusal | undefined {
+): NodeRejection | undefined {
   const [kind, path] = operation;
   if (kind === CREATE) {
-    if (isEnded(operation[3])) return new Refusal('ERR_SESSION_EXPIRED', path);
+    if (isEnded(operation[3])) return new NodeRejection('ERR_SESSION_EXPIRED', path);
     const parent = tree.get(parentOf(path));
-    if (parent === undefined) return new Refusal('ERR_NO_NODE', path);
+    if (parent === undefined) return new NodeRejection('ERR_NO_NODE', path);
     const created = createdPath(operation, parent);
-    if (tree.has(created)) return new Refusal('ERR_NODE_EXISTS', created);
+    if (tree.has(created)) return new NodeRejection('ERR_NODE_EXISTS', created);
     if (parent.owner === PERSISTENT) return undefined;
-    return new Refusal('ERR_NO_CHILDREN_FOR_EPHEMERALS', path);
+    return new NodeRejection('ERR_NO_CHILDREN_FOR_EPHEMERALS', path);
   }
   const node = tree.get(path);
-  if (node === undefined) return new Refusal('ERR_NO_NODE', path);
+  if (node === undefined) return new NodeRejection('ERR_NO_NODE', path);
   const version = kind === SET ? operation[3] : operation[2];
   if (version !== ANY_VERSION && version !== node.version) {
-    return new Refusal('ERR_BAD_VERSION', path);
+    return new NodeRejection('ERR_BAD_VERSION', path);
   }
   const isParent = kind === DELETE && tree.childCount(path) > 0;
-  return isParent ? new Refusal('ERR_NOT_EMPTY', path) : undefined;
+  return isParent ? new NodeRejection('ERR_NOT_EMPTY', path) : undefined;
 }
 
 /** Deletes the session's ephemeral nodes, which never have children. */

@@ -11,7 +11,7 @@ import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
-import { ANY_TERM, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
+import { ANY_GENERATION, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { EndedSessions } from '../base/ended-sessions.ts';
 import type { PlayUntil } from '../base/playback-waiters.ts';
@@ -48,9 +48,9 @@ import {
   MULTI,
   type NodeContext,
   type NodeEvent,
+  NodeRejection,
   type NodeResult,
   type Operation,
-  Refusal,
 } from './node-operations.ts';
 import { checkPath, childOf, isNumbered, parentOf } from './node-path.ts';
 import { NODE_FIELDS, NodeTree, PERSISTENT, type Stat, type TreeNode } from './node-tree.ts';
@@ -139,7 +139,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    */
   get(path: string): NodeState<T> {
     const stat = this.exists(path);
-    if (stat === undefined) throw new Refusal('ERR_NO_NODE', path).error(this.name);
+    if (stat === undefined) throw new NodeRejection('ERR_NO_NODE', path).error(this.name);
     return { data: freezeOrCopy(this.#tree.get(path)?.data) as T, stat };
   }
 
@@ -162,7 +162,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     checkPath(path);
     for (const key of existenceKeys(path, (one) => this.#tree.has(one))) this.ready(key);
     this.ready(namesKey(path));
-    if (!this.#tree.has(path)) throw new Refusal('ERR_NO_NODE', path).error(this.name);
+    if (!this.#tree.has(path)) throw new NodeRejection('ERR_NO_NODE', path).error(this.name);
     return [...this.#tree.names(path)].sort();
   }
 
@@ -365,7 +365,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   async endSession(session: SessionId, isDead: boolean): Promise<void> {
     const isHolding = [...this.#tree.owners()].includes(session);
     if (!isHolding && this.#ended.has(session) !== isDead) return;
-    await this.change([END_SESSION, session, isDead], [], ANY_TERM);
+    await this.change([END_SESSION, session, isDead], [], ANY_GENERATION);
   }
 
   protected override hasEffect(operation: Operation): boolean {
@@ -376,7 +376,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     checkOperation(operation);
     const events: NodeEvent[] = [];
     const result = this.#applyOperation(operation, this.#context(position, events));
-    if (result instanceof Refusal || position === SPECULATIVE_POSITION) return result;
+    if (result instanceof NodeRejection || position === SPECULATIVE_POSITION) return result;
     for (const event of events) this.#watches.notify(event);
     return result;
   }
@@ -474,21 +474,22 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   }
 
   #resultOf<R>(result: unknown, operation: Operation): R {
-    const refusal = result instanceof Refusal ? result : this.#expiredSessionRefusal(operation);
-    if (refusal === undefined) return result as R;
-    if (refusal.code === 'ERR_SESSION_EXPIRED') this.#sessions?.own.hear();
-    throw refusal.error(this.name);
+    const rejection =
+      result instanceof NodeRejection ? result : this.#expiredSessionRefusal(operation);
+    if (rejection === undefined) return result as R;
+    if (rejection.code === 'ERR_SESSION_EXPIRED') this.#sessions?.own.hear();
+    throw rejection.error(this.name);
   }
 
   /**
    * Returns a Refusal if the operation created an ephemeral node under a session that expired while this
    * thread was blocked. Other threads delete such a node as soon as they see it.
    */
-  #expiredSessionRefusal(operation: Operation): Refusal | undefined {
+  #expiredSessionRefusal(operation: Operation): NodeRejection | undefined {
     const own = this.#sessions?.own;
     const created = ephemeralOf(operation);
     if (created === undefined || own === undefined || own.isLive(created[3])) return undefined;
-    return new Refusal('ERR_SESSION_EXPIRED', created[1]);
+    return new NodeRejection('ERR_SESSION_EXPIRED', created[1]);
   }
 
   /**

@@ -250,12 +250,12 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   protected override tryOut(): Undo {
     const head = this.#head;
     const tail = this.#tail;
-    const trialTail = this.#speculativeFrom;
-    this.#speculativeFrom = Math.min(trialTail, tail);
+    const speculativeTail = this.#speculativeFrom;
+    this.#speculativeFrom = Math.min(speculativeTail, tail);
     return nestable(() => {
       this.#elements.length = tail - this.#first;
       this.#head = head;
-      this.#speculativeFrom = trialTail;
+      this.#speculativeFrom = speculativeTail;
     });
   }
 

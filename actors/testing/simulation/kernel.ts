@@ -78,19 +78,19 @@ export class Kernel implements ActorEnvironment {
   add(id: ActorId, actor: Actor): void {
     assert(!this.actors.has(id), 'the actor id is already in use');
     this.#actorsAdded += 1;
-    const life = new SimulatedActor(
+    const instance = new SimulatedActor(
       id,
       actor,
       this,
       this.#streams.fork(`actor ${this.#actorsAdded}`),
     );
-    this.actors.set(id, life);
-    life.lagMs = this.#priorities.initialLag();
+    this.actors.set(id, instance);
+    instance.lagMs = this.#priorities.initialLag();
     this.trace.nameActor(id, actor.role);
     if (this.faults.killRate > 0 && this.faults.killable.includes(id)) {
-      life.mayDieBeforeEffect(drawKillEffect(this.faults, this.#kills));
+      instance.mayDieBeforeEffect(drawKillEffect(this.faults, this.#kills));
     }
-    this.push(0, SimulationEvent.start(life));
+    this.push(0, SimulationEvent.start(instance));
   }
 
   /** Queues an event for `delayMs` from now. Simultaneous events run in random order. */
@@ -99,8 +99,8 @@ export class Kernel implements ActorEnvironment {
     this.queue.push(this.#now + delayMs, this.#tie(), event);
   }
 
-  send(life: SimulatedActor, message: Message): void {
-    message.from = life.self;
+  send(instance: SimulatedActor, message: Message): void {
+    message.from = instance.self;
     this.counts.sent += 1;
     const network = this.#network;
     const buffer = network.send(message, this.#now, this.#tie(), this.faults);
@@ -119,8 +119,8 @@ export class Kernel implements ActorEnvironment {
     this.queue.push(network.arrival, network.tie, SimulationEvent.message(again));
   }
 
-  after(life: SimulatedActor, delayMs: number, timer: number): void {
-    this.push(delayMs, SimulationEvent.timer(life, timer));
+  after(instance: SimulatedActor, delayMs: number, timer: number): void {
+    this.push(delayMs, SimulationEvent.timer(instance, timer));
   }
 
   takeDrawnKill(): boolean {
@@ -150,35 +150,35 @@ export class Kernel implements ActorEnvironment {
    * early if the actor is killed meanwhile; the actor then dies at its next effect.
    */
   block(durationMs: number, step: () => void): void {
-    const life = this.running;
-    assert(life !== undefined, 'block() must be called within a step');
+    const instance = this.running;
+    assert(instance !== undefined, 'block() must be called within a step');
     const end = this.#now + durationMs;
-    this.#stalls.begin(life, durationMs, this.#now);
+    this.#stalls.begin(instance, durationMs, this.#now);
     this.running = undefined;
     try {
-      while (!life.dying && this.queue.nextTime < end) step();
+      while (!instance.dying && this.queue.nextTime < end) step();
     } finally {
-      this.running = life;
+      this.running = instance;
     }
-    if (!life.dying) this.advance(end);
+    if (!instance.dying) this.advance(end);
   }
 
   /** Runs one step of a live actor. An exception from the actor fails the run. */
-  perform(life: SimulatedActor, event: SimulationEvent): void {
+  perform(instance: SimulatedActor, event: SimulationEvent): void {
     let passed = false;
-    this.running = life;
-    life.running = true;
+    this.running = instance;
+    instance.running = true;
     try {
-      this.#enter(life, event);
+      this.#enter(instance, event);
     } catch (error) {
       // Ignore other errors from a dying actor: a real thread would never have run that code.
-      if (!life.dying) throw this.failure(error, `${life.actor.role}#${life.self}`);
-      passed = error instanceof KillSignal && error.life === life;
+      if (!instance.dying) throw this.failure(error, `${instance.actor.role}#${instance.self}`);
+      passed = error instanceof KillSignal && error.life === instance;
     } finally {
-      life.running = false;
+      instance.running = false;
       this.running = undefined;
     }
-    if (life.dying) this.#endWithin(life, passed);
+    if (instance.dying) this.#endWithin(instance, passed);
   }
 
   /** Runs test code. An exception fails the run. */
@@ -191,26 +191,26 @@ export class Kernel implements ActorEnvironment {
   }
 
   /** Runs the actor's START step if it has not run yet. The actor may be dead afterwards. */
-  start(life: SimulatedActor): void {
-    if (life.started || life.isDead) return;
-    life.started = true;
-    this.trace.actor(this.#now, TraceEvent.STARTED, life.self);
-    this.perform(life, SimulationEvent.start(life));
+  start(instance: SimulatedActor): void {
+    if (instance.started || instance.isDead) return;
+    instance.started = true;
+    this.trace.actor(this.#now, TraceEvent.STARTED, instance.self);
+    this.perform(instance, SimulationEvent.start(instance));
   }
 
   /** Kills an actor now or, if its own step is running, before its next effect. */
-  end(life: SimulatedActor): void {
-    if (life.dying) return;
-    life.dying = true;
-    if (!life.running) this.#remove(life);
+  end(instance: SimulatedActor): void {
+    if (instance.dying) return;
+    instance.dying = true;
+    if (!instance.running) this.#remove(instance);
   }
 
-  stall(life: SimulatedActor, durationMs: number): void {
-    this.#stalls.begin(life, durationMs, this.#now);
+  stall(instance: SimulatedActor, durationMs: number): void {
+    this.#stalls.begin(instance, durationMs, this.#now);
   }
 
-  resume(life: SimulatedActor): void {
-    this.#stalls.end(life, this.#now);
+  resume(instance: SimulatedActor): void {
+    this.#stalls.end(instance, this.#now);
   }
 
   /**
@@ -222,9 +222,9 @@ export class Kernel implements ActorEnvironment {
     this.faults = { ...NO_FAULTS, delayMinMs, delayMeanMs: delayMinMs, detectionMs };
     this.#drawnKillsLeft = 0;
     this.#priorities.stop();
-    for (const life of this.actors.values()) {
-      life.lagMs = 0;
-      this.#stalls.end(life, this.#now);
+    for (const instance of this.actors.values()) {
+      instance.lagMs = 0;
+      this.#stalls.end(instance, this.#now);
     }
   }
 
@@ -239,74 +239,74 @@ export class Kernel implements ActorEnvironment {
   #arrive(event: SimulationEvent, buffer: Int32Array): void {
     const message = this.#received;
     decodeMessage(message, buffer, 0);
-    const life = this.actors.get(message.to);
-    if (life !== undefined && this.#postpone(life, event)) return;
+    const instance = this.actors.get(message.to);
+    if (instance !== undefined && this.#postpone(instance, event)) return;
     this.#network.release(buffer);
-    if (life !== undefined) this.start(life);
-    if (life === undefined || life.isDead) {
+    if (instance !== undefined) this.start(instance);
+    if (instance === undefined || instance.isDead) {
       this.counts.vanished += 1;
       this.trace.message(this.#now, TraceEvent.VANISHED, message);
       return;
     }
     this.counts.delivered += 1;
     this.trace.message(this.#now, TraceEvent.DELIVERED, message);
-    this.perform(life, event);
+    this.perform(instance, event);
   }
 
-  #dispatch(event: SimulationEvent, life: SimulatedActor): void {
-    if (life.isDead) return;
+  #dispatch(event: SimulationEvent, instance: SimulatedActor): void {
+    if (instance.isDead) return;
     const now = this.#now;
-    if (event.kind === EventKind.START) this.start(life);
-    else if (event.kind !== EventKind.WAKE) this.#due(event, life);
-    else if (life.stalledUntil <= now) this.#stalls.end(life, now);
+    if (event.kind === EventKind.START) this.start(instance);
+    else if (event.kind !== EventKind.WAKE) this.#due(event, instance);
+    else if (instance.stalledUntil <= now) this.#stalls.end(instance, now);
   }
 
   /** Handles a TIMER or ACT event. */
-  #due(event: SimulationEvent, life: SimulatedActor): void {
-    if (this.#postpone(life, event)) return;
-    this.start(life);
-    if (life.isDead) return;
+  #due(event: SimulationEvent, instance: SimulatedActor): void {
+    if (this.#postpone(instance, event)) return;
+    this.start(instance);
+    if (instance.isDead) return;
     const isTimer = event.kind === EventKind.TIMER;
     if (isTimer) this.counts.timers += 1;
     const happening = isTimer ? TraceEvent.TIMER : TraceEvent.ACTED;
-    this.trace.actor(this.#now, happening, life.self, event.timer);
-    this.perform(life, event);
+    this.trace.actor(this.#now, happening, instance.self, event.timer);
+    this.perform(instance, event);
   }
 
   /** Returns true if the event was postponed, because its actor has a low priority or is stalled. */
-  #postpone(life: SimulatedActor, event: SimulationEvent): boolean {
+  #postpone(instance: SimulatedActor, event: SimulationEvent): boolean {
     const now = this.#now;
-    const isFirst = event.deferred || !this.#priorities.defers(life, now);
+    const isFirst = event.deferred || !this.#priorities.defers(instance, now);
     event.deferred = true;
-    if (isFirst) return this.#stalls.queueIfStalled(life, event, now, this.faults);
-    this.queue.push(life.deferredTo, DEFERRED_TIE, event);
+    if (isFirst) return this.#stalls.queueIfStalled(instance, event, now, this.faults);
+    this.queue.push(instance.deferredTo, DEFERRED_TIE, event);
     return true;
   }
 
-  #enter(life: SimulatedActor, event: SimulationEvent): void {
-    if (event.kind === EventKind.MESSAGE) life.actor.receive(this.#received, life);
-    else if (event.kind === EventKind.TIMER) life.actor.onTimer?.(event.timer, life);
-    else if (event.kind === EventKind.START) life.actor.start?.(life);
+  #enter(instance: SimulatedActor, event: SimulationEvent): void {
+    if (event.kind === EventKind.MESSAGE) instance.actor.receive(this.#received, instance);
+    else if (event.kind === EventKind.TIMER) instance.actor.onTimer?.(event.timer, instance);
+    else if (event.kind === EventKind.START) instance.actor.start?.(instance);
     else event.action?.();
   }
 
-  #endWithin(life: SimulatedActor, passed: boolean): void {
-    if (life.signalled) this.counts.killsInStep += 1;
-    if (life.signalled && !passed) {
+  #endWithin(instance: SimulatedActor, passed: boolean): void {
+    if (instance.signalled) this.counts.killsInStep += 1;
+    if (instance.signalled && !passed) {
       this.counts.swallowed += 1;
-      this.trace.actor(this.#now, TraceEvent.SWALLOWED, life.self);
+      this.trace.actor(this.#now, TraceEvent.SWALLOWED, instance.self);
     }
-    this.#remove(life);
+    this.#remove(instance);
   }
 
   /** Removes a dead actor. Its pending messages go to any successor with its id; other events are dropped. */
-  #remove(life: SimulatedActor): void {
-    const id = life.self;
-    life.isDead = true;
+  #remove(instance: SimulatedActor): void {
+    const id = instance.self;
+    instance.isDead = true;
     this.actors.delete(id);
-    this.#stalls.end(life, this.#now);
-    this.trace.actor(this.#now, life.leaving ? TraceEvent.REMOVED : TraceEvent.KILLED, id);
-    if (life.leaving) return;
+    this.#stalls.end(instance, this.#now);
+    this.trace.actor(this.#now, instance.leaving ? TraceEvent.REMOVED : TraceEvent.KILLED, id);
+    if (instance.leaving) return;
     this.counts.kills += 1;
     const notify = () => {
       this.trace.actor(this.#now, TraceEvent.TOLD, id);

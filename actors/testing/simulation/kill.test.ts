@@ -70,7 +70,12 @@ function expected(n: number): { memory: string[]; values: number[] } {
   return { memory, values };
 }
 
-function worldOfWriter(): { world: Simulation; memory: string[]; writer: Writer; reader: Reader } {
+function writerSimulation(): {
+  world: Simulation;
+  memory: string[];
+  writer: Writer;
+  reader: Reader;
+} {
   const world = new Simulation({ seed: 1, faults: NO_FAULTS });
   const memory: string[] = [];
   const writer = new Writer(world, memory);
@@ -83,7 +88,7 @@ function worldOfWriter(): { world: Simulation; memory: string[]; writer: Writer;
 kill('an actor performs no effect from its kill point on, for every kill point', () => {
   const effects = ROUNDS * EFFECTS_OF_ROUND - 1;
   for (let n = 1; n <= effects + 1; n++) {
-    const { world, memory, reader } = worldOfWriter();
+    const { world, memory, reader } = writerSimulation();
     world.killAtEffect(WRITER, n);
     world.run();
     assert.equal({ memory, values: reader.values }, expected(n), `killed before effect ${n}`);
@@ -93,7 +98,7 @@ kill('an actor performs no effect from its kill point on, for every kill point',
 });
 
 kill('drops messages and timers of a dead actor, but delivers the messages that it sent', () => {
-  const { world, memory, writer, reader } = worldOfWriter();
+  const { world, memory, writer, reader } = writerSimulation();
   world.run({ until: () => memory.includes('1b') });
   world.act(READER, (context) => {
     const message = new Message();
@@ -111,15 +116,15 @@ kill('drops messages and timers of a dead actor, but delivers the messages that 
 
 kill('listeners are notified after the detection delay, and only of kills', () => {
   const world = new Simulation({ seed: 1, faults: { ...NO_FAULTS, detectionMs: 250 } });
-  const told: [number, number][] = [];
-  world.onKilled((id) => told.push([id, world.now()]));
+  const notifications: [number, number][] = [];
+  world.onKilled((id) => notifications.push([id, world.now()]));
   for (const id of [1, 2, 3]) world.add(id, new Reader());
   world.run({ untilMs: 100 });
   world.kill(1);
   world.kill(1);
   world.remove(2);
   world.run();
-  assert.equal(told, [[1, 350]]);
+  assert.equal(notifications, [[1, 350]]);
   assert.equal(
     [1, 2, 3].map((id) => world.isAlive(id)),
     [false, false, true],
@@ -167,7 +172,7 @@ kill('an error that a dying actor throws instead of the signal is no failure of 
 });
 
 kill('a context that outlives its actor has no effect', () => {
-  const { world } = worldOfWriter();
+  const { world } = writerSimulation();
   const context = world.context(WRITER);
   world.kill(WRITER);
   assert.throws(() => context.after(1, 1), /killed/);
@@ -179,14 +184,14 @@ kill('a context that outlives its actor has no effect', () => {
 });
 
 kill('a live actor may perform effects only within its steps', () => {
-  const { world } = worldOfWriter();
+  const { world } = writerSimulation();
   assert.throws(() => world.context(WRITER).after(1, 1), /within one of its steps/);
   world.effect(WRITER);
   assert.ok(world.isAlive(WRITER));
 });
 
 kill('a new actor may have the id of a dead one, and has none of its timers', () => {
-  const { world, memory } = worldOfWriter();
+  const { world, memory } = writerSimulation();
   world.run({ until: () => memory.includes('1b') });
   world.kill(WRITER);
   const successor = new Reader();

@@ -41,17 +41,17 @@ export class Priorities {
   }
 
   /** Returns whether the actor's current event is deferred. If so, it runs at `life.deferredTo`. */
-  defers(life: SimulatedActor, now: number): boolean {
+  defers(instance: SimulatedActor, now: number): boolean {
     if (this.#counts.steps >= (this.#changes.at(-1) ?? Number.POSITIVE_INFINITY)) {
       this.#changes.pop();
       this.#counts.priorityChanges += 1;
-      life.lagMs = this.#lagMs;
+      instance.lagMs = this.#lagMs;
       const fallMs = this.#random.logarithmic(DEMOTION_MIN_MS, DEMOTION_MAX_MS);
-      life.deferredTo = Math.max(life.deferredTo, now + fallMs);
+      instance.deferredTo = Math.max(instance.deferredTo, now + fallMs);
     }
-    if (life.lagMs === 0 && life.deferredTo < now) return false;
+    if (instance.lagMs === 0 && instance.deferredTo < now) return false;
     this.#counts.deferred += 1;
-    life.deferredTo = Math.max(life.deferredTo, now + life.lagMs);
+    instance.deferredTo = Math.max(instance.deferredTo, now + instance.lagMs);
     return true;
   }
 

@@ -28,8 +28,8 @@ function withSeed<Result>(seed: string | undefined, action: () => Result): Resul
   }
 }
 
-function relay(createWorld: CreateSimulation): void {
-  const world = createWorld({ faults: { killable: [1], killsMax: 1 } });
+function relay(createSimulation: CreateSimulation): void {
+  const world = createSimulation({ faults: { killable: [1], killsMax: 1 } });
   const caller = new Caller([1], 20, 100);
   world.add(1, new Echo());
   world.add(2, caller);
@@ -69,8 +69,8 @@ seeds('runs every seed of the range once', () => {
 seeds('collects the marks and the faults of every world', () => {
   const report = withSeed(undefined, () =>
     run({
-      run: (_seed, createWorld) => {
-        relay(createWorld);
+      run: (_seed, createSimulation) => {
+        relay(createSimulation);
       },
     }),
   );
@@ -92,8 +92,8 @@ seeds('a failure names the seed, the command and the last steps', () => {
     failure(() =>
       run({
         file: import.meta.url,
-        run: (seed, createWorld) => {
-          relay(createWorld);
+        run: (seed, createSimulation) => {
+          relay(createSimulation);
           if (seed === 17) throw new Error('not linearizable');
         },
       }),
@@ -124,8 +124,8 @@ seeds('SEED runs that seed alone, and asks for no marks', () => {
 /** A fault-free run of the relay actors that throws at its end, unless it is stopped earlier. */
 const FAILING: SeedRun = {
   name: 'relay',
-  run: (_seed, createWorld) => {
-    const world = createWorld({ faults: NO_FAULTS, stepsMax: 1000 });
+  run: (_seed, createSimulation) => {
+    const world = createSimulation({ faults: NO_FAULTS, stepsMax: 1000 });
     world.add(1, new Echo());
     world.add(2, new Caller([1], 20, 100));
     world.run();
@@ -150,8 +150,8 @@ seeds('a seed that needs fewer steps fails as without the limit', () => {
 seeds('the limit of steps does not hide actors that keep each other busy', () => {
   const busy: SeedRun = {
     name: 'busy',
-    run: (_seed, createWorld) => {
-      const world = createWorld({ stepsMax: 50 });
+    run: (_seed, createSimulation) => {
+      const world = createSimulation({ stepsMax: 50 });
       const again = (): void => world.schedule(1, again);
       again();
       world.run();
@@ -169,8 +169,8 @@ seeds('runSeed ignores SEED, and returns its worlds, marks and faults', () => {
   const outcome = withSeed('1234', () =>
     runSeed(5, {
       name: 'relay',
-      run: (seed, createWorld) => {
-        const world = createWorld({ faults: { ...NO_FAULTS, killable: [1] } });
+      run: (seed, createSimulation) => {
+        const world = createSimulation({ faults: { ...NO_FAULTS, killable: [1] } });
         world.add(1, new Echo());
         world.kill(1);
         return { seed };

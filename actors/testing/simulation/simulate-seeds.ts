@@ -3,7 +3,7 @@
  * reproduces it. If the environment variable SEED is set, only that seed runs.
  *
  *   const report = runSeeds({ name: 'append', count: 2000, file: import.meta.url,
- *     run: (seed, createWorld) => { const world = createWorld({ faults: { killable: [3] } }); … },
+ *     run: (seed, createSimulation) => { const world = createSimulation({ faults: { killable: [3] } }); … },
  *   });
  *   report.expectMarks(['filler won', 'actors killed']);
  */
@@ -28,7 +28,7 @@ export interface SeedRun {
   /** The number of trace lines that each Simulation retains. */
   readonly traceLines?: number;
   /** Simulates one seed and throws if anything is wrong. */
-  readonly run: (seed: number, createWorld: CreateSimulation) => Marks | undefined;
+  readonly run: (seed: number, createSimulation: CreateSimulation) => Marks | undefined;
 }
 
 export interface SeedOptions extends SeedRun {
@@ -127,17 +127,17 @@ export class SeedFailure extends Error {
 export function runSeed(seed: number, options: SeedRun): SeedOutcome {
   const { steps = Number.POSITIVE_INFINITY, traceLines } = options;
   const worlds: Simulation[] = [];
-  const createWorld: CreateSimulation = (given) => {
+  const createSimulation: CreateSimulation = (given) => {
     const stepsMax = Math.min(steps, given?.stepsMax ?? STEPS_MAX);
-    const kept = traceLines === undefined ? {} : { traceLines };
-    const world = new Simulation({ ...kept, ...given, stepsMax, seed });
+    const traceOptions = traceLines === undefined ? {} : { traceLines };
+    const world = new Simulation({ ...traceOptions, ...given, stepsMax, seed });
     worlds.push(world);
     return world;
   };
   let marks: Marks | undefined;
   let cutShort = false;
   try {
-    marks = options.run(seed, createWorld);
+    marks = options.run(seed, createSimulation);
   } catch (error) {
     // An event beyond the limit is never run, so its error can only be the limit itself.
     cutShort = error instanceof SimulationError && error.step > steps;

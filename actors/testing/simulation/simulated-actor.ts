@@ -24,8 +24,8 @@ export class KillSignal extends Error {
 /** The part of the kernel that a SimulatedActor uses. */
 export interface ActorEnvironment {
   now(): number;
-  send(life: SimulatedActor, message: Message): void;
-  after(life: SimulatedActor, delayMs: number, timer: number): void;
+  send(instance: SimulatedActor, message: Message): void;
+  after(instance: SimulatedActor, delayMs: number, timer: number): void;
   /** Consumes one of the remaining random kills. Returns false if none is left. */
   takeDrawnKill(): boolean;
 }

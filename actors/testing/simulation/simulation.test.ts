@@ -41,23 +41,23 @@ function send(context: ActorContext, to: number, value: number): void {
 /** Actor 1 sends 0…count-1 to the recorder 2, all at once. */
 function burst(seed: number, faults: Partial<Faults>, count: number): [Simulation, Recorder] {
   const recorder = new Recorder();
-  const burstWorld = new Simulation({ seed, faults });
-  burstWorld.add(1, new Recorder());
-  burstWorld.add(2, recorder);
-  burstWorld.act(1, (context) => {
+  const burstSimulation = new Simulation({ seed, faults });
+  burstSimulation.add(1, new Recorder());
+  burstSimulation.add(2, recorder);
+  burstSimulation.act(1, (context) => {
     for (let i = 0; i < count; i++) send(context, 2, i);
   });
-  burstWorld.run();
-  return [burstWorld, recorder];
+  burstSimulation.run();
+  return [burstSimulation, recorder];
 }
 
 function relay(seed: number): Simulation {
   const faults = { killable: [1, 2, 11, 12], killsMax: 2 };
-  const relayWorld = new Simulation({ seed, faults });
-  for (const id of [1, 2]) relayWorld.add(id, new Echo());
-  for (const id of [11, 12, 13]) relayWorld.add(id, new Caller([1, 2], 10, 200));
-  relayWorld.run({ untilMs: 20_000 });
-  return relayWorld;
+  const relaySimulation = new Simulation({ seed, faults });
+  for (const id of [1, 2]) relaySimulation.add(id, new Echo());
+  for (const id of [11, 12, 13]) relaySimulation.add(id, new Caller([1, 2], 10, 200));
+  relaySimulation.run({ untilMs: 20_000 });
+  return relaySimulation;
 }
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);

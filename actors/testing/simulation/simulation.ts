@@ -83,10 +83,10 @@ export class Simulation {
 
   /** Like kill(), but does not notify the onKilled listeners. */
   remove(id: ActorId): void {
-    const life = this.#kernel.actors.get(id);
-    if (life === undefined || life.dying) return;
-    life.leaving = true;
-    this.#kernel.end(life);
+    const instance = this.#kernel.actors.get(id);
+    if (instance === undefined || instance.dying) return;
+    instance.leaving = true;
+    this.#kernel.end(instance);
   }
 
   /** False for an actor that was killed, removed or never added. */
@@ -96,9 +96,9 @@ export class Simulation {
 
   /** Returns the context of a live actor. Its effects may be used only within a step; see act(). */
   context(id: ActorId): ActorContext {
-    const life = this.#kernel.actors.get(id);
-    assert(life !== undefined, 'the actor must be alive');
-    return life;
+    const instance = this.#kernel.actors.get(id);
+    assert(instance !== undefined, 'the actor must be alive');
+    return instance;
   }
 
   /**
@@ -110,28 +110,28 @@ export class Simulation {
    */
   act<Result>(id: ActorId, action: (context: ActorContext) => Result): Result | undefined {
     const kernel = this.#kernel;
-    const life = kernel.actors.get(id);
-    if (life !== undefined && kernel.running === life) return action(life);
+    const instance = kernel.actors.get(id);
+    if (instance !== undefined && kernel.running === instance) return action(instance);
     assert(
       kernel.running === undefined,
       'act() must not be called within the step of another actor',
     );
-    if (life !== undefined) kernel.start(life);
-    if (life === undefined || life.isDead) return undefined;
+    if (instance !== undefined) kernel.start(instance);
+    if (instance === undefined || instance.isDead) return undefined;
     let result: Result | undefined;
     const step = () => {
-      result = action(life);
+      result = action(instance);
     };
-    kernel.perform(life, SimulationEvent.act(life, step));
+    kernel.perform(instance, SimulationEvent.act(instance, step));
     return result;
   }
 
   /** Like act(), but `delayMs` from now or when a stall ends. Does nothing if the actor is dead by then. */
   actAfter(id: ActorId, delayMs: number, action: (context: ActorContext) => void): void {
-    const life = this.#kernel.actors.get(id);
-    if (life === undefined) return;
-    const step = () => action(life);
-    this.#kernel.push(delayMs, SimulationEvent.act(life, step));
+    const instance = this.#kernel.actors.get(id);
+    if (instance === undefined) return;
+    const step = () => action(instance);
+    this.#kernel.push(delayMs, SimulationEvent.act(instance, step));
   }
 
   /** Calls `callback` after `delayMs`, outside of any actor. Tests use it to inject faults. */
@@ -144,8 +144,8 @@ export class Simulation {
    * arrive. If its own step is running, it dies before its next effect.
    */
   kill(id: ActorId): void {
-    const life = this.#kernel.actors.get(id);
-    if (life !== undefined) this.#kernel.end(life);
+    const instance = this.#kernel.actors.get(id);
+    if (instance !== undefined) this.#kernel.end(instance);
   }
 
   /** Kills the actor before the n-th effect from now, n >= 1, in whichever step that is. */
@@ -158,8 +158,8 @@ export class Simulation {
    * that other actors can observe. Outside of that actor's steps, it does nothing.
    */
   effect(id: ActorId): void {
-    const life = this.#kernel.running;
-    if (life !== undefined && life.self === id) life.effect();
+    const instance = this.#kernel.running;
+    if (instance !== undefined && instance.self === id) instance.effect();
   }
 
   /**
@@ -181,14 +181,14 @@ export class Simulation {
 
   /** Stalls the actor for `durationMs`. Its events are queued in order until then. */
   stall(id: ActorId, durationMs: number): void {
-    const life = this.#kernel.actors.get(id);
-    if (life !== undefined) this.#kernel.stall(life, durationMs);
+    const instance = this.#kernel.actors.get(id);
+    if (instance !== undefined) this.#kernel.stall(instance, durationMs);
   }
 
   /** Ends a stall early, including an infinite one. */
   resume(id: ActorId): void {
-    const life = this.#kernel.actors.get(id);
-    if (life !== undefined) this.#kernel.resume(life);
+    const instance = this.#kernel.actors.get(id);
+    if (instance !== undefined) this.#kernel.resume(instance);
   }
 
   /** Runs `script` in the middle of the current step. The script must not run a step of the current actor. */

@@ -33,37 +33,37 @@ export class Stalls {
    * the probability `faults.stallRate`.
    */
   queueIfStalled(
-    life: SimulatedActor,
+    instance: SimulatedActor,
     event: SimulationEvent,
     now: number,
     faults: Faults,
   ): boolean {
-    if (life.stalledUntil <= now) {
+    if (instance.stalledUntil <= now) {
       if (!this.#random.chance(faults.stallRate)) return false;
-      this.begin(life, drawStall(faults, this.#random), now);
+      this.begin(instance, drawStall(faults, this.#random), now);
     }
-    const backlog = this.#backlogs.get(life);
-    if (backlog === undefined) this.#backlogs.set(life, [event]);
+    const backlog = this.#backlogs.get(instance);
+    if (backlog === undefined) this.#backlogs.set(instance, [event]);
     else backlog.push(event);
     return true;
   }
 
   /** Stalls the actor until `durationMs` from now. It does not shorten a stall in progress. */
-  begin(life: SimulatedActor, durationMs: number, now: number): void {
-    life.stalledUntil = Math.max(life.stalledUntil, now + durationMs);
+  begin(instance: SimulatedActor, durationMs: number, now: number): void {
+    instance.stalledUntil = Math.max(instance.stalledUntil, now + durationMs);
     this.#counts.stalls += 1;
-    this.#trace.actor(now, TraceEvent.STALLED, life.self, durationMs);
-    if (life.stalledUntil === Number.POSITIVE_INFINITY) return;
-    this.#queue.push(life.stalledUntil, FIRST_TIE, SimulationEvent.wake(life));
+    this.#trace.actor(now, TraceEvent.STALLED, instance.self, durationMs);
+    if (instance.stalledUntil === Number.POSITIVE_INFINITY) return;
+    this.#queue.push(instance.stalledUntil, FIRST_TIE, SimulationEvent.wake(instance));
   }
 
   /** Ends a stall, on time or early, and makes the queued events due now. */
-  end(life: SimulatedActor, now: number): void {
-    life.stalledUntil = now;
-    const backlog = this.#backlogs.get(life);
+  end(instance: SimulatedActor, now: number): void {
+    instance.stalledUntil = now;
+    const backlog = this.#backlogs.get(instance);
     if (backlog === undefined) return;
-    this.#trace.actor(now, TraceEvent.WOKEN, life.self, backlog.length);
+    this.#trace.actor(now, TraceEvent.WOKEN, instance.self, backlog.length);
     for (const event of backlog) this.#queue.push(now, FIRST_TIE, event);
-    this.#backlogs.delete(life);
+    this.#backlogs.delete(instance);
   }
 }

@@ -41,10 +41,10 @@ export class Trace {
   #hash1 = INITIAL_HASH[0];
   #hash2 = INITIAL_HASH[1];
 
-  /** Retains the last `kept` records. Infinity retains all. */
-  constructor(kept: number) {
-    this.#capacity = kept;
-    this.#records = Number.isFinite(kept) ? new Float64Array(kept * COLUMNS) : [];
+  /** Retains the last `retained` records. Infinity retains all. */
+  constructor(retained: number) {
+    this.#capacity = retained;
+    this.#records = Number.isFinite(retained) ? new Float64Array(retained * COLUMNS) : [];
   }
 
   /** The hash of all records so far, as 16 hexadecimal digits. */
@@ -91,9 +91,9 @@ export class Trace {
 
   /** Formats the retained records, one line each, oldest first. */
   lines(): string[] {
-    const kept = Math.min(this.#count, this.#capacity);
+    const retained = Math.min(this.#count, this.#capacity);
     const lines: string[] = [];
-    for (let i = this.#count - kept; i < this.#count; i++) lines.push(this.#line(i));
+    for (let i = this.#count - retained; i < this.#count; i++) lines.push(this.#line(i));
     return lines;
   }
 

@@ -32,7 +32,7 @@ const WORKER = new URL('./waits-worker.js', import.meta.url);
 const JOINING_WORKER = new URL('./joining-worker.js', import.meta.url);
 const NANOSECONDS_PER_MS = 1e6;
 /** A generous deadline for recovery. If it expires, something hangs. */
-const WHOLE_MS_MAX = 30_000;
+const RECOVERY_TIMEOUT_MS = 30_000;
 /**
  * One thread each for the sequencer and two storage units, and an idle one, so that a kill hits one actor.
  */
@@ -178,7 +178,7 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
   for (let death = 0; death < deaths; death++) {
     // Interleave the kinds of failure, because the speed of the machine may drift.
     for (const [name, die] of Object.entries(DEATHS)) {
-      const lateMs = performance.now() + WHOLE_MS_MAX;
+      const lateMs = performance.now() + RECOVERY_TIMEOUT_MS;
       await untilRecovered(memory, () => performance.now() > lateMs);
       // Trim the log, so that every recovery has the same amount to copy.
       await tango.forget(await tango.checkpoint());

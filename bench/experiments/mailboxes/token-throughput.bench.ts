@@ -116,7 +116,7 @@ class TokenWindow implements RequestHandler {
   readonly #count: number;
   readonly #streams: readonly number[];
   readonly #request = new Message();
-  #asked = 0;
+  #requested = 0;
   #answered = 0;
 
   constructor(client: LogClient, count: number, streams: readonly number[]) {
@@ -126,25 +126,25 @@ class TokenWindow implements RequestHandler {
   }
 
   get isOver(): boolean {
-    return this.#answered === this.#asked;
+    return this.#answered === this.#requested;
   }
 
   begin(window: number): void {
-    while (this.#asked < Math.min(window, this.#count)) this.#ask();
+    while (this.#requested < Math.min(window, this.#count)) this.#ask();
   }
 
   onReply(message: Message): void {
     if (message.outcome === SEQUENCER_BUSY) {
-      this.#asked--;
+      this.#requested--;
       return this.#ask();
     }
     this.#answered++;
     if (message.outcome !== SlotOutcome.OK) this.rejection = message.outcome;
-    else if (this.#asked < this.#count && this.rejection === SlotOutcome.OK) this.#ask();
+    else if (this.#requested < this.#count && this.rejection === SlotOutcome.OK) this.#ask();
   }
 
   #ask(): void {
-    this.#asked++;
+    this.#requested++;
     this.#client.request(fillRequest(this.#request, this.#client, this.#streams), this);
   }
 }

@@ -21,7 +21,7 @@ import { latencySpread, type Rate, type Rounds, rateResult } from '../../harness
 import { measureThreads, RoundThreads } from '../../harness/round-threads.ts';
 import { findZooKeeper, ZooKeeperServer } from '../../stores/zookeeper-server.ts';
 import { NODE_CALLS, type NodeCall, type NodeClient } from './node-client.ts';
-import { type NodeOrder, type NodePlace, openNodes, ZOOKEEPER } from './node-places.ts';
+import { type NodeLocation, type NodeOrder, openNodes, ZOOKEEPER } from './node-places.ts';
 
 const WORKER = new URL(`./node-worker${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
 const BLOCKING = 0;
@@ -69,15 +69,15 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run(values, report) {
     const ours = await measureOurs(values);
-    const theirs = await measureZooKeeper(values, report);
+    const zooKeeperResults = await measureZooKeeper(values, report);
     for (const [key, { call, labels, rate }] of ours.calls) {
       const result = rateResult(call, 'calls/s', rate, labels);
-      const peer = theirs?.calls.get(key);
+      const peer = zooKeeperResults?.calls.get(key);
       report.add(
         peer === undefined ? result : { ...result, peers: { zookeeper: peer.rate.median } },
       );
     }
-    report.add(eventsResult(ours, theirs));
+    report.add(eventsResult(ours, zooKeeperResults));
     report.note(
       'The paper, 18 clients: about 200,000 transactions/s in independent namespaces, and ' +
         'about 20,000 atomic moves/s between two (Tango, section 6.3). ZooKeeper has no such move.',
@@ -85,10 +85,13 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-function eventsResult({ events }: Measured, theirs: Measured | undefined): Result {
+function eventsResult({ events }: Measured, zooKeeperResults: Measured | undefined): Result {
   const result = latencySpread(CHANGED, events, { threads: 2 });
-  if (theirs === undefined) return result;
-  return { ...result, peers: { zookeeper: latencySpread(CHANGED, theirs.events, {}).value } };
+  if (zooKeeperResults === undefined) return result;
+  return {
+    ...result,
+    peers: { zookeeper: latencySpread(CHANGED, zooKeeperResults.events, {}).value },
+  };
 }
 
 async function measureOurs(values: Plan & { readonly logMib: number }): Promise<Measured> {
@@ -120,21 +123,21 @@ async function measureZooKeeper(
 }
 
 async function measureAt(
-  where: NodePlace['where'],
+  where: NodeLocation['where'],
   plan: Plan,
   calls: readonly NodeCall[],
   warmUpMs = 0,
 ): Promise<Measured> {
   const set = new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT);
-  const placeOf = (_: unknown, thread: number): NodePlace => ({ where, thread, set });
-  const places = Array.from({ length: Math.max(...plan.threads) }, placeOf);
-  await using threads = await RoundThreads.start<NodeOrder>(WORKER, places);
-  await threads.ask(places.map(() => ({ what: 'prepare' })));
+  const locationOf = (_: unknown, thread: number): NodeLocation => ({ where, thread, set });
+  const locations = Array.from({ length: Math.max(...plan.threads) }, locationOf);
+  await using threads = await RoundThreads.start<NodeOrder>(WORKER, locations);
+  await threads.ask(locations.map(() => ({ what: 'prepare' })));
   const warmUp = { what: 'call', call: 'set', ms: warmUpMs, window: 64 } as const;
-  if (warmUpMs > 0) await threads.ask(places.map(() => warmUp));
+  if (warmUpMs > 0) await threads.ask(locations.map(() => warmUp));
   const measured = await measureCalls(threads, plan, calls);
   // The first worker sets the node, and this thread watches it.
-  await using client = await openNodes(places[0]);
+  await using client = await openNodes(locations[0]);
   return { calls: measured, events: await measureEvents(threads, client, plan.events, set) };
 }
 

@@ -8,7 +8,7 @@ import { ZooKeeperNodes } from './zookeeper-nodes.ts';
 export const ZOOKEEPER = 'zookeeper';
 
 /** The `workerData` of a thread. */
-export interface NodePlace {
+export interface NodeLocation {
   readonly where:
     | { readonly store: 'tangolog'; readonly handle: TangoHandle }
     | { readonly store: typeof ZOOKEEPER; readonly port: number };
@@ -25,7 +25,7 @@ export type NodeOrder =
   | { readonly what: 'clear' }
   | { readonly what: 'set watched' };
 
-export function openNodes({ where, thread }: NodePlace): Promise<NodeClient> {
+export function openNodes({ where, thread }: NodeLocation): Promise<NodeClient> {
   if (where.store === 'tangolog') return TangoNodes.attach(where.handle, thread);
   return ZooKeeperNodes.connect(where.port, thread);
 }
@@ -35,7 +35,7 @@ export class NodeLoad {
   readonly #set: Float64Array;
   #created = 0;
 
-  constructor(client: NodeClient, { set }: NodePlace) {
+  constructor(client: NodeClient, { set }: NodeLocation) {
     this.#client = client;
     this.#set = new Float64Array(set);
   }
@@ -61,13 +61,14 @@ export class NodeLoad {
 
   async #call({ call, ms, window }: Extract<NodeOrder, { what: 'call' }>): Promise<number> {
     const { blocking, awaited } = this.#client;
-    const now = blocking[call];
-    const asked = awaited[call];
-    if (asked === undefined) throw new Error(`the store does not support the call: call=${call}`);
+    const syncCall = blocking[call];
+    const asyncCall = awaited[call];
+    if (asyncCall === undefined)
+      throw new Error(`the store does not support the call: call=${call}`);
     const calls =
-      window === 0 && now !== undefined
-        ? callForSync({ ms }, now)
-        : await callFor({ ms, window: Math.max(1, window) }, asked);
+      window === 0 && syncCall !== undefined
+        ? callForSync({ ms }, syncCall)
+        : await callFor({ ms, window: Math.max(1, window) }, asyncCall);
     if (call === 'create') this.#created = calls;
     return calls;
   }

@@ -38,28 +38,28 @@ export const experiment: Experiment<typeof parameters> = {
     const transact = await transactions(tango, values);
     // Warm up the code before the first viewer connects.
     await transact();
-    const alone: number[] = [];
+    const unwatched: number[] = [];
     const watched: number[] = [];
     let updates = 0;
     for (let pair = 0; pair < values.pairs; pair++) {
       // Alternate which kind of round comes first.
       for (const isWatched of pair % 2 === 0 ? [false, true] : [true, false]) {
         const shown = isWatched ? viewer.ask([{ url, ms: values.ms }]) : [0];
-        (isWatched ? watched : alone).push(await transact());
+        (isWatched ? watched : unwatched).push(await transact());
         updates += (await shown)[0];
       }
     }
     const rate = { ...spreadOf(watched), rounds: watched };
-    const peers = { 'nobody looks': spreadOf(alone).median };
+    const peers = { 'nobody looks': spreadOf(unwatched).median };
     report.add({ ...rateResult('transactions', 'transactions/s', rate, {}), peers });
     report.note(`The viewer received ${updates} updates in ${values.pairs} rounds.`);
-    report.note(costOf(alone, watched));
+    report.note(costOf(unwatched, watched));
   },
 };
 
 /** Compares adjacent rounds, so that slow drift of the machine cancels out. */
-function costOf(alone: readonly number[], watched: readonly number[]): string {
-  const shares = watched.map((rate, pair) => rate / alone[pair]);
+function costOf(unwatched: readonly number[], watched: readonly number[]): string {
+  const shares = watched.map((rate, pair) => rate / unwatched[pair]);
   const { ratio, interval } = ratioOf(
     shares.map(() => 1),
     shares,

@@ -123,9 +123,9 @@ async function openNext({ handle }: Tango, name: string): Promise<number> {
 async function timeOpen(tango: Tango, name: string): Promise<number> {
   const startMs = performance.now();
   const map = await tango.map<number, number>(name);
-  const isThere = map.has(0);
+  const isPresent = map.has(0);
   const ms = performance.now() - startMs;
-  if (!isThere) throw new Error(`the map lacks its key: name=${name}`);
+  if (!isPresent) throw new Error(`the map lacks its key: name=${name}`);
   return ms;
 }
 

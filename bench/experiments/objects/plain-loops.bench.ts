@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { Experiment } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
-import { openPlaces } from '../../stores/open-places.ts';
+import { openLocations } from '../../stores/open-places.ts';
 import { isPeerInstalled } from '../../stores/peer-packages.ts';
 import type { LoopTask } from './plain-loops-worker.ts';
 
@@ -34,7 +34,7 @@ export const experiment: Experiment<typeof parameters> = {
       const rates = stores.map((): number[] => []);
       for (let round = 0; round < rounds; round++) {
         for (const [i, [, store]] of stores.entries()) {
-          await using places = await openPlaces(
+          await using places = await openLocations(
             store,
             { workload: '', knobs: {} },
             { link: 'direct' },

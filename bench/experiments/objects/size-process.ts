@@ -20,7 +20,7 @@ export type SizeTask =
       readonly ms: number;
     };
 
-export type SizeFigures = Readonly<Record<string, number>>;
+export type SizeMetrics = Readonly<Record<string, number>>;
 
 interface OpenStore {
   get(key: string): unknown;
@@ -100,17 +100,17 @@ function pathOf(n: number): string {
   return `/home/ann/projects/folder-${Math.floor(n / 100)}/source/file-${n}.txt`;
 }
 
-async function change(store: OpenStore, changes: number): Promise<SizeFigures> {
+async function change(store: OpenStore, changes: number): Promise<SizeMetrics> {
   for (let done = 0; done < changes; done += BATCH)
     await setRecords(store, done, Math.min(changes, done + BATCH), CHANGED_KEYS);
   return { rssMiB: process.memoryUsage.rss() / 2 ** 20 };
 }
 
 /** Stops early if the store is full. Prints the figures after each batch, since the process may be killed. */
-async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<SizeFigures> {
+async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<SizeMetrics> {
   const startMs = performance.now();
   let [records, ms, firstMsPerRecord, refused] = [0, 0, 0, 0];
-  const figures = (): SizeFigures => ({
+  const figures = (): SizeMetrics => ({
     records,
     refused,
     rate: (1000 * records) / ms,
@@ -131,11 +131,11 @@ async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promis
   return figures();
 }
 
-function print(figures: SizeFigures): void {
+function print(figures: SizeMetrics): void {
   writeSync(1, `${JSON.stringify(figures)}\n`);
 }
 
-async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promise<SizeFigures> {
+async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promise<SizeMetrics> {
   const keys = Array.from({ length: LOOP_KEYS }, (_, i) => `key${i}`);
   let value = 0;
   const calls = {
@@ -159,7 +159,7 @@ async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promis
   return { rate: await rate() };
 }
 
-async function measure(place: SizeStore, task: SizeTask): Promise<SizeFigures> {
+async function measure(place: SizeStore, task: SizeTask): Promise<SizeMetrics> {
   const open = await openerOf(place, task.kind !== 'loop');
   const startMs = performance.now();
   const store = await open();

@@ -14,7 +14,7 @@ import { spreadOf } from '../../harness/measure.ts';
 import { memoryFolder } from '../../stores/memory-folder.ts';
 import { isPeerInstalled } from '../../stores/peer-packages.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
-import type { SizeFigures, SizeStore, SizeTask } from './size-process.ts';
+import type { SizeMetrics, SizeStore, SizeTask } from './size-process.ts';
 
 const PROGRAM = fileURLToPath(new URL('./size-process.js', import.meta.url));
 const OWN = { name: 'tangolog', build: new URL('../../../index.js', import.meta.url).href };
@@ -46,9 +46,9 @@ interface Contender {
 
 /** Collects the results of each round, by contender name. */
 class Samples {
-  readonly #rounds = new Map<string, SizeFigures[]>();
+  readonly #rounds = new Map<string, SizeMetrics[]>();
 
-  add({ name }: Contender, figures: SizeFigures): void {
+  add({ name }: Contender, figures: SizeMetrics): void {
     this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), figures]);
   }
 
@@ -91,7 +91,7 @@ function findContenders(report: Report): Contender[] {
 }
 
 /** Returns the last figures that the process has printed. Kills it after `timeout` ms, unless that is 0. */
-async function inProcess(store: SizeStore, task: SizeTask, timeout = 0): Promise<SizeFigures> {
+async function inProcess(store: SizeStore, task: SizeTask, timeout = 0): Promise<SizeMetrics> {
   const argument = JSON.stringify([store, task]);
   const options = { timeout, killSignal: 'SIGKILL' } as const;
   const { stdout } = await promisify(execFile)(

@@ -10,7 +10,7 @@
  */
 import { token } from './log-loads.ts';
 import type { ModelClient } from './model-log.ts';
-import type { Place } from './played-views.ts';
+import type { KeyLocation } from './played-views.ts';
 
 /** The size of a request that names a few keys, and of its reply. */
 const REQUEST_BYTES = 64;
@@ -34,8 +34,8 @@ export class LockingNode {
 
   /** Runs a transaction. All reads and the first write must be on this node's object. */
   transact(
-    reads: readonly Place[],
-    writes: readonly Place[],
+    reads: readonly KeyLocation[],
+    writes: readonly KeyLocation[],
     done: (takesEffect: boolean) => void,
   ): void {
     if (this.#isAsking) {
@@ -52,8 +52,8 @@ export class LockingNode {
   }
 
   #begin(
-    reads: readonly Place[],
-    writes: readonly Place[],
+    reads: readonly KeyLocation[],
+    writes: readonly KeyLocation[],
     done: (takesEffect: boolean) => void,
   ): void {
     const { operationUs } = this.client.model.parameters;
@@ -73,19 +73,23 @@ export class LockingNode {
     });
   }
 
-  #lockOthers(places: readonly Place[], number: number, done: (isLocked: boolean) => void): void {
-    if (places.length === 0) return done(true);
-    const granted: Place[] = [];
-    let left = places.length;
-    for (const place of places) {
-      const owner = this.#nodes[place.object];
+  #lockOthers(
+    locations: readonly KeyLocation[],
+    number: number,
+    done: (isLocked: boolean) => void,
+  ): void {
+    if (locations.length === 0) return done(true);
+    const granted: KeyLocation[] = [];
+    let left = locations.length;
+    for (const location of locations) {
+      const owner = this.#nodes[location.object];
       this.#send(owner, () => {
-        const isLocked = owner.#lock([place], number);
+        const isLocked = owner.#lock([location], number);
         const answered = (): void => {
-          if (isLocked) granted.push(place);
+          if (isLocked) granted.push(location);
           if (--left > 0) return;
-          const areLocked = granted.length === places.length;
-          for (const one of granted) this.#endThere(one, areLocked, number);
+          const areLocked = granted.length === locations.length;
+          for (const one of granted) this.#endAtOwner(one, areLocked, number);
           done(areLocked);
         };
         const { operationUs } = owner.client.model.parameters;
@@ -94,13 +98,20 @@ export class LockingNode {
     }
   }
 
-  #endThere(place: Place, takesEffect: boolean, number: number): void {
-    const owner = this.#nodes[place.object];
-    this.#send(owner, () => owner.#end([place], takesEffect ? [place] : [], number, () => {}));
+  #endAtOwner(location: KeyLocation, takesEffect: boolean, number: number): void {
+    const owner = this.#nodes[location.object];
+    this.#send(owner, () =>
+      owner.#end([location], takesEffect ? [location] : [], number, () => {}),
+    );
   }
 
   /** Applies the local part of `writes`, and then releases the locks. */
-  #end(locked: readonly Place[], writes: readonly Place[], number: number, done: () => void): void {
+  #end(
+    locked: readonly KeyLocation[],
+    writes: readonly KeyLocation[],
+    number: number,
+    done: () => void,
+  ): void {
     const here = writes.filter(({ object }) => this.#isHere(object));
     this.client.work(here.length * this.client.model.parameters.operationUs, () => {
       for (const { key } of here) this.#versions.set(key, number);
@@ -110,11 +121,11 @@ export class LockingNode {
   }
 
   /** Acquires all locks or none, and returns whether it acquired them. */
-  #lock(places: readonly Place[], number: number): boolean {
-    const isRefused = ({ key }: Place): boolean =>
+  #lock(locations: readonly KeyLocation[], number: number): boolean {
+    const isRejected = ({ key }: KeyLocation): boolean =>
       this.#locked.has(key) || this.#versionOf(key) > number;
-    if (places.some(isRefused)) return false;
-    for (const { key } of places) this.#locked.add(key);
+    if (locations.some(isRejected)) return false;
+    for (const { key } of locations) this.#locked.add(key);
     return true;
   }
 

@@ -5,14 +5,14 @@
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
 
-export interface Place {
+export interface KeyLocation {
   readonly object: number;
   readonly key: number;
 }
 
 export interface Commit {
-  readonly reads: readonly (Place & { readonly version: number })[];
-  readonly writes: readonly Place[];
+  readonly reads: readonly (KeyLocation & { readonly version: number })[];
+  readonly writes: readonly KeyLocation[];
   /** True if some node must apply the commit but cannot decide it, and therefore needs a decision record. */
   readonly needsDecision: boolean;
 }
@@ -24,7 +24,7 @@ interface Open {
   readonly position: Position;
   readonly commit: Commit;
   /** All keys that the commit reads or writes. */
-  readonly places: readonly number[];
+  readonly locations: readonly number[];
   readonly decided: Decided;
 }
 
@@ -45,7 +45,7 @@ export class PlayedViews {
   }
 
   /** Returns the current version of a key, or -1 if it was never written. */
-  versionOf({ object, key }: Place): Position {
+  versionOf({ object, key }: KeyLocation): Position {
     return this.#views.get(object)?.get(key) ?? -1;
   }
 
@@ -58,7 +58,7 @@ export class PlayedViews {
 
   /** Plays the next commit of the log. */
   play(position: Position, commit: Commit, decided: Decided): void {
-    this.#tryDecide({ position, commit, places: placesOf(commit), decided });
+    this.#tryDecide({ position, commit, locations: locationsOf(commit), decided });
   }
 
   /**
@@ -75,21 +75,22 @@ export class PlayedViews {
   }
 
   #tryDecide(one: Open): void {
-    const { position, commit, places, decided } = one;
+    const { position, commit, locations: places, decided } = one;
     const takesEffect = this.#outcomeOf(one);
     if (takesEffect === undefined) {
       this.#open.push(one);
-      for (const place of places) this.#held.add(place);
+      for (const location of places) this.#held.add(location);
       return;
     }
     if (takesEffect) this.#change(position, commit);
     decided(takesEffect);
   }
 
-  #outcomeOf({ commit, places }: Open): boolean | undefined {
+  #outcomeOf({ commit, locations: places }: Open): boolean | undefined {
     // Ignore a commit that only writes objects that this node does not host.
     if (!commit.writes.some(({ object }) => this.#views.has(object))) return false;
-    if (this.#held.size > 0 && places.some((place) => this.#held.has(place))) return undefined;
+    if (this.#held.size > 0 && places.some((location) => this.#held.has(location)))
+      return undefined;
     if (commit.reads.every(({ object }) => this.#views.has(object))) {
       return commit.reads.every((read) => this.versionOf(read) === read.version);
     }
@@ -106,6 +107,6 @@ export class PlayedViews {
   }
 }
 
-function placesOf({ reads, writes }: Commit): number[] {
+function locationsOf({ reads, writes }: Commit): number[] {
   return [...reads, ...writes].map(({ object, key }) => object * KEYS_MAX + key);
 }

@@ -24,9 +24,9 @@ export function rateOfOneView(
   const log = new ModelLog({ units, clients: 1 }, parameters);
   const nodes = nodesOf(log, () => [REGISTER]);
   const entries = new SharedEntries(nodes[0], parameters.recordsPerEntry);
-  return closedLoop(log, nodes, window, (node, ended) => {
-    if (log.random.chance(writeRatio)) entries.write(() => ended(DONE));
-    else node.read(() => ended(DONE));
+  return closedLoop(log, nodes, window, (node, completed) => {
+    if (log.random.chance(writeRatio)) entries.write(() => completed(DONE));
+    else node.read(() => completed(DONE));
   }).ended;
 }
 
@@ -66,7 +66,8 @@ export function readRateOfSecondView(
   const log = new ModelLog({ units, clients: 2 }, parameters);
   const [writer, reader] = nodesOf(log, () => [REGISTER]);
   writePaced(log, writer, writesPerS, parameters.recordsPerEntry);
-  return closedLoop(log, [reader], IN_FLIGHT, (node, ended) => node.read(() => ended(DONE))).ended;
+  return closedLoop(log, [reader], IN_FLIGHT, (node, completed) => node.read(() => completed(DONE)))
+    .ended;
 }
 
 /** Returns the latency of those reads in microseconds, by Little's law. */
@@ -88,16 +89,16 @@ export function readRateOfRegister(load: RegisterLoad, parameters: ModelParamete
   const log = new ModelLog({ units, clients: readers + 1 }, parameters);
   const [writer, ...others] = nodesOf(log, () => [REGISTER]);
   writePaced(log, writer, writesPerS, parameters.recordsPerEntry);
-  let ended = 0;
+  let completed = 0;
   for (const reader of others) {
     const read = (done: () => void): void =>
       reader.read(() => {
-        ended++;
+        completed++;
         done();
       });
     runPaced(log, readsPerS, read);
   }
-  return perSecond(log, () => ended);
+  return perSecond(log, () => completed);
 }
 
 /** T13: returns the time for a new client to play `entries` entries, in microseconds. */

@@ -101,10 +101,10 @@ export class TangoNode {
     const isNeeded = isStuck || this.#wanted > this.#limit || this.#reads.some(isUnasked);
     if (this.#isAsking || !isNeeded) return;
     this.#isAsking = true;
-    const asked = this.#reads.filter(isUnasked);
+    const newReads = this.#reads.filter(isUnasked);
     // Read the tail BEFORE syncing, so that every stream then knows all its entries below that tail.
     const limit = this.client.log.tail();
-    for (const read of asked) read.limit = limit;
+    for (const read of newReads) read.limit = limit;
     let left = this.#streams.length;
     for (const stream of this.#streams) {
       this.client.sync(stream, (fetched) => {

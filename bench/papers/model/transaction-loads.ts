@@ -1,7 +1,7 @@
 /** The transactions of the Tango paper: three reads, and three writes to other keys. */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import { type Distribution, zipfOf } from '../../harness/random.ts';
-import type { Place } from './played-views.ts';
+import type { KeyLocation } from './played-views.ts';
 import type { Drawn, TransactionLoad } from './transaction-rates.ts';
 
 const READS = 3;
@@ -55,8 +55,8 @@ export function moves(nodes = CLIENTS): TransactionLoad {
     ...ownMaps(nodes, SERVERS),
     draw: (node, random) => {
       const moved = { object: node, key: random.below(KEYS) };
-      const there = { object: otherThan(node, nodes, random), key: random.below(KEYS) };
-      return { reads: [moved], writes: [moved, there], needsDecision: true };
+      const remoteKey = { object: otherThan(node, nodes, random), key: random.below(KEYS) };
+      return { reads: [moved], writes: [moved, remoteKey], needsDecision: true };
     },
   };
 }
@@ -80,14 +80,18 @@ function otherThan(node: number, nodes: number, random: Random): number {
   return (node + 1 + random.below(nodes - 1)) % nodes;
 }
 
-function withLast(places: readonly Place[], object: number, random: Random): Place[] {
-  return [...places.slice(0, -1), { object, key: random.below(KEYS) }];
+function withLast(
+  locations: readonly KeyLocation[],
+  object: number,
+  random: Random,
+): KeyLocation[] {
+  return [...locations.slice(0, -1), { object, key: random.below(KEYS) }];
 }
 
 /** Draws a transaction on distinct keys of one object. */
 function drawOn(object: number, choose: () => number): Drawn {
   const keys = new Set<number>();
   while (keys.size < READS + WRITES) keys.add(choose());
-  const places = [...keys].map((key) => ({ object, key }));
-  return { reads: places.slice(0, READS), writes: places.slice(READS), needsDecision: false };
+  const locations = [...keys].map((key) => ({ object, key }));
+  return { reads: locations.slice(0, READS), writes: locations.slice(READS), needsDecision: false };
 }

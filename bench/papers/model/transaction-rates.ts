@@ -4,7 +4,7 @@ import { closedLoop, type Rates } from './closed-loop.ts';
 import { LockingNode } from './locking-node.ts';
 import { ModelLog } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
-import type { Commit, Place } from './played-views.ts';
+import type { Commit, KeyLocation } from './played-views.ts';
 import { nodesOf, type TangoNode } from './tango-node.ts';
 
 /**
@@ -24,8 +24,8 @@ export interface TransactionLoad {
 }
 
 export interface Drawn {
-  readonly reads: readonly Place[];
-  readonly writes: readonly Place[];
+  readonly reads: readonly KeyLocation[];
+  readonly writes: readonly KeyLocation[];
   /** True if some node hosts a written object but not all objects that were read. */
   readonly needsDecision: boolean;
 }

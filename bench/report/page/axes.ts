@@ -7,7 +7,7 @@ import type { Axis, Panel } from '../plot.ts';
 import { showBytes, showValue } from './numbers.ts';
 
 /** Maps a value to its coordinate on an axis. */
-export function placeOn(axis: Axis, value: number): number {
+export function positionOnAxis(axis: Axis, value: number): number {
   if (axis.scale === 'log') return Math.log10(Math.max(value, 1e-9));
   if (axis.scale === 'percentile') return -Math.log10(1 - value / 100);
   return value;
@@ -22,12 +22,12 @@ export function extentOf(panel: Panel, side: 'x' | 'y'): [number, number] {
   let guide = Number.NEGATIVE_INFINITY;
   const include = (value: number) => {
     if (!Number.isFinite(value) || (axis.scale === 'log' && value <= 0)) return;
-    least = Math.min(least, placeOn(axis, value));
-    most = Math.max(most, placeOn(axis, value));
+    least = Math.min(least, positionOnAxis(axis, value));
+    most = Math.max(most, positionOnAxis(axis, value));
   };
   for (const curve of panel.curves) {
     if (curve.isGuide) {
-      guide = Math.max(guide, ...curve.line.map((point) => placeOn(axis, point[side])));
+      guide = Math.max(guide, ...curve.line.map((point) => positionOnAxis(axis, point[side])));
       continue;
     }
     for (const point of curve.line) {
@@ -55,7 +55,7 @@ export function extentOf(panel: Panel, side: 'x' | 'y'): [number, number] {
  * Returns the tick coordinates of a horizontal axis that is `width` pixels wide, so that no labels overlap.
  */
 export function ticksAcross(axis: Axis, from: number, to: number, width: number): number[] {
-  const labels = (axis.ticks ?? []).map((value) => labelAt(axis, placeOn(axis, value)));
+  const labels = (axis.ticks ?? []).map((value) => labelAt(axis, positionOnAxis(axis, value)));
   const longest = Math.max(...labels.map((label) => label.length));
   const space = axis.ticks ? Math.max(30, longest * 6.6 + 8) : 74;
   return ticksBetween(axis, from, to, width - 80, space);
@@ -78,29 +78,29 @@ export function ticksBetween(
   space: number,
 ): number[] {
   const perPixel = (to - from) / Math.max(length, 1);
-  const apart = perPixel * space;
+  const distanceMin = perPixel * space;
   if (axis.words) return axis.words.map((_word, index) => index);
   if (axis.ticks)
     return thinOut(
-      axis.ticks.map((value) => placeOn(axis, value)),
-      apart,
+      axis.ticks.map((value) => positionOnAxis(axis, value)),
+      distanceMin,
     );
   if (axis.scale === 'percentile') {
     const nines = Array.from({ length: 8 }, (_one, index) => index);
-    return thinOut([0, Math.log10(2), ...nines.slice(1)], apart).filter((tick) => tick <= to);
+    return thinOut([0, Math.log10(2), ...nines.slice(1)], distanceMin).filter((tick) => tick <= to);
   }
-  if (axis.scale === 'log') return logarithmicTicks(from, to, apart);
-  const size = 10 ** Math.floor(Math.log10(apart));
-  const step = size * ([1, 2, 5, 10].find((one) => one * size >= apart) ?? 10);
+  if (axis.scale === 'log') return logarithmicTicks(from, to, distanceMin);
+  const size = 10 ** Math.floor(Math.log10(distanceMin));
+  const step = size * ([1, 2, 5, 10].find((one) => one * size >= distanceMin) ?? 10);
   const first = Math.ceil(from / step - 1e-9);
   const count = Math.floor(to / step + 1e-9) - first + 1;
   return Array.from({ length: Math.max(count, 0) }, (_one, index) => (first + index) * step);
 }
 
 /** Returns ticks at 1, 2, 5, 10 …, at 1, 3, 10 … or at powers of ten, depending on the available space. */
-export function logarithmicTicks(from: number, to: number, apart: number): number[] {
-  const digits = apart < 0.3 ? [1, 2, 5] : apart < 0.47 ? [1, 3] : [1];
-  const stride = Math.max(1, Math.ceil(apart));
+export function logarithmicTicks(from: number, to: number, distanceMin: number): number[] {
+  const digits = distanceMin < 0.3 ? [1, 2, 5] : distanceMin < 0.47 ? [1, 3] : [1];
+  const stride = Math.max(1, Math.ceil(distanceMin));
   const ticks: number[] = [];
   for (let ten = Math.floor(from); ten <= to; ten++) {
     if (ten % stride !== 0) continue;
@@ -112,22 +112,23 @@ export function logarithmicTicks(from: number, to: number, apart: number): numbe
   return ticks;
 }
 
-export function thinOut(places: readonly number[], apart: number): number[] {
-  const kept: number[] = [];
-  for (const place of places) {
-    if (kept.length === 0 || place - kept[kept.length - 1] >= apart) kept.push(place);
+export function thinOut(positions: readonly number[], distanceMin: number): number[] {
+  const retained: number[] = [];
+  for (const position of positions) {
+    if (retained.length === 0 || position - retained[retained.length - 1] >= distanceMin)
+      retained.push(position);
   }
-  return kept;
+  return retained;
 }
 
 /** Returns the label for a coordinate on an axis. */
-export function labelAt(axis: Axis, place: number): string {
-  if (axis.words) return axis.words[place] ?? '';
+export function labelAt(axis: Axis, position: number): string {
+  if (axis.words) return axis.words[position] ?? '';
   if (axis.scale === 'percentile') {
-    return `${Number(((1 - 10 ** -place) * 100).toPrecision(Math.max(2, Math.ceil(place) + 1)))} %`;
+    return `${Number(((1 - 10 ** -position) * 100).toPrecision(Math.max(2, Math.ceil(position) + 1)))} %`;
   }
-  if (place === 0 && axis.scale === 'linear') return '0';
-  const value = axis.scale === 'log' ? 10 ** place : place;
+  if (position === 0 && axis.scale === 'linear') return '0';
+  const value = axis.scale === 'log' ? 10 ** position : position;
   // Remove floating-point noise such as 5.000000000000001.
   const exact = Number(value.toPrecision(9));
   if (axis.unit === 'bytes') return showBytes(exact);

@@ -50,9 +50,9 @@ export function legendHtml(curves: readonly Curve[]): string {
   return curves
     .filter(({ name }) => name !== '')
     .map(({ name, colour, style }) => {
-      const look = `${style} ${colour < 0 ? 'other' : `curve-${colour % 8}`}`;
+      const className = `${style} ${colour < 0 ? 'other' : `curve-${colour % 8}`}`;
       const text = escapeHtml(name);
-      const line = `<i class="${look}"></i>`;
+      const line = `<i class="${className}"></i>`;
       const pressed = 'aria-pressed="false"';
       return `<li><button type="button" ${pressed} data-curve="${text}">${line}${text}</button></li>`;
     })

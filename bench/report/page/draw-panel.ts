@@ -4,7 +4,7 @@
  * is embedded in the page.
  */
 import type { Axis, Curve, CurvePoint, Panel } from '../plot.ts';
-import { extentOf, labelAt, placeOn, ticksAcross, ticksUp } from './axes.ts';
+import { extentOf, labelAt, positionOnAxis, ticksAcross, ticksUp } from './axes.ts';
 import type { CanvasContext, PageElement, PageWindow, Plot, Plotter } from './browser.ts';
 
 declare const window: PageWindow;
@@ -29,11 +29,11 @@ export function drawPanel(
   const [yMin, yMax] = extentOf(panel, 'y');
   const width = target.clientWidth;
   const height = target.clientHeight;
-  const ink = colourNamed('--quiet');
+  const ink = colourByName('--quiet');
   const axisOptions = (axis: Axis, ticksOf: typeof ticksUp, length: number) => ({
     stroke: ink,
     font: '12px system-ui, sans-serif',
-    grid: { stroke: colourNamed('--grid'), width: 1 },
+    grid: { stroke: colourByName('--grid'), width: 1 },
     ticks: { show: false },
     splits: (_plot: Plot, _index: number, from: number, to: number) =>
       ticksOf(axis, from, to, length),
@@ -67,20 +67,20 @@ export function drawPanel(
   return new plotter(options, corners, target);
 }
 
-export function colourNamed(name: string): string {
+export function colourByName(name: string): string {
   return window.getComputedStyle(document.documentElement).getPropertyValue(name).trim();
 }
 
 export function colourOf(curve: Curve): string {
-  return colourNamed(curve.colour < 0 ? '--quiet' : `--curve-${curve.colour % 8}`);
+  return colourByName(curve.colour < 0 ? '--quiet' : `--curve-${curve.colour % 8}`);
 }
 
 export function drawCurves(plotter: Plotter, plot: Plot, panel: Panel, choice: Choice): void {
   const { ctx: context, bbox } = plot;
   const unit = plotter.pxRatio;
   const at = (x: number, y: number): [number, number] => [
-    plot.valToPos(placeOn(panel.x, x), 'x', true),
-    plot.valToPos(placeOn(panel.y, y), 'y', true),
+    plot.valToPos(positionOnAxis(panel.x, x), 'x', true),
+    plot.valToPos(positionOnAxis(panel.y, y), 'y', true),
   ];
   context.save();
   context.beginPath();
@@ -170,7 +170,7 @@ export function drawEvent(
   text: string,
   unit: number,
 ): void {
-  context.strokeStyle = context.fillStyle = colourNamed('--alert');
+  context.strokeStyle = context.fillStyle = colourByName('--alert');
   context.lineWidth = 1.25 * unit;
   context.beginPath();
   context.moveTo(x, top);

@@ -3,7 +3,7 @@
  * `startPage`.
  */
 import type { Curve, CurvePoint, Figure, Filter, Panel } from '../plot.ts';
-import { placeOn } from './axes.ts';
+import { positionOnAxis } from './axes.ts';
 import type { PageDocument, PageElement, PageWindow, Plot, Plotter } from './browser.ts';
 import { chooseCurves, legendHtml } from './chosen-curves.ts';
 import { type Choice, drawPanel } from './draw-panel.ts';
@@ -186,8 +186,8 @@ export function nearestPoint(
   for (const curve of panel.curves) {
     if (curve.isGuide || (choice.shown.size > 0 && !choice.shown.has(curve.name))) continue;
     for (const point of curve.line) {
-      const x = plot.valToPos(placeOn(panel.x, point.x), 'x');
-      const y = plot.valToPos(placeOn(panel.y, point.y), 'y');
+      const x = plot.valToPos(positionOnAxis(panel.x, point.x), 'x');
+      const y = plot.valToPos(positionOnAxis(panel.y, point.y), 'y');
       const distance = Math.hypot(x - left, y - top);
       if (distance >= nearest) continue;
       nearest = distance;

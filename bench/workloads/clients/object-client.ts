@@ -2,26 +2,26 @@
 
 import type { Distribution } from '../../harness/random.ts';
 import { keysOf, randomOf } from '../../harness/random.ts';
-import { type FilePlace, openFileAccess } from '../../stores/file-access.ts';
+import { type FileLocation, openFileAccess } from '../../stores/file-access.ts';
 import type { ObjectAccess, ObjectCalls, ObjectKind } from '../../stores/keyed-calls.ts';
-import { type LevelPlace, openLevelAccess } from '../../stores/level-access.ts';
-import { type OwnerPlace, openOwnerAccess } from '../../stores/owner-access.ts';
-import { openRedisAccess, type RedisPlace } from '../../stores/redis-access.ts';
-import { openTangoAccess, type TangoPlace } from '../../stores/tango-access.ts';
-import { openZooKeeperAccess, type ZooKeeperPlace } from '../../stores/zookeeper-access.ts';
+import { type LevelLocation, openLevelAccess } from '../../stores/level-access.ts';
+import { type OwnerLocation, openOwnerAccess } from '../../stores/owner-access.ts';
+import { openRedisAccess, type RedisLocation } from '../../stores/redis-access.ts';
+import { openTangoAccess, type TangoLocation } from '../../stores/tango-access.ts';
+import { openZooKeeperAccess, type ZooKeeperLocation } from '../../stores/zookeeper-access.ts';
 import type { Call } from '../knobs.ts';
 import type { LoadClient } from '../load.ts';
 
 /** How a client reaches its store. It is structured-cloneable, except that a port must be transferred. */
-export type ObjectPlace =
-  | TangoPlace
-  | FilePlace
-  | LevelPlace
-  | OwnerPlace
-  | RedisPlace
-  | ZooKeeperPlace;
+export type ObjectLocation =
+  | TangoLocation
+  | FileLocation
+  | LevelLocation
+  | OwnerLocation
+  | RedisLocation
+  | ZooKeeperLocation;
 
-export type ObjectTask = ObjectPlace & {
+export type ObjectTask = ObjectLocation & {
   readonly kind: 'object';
   readonly object: ObjectKind;
   readonly writeRatio: number;
@@ -126,20 +126,23 @@ class Operations {
 }
 
 /** Opens the object for the calling thread. */
-export async function openAccess(place: ObjectPlace, kind: ObjectKind): Promise<ObjectAccess> {
-  switch (place.store) {
+export async function openAccess(
+  location: ObjectLocation,
+  kind: ObjectKind,
+): Promise<ObjectAccess> {
+  switch (location.store) {
     case 'tangolog':
-      return openTangoAccess(place, kind);
+      return openTangoAccess(location, kind);
     case 'level':
-      return openLevelAccess(place, kind);
+      return openLevelAccess(location, kind);
     case 'redis':
-      return openRedisAccess(place, kind);
+      return openRedisAccess(location, kind);
     case 'postMessage':
-      return openOwnerAccess(place, kind);
+      return openOwnerAccess(location, kind);
     case 'zookeeper':
-      return openZooKeeperAccess(place, kind);
+      return openZooKeeperAccess(location, kind);
     default:
-      return openFileAccess(place, kind);
+      return openFileAccess(location, kind);
   }
 }
 

@@ -2,17 +2,17 @@
 import { attach, type TangoMap } from '../../../index.ts';
 import type { Distribution } from '../../harness/random.ts';
 import { keysOf, randomOf } from '../../harness/random.ts';
-import type { FilePlace } from '../../stores/file-access.ts';
+import type { FileLocation } from '../../stores/file-access.ts';
 import { openPairs } from '../../stores/pairs.ts';
-import type { TangoPlace } from '../../stores/tango-access.ts';
+import type { TangoLocation } from '../../stores/tango-access.ts';
 import type { LoadClient } from '../load.ts';
 
 /** Retry almost without limit, because abandoned transactions would inflate the rate. */
 const MANY_RETRIES = { retries: 1_000_000 };
 
-export type TransactionPlace = TangoPlace | FilePlace;
+export type TransactionLocation = TangoLocation | FileLocation;
 
-export type TransactionTask = TransactionPlace & {
+export type TransactionTask = TransactionLocation & {
   readonly kind: 'transaction';
   /** The index of the client. Client 0 populates the shared maps. */
   readonly client: number;

@@ -46,11 +46,11 @@ async function runChecked(workload: Workload, trial: Trial): Promise<TinyResult>
 
 /** Returns the message with which the workload rejects a point. */
 export function rejectionOf(workload: Workload, given: Knobs): string {
-  return whyRejected(workload, given) ?? `not refused: ${JSON.stringify(given)}`;
+  return rejectionReason(workload, given) ?? `not refused: ${JSON.stringify(given)}`;
 }
 
 /** Returns the message with which the workload rejects a point, or undefined if it accepts the point. */
-export function whyRejected(workload: Workload, given: Knobs): string | undefined {
+export function rejectionReason(workload: Workload, given: Knobs): string | undefined {
   try {
     workload.check(pointOf(workload, given));
     return undefined;

@@ -98,12 +98,12 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
     const mark = await readMark(client, { keepsAlive: false });
     if (mark.base !== found.base.modRevision) return readContents(client, known);
   }
-  const kept = all.flatMap(({ key, createRevision }) => {
+  const storedBatches = all.flatMap(({ key, createRevision }) => {
     const name = keys.batchOf(key);
     const isThere = name !== undefined && createRevision <= revision;
     return isThere ? [{ ...name, revision: createRevision }] : [];
   });
-  return { ...found, stored: kept.sort((a, b) => a.revision - b.revision) };
+  return { ...found, stored: storedBatches.sort((a, b) => a.revision - b.revision) };
 }
 
 export interface SeenPrefix {

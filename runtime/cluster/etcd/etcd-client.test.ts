@@ -70,8 +70,8 @@ for (const [status, text, outcome, code] of [
 
 etcdClient('the outcome stays unknown when a retry is rejected', async () => {
   const timeout = { status: 14, text: 'etcdserver: request timed out' };
-  const refusal = { status: 7, text: 'etcdserver: permission denied' };
-  await open([() => timeout, () => refusal]);
+  const rejection = { status: 7, text: 'etcdserver: permission denied' };
+  await open([() => timeout, () => rejection]);
   assert.is((await failureOf(client.call(STATUS, {}))).outcome, 'unknown');
 });
 

@@ -33,8 +33,8 @@ export class EtcdFailure extends Error {
 
   static fromStatus(status: number, message: string): EtcdFailure {
     // A server that does not implement the service has not changed anything either.
-    const isRefused = rejectionOf(message) !== undefined || status === Status.UNIMPLEMENTED;
-    return new EtcdFailure(isRefused ? 'refused' : 'unknown', message, undefined, status);
+    const isRejected = rejectionOf(message) !== undefined || status === Status.UNIMPLEMENTED;
+    return new EtcdFailure(isRejected ? 'refused' : 'unknown', message, undefined, status);
   }
 
   /**

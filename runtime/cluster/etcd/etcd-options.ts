@@ -91,16 +91,17 @@ function checkEndpoints(endpoints: unknown, tls: TlsFiles): Endpoint[] {
 
 function checkEndpoint(endpoint: unknown, tls: TlsFiles): Endpoint {
   const hasTls = Object.keys(tls).length > 0;
-  const refuse = (expected: string): TangoError => invalid('etcd.endpoints', endpoint, expected);
+  const invalidEndpoint = (expected: string): TangoError =>
+    invalid('etcd.endpoints', endpoint, expected);
   const format = 'addresses of the form host:port, http://host:port or https://host:port';
-  if (typeof endpoint !== 'string') throw refuse(format);
+  if (typeof endpoint !== 'string') throw invalidEndpoint(format);
   const isUrl = /^https?:\/\//i.test(endpoint);
-  if (!isUrl && !/:\d+$/.test(endpoint)) throw refuse(format);
+  if (!isUrl && !/:\d+$/.test(endpoint)) throw invalidEndpoint(format);
   const text = isUrl ? endpoint : `${hasTls ? 'https' : 'http'}://${endpoint}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url === undefined || `${url.origin}/` !== url.href) throw refuse(format);
+  if (url === undefined || `${url.origin}/` !== url.href) throw invalidEndpoint(format);
   const isSecure = url.protocol === 'https:';
-  if (hasTls && !isSecure) throw refuse('https:// URLs if ca, cert or key is given');
+  if (hasTls && !isSecure) throw invalidEndpoint('https:// URLs if ca, cert or key is given');
   return { url: url.origin, tls: isSecure ? tls : {} };
 }
 

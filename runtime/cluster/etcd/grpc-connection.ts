@@ -219,7 +219,7 @@ function failureOf(headers: Headers, resetCode: number, error?: Error): EtcdFail
     return EtcdFailure.fromStatus(Status.UNKNOWN, `the response is not gRPC: status=${http}`);
   // The request was not processed if the member is shutting down, or has rejected the client's certificate.
   const isRefused = resetCode === http2.constants.NGHTTP2_REFUSED_STREAM;
-  const outcome = isRefused || isCertificateRefused(error) ? 'unsent' : 'unknown';
+  const outcome = isRefused || isCertificateRejected(error) ? 'unsent' : 'unknown';
   return new EtcdFailure(outcome, textOf('connection lost', error), error);
 }
 
@@ -228,7 +228,7 @@ function failureOf(headers: Headers, resetCode: number, error?: Error): EtcdFail
  * first request has been sent. OpenSSL 3.2 and later name it SSL/TLS_ALERT_…, and earlier versions name it
  * SSLV3_ALERT_… or TLSV13_ALERT_….
  */
-function isCertificateRefused(error: unknown): boolean {
+function isCertificateRejected(error: unknown): boolean {
   const { code = '' } = (error ?? {}) as { code?: string };
   return /^ERR_SSL_.*ALERT.*(CERTIFICATE|UNKNOWN_CA|HANDSHAKE)/.test(code);
 }

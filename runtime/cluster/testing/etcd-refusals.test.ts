@@ -25,7 +25,7 @@ import { openIn, SHAPE } from './etcd-logs.ts';
 import { FakeMember, replyTo } from './fake-member.ts';
 
 const WAIT_MS = 30_000;
-const refusals = suite('etcd rejections');
+const rejections = suite('etcd rejections');
 
 let cluster: EtcdCluster;
 let admin: EtcdAdmin;
@@ -33,23 +33,23 @@ let folder: string;
 
 function test(name: string, body: () => Promise<void>, isPossible = true): void {
   if (ETCD_VERSION === undefined || !isPossible) return;
-  refusals(name, () => within(WAIT_MS, name, body()));
+  rejections(name, () => within(WAIT_MS, name, body()));
 }
 
-refusals.before(async () => {
+rejections.before(async () => {
   folder = mkdtempSync(joinPath(tmpdir(), 'tangolog-refusals-'));
   if (ETCD_VERSION === undefined) return;
   cluster = await EtcdCluster.start();
   admin = new EtcdAdmin({ endpoints: cluster.endpoints });
 });
 
-refusals.after(async () => {
+rejections.after(async () => {
   rmSync(folder, { recursive: true });
   admin?.close();
   await cluster?.stop();
 });
 
-async function refusal(promise: Promise<unknown>): Promise<TangoError> {
+async function rejectionOf(promise: Promise<unknown>): Promise<TangoError> {
   try {
     await promise;
   } catch (error) {
@@ -81,7 +81,7 @@ const WRONG: Readonly<Record<string, object>> = {
 };
 
 for (const [name, options] of Object.entries(WRONG)) {
-  refusals(`rejects ${name} before anything is sent`, () => {
+  rejections(`rejects ${name} before anything is sent`, () => {
     try {
       checkEtcdOptions({ ...RIGHT, ...options });
     } catch (error) {
@@ -104,23 +104,25 @@ function join(etcd: EtcdOptions, given: Partial<typeof SHAPE> = SHAPE): Promise<
   return joinCluster({ etcd, sessionTimeoutMs: 3000 }, { ...SHAPE, ...given }, given);
 }
 
-refusals('reports that no server is reachable', async () => {
-  const error = await refusal(join({ endpoints: ['127.0.0.1:1'], prefix: 'a', timeoutMs: 200 }));
+rejections('reports that no server is reachable', async () => {
+  const error = await rejectionOf(
+    join({ endpoints: ['127.0.0.1:1'], prefix: 'a', timeoutMs: 200 }),
+  );
   assert.is(error.code, 'ERR_CLUSTER');
   assert.match(error.message, /cannot be reached.*ECONNREFUSED.*127\.0\.0\.1:1/);
 });
 
-refusals('reports that an endpoint is not etcd', async () => {
+rejections('reports that an endpoint is not etcd', async () => {
   const server = http.createServer((_, answer) => answer.end('hello'));
   const endpoint = await listening(server);
-  const error = await refusal(join({ endpoints: [endpoint], prefix: 'a', timeoutMs: 1000 }));
+  const error = await rejectionOf(join({ endpoints: [endpoint], prefix: 'a', timeoutMs: 1000 }));
   assert.ok(['ERR_CLUSTER', 'ERR_TIMEOUT'].includes(error.code));
   assert.match(error.message, endpoint);
   assert.instance(error.cause, Error);
   server.close();
 });
 
-refusals('rejects an etcd that is too old', async () => {
+rejections('rejects an etcd that is too old', async () => {
   for (const [version, code] of [
     ['3.3.27', 'ERR_UNSUPPORTED'],
     ['2.9.0', 'ERR_UNSUPPORTED'],
@@ -131,7 +133,7 @@ refusals('rejects an etcd that is too old', async () => {
     const member = await FakeMember.start((path) =>
       path === STATUS.path ? replyTo(STATUS, { version }) : { status: Status.UNIMPLEMENTED },
     );
-    const error = await refusal(join({ endpoints: [member.url], prefix: 'a' }));
+    const error = await rejectionOf(join({ endpoints: [member.url], prefix: 'a' }));
     assert.is(error.code, code);
     if (code === 'ERR_UNSUPPORTED') {
       assert.match(error.message, `3.4 or newer: version=${version}`);
@@ -140,7 +142,7 @@ refusals('rejects an etcd that is too old', async () => {
   }
 });
 
-refusals('knows which etcd versions may serve stale reads', async () => {
+rejections('knows which etcd versions may serve stale reads', async () => {
   const old = { '3.4.41': true, '3.4.42': false, '3.5.27': true, '3.5.28': false, '3.6.8': true };
   for (const [version, isOld] of Object.entries({ ...old, '3.6.9': false, '3.7.0': false })) {
     const member = await FakeMember.start(() => replyTo(STATUS, { version }));
@@ -157,7 +159,7 @@ test('rejects a prefix that holds other data, and writes nothing', async () => {
   for (const [key, value] of Object.entries(contents)) {
     await admin.put(key, value);
     const [prefix] = key.split('/');
-    const error = await refusal(join({ endpoints: cluster.endpoints, prefix }));
+    const error = await rejectionOf(join({ endpoints: cluster.endpoints, prefix }));
     assert.is(error.code, prefix === 'later' ? 'ERR_UNSUPPORTED' : 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, `prefix=${prefix}`);
     assert.equal(await admin.keys(`${prefix}/`), [key]);
@@ -168,7 +170,7 @@ test("rejects mismatched sizes, and uses the log's sizes if none are given", asy
   const etcd = { endpoints: cluster.endpoints, prefix: 'shape' };
   const { shape } = await join(etcd, { backpointers: 8 });
   assert.equal(shape, { ...SHAPE, backpointers: 8 });
-  const error = await refusal(join(etcd, SHAPE));
+  const error = await rejectionOf(join(etcd, SHAPE));
   assert.is(error.code, 'ERR_INVALID_ARGUMENT');
   assert.match(
     error.message,
@@ -185,7 +187,7 @@ test('a deleted log closes with an error', async () => {
   await admin.deleteAll('gone/');
   await until('it has closed', () => seen.end !== undefined);
   assert.is((seen.end as TangoError).code, 'ERR_CLUSTER');
-  assert.is((await refusal(log.sync())).code, 'ERR_CLOSED');
+  assert.is((await rejectionOf(log.sync())).code, 'ERR_CLOSED');
   assert.equal(seen.violations, []);
 });
 
@@ -225,11 +227,11 @@ test('appends fail at the etcd quota and resume once space is freed', async () =
   });
   await appendText(log, 'before');
   // Another client fills etcd here. The log's own history could do the same.
-  const filled = await refusal(fill(operator));
+  const filled = await rejectionOf(fill(operator));
   assert.match(filled.message, /database space exceeded/);
   const why = /compact it, defragment it, then disarm the alarm/;
   for (const call of [() => appendText(log, 'refused'), () => log.trim(6)]) {
-    const { code, message } = await refusal(call());
+    const { code, message } = await rejectionOf(call());
     assert.is(code, 'ERR_DISK_FULL');
     assert.match(message, why);
   }
@@ -324,7 +326,7 @@ inLongRun(test)(
       [{ prefix: 'theirs' }, /permission denied/],
     ];
     for (const [options, why] of wrong) {
-      const error = await refusal(join({ ...right, ...options }));
+      const error = await rejectionOf(join({ ...right, ...options }));
       assert.is(error.code, 'ERR_CLUSTER', error.message);
       assert.match(error.message, why);
     }
@@ -343,4 +345,4 @@ inLongRun(test)(
   HAS_OPENSSL,
 );
 
-refusals.run();
+rejections.run();

@@ -143,10 +143,12 @@ export class FileContents {
 
   /** Like truncate(), but whole unsynced sectors below `size` stay unsynced. */
   cut(size: number): void {
-    const kept = [...this.#unsynced].filter(([index]) => (index + 1) * this.#sectorBytes <= size);
-    for (const [index] of kept) this.#unsynced.delete(index);
+    const retained = [...this.#unsynced].filter(
+      ([index]) => (index + 1) * this.#sectorBytes <= size,
+    );
+    for (const [index] of retained) this.#unsynced.delete(index);
     this.truncate(size);
-    this.#unsynced = new Map(kept);
+    this.#unsynced = new Map(retained);
   }
 
   /** Makes all cached sectors durable, including those of a failed sync. */

@@ -1,4 +1,4 @@
-import type { SeenMutation } from '../../testing/simulation/mutant-copy.ts';
+import type { Mutant } from '../../testing/simulation/mutant-copy.ts';
 
 const SIMULATION = 'runtime/journal/testing/simulation/disk-simulation';
 const IMAGES = 'runtime/journal/testing/crash-images';
@@ -22,7 +22,7 @@ const NO_FILL = ['&& this.#tryFill(writer.mark)', '&& false'] as const;
 /** This many crash images are enough to catch every mutant that crash images can catch. */
 const FEW = { IMAGES: '4000' };
 
-export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
+export const JOURNAL_MUTANTS: readonly Mutant[] = [
   {
     what: 'a batch is not synced',
     file: WRITER,

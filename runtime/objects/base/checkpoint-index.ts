@@ -16,7 +16,7 @@ import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { decodeFirst, decodeValue, encodeValue } from '../values/value-codec.ts';
 import { SHAPED } from '../values/value-format.ts';
-import type { KnownVerdicts } from './checkpoint-table.ts';
+import type { CheckpointSummary } from './checkpoint-table.ts';
 
 /** The id of the directory object. Stream ids from this one up are reserved for objects. */
 export const DIRECTORY_ID: ObjectId = 2 ** 30;
@@ -35,7 +35,7 @@ export interface Section {
   readonly parts: readonly Position[];
 }
 
-export interface CheckpointIndex extends KnownVerdicts {
+export interface CheckpointIndex extends CheckpointSummary {
   /** The total size of the values relocated for this checkpoint. Absent if no relocation ran. */
   readonly relocated?: number;
   /** One section for each object that was changed below `covered`. */
@@ -44,9 +44,9 @@ export interface CheckpointIndex extends KnownVerdicts {
 
 export const INDEX_FIELDS = ['covered', 'limit', 'limitBefore', 'aborted', 'relocated', 'sections'];
 export const SECTION_FIELDS = ['object', 'bytes', 'digest', 'lowest', 'parts'];
-const WHAT = 'the index of a checkpoint';
-/** The number of properties in `KnownVerdicts`, which are encoded first. */
-const VERDICTS = 4;
+const INDEX_DESCRIPTION = 'the index of a checkpoint';
+/** The number of properties in `CheckpointSummary`, which are encoded first. */
+const SUMMARY_FIELD_COUNT = 4;
 const SHAPED_HEAD = Uint8Array.of(SHAPED);
 
 /**
@@ -58,11 +58,11 @@ export function* encodeIndexPieces(index: CheckpointIndex): Iterable<Uint8Array>
   const values = relocated !== undefined && { relocated };
   const before = encodeValue(
     { covered, limit, limitBefore, aborted, ...values, sections: [] },
-    WHAT,
+    INDEX_DESCRIPTION,
   );
   yield before.subarray(0, -1);
   // Obtain the array header by encoding an array of one-byte elements and dropping the elements.
-  const list = encodeValue(new Array(sections.length).fill(0), WHAT);
+  const list = encodeValue(new Array(sections.length).fill(0), INDEX_DESCRIPTION);
   yield list.subarray(0, list.length - sections.length);
   // Shape 0 is taken by the property names of the index itself.
   const shapes = [''];
@@ -71,9 +71,9 @@ export function* encodeIndexPieces(index: CheckpointIndex): Iterable<Uint8Array>
     const shape = shapes.indexOf(names);
     if (shape === -1) {
       shapes.push(names);
-      yield encodeValue(section, WHAT);
+      yield encodeValue(section, INDEX_DESCRIPTION);
     } else {
-      const values = encodeValue(Object.values(section), WHAT);
+      const values = encodeValue(Object.values(section), INDEX_DESCRIPTION);
       values[0] = shape;
       yield SHAPED_HEAD;
       yield values;
@@ -86,7 +86,7 @@ export function* encodeIndexPieces(index: CheckpointIndex): Iterable<Uint8Array>
  */
 export function decodeIndex(bytes: Uint8Array, position: Position): CheckpointIndex {
   const index = decodeValue(bytes) as CheckpointIndex | undefined;
-  if (hasVerdicts(index) && Array.isArray(index.sections)) {
+  if (isSummary(index) && Array.isArray(index.sections)) {
     checkStoredFields('checkpoint record', 'index', index, INDEX_FIELDS);
     for (const section of index.sections) {
       checkStoredFields('checkpoint record', 'section', section, SECTION_FIELDS);
@@ -97,13 +97,13 @@ export function decodeIndex(bytes: Uint8Array, position: Position): CheckpointIn
   throw new TangoError('ERR_CORRUPT', text, { position });
 }
 
-/** Decodes only the `KnownVerdicts` fields of an index and skips the sections. */
-export function decodeVerdicts(bytes: Uint8Array, position: Position): KnownVerdicts {
-  const verdicts = decodeFirst(bytes, VERDICTS) as KnownVerdicts | undefined;
-  return hasVerdicts(verdicts) ? verdicts : decodeIndex(bytes, position);
+/** Decodes only the `CheckpointSummary` fields of an index and skips the sections. */
+export function decodeSummary(bytes: Uint8Array, position: Position): CheckpointSummary {
+  const summary = decodeFirst(bytes, SUMMARY_FIELD_COUNT) as CheckpointSummary | undefined;
+  return isSummary(summary) ? summary : decodeIndex(bytes, position);
 }
 
-function hasVerdicts<T extends KnownVerdicts>(index: T | undefined): index is T {
+function isSummary<T extends CheckpointSummary>(index: T | undefined): index is T {
   const positions = [index?.covered, index?.limit, index?.limitBefore];
   return positions.every(Number.isSafeInteger) && Array.isArray(index?.aborted);
 }

@@ -9,7 +9,7 @@ import type { EntryLoader } from '../records/entry-loader.ts';
 import type { LogClient } from '../records/log.ts';
 import { RecordKind } from '../records/record.ts';
 import { encodeValue } from '../values/value-codec.ts';
-import { type CheckpointIndex, decodeVerdicts, encodeIndexPieces } from './checkpoint-index.ts';
+import { type CheckpointIndex, decodeSummary, encodeIndexPieces } from './checkpoint-index.ts';
 import { CheckpointTable, type PositionedVerdicts } from './checkpoint-table.ts';
 import { concatPieces } from './object-state.ts';
 
@@ -204,7 +204,7 @@ table('an index encoded in pieces equals the index encoded as one value', () => 
       const bytes = concatPieces(encodeIndexPieces(index));
       assert.equal(Buffer.from(bytes), Buffer.from(encodeValue(index, 'it')));
       const { sections: _, ...verdicts } = index;
-      assert.equal(decodeVerdicts(bytes, 0), verdicts);
+      assert.equal(decodeSummary(bytes, 0), verdicts);
     }),
   );
 });

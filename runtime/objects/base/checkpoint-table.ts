@@ -4,7 +4,7 @@ import type { Position } from '../records/log.ts';
 import { countOf } from '../values/count-of.ts';
 
 /** What a checkpoint record stores about the entries in [limit, covered), which stay in the log. */
-export interface KnownVerdicts {
+export interface CheckpointSummary {
   /** The limit that was in force at position `covered`, before this checkpoint raised it. */
   readonly limitBefore: Position;
   /** The lowest position allowed as a snapshot. A commit above this record with a lower snapshot aborts. */
@@ -17,7 +17,7 @@ export interface KnownVerdicts {
   readonly aborted: readonly (readonly [Position, number])[];
 }
 
-export interface PositionedVerdicts extends KnownVerdicts {
+export interface PositionedVerdicts extends CheckpointSummary {
   /** The position of the checkpoint record. */
   readonly position: Position;
 }
@@ -110,7 +110,7 @@ export class CheckpointTable {
   }
 }
 
-function hasAborted({ aborted }: KnownVerdicts, position: Position, index: number): boolean {
+function hasAborted({ aborted }: CheckpointSummary, position: Position, index: number): boolean {
   for (let i = countOf(aborted, ([at]) => at < position); aborted[i]?.[0] === position; i++) {
     if (aborted[i][1] === index) return true;
   }

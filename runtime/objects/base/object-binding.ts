@@ -8,10 +8,10 @@ import type { FrozenBytes } from './object-state.ts';
 import type { ObjectTime } from './object-time.ts';
 import type { RecordOutcome } from './playback-listener.ts';
 import type { Player } from './player.ts';
-import type { Participant } from './undo-scopes.ts';
+import type { SpeculativePlayer } from './undo-scopes.ts';
 
 /** The object's side: how playback and transactions access its view. */
-export interface ObjectPlayer extends Player, Participant {
+export interface ObjectPlayer extends Player, SpeculativePlayer {
   freeze(): FrozenBytes;
   /** Returns false if the operation changes every possible view, so the view need not catch up to check. */
   mayLackEffect(operation: unknown): boolean;

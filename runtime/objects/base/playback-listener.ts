@@ -21,8 +21,8 @@ export interface PlaybackListener {
   /** Called after an entry that was read from the log has been played. */
   played(batch: RecordBatch, outcomes: readonly RecordOutcome[]): void;
   /** Called when playback has reached the mark at `position` and has played nothing above it. */
-  marked(mark: Mark, writer: number, position: Position): void;
-  checkpointed(index: CheckpointIndex): void;
+  onMark(mark: Mark, writer: number, position: Position): void;
+  onCheckpoint(index: CheckpointIndex): void;
   /** Returns false if playback must not skip to a checkpoint, because an earlier entry is still needed. */
   mayJump(): boolean;
   /** Called when the views are at `position`, far behind the tail. Playback waits for it to return. */
@@ -31,8 +31,8 @@ export interface PlaybackListener {
 
 export const NO_LISTENER: PlaybackListener = {
   played: () => {},
-  marked: () => {},
-  checkpointed: () => {},
+  onMark: () => {},
+  onCheckpoint: () => {},
   mayJump: () => true,
   *farBehind() {},
 };

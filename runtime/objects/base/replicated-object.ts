@@ -262,7 +262,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
    * @internal Appends an operation, and resolves to what apply() returns for it at its position in the
    *   log.
    * @param keys The keys that it changes and that its result depends on. If empty, the whole object.
-   * @param term Pass ANY_TERM to make the change even if the thread has lost its session.
+   * @param term Pass ANY_GENERATION to make the change even if the thread has lost its session.
    */
   protected change<R>(
     operation: Operation,

@@ -30,7 +30,7 @@ export function nestable(undo: Undo, keep: () => void = () => {}): Undo {
 }
 
 /** The interface through which a transaction changes an object. */
-export interface Participant {
+export interface SpeculativePlayer {
   readonly id: ObjectId;
   /** Opens an undo scope. The returned function never throws. */
   begin(): Undo;
@@ -41,9 +41,9 @@ export interface Participant {
 }
 
 interface UndoScope {
-  readonly participant: Participant;
+  readonly player: SpeculativePlayer;
   readonly undo: Undo;
-  part: number;
+  level: number;
   readonly below: UndoScope | undefined;
 }
 
@@ -51,32 +51,32 @@ export class UndoScopes {
   /** The innermost scope of each changed object. */
   #tops: UndoScope[] = [];
 
-  has(participant: Participant): boolean {
-    return this.#indexOf(participant) >= 0;
+  has(player: SpeculativePlayer): boolean {
+    return this.#indexOf(player) >= 0;
   }
 
-  /** Applies a change at nesting level `part`, opening a scope if needed, and returns the result. */
-  applySpeculatively(participant: Participant, update: Update, part: number): unknown {
-    const i = this.#indexOf(participant);
+  /** Applies a change at nesting level `level`, opening a scope if needed, and returns the result. */
+  applySpeculatively(player: SpeculativePlayer, update: Update, level: number): unknown {
+    const i = this.#indexOf(player);
     if (i < 0) {
-      const undo = participant.begin();
-      this.#tops.push({ participant, undo, part, below: undefined });
+      const undo = player.begin();
+      this.#tops.push({ player, undo, level, below: undefined });
     } else {
       const below = this.#tops[i];
-      if (below.part < part && below.undo.keep !== undefined) {
-        this.#tops[i] = { participant, undo: participant.begin(), part, below };
+      if (below.level < level && below.undo.keep !== undefined) {
+        this.#tops[i] = { player, undo: player.begin(), level, below };
       }
     }
-    return participant.make(update);
+    return player.make(update);
   }
 
   /** Ends the innermost nesting level and merges its changes into the enclosing level. */
-  merge(part: number): void {
+  merge(level: number): void {
     for (let i = 0; i < this.#tops.length; i++) {
       const top = this.#tops[i];
-      if (top.part < part) continue;
-      if (top.below?.part !== part - 1) {
-        top.part = part - 1;
+      if (top.level < level) continue;
+      if (top.below?.level !== level - 1) {
+        top.level = level - 1;
         continue;
       }
       top.undo.keep?.();
@@ -89,17 +89,16 @@ export class UndoScopes {
    * are closed even if their change was rejected. An object without nested scopes is rolled back
    * completely.
    */
-  undo(part: number, changed: ReadonlySet<Participant>): void {
+  undo(level: number, changed: ReadonlySet<SpeculativePlayer>): void {
     for (const top of [...this.#tops]) {
-      const { participant, undo } = top;
-      if (top.part === part || (undo.keep === undefined && changed.has(participant)))
-        this.#end(top);
+      const { player, undo } = top;
+      if (top.level === level || (undo.keep === undefined && changed.has(player))) this.#end(top);
     }
   }
 
   /** Rolls back all speculative changes of one object. */
-  rollBack(participant: Participant): void {
-    while (this.has(participant)) this.#end(this.#tops[this.#indexOf(participant)]);
+  rollBack(player: SpeculativePlayer): void {
+    while (this.has(player)) this.#end(this.#tops[this.#indexOf(player)]);
   }
 
   rollBackAll(): void {
@@ -116,8 +115,8 @@ export class UndoScopes {
     else this.#tops[i] = top.below;
   }
 
-  #indexOf(participant: Participant): number {
-    return this.#tops.findIndex((top) => top.participant === participant);
+  #indexOf(player: SpeculativePlayer): number {
+    return this.#tops.findIndex((top) => top.player === player);
   }
 }
 

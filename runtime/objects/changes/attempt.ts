@@ -11,7 +11,7 @@
  */
 
 import type { Holds } from '../playback/holds.ts';
-import { type Position, Settled } from '../records/log.ts';
+import { Deferred, type Position } from '../records/log.ts';
 import { type Commit, recordBytes } from '../records/record.ts';
 import type { ChangeCompletion, Outcome } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
@@ -28,7 +28,7 @@ export class Attempt<T> implements ChangeCompletion {
   error: unknown;
   readonly #holds: Holds;
   readonly #snapshot: Position;
-  #ended: Settled<void> | undefined;
+  #ended: Deferred<void> | undefined;
 
   /** Create the attempt BEFORE the transaction function runs. */
   constructor(holds: Holds, snapshot: Position) {
@@ -49,29 +49,29 @@ export class Attempt<T> implements ChangeCompletion {
    * the reads are left out, and a single change becomes a plain update (protocol.md#commit). Returns false if
    * nothing was appended, usually because another entry has that position.
    */
-  tryCommitAtSnapshot(outbox: Outbox, term: number): boolean {
+  tryCommitAtSnapshot(outbox: Outbox, generation: number): boolean {
     if (this.record === undefined) return false;
     const { kind, snapshot, updates } = this.record;
     const record = updates.length === 1 ? updates[0] : { kind, snapshot, reads: [], updates };
     const bytes = recordBytes(record);
-    const change = { record, bytes, asksOutcome: false, completion: this, index: 0, term };
+    const change = { record, bytes, asksOutcome: false, completion: this, index: 0, generation };
     return outbox.trySend(change, snapshot);
   }
 
   /** Submits the commit record, if there is one, with its reads. The outbox then ends the attempt. */
-  commit(outbox: Outbox, term: number): void {
+  commit(outbox: Outbox, generation: number): void {
     const { record } = this;
     try {
       // A commit without reads cannot conflict, so there is no need to wait for its outcome.
-      if (record !== undefined) outbox.submit(record, record.reads.length > 0, this, term);
+      if (record !== undefined) outbox.submit(record, record.reads.length > 0, this, generation);
     } catch (error) {
       this.failed(error);
     }
   }
 
-  /** Returns a `Settled` that is settled when this attempt, which must be pending, has ended. */
-  whenEnded(): Settled<void> {
-    this.#ended ??= new Settled();
+  /** Returns a `Deferred` that is settled when this attempt, which must be pending, has ended. */
+  whenEnded(): Deferred<void> {
+    this.#ended ??= new Deferred();
     return this.#ended;
   }
 
@@ -84,7 +84,7 @@ export class Attempt<T> implements ChangeCompletion {
     this.#end('failed');
   }
 
-  lost(): void {
+  trimmed(): void {
     this.#end('trimmed');
   }
 

@@ -7,7 +7,7 @@
 
 import type { CallSteps } from '../playback/call-steps.ts';
 import type { ViewsLink } from '../playback/thread-context.ts';
-import { type Completion, pause, Queue, Settled, TimeSlice } from '../records/log.ts';
+import { type Completion, Deferred, pause, Queue, TimeSlice } from '../records/log.ts';
 import type { Change } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
 
@@ -22,11 +22,11 @@ export class CallQueue extends Queue<Item> {
   readonly #link: ViewsLink;
   readonly #outbox: Outbox;
   /** What the first item is waiting for. */
-  #waitsFor: Settled<unknown> | undefined;
+  #waitsFor: Deferred<unknown> | undefined;
   #isResuming = false;
   #isDraining = false;
   /** The reason why the thread has left the log, or undefined if it has not. No call starts afterwards. */
-  #leftBecause: unknown;
+  #leaveReason: unknown;
 
   constructor(link: ViewsLink, outbox: Outbox) {
     super();
@@ -71,7 +71,7 @@ export class CallQueue extends Queue<Item> {
 
   /** Fails every pending call with `error`. Call it BEFORE the thread leaves the log. */
   leave(error: unknown): void {
-    this.#leftBecause = error;
+    this.#leaveReason = error;
     if (!this.#isResuming) this.#failAll();
   }
 
@@ -82,7 +82,7 @@ export class CallQueue extends Queue<Item> {
         // Run the call's `finally` blocks, which release its resources.
         item.steps?.return(undefined);
       } finally {
-        item.caller.failed(this.#leftBecause);
+        item.caller.failed(this.#leaveReason);
       }
     }
     this.#waitsFor = undefined;
@@ -98,13 +98,13 @@ export class CallQueue extends Queue<Item> {
     } finally {
       this.#isResuming = false;
     }
-    if (this.#leftBecause !== undefined) this.#failAll();
+    if (this.#leaveReason !== undefined) this.#failAll();
   }
 
   #processQueue(): void {
-    let turns: TimeSlice | undefined;
+    let timeSlice: TimeSlice | undefined;
     for (let item = this.first; item !== undefined; item = this.first) {
-      if (this.#leftBecause !== undefined) return;
+      if (this.#leaveReason !== undefined) return;
       if (item.change !== undefined) this.#outbox.enqueue(item.change);
       else {
         this.#outbox.send();
@@ -113,11 +113,11 @@ export class CallQueue extends Queue<Item> {
       }
       this.take();
       if (this.first === undefined) break;
-      turns ??= new TimeSlice(this.#link.client.context);
-      if (!this.#isDraining && turns.isOver()) {
-        const turn = new Settled<void>();
-        this.#link.client.run(pause(0), turn);
-        return this.#wait(turn);
+      timeSlice ??= new TimeSlice(this.#link.client.context);
+      if (!this.#isDraining && timeSlice.isOver()) {
+        const nextTick = new Deferred<void>();
+        this.#link.client.run(pause(0), nextTick);
+        return this.#wait(nextTick);
       }
     }
     this.#outbox.send();
@@ -125,7 +125,7 @@ export class CallQueue extends Queue<Item> {
   }
 
   /** Resumes once `waitsFor` is settled. That may happen inside an actor's step, so resuming is deferred. */
-  #wait(waitsFor: Settled<unknown>): void {
+  #wait(waitsFor: Deferred<unknown>): void {
     this.#waitsFor = waitsFor;
     waitsFor.whenSettled(() => this.#link.atTickEnd(() => this.#resume()));
     this.#link.kick();
@@ -133,8 +133,8 @@ export class CallQueue extends Queue<Item> {
 }
 
 /** Runs a call until it has to wait. Returns what it waits for, or undefined if the call has completed. */
-function advance({ steps, caller }: Item): Settled<unknown> | undefined {
-  let step: IteratorResult<Settled<unknown>, unknown> | undefined;
+function advance({ steps, caller }: Item): Deferred<unknown> | undefined {
+  let step: IteratorResult<Deferred<unknown>, unknown> | undefined;
   try {
     step = steps?.next();
   } catch (error) {

@@ -29,7 +29,7 @@ export interface Change {
   /** Identifies the change among the changes that share `completion`. */
   readonly index: number;
   /** The session generation (OwnSession.term) when the change was made. */
-  readonly term: number;
+  readonly generation: number;
 }
 
 /** Changes that are appended in one entry. */
@@ -45,7 +45,7 @@ export interface ChangeBatch {
   /** Whether the batch is a single change that does not fit in an entry, and is appended in parts. */
   readonly isLarge: boolean;
   /** The lowest session generation of any of the changes. */
-  term: number;
+  generation: number;
 }
 
 export class ChangeQueue extends Queue<ChangeBatch> {
@@ -78,11 +78,19 @@ export class ChangeQueue extends Queue<ChangeBatch> {
 
   /** Makes a batch of a single change, without adding the batch to the queue. */
   batchOf(change: Change): ChangeBatch {
-    const { record, asksOutcome, term } = change;
+    const { record, asksOutcome, generation } = change;
     const isLarge = change.bytes + BATCH_HEADER_BYTES > this.#entryBytesMax;
     const bytes = change.bytes + (isLarge ? 0 : BATCH_HEADER_BYTES);
     const streams = streamsOf(record);
-    return { changes: [change], records: [record], streams, asksOutcome, bytes, isLarge, term };
+    return {
+      changes: [change],
+      records: [record],
+      streams,
+      asksOutcome,
+      bytes,
+      isLarge,
+      generation,
+    };
   }
 
   #tryPack(batch: ChangeBatch, change: Change): boolean {
@@ -100,7 +108,7 @@ export class ChangeQueue extends Queue<ChangeBatch> {
     batch.records.push(record);
     batch.bytes += bytes;
     batch.asksOutcome ||= change.asksOutcome;
-    if (change.term < batch.term) batch.term = change.term;
+    if (change.generation < batch.generation) batch.generation = change.generation;
     return true;
   }
 }

@@ -14,7 +14,7 @@ import { APPENDED_BYTES, APPENDS } from '../../../actors/thread-counters.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
-import type { DataLimit } from '../checkpoints/data-limit.ts';
+import type { DataQuota } from '../checkpoints/data-limit.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import type { Position } from '../records/log.ts';
 import { encodeBatch } from '../records/record-writer.ts';
@@ -30,7 +30,7 @@ export interface FastPathContext extends ThreadContext {
   readonly session: Pick<OwnSession, 'term' | 'isOver'>;
   readonly directory: { readonly drops: number };
   readonly compaction: Pick<Compaction, 'isBusy' | 'checksAgainAt'>;
-  readonly limit: Pick<DataLimit, 'isNear'>;
+  readonly quota: Pick<DataQuota, 'isNear'>;
   compactSoon(): void;
 }
 
@@ -86,17 +86,18 @@ export class FastPath {
   append(batch: ChangeBatch, number: number, onlyAt?: Position): Position {
     const { records, streams, bytes } = batch;
     if (batch.isLarge || bytes > this.#bytesMax) return DECLINED;
-    const { client, precedence } = this.#context;
+    const { client, priority } = this.#context;
     const payload = encodeBatch(client.incarnation, number, records, bytes);
     // The lane declines if a notice has arrived since tryOpen(), for example because the session has ended.
     const guard = { notices: this.#notices, onlyAt };
     const position = client.lanes.append(payload, streams, EntryKind.OBJECTS, guard);
-    if (position !== DECLINED) precedence.streams = streams;
+    if (position !== DECLINED) priority.streams = streams;
     return position;
   }
 
   #revalidate(): boolean {
-    const { client, link, gate, directory, session, precedence, compaction, limit } = this.#context;
+    const { client, link, openState, directory, session, priority, compaction, quota } =
+      this.#context;
     // Load the count BEFORE checking anything: a condition that arises later then changes the count again.
     const notices = client.memory.threads.notices();
     this.invalidate();
@@ -104,13 +105,13 @@ export class FastPath {
     link.startIdleTimer();
     this.#context.compactSoon();
     const mayOpen =
-      gate.isOpen &&
+      openState.isOpen &&
       // A directory that was restored from a checkpoint may know of more drops than the shared count.
       client.memory.views.drops() <= directory.drops &&
       !session.isOver(session.term) &&
-      !precedence.mustYield &&
+      !priority.mustYield &&
       !compaction.isBusy &&
-      !limit.isNear(this.#bytesMax);
+      !quota.isNear(this.#bytesMax);
     if (!mayOpen) return false;
     const { bytes, appends } = compaction.checksAgainAt;
     this.#bytesEnd = bytes;

@@ -14,7 +14,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
-import type { DataLimit } from '../checkpoints/data-limit.ts';
+import type { DataQuota } from '../checkpoints/data-limit.ts';
 import { RecordAppender } from '../checkpoints/record-appender.ts';
 import { type CallSteps, runProcedure } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
@@ -26,7 +26,7 @@ import {
   outcomeUnknownError,
 } from '../records/change-errors.ts';
 import type { LoadedBatch } from '../records/entry-loader.ts';
-import { isDiskFullError, type Position, Settled } from '../records/log.ts';
+import { Deferred, isDiskFullError, type Position } from '../records/log.ts';
 import { type Large, type ObjectRecord, type RecordBatch, recordBytes } from '../records/record.ts';
 import { encodeBatch } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
@@ -39,8 +39,8 @@ import {
 import type { FastPath } from './fast-path.ts';
 
 export interface OutboxContext
-  extends Pick<ThreadContext, 'client' | 'holds' | 'playback' | 'precedence'> {
-  readonly limit: Pick<DataLimit, 'isNear' | 'refusalsOf'>;
+  extends Pick<ThreadContext, 'client' | 'holds' | 'playback' | 'priority'> {
+  readonly quota: Pick<DataQuota, 'isNear' | 'rejectionsOf'>;
   readonly session: Pick<OwnSession, 'term' | 'losses' | 'isOver' | 'refusal'>;
   readonly fastPath: Pick<FastPath, 'tryOpen' | 'append'>;
 }
@@ -70,7 +70,7 @@ export class Outbox {
   /** Whether the loop in send() is on the stack. */
   #isLooping = false;
   /** Settled when the outbox becomes idle. Undefined if no call is waiting for that. */
-  #idle: Settled<void> | undefined;
+  #idle: Deferred<void> | undefined;
 
   constructor(context: OutboxContext) {
     this.#context = context;
@@ -89,9 +89,9 @@ export class Outbox {
     return this.#queue.length;
   }
 
-  /** Returns a `Settled` that is settled when the outbox next becomes idle. */
-  whenIdle(): Settled<void> {
-    this.#idle ??= new Settled();
+  /** Returns a `Deferred` that is settled when the outbox next becomes idle. */
+  whenIdle(): Deferred<void> {
+    this.#idle ??= new Deferred();
     return this.#idle;
   }
 
@@ -113,10 +113,10 @@ export class Outbox {
     record: ObjectRecord,
     asksOutcome: boolean,
     completion: ChangeCompletion,
-    term = this.#context.session.term,
+    generation = this.#context.session.term,
   ): void {
     const bytes = this.checkSize(record);
-    this.enqueue({ record, bytes, asksOutcome, completion, index: 0, term });
+    this.enqueue({ record, bytes, asksOutcome, completion, index: 0, generation });
     this.send();
   }
 
@@ -167,7 +167,7 @@ export class Outbox {
   /** Appends a batch without waiting for anything. Returns false if nothing was appended. */
   #tryFastPath(batch: ChangeBatch, onlyAt?: Position): boolean {
     const { fastPath, playback, session } = this.#context;
-    if (batch.term < session.losses) return false;
+    if (batch.generation < session.losses) return false;
     const { asksOutcome } = batch;
     const entry = this.#begin(batch, asksOutcome ? playback.position : undefined);
     // Check the trim mark AFTER placing the hold and BEFORE appending.
@@ -185,11 +185,11 @@ export class Outbox {
 
   /** Sends the first batch, waiting wherever necessary. Returns once it is in the log or has failed. */
   *#slowPath(): CallSteps<void> {
-    const { client, playback, precedence } = this.#context;
+    const { client, playback, priority } = this.#context;
     yield* this.#waitUntilReady();
     const batch = yield* this.#takeAllowed();
     if (batch === undefined) return;
-    precedence.streams = batch.streams;
+    priority.streams = batch.streams;
     // Even without outcomes there is a hold, because a failed append has to search the log for its entry.
     const entry = this.#begin(batch, batch.asksOutcome ? playback.position : client.tail());
     // A read may play the entry before the append has completed.
@@ -265,12 +265,12 @@ export class Outbox {
 
   /** Catches up after a trim if an outcome is needed, or else yields to a thread that has priority. */
   *#waitUntilReady(): CallSteps<void> {
-    const { client, playback, precedence } = this.#context;
+    const { client, playback, priority } = this.#context;
     try {
       // Restore the views from a checkpoint now. After the append, that could skip the entry and its outcome.
       if (this.#isBehindTrim() && this.#queue.first?.asksOutcome)
         yield* runProcedure(client, playback.playTo(client.tail()));
-      else if (precedence.mustYield) yield* runProcedure(client, precedence.waitForPriority());
+      else if (priority.mustYield) yield* runProcedure(client, priority.waitForPriority());
     } catch {
       // The append reports a log that is closed or broken.
     }
@@ -281,14 +281,14 @@ export class Outbox {
    * has ended. Returns the remaining changes, or undefined if there is nothing to append now.
    */
   *#takeAllowed(): CallSteps<ChangeBatch | undefined> {
-    const { client, limit } = this.#context;
+    const { client, quota } = this.#context;
     let batch = this.#queue.take();
-    if (batch !== undefined && limit.isNear(batch.bytes)) {
+    if (batch !== undefined && quota.isNear(batch.bytes)) {
       const { changes } = batch;
       try {
-        const refusals = yield* runProcedure(client, limit.refusalsOf(changes));
-        for (const [change, error] of refusals) fail([change], error);
-        batch = this.#queue.repack(changes.filter((change) => !refusals.has(change)));
+        const rejections = yield* runProcedure(client, quota.rejectionsOf(changes));
+        for (const [change, error] of rejections) fail([change], error);
+        batch = this.#queue.repack(changes.filter((change) => !rejections.has(change)));
       } catch {
         // The append reports a log that is closed or broken.
       }
@@ -302,10 +302,10 @@ export class Outbox {
    */
   #rejectExpired(changes: readonly Change[]): boolean {
     const { session } = this.#context;
-    const isOver = ({ term }: Change): boolean => session.isOver(term);
-    if (!changes.some(isOver)) return false;
-    this.#queue.putBack(changes.filter((change) => !isOver(change)));
-    for (const change of changes.filter(isOver)) fail([change], session.refusal());
+    const isExpired = ({ generation }: Change): boolean => session.isOver(generation);
+    if (!changes.some(isExpired)) return false;
+    this.#queue.putBack(changes.filter((change) => !isExpired(change)));
+    for (const change of changes.filter(isExpired)) fail([change], session.refusal());
     return true;
   }
 
@@ -314,7 +314,7 @@ export class Outbox {
     const { client } = this.#context;
     const { writer, number, batch } = entry;
     if (batch.isLarge) entry.records = [yield* this.#appendParts(batch.records[0])];
-    const appended = new Settled<Position>();
+    const appended = new Deferred<Position>();
     try {
       const payload = encodeBatch(writer, number, entry.records, batch.isLarge ? 0 : batch.bytes);
       client.append(payload, batch.streams, false, appended, EntryKind.OBJECTS);

@@ -12,7 +12,7 @@ import type { ObjectPlayer } from '../base/object-binding.ts';
 import { resultOf } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
-import { type DurableResults, Settled, type StreamId } from '../records/log.ts';
+import { Deferred, type DurableResults, type StreamId } from '../records/log.ts';
 import { recordBytes, streamOf, type Update } from '../records/record.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { CallQueue } from './call-queue.ts';
@@ -34,11 +34,11 @@ export interface ChangeContext extends ThreadContext {
 }
 
 export interface PlainChange {
-  readonly participant: ObjectPlayer;
+  readonly player: ObjectPlayer;
   readonly update: Update;
   readonly asksResult: boolean;
   /** The session generation under which the change is made. Defaults to the current generation. */
-  readonly term: number | undefined;
+  readonly generation: number | undefined;
   /** The operation before encoding, if it is available. */
   readonly operation: unknown;
   /** Delays the result until it is durable. Undefined if the caller does not wait for the disk. */
@@ -63,35 +63,36 @@ export class PlainChanges {
 
   /** Queues a change. It is sent at the end of this event-loop tick, together with other changes. */
   change(change: PlainChange): Promise<Outcome> {
-    const { link, gate, calls, outbox, fastPath, session } = this.#context;
+    const { link, openState, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome, durableResults } = change;
-    const term = change.term ?? session.term;
+    const generation = change.generation ?? session.term;
     let bytes: number;
     try {
-      if (!fastPath.isOpen) this.#check(change.participant);
+      if (!fastPath.isOpen) this.#check(change.player);
       this.mayBePending = true;
-      if (!this.#sharesEntry && this.#seemsNoOp(change, term)) {
-        return this.#promiseOf(durableResults, this.#sendUnlessNoOp(change, term));
+      if (!this.#sharesEntry && this.#seemsNoOp(change, generation)) {
+        return this.#unsharedPromise(durableResults, this.#sendUnlessNoOp(change, generation));
       }
       bytes = outbox.checkSize(record);
     } catch (error) {
-      return this.#promiseOf(durableResults, undefined, error);
+      return this.#unsharedPromise(durableResults, undefined, error);
     }
     // A change that waits in the call queue, or may wait for space, must not delay the callers of others.
-    const isAlone = calls.first !== undefined || record.end - record.start > SHARED_BYTES_MAX;
+    const needsOwnPromise =
+      calls.first !== undefined || record.end - record.start > SHARED_BYTES_MAX;
     const promises =
-      !isAlone && this.#promises?.accepts(durableResults)
+      !needsOwnPromise && this.#promises?.accepts(durableResults)
         ? this.#promises
-        : new TickPromises(gate, durableResults);
+        : new TickPromises(openState, durableResults);
     // The promises are shared only until flush(): they belong to the async context of their first caller.
-    this.#promises = isAlone ? undefined : promises;
+    this.#promises = needsOwnPromise ? undefined : promises;
     const queued = {
       record,
       bytes,
       asksOutcome,
       completion: promises,
       index: promises.count,
-      term,
+      generation,
     };
     if (calls.first !== undefined) calls.addChange(queued);
     else {
@@ -104,28 +105,28 @@ export class PlainChanges {
 
   /** Makes a change, blocks until it has taken effect, and returns its result. */
   changeSync(change: PlainChange): unknown {
-    const { link, gate, calls, outbox, fastPath, session } = this.#context;
+    const { link, openState, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome } = change;
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
-    const term = change.term ?? session.term;
+    const generation = change.generation ?? session.term;
     const isFast = !calls.isPending && fastPath.tryOpen();
     if (!isFast) {
-      this.#check(change.participant);
+      this.#check(change.player);
       if (calls.first !== undefined) this.drain();
     }
-    if (this.#seemsNoOp(change, term)) return this.#changeUnlessNoOpSync(change, term);
+    if (this.#seemsNoOp(change, generation)) return this.#changeUnlessNoOpSync(change, generation);
     const bytes = recordBytes(record);
     // A change without a result is complete as soon as the fast path has accepted it.
-    const asked = asksOutcome ? new Settled<Outcome>() : undefined;
-    const completion = asked ?? IGNORED;
+    const pendingResult = asksOutcome ? new Deferred<Outcome>() : undefined;
+    const completion = pendingResult ?? IGNORED;
     const isSent =
-      isFast && outbox.trySend({ record, bytes, asksOutcome, completion, index: 0, term });
-    if (isSent && (asked === undefined || asked.isSettled())) {
-      if (change.durableResults !== undefined) gate.runSync(link.blockUntilDurable);
-      return asked && resultOf(asked.take());
+      isFast && outbox.trySend({ record, bytes, asksOutcome, completion, index: 0, generation });
+    if (isSent && (pendingResult === undefined || pendingResult.isSettled())) {
+      if (change.durableResults !== undefined) openState.runSync(link.blockUntilDurable);
+      return pendingResult && resultOf(pendingResult.take());
     }
-    const outcome = asked ?? new Settled<Outcome>();
-    if (!isSent) outbox.submit(record, asksOutcome, outcome, term);
+    const outcome = pendingResult ?? new Deferred<Outcome>();
+    if (!isSent) outbox.submit(record, asksOutcome, outcome, generation);
     if (!outcome.isSettled()) link.drive(outcome.isSettled);
     return this.#finishSync(outcome, change.durableResults);
   }
@@ -155,12 +156,12 @@ export class PlainChanges {
   }
 
   /** Returns an unshared promise for a change. It runs `steps` or, without steps, rejects with `error`. */
-  #promiseOf(
+  #unsharedPromise(
     durableResults: DurableResults | undefined,
     steps?: CallSteps<Outcome>,
     error?: unknown,
   ): Promise<Outcome> {
-    const caller = new TickPromises(this.#context.gate, durableResults);
+    const caller = new TickPromises(this.#context.openState, durableResults);
     const result = caller.add();
     if (steps === undefined) caller.failed(error);
     else this.#context.calls.call(steps, caller);
@@ -168,44 +169,44 @@ export class PlainChanges {
   }
 
   /** Runs #sendUnlessNoOp() in the call queue, and blocks until it has ended. */
-  #changeUnlessNoOpSync(change: PlainChange, term: number): unknown {
+  #changeUnlessNoOpSync(change: PlainChange, generation: number): unknown {
     const { calls } = this.#context;
-    const outcome = new Settled<Outcome>();
-    calls.call(this.#sendUnlessNoOp(change, term), outcome);
+    const outcome = new Deferred<Outcome>();
+    calls.call(this.#sendUnlessNoOp(change, generation), outcome);
     if (!outcome.isSettled()) calls.drain();
     return this.#finishSync(outcome, change.durableResults);
   }
 
   /** Ends a blocking change that the fast path did not complete. Returns its result or throws its error. */
-  #finishSync(outcome: Settled<Outcome>, durableResults: DurableResults | undefined): unknown {
-    const { link, gate, afterChange } = this.#context;
+  #finishSync(outcome: Deferred<Outcome>, durableResults: DurableResults | undefined): unknown {
+    const { link, openState, afterChange } = this.#context;
     afterChange(true);
-    return resultOf(gate.runSync(() => link.takeWhenDurable(outcome, durableResults)));
+    return resultOf(openState.runSync(() => link.takeWhenDurable(outcome, durableResults)));
   }
 
   /** Throws if the object cannot be changed now. An open fast path implies that these checks pass. */
-  #check(participant: ObjectPlayer): void {
-    const { gate, playback, learnDrops } = this.#context;
-    gate.check();
+  #check(player: ObjectPlayer): void {
+    const { openState, playback, learnDrops } = this.#context;
+    openState.check();
     // apply() runs in every thread, possibly more than once, so it may change nothing but its own view.
     if (playback.isApplying) {
       throw new TangoError('ERR_UNSUPPORTED', 'apply() must not change an object through the log');
     }
     learnDrops();
-    const failure = participant.failure();
+    const failure = player.failure();
     if (failure?.code === 'ERR_DROPPED') throw failure;
   }
 
   /** Whether the change appears to have no effect, as far as that can be determined without waiting. */
-  #seemsNoOp({ participant, update, operation }: PlainChange, term: number): boolean {
-    if (operation !== undefined && !participant.mayLackEffect(operation)) return false;
+  #seemsNoOp({ player, update, operation }: PlainChange, generation: number): boolean {
+    if (operation !== undefined && !player.mayLackEffect(operation)) return false;
     const { client, playback, session } = this.#context;
     // This is less exact than client.isTail(), which is safe because #sendUnlessNoOp() checks again.
     const isTail = client.memory.sequencer.isTail(playback.position);
     if (!isTail) this.#playIfChanged(streamOf(update.object));
-    if (participant.hasEffect(update, operation)) return false;
+    if (player.hasEffect(update, operation)) return false;
     // Send the change so that it is rejected, and the caller learns that the session has ended.
-    if (session.isOver(term)) return false;
+    if (session.isOver(generation)) return false;
     return !this.#sharesEntry && !client.flight.isOnStack;
   }
 
@@ -221,20 +222,20 @@ export class PlainChanges {
   /**
    * Catches up with the log, and appends the change only if it has an effect then. Runs in the call queue,
    * after all earlier calls.
-   * @param term The session generation when the change was made.
+   * @param generation The session generation when the change was made.
    */
   *#sendUnlessNoOp(
-    { participant, update, asksResult }: PlainChange,
-    term: number,
+    { player, update, asksResult }: PlainChange,
+    generation: number,
   ): CallSteps<Outcome> {
     const { client, outbox, playback, session } = this.#context;
     if (client.gateway !== undefined) yield* runProcedure(client, client.gateway.sync());
     yield* caughtUp(client, playback);
-    if (!participant.hasEffect(update) && !session.isOver(term)) {
-      return asksResult ? { committed: true, results: [participant.make(update)] } : undefined;
+    if (!player.hasEffect(update) && !session.isOver(generation)) {
+      return asksResult ? { committed: true, results: [player.make(update)] } : undefined;
     }
-    const outcome = new Settled<Outcome>();
-    outbox.submit(update, asksResult, outcome, term);
+    const outcome = new Deferred<Outcome>();
+    outbox.submit(update, asksResult, outcome, generation);
     if (!outcome.isSettled()) yield outcome;
     return outcome.take();
   }

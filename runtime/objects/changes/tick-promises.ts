@@ -4,14 +4,14 @@
  * would cost more than the change itself.
  */
 
-import { type DurableResults, isDiskFullError, type OpenGate } from '../records/log.ts';
+import { type DurableResults, isDiskFullError, type OpenState } from '../records/log.ts';
 import type { Outcome } from './change-queue.ts';
 
 /** Limits the group so that it rarely spans entries, since a later entry may have to wait for space. */
 const CHANGES_MAX = 128;
 
 export class TickPromises {
-  readonly #gate: OpenGate;
+  readonly #openState: OpenState;
   readonly #durableResults: DurableResults | undefined;
   /** The number of changes so far, which is also the index of the next change. */
   count = 0;
@@ -26,7 +26,7 @@ export class TickPromises {
    * Set if the disk has rejected a change. That is reported at once; the other changes then wait
    * separately.
    */
-  #isEarly = false;
+  #reportsEarly = false;
   #end = (): void => {};
   readonly #ended = new Promise<void>((end) => {
     this.#end = end;
@@ -36,8 +36,8 @@ export class TickPromises {
    * @param durableResults Delays results until they are durable. Undefined if the callers do not wait for the
    * disk.
    */
-  constructor(gate: OpenGate, durableResults: DurableResults | undefined) {
-    this.#gate = gate;
+  constructor(openState: OpenState, durableResults: DurableResults | undefined) {
+    this.#openState = openState;
     this.#durableResults = durableResults;
   }
 
@@ -56,16 +56,16 @@ export class TickPromises {
   failed(error: unknown, index = 0): void {
     if (this.#pending <= 0) return;
     (this.#errors ??= new Map()).set(index, error);
-    this.#isEarly ||= isDiskFullError(error);
+    this.#reportsEarly ||= isDiskFullError(error);
     this.done(undefined);
   }
 
   done(outcome: Outcome, index = 0): void {
     if (outcome !== undefined) (this.#outcomes ??= [])[index] = outcome;
     if (--this.#pending !== 0) return;
-    if (this.#durableResults === undefined || this.#isEarly) return this.#end();
-    this.#durableResults.onDurable((refusal) => {
-      this.#diskError = refusal;
+    if (this.#durableResults === undefined || this.#reportsEarly) return this.#end();
+    this.#durableResults.onDurable((diskError) => {
+      this.#diskError = diskError;
       this.#end();
     });
   }
@@ -74,9 +74,9 @@ export class TickPromises {
   readonly #nextResult = (): Outcome | Promise<Outcome> => {
     const index = this.#taken++;
     const value = this.#outcomes?.[index];
-    if (this.#errors?.has(index)) return this.#gate.failed(this.#errors.get(index));
-    if (this.#diskError !== undefined) return this.#gate.failed(this.#diskError);
-    return this.#isEarly && this.#durableResults
+    if (this.#errors?.has(index)) return this.#openState.failed(this.#errors.get(index));
+    if (this.#diskError !== undefined) return this.#openState.failed(this.#diskError);
+    return this.#reportsEarly && this.#durableResults
       ? this.#durableResults.whenDurable(Promise.resolve(value))
       : value;
   };

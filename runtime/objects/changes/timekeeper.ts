@@ -29,7 +29,7 @@ export class Timekeeper implements ObjectTime {
   readonly #context: TimeContext;
   /** The watched objects, each with the time at which it may be swept again after a failure. */
   readonly #watched = new Map<Sweepable, number>();
-  /** The value of ViewTable.watches() at the last call of tend(). */
+  /** The value of ViewTable.watches() at the last call of maintain(). */
   #watches = 0;
   /** Whether the timer is set or a poll is in progress. */
   #isPolling = false;
@@ -55,10 +55,10 @@ export class Timekeeper implements ObjectTime {
   }
 
   learnDeadlines(): void {
-    const { client, gate, playback, play } = this.#context;
+    const { client, openState, playback, play } = this.#context;
     if (client.memory.views.watches() === 0 && !client.memory.capabilities.hasOtherProcesses)
       return;
-    if (gate.isOpen && !playback.isFrozen && !playback.isApplying) play();
+    if (openState.isOpen && !playback.isFrozen && !playback.isApplying) play();
   }
 
   inBackground(body: () => void, ended: (error?: unknown) => void): void {
@@ -75,14 +75,14 @@ export class Timekeeper implements ObjectTime {
   /**
    * Call periodically. An idle thread has to learn of deadlines, because the thread that set them may exit.
    */
-  tend(): void {
+  maintain(): void {
     const watches = this.#context.client.memory.views.watches();
     if (watches !== this.#watches) this.#schedulePoll(0);
     this.#watches = watches;
   }
 
   #schedulePoll(ms: number): void {
-    if (this.#isPolling || !this.#context.gate.isOpen) return;
+    if (this.#isPolling || !this.#context.openState.isOpen) return;
     this.#isPolling = true;
     setTimeout(async () => {
       // If the views cannot catch up, the next read reports the error.

@@ -8,7 +8,7 @@
  */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { type Participant, UndoScopes } from '../base/undo-scopes.ts';
+import { type SpeculativePlayer, UndoScopes } from '../base/undo-scopes.ts';
 import type { Durability, Position } from '../records/log.ts';
 import { LINEAR_SEARCH_MAX, ReadKeys } from '../records/read-set.ts';
 import {
@@ -42,29 +42,29 @@ export class Transaction {
    */
   #changes: Update[] = NO_ELEMENTS;
   /** The object that each change belongs to. */
-  #owners: Participant[] = NO_ELEMENTS;
+  #owners: SpeculativePlayer[] = NO_ELEMENTS;
   /** The encoded size of all changes. */
   #bytes = 0;
   /** The index of the first change that has an effect. */
   #firstEffect = NO_EFFECT;
   /** The index of each object's first change. */
-  #firsts: readonly number[] = NO_ELEMENTS;
+  #firstChangeIndexes: readonly number[] = NO_ELEMENTS;
   /** The undo log of the speculative changes in the views, or undefined if there are none. */
-  trials: UndoScopes | undefined;
+  undoLog: UndoScopes | undefined;
   /** For each nested transaction in progress, outermost first, the number of changes when it began. */
-  #parts: number[] = NO_ELEMENTS;
+  #savepoints: number[] = NO_ELEMENTS;
   /** Set if something that the function reads was trimmed. The attempt cannot succeed then. */
-  isLost = false;
+  isSnapshotTrimmed = false;
   /** The start time according to Date.now(), or undefined if no object has needed the time. */
   beganAt: number | undefined;
   /** See RunningTransaction.atEnd. */
-  #lastSteps: (() => void)[] | undefined;
+  #endTasks: (() => void)[] | undefined;
   /** Whether any object that was read waits for the disk. Undefined if nothing was read. */
-  readsWait: boolean | undefined;
+  readsNeedDurability: boolean | undefined;
   /** Whether any change waits for the disk. Undefined if nothing was changed. */
-  changesWait: boolean | undefined;
+  changesNeedDurability: boolean | undefined;
   /** Whether a nested transaction has asked to wait for the disk. An enclosing one cannot override that. */
-  partWaits = false;
+  nestedNeedsDurability = false;
 
   /**
    * @param bytesMax The limit for the encoded size of all changes.
@@ -78,89 +78,88 @@ export class Transaction {
   }
 
   get isInPart(): boolean {
-    return this.#parts.length > 0;
+    return this.#savepoints.length > 0;
   }
 
   unasked(changes: () => void): void {
-    const { changesWait } = this;
+    const { changesNeedDurability } = this;
     changes();
-    this.changesWait = changesWait;
+    this.changesNeedDurability = changesNeedDurability;
   }
 
   atEnd(task: () => void): void {
-    (this.#lastSteps ??= []).push(task);
+    (this.#endTasks ??= []).push(task);
   }
 
   /** Records a read of `key`, or of the whole object, and makes the transaction's changes visible in it. */
-  read(participant: Participant, key: ObjectKey | undefined): void {
-    const read = { object: participant.id, key };
+  read(player: SpeculativePlayer, key: ObjectKey | undefined): void {
+    const read = { object: player.id, key };
     if (this.#reads.length === 0) this.#reads = [read];
     else if (!this.#isRead(read.object, key)) this.#reads.push(read);
     if (key === undefined) this.#readsWhole = true;
-    if (this.#changes.length > 0) this.#applyAll(participant);
+    if (this.#changes.length > 0) this.#applyAll(player);
   }
 
   /**
    * Records a change, which does not count as a read. Throws ERR_ENTRY_TOO_LARGE or ERR_TOO_MANY_STREAMS as
    * soon as the changes no longer fit in one commit.
    */
-  change(participant: Participant, update: Update, operation: unknown): void {
-    this.#add(participant, update, this.#isStale || participant.hasEffect(update, operation));
-    if (this.trials?.has(participant)) this.#applyLast(participant, update);
+  change(player: SpeculativePlayer, update: Update, operation: unknown): void {
+    this.#add(player, update, this.#isStale || player.hasEffect(update, operation));
+    if (this.undoLog?.has(player)) this.#applyLast(player, update);
   }
 
   /**
    * Records a change and returns its result. The result depends on the current state, so the change also
    * counts as a read. A change without an effect counts only as a read.
    */
-  changeAndRead(participant: Participant, update: Update, operation: unknown): unknown {
-    if (update.keys.length === 0) this.read(participant, undefined);
-    for (const key of update.keys) this.read(participant, key);
-    if (!this.#isStale && !participant.hasEffect(update, operation))
-      return participant.make(update);
-    this.#add(participant, update, true);
-    const result = this.#applyLast(participant, update);
+  changeAndRead(player: SpeculativePlayer, update: Update, operation: unknown): unknown {
+    if (update.keys.length === 0) this.read(player, undefined);
+    for (const key of update.keys) this.read(player, key);
+    if (!this.#isStale && !player.hasEffect(update, operation)) return player.make(update);
+    this.#add(player, update, true);
+    const result = this.#applyLast(player, update);
     // The object has rejected the operation and changed nothing.
     if (result instanceof TangoError) this.#discardFrom(this.#changes.length - 1);
     return result;
   }
 
   /** Starts a nested transaction. */
-  beginPart(): void {
-    this.#parts = [...this.#parts, this.#changes.length];
+  beginSavepoint(): void {
+    this.#savepoints = [...this.#savepoints, this.#changes.length];
   }
 
   /** Ends the innermost nested transaction, and retains or rolls back its changes. Its reads remain. */
-  endPart(shouldRetain: boolean): void {
-    const part = this.#parts.length;
-    const first = this.#parts.pop() ?? 0;
-    if (shouldRetain) return this.trials?.merge(part);
+  endSavepoint(shouldRetain: boolean): void {
+    const level = this.#savepoints.length;
+    const first = this.#savepoints.pop() ?? 0;
+    if (shouldRetain) return this.undoLog?.merge(level);
     const changed = this.#discardFrom(first);
-    this.trials?.undo(part, changed);
+    this.undoLog?.undo(level, changed);
   }
 
   /**
    * Returns the commit record, or undefined if no change has an effect. Each change was tested against the
    * view at the time it was made, which equals the snapshot as long as no earlier change had an effect.
    */
-  commit(): Commit | undefined {
-    if (this.#lastSteps !== undefined) for (const task of this.#lastSteps) task();
+  toCommitRecord(): Commit | undefined {
+    if (this.#endTasks !== undefined) for (const task of this.#endTasks) task();
     if (this.#firstEffect >= this.#changes.length) return undefined;
     const reads = this.#readsWhole ? this.#uncoveredReads() : this.#reads;
     return { kind: RecordKind.COMMIT, snapshot: this.snapshot, reads, updates: this.#changes };
   }
 
   /**
-   * Returns the durability of the result: `asked` if given, or else that of the changed objects. The result
+   * Returns the durability of the result: `requested` if given, or else that of the changed objects. The result
    * of a transaction without an effect also depends on the objects that it has read.
    */
-  durability(asked: Durability | undefined, hasEffect: boolean): Durability | undefined {
-    if (this.partWaits) return 'commit';
-    if (asked !== undefined) return asked;
-    const { changesWait, readsWait } = this;
+  durability(requested: Durability | undefined, hasEffect: boolean): Durability | undefined {
+    if (this.nestedNeedsDurability) return 'commit';
+    if (requested !== undefined) return requested;
+    const { changesNeedDurability, readsNeedDurability } = this;
     const waits = hasEffect
-      ? (changesWait ?? readsWait)
-      : changesWait || (readsWait ?? changesWait);
+      ? (changesNeedDurability ?? readsNeedDurability)
+      : changesNeedDurability || (readsNeedDurability ?? changesNeedDurability);
     if (waits === undefined) return undefined;
     return waits ? 'commit' : 'later';
   }
@@ -179,7 +178,7 @@ export class Transaction {
     return reads.some((one) => one.object === object && one.key === key);
   }
 
-  #add(participant: Participant, update: Update, hasEffect: boolean): void {
+  #add(player: SpeculativePlayer, update: Update, hasEffect: boolean): void {
     const bytes = this.#bytes + 1 + update.end - update.head;
     if (bytes > this.#bytesMax) {
       const text = `a transaction may change at most ${this.#bytesMax} bytes: divide it into several`;
@@ -187,59 +186,59 @@ export class Transaction {
     }
     const first = this.#changes.length;
     if (first === 0) {
-      this.#firsts = FIRST_ONLY;
+      this.#firstChangeIndexes = FIRST_ONLY;
       this.#changes = [update];
-      this.#owners = [participant];
+      this.#owners = [player];
     } else {
-      if (!this.#isChanged(participant)) this.#addObject();
+      if (!this.#isChanged(player)) this.#addObject();
       this.#changes.push(update);
-      this.#owners.push(participant);
+      this.#owners.push(player);
     }
     if (hasEffect && first < this.#firstEffect) this.#firstEffect = first;
     this.#bytes = bytes;
   }
 
   #addObject(): void {
-    if (this.#firsts.length === STREAMS_PER_ENTRY_MAX) {
+    if (this.#firstChangeIndexes.length === STREAMS_PER_ENTRY_MAX) {
       const text = `a transaction may change at most ${STREAMS_PER_ENTRY_MAX} objects`;
       throw new TangoError('ERR_TOO_MANY_STREAMS', text);
     }
-    this.#firsts = [...this.#firsts, this.#changes.length];
+    this.#firstChangeIndexes = [...this.#firstChangeIndexes, this.#changes.length];
   }
 
   /** Discards the changes from index `first` on. Returns the objects that they belong to. */
-  #discardFrom(first: number): Set<Participant> {
+  #discardFrom(first: number): Set<SpeculativePlayer> {
     for (const update of this.#changes.splice(first)) this.#bytes -= recordBytes(update);
-    this.#firsts = this.#firsts.filter((one) => one < first);
+    this.#firstChangeIndexes = this.#firstChangeIndexes.filter((one) => one < first);
     if (this.#firstEffect >= first) this.#firstEffect = NO_EFFECT;
     return new Set(this.#owners.splice(first));
   }
 
-  #isChanged(participant: Participant): boolean {
-    return this.#firsts.some((first) => this.#owners[first] === participant);
+  #isChanged(player: SpeculativePlayer): boolean {
+    return this.#firstChangeIndexes.some((first) => this.#owners[first] === player);
   }
 
   /** Applies the last change speculatively. If it throws, it is discarded: it would fail in every thread. */
-  #applyLast(participant: Participant, update: Update): unknown {
+  #applyLast(player: SpeculativePlayer, update: Update): unknown {
     try {
-      this.trials ??= new UndoScopes();
-      return this.trials.applySpeculatively(participant, update, this.#parts.length);
+      this.undoLog ??= new UndoScopes();
+      return this.undoLog.applySpeculatively(player, update, this.#savepoints.length);
     } catch (error) {
       this.#discardFrom(this.#changes.length - 1);
       // The change may have been partly applied.
-      this.trials?.rollBack(participant);
+      this.undoLog?.rollBack(player);
       throw error;
     }
   }
 
   /** Applies all changes of an object to its view speculatively, unless that has been done already. */
-  #applyAll(participant: Participant): void {
-    if (!this.#isChanged(participant) || this.trials?.has(participant)) return;
-    const trials = (this.trials ??= new UndoScopes());
-    let part = 0;
+  #applyAll(player: SpeculativePlayer): void {
+    if (!this.#isChanged(player) || this.undoLog?.has(player)) return;
+    const undoLog = (this.undoLog ??= new UndoScopes());
+    let level = 0;
     for (const [index, one] of this.#changes.entries()) {
-      while (this.#parts[part] <= index) part++;
-      if (this.#owners[index] === participant) trials.applySpeculatively(participant, one, part);
+      while (this.#savepoints[level] <= index) level++;
+      if (this.#owners[index] === player) undoLog.applySpeculatively(player, one, level);
     }
   }
 }

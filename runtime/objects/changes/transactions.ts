@@ -22,14 +22,14 @@ import { running } from '../playback/running.ts';
 import {
   abortedError,
   type Completion,
+  Deferred,
   type Durability,
   type DurableResults,
   publish,
-  Settled,
   type StreamId,
 } from '../records/log.ts';
 import { type Commit, streamOf } from '../records/record.ts';
-import { ANY_TERM } from '../sessions/own-session.ts';
+import { ANY_GENERATION } from '../sessions/own-session.ts';
 import { decodeKey } from '../values/object-key.ts';
 import { Attempt } from './attempt.ts';
 import type { ChangeContext, PlainChange } from './plain-changes.ts';
@@ -74,20 +74,23 @@ export class Transactions {
   /** See Tango.transact. Inside a transaction it runs synchronously, so that errors reach the outer one. */
   transact<T>(body: () => T, options?: TransactOptions): Promise<T> {
     if (this.isInBody) return Promise.resolve(this.transactSync(body, options));
-    const { gate, calls, link, session, afterChange } = this.#context;
-    const { term } = session;
+    const { openState, calls, link, session, afterChange } = this.#context;
+    const generation = session.term;
     const result = new Promise<T>((done) => {
-      gate.check();
+      openState.check();
       const checked = checkTransact(body, options);
-      const first = this.#tryFastPath(body, checked, term);
+      const first = this.#tryFastPath(body, checked, generation);
       if (first?.status === 'succeeded' && this.#durableResults === undefined)
         return done(first.result);
-      const caller = this.#whenDurable<T>({ done, failed: (error) => done(gate.failed(error)) });
+      const caller = this.#whenDurable<T>({
+        done,
+        failed: (error) => done(openState.failed(error)),
+      });
       if (first?.status === 'succeeded') return caller.done(first.result);
       if (first === undefined) this.#checkCall();
       let scope: AsyncResource | undefined;
       const inScope = (): T => (scope ? scope.runInAsyncScope<undefined, T>(body) : body());
-      calls.call(this.#slowPath(inScope, checked, first, term), caller);
+      calls.call(this.#slowPath(inScope, checked, first, generation), caller);
       // If the call is still queued, its function runs later from some other call. Save the async context.
       if (calls.first !== undefined) scope = new AsyncResource('TangoTransaction');
       afterChange(false);
@@ -100,11 +103,11 @@ export class Transactions {
     const checked = checkTransact(body, options);
     if (this.current !== undefined) return this.#runNested(body, checked);
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
-    const { term } = this.#context.session;
-    const first = this.#tryFastPath(body, checked, term);
-    if (first?.status !== 'succeeded') return this.#slowPathSync(body, checked, first, term);
+    const generation = this.#context.session.term;
+    const first = this.#tryFastPath(body, checked, generation);
+    if (first?.status !== 'succeeded') return this.#slowPathSync(body, checked, first, generation);
     if (this.#durableResults !== undefined)
-      this.#context.gate.runSync(this.#context.link.blockUntilDurable);
+      this.#context.openState.runSync(this.#context.link.blockUntilDurable);
     return first.result;
   }
 
@@ -119,7 +122,7 @@ export class Transactions {
     } catch (error) {
       return ended(error);
     }
-    const steps = this.#slowPath(body, checkTransact(body), undefined, ANY_TERM);
+    const steps = this.#slowPath(body, checkTransact(body), undefined, ANY_GENERATION);
     this.#context.calls.call(steps, { done: () => ended(), failed: ended });
     this.#context.afterChange(false);
   }
@@ -128,9 +131,9 @@ export class Transactions {
    * Buffers a change that the running transaction function makes, and returns its result if that is asked
    * for. Throws ERR_UNSUPPORTED inside a transaction of another log, which could not roll the change back.
    */
-  buffer({ participant, update, asksResult, operation, durableResults }: PlainChange): unknown {
-    const isAlone = this.current !== undefined && running.length === 1;
-    if (!isAlone && this.#isInForeignBody) {
+  buffer({ player, update, asksResult, operation, durableResults }: PlainChange): unknown {
+    const isOnlyTransaction = this.current !== undefined && running.length === 1;
+    if (!isOnlyTransaction && this.#isInForeignBody) {
       const text =
         'a transaction cannot change objects of two logs: change this object before or after the transaction';
       throw new TangoError('ERR_UNSUPPORTED', text);
@@ -139,12 +142,12 @@ export class Transactions {
       throw new TangoError('ERR_INVALID_ARGUMENT', 'cannot write in a read-only transaction');
     }
     if (this.current !== undefined) {
-      this.current.changesWait ||= this.#durability
+      this.current.changesNeedDurability ||= this.#durability
         ? this.#durability === 'commit'
         : durableResults !== undefined;
     }
-    if (asksResult) return this.current?.changeAndRead(participant, update, operation);
-    this.current?.change(participant, update, operation);
+    if (asksResult) return this.current?.changeAndRead(player, update, operation);
+    this.current?.change(player, update, operation);
     return undefined;
   }
 
@@ -153,8 +156,12 @@ export class Transactions {
    * once, the returned attempt is still pending and the slow path waits for it. Returns undefined, without
    * running `body`, if the attempt cannot start now.
    */
-  #tryFastPath<T>(body: () => T, checked: CheckedTransact, term: number): Attempt<T> | undefined {
-    const { client, fastPath, gate, calls, link, outbox, playback } = this.#context;
+  #tryFastPath<T>(
+    body: () => T,
+    checked: CheckedTransact,
+    generation: number,
+  ): Attempt<T> | undefined {
+    const { client, fastPath, openState, calls, link, outbox, playback } = this.#context;
     if (checked.stale || checked.signal?.aborted) return undefined;
     // Catch up FIRST: an entry that is played here may close the fast path.
     if (!client.isTail(playback.position)) {
@@ -165,13 +172,13 @@ export class Transactions {
     const attempt = this.#runBody(body, checked, false);
     if (attempt.record === undefined) return attempt;
     const isAtTail = client.memory.sequencer.isTail(attempt.record.snapshot);
-    if (isAtTail && attempt.tryCommitAtSnapshot(outbox, term)) return attempt;
-    if (!gate.isOpen) {
+    if (isAtTail && attempt.tryCommitAtSnapshot(outbox, generation)) return attempt;
+    if (!openState.isOpen) {
       // The log was closed while the function ran.
-      attempt.failed(gate.closedError());
+      attempt.failed(openState.closedError());
       throw attempt.error;
     }
-    attempt.commit(outbox, term);
+    attempt.commit(outbox, generation);
     link.kick();
     return attempt;
   }
@@ -180,40 +187,40 @@ export class Transactions {
    * Makes attempts until one succeeds or fails. Runs in the call queue, so no other call of this thread is in
    * progress meanwhile.
    * @param first The attempt that the fast path has made, if any.
-   * @param term The session generation when the transaction was called, however much later it runs.
+   * @param generation The session generation when the transaction was called, however much later it runs.
    */
   *#slowPath<T>(
     body: () => T,
     checked: CheckedTransact,
     first: Attempt<T> | undefined,
-    term: number,
+    generation: number,
   ): CallSteps<T> {
-    const { outbox, precedence } = this.#context;
+    const { outbox, priority } = this.#context;
     try {
-      precedence.onPlayed();
-      let wasLost = false;
+      priority.onPlayed();
+      let wasTrimmed = false;
       let trimmed = 0;
       for (let count = 1; ; count++) {
         let attempt: Attempt<T> | undefined = count === 1 ? first : undefined;
         if (attempt === undefined) {
           checkMayAttempt(checked, count - 1, trimmed);
-          attempt = yield* this.#runBodyWhenReady(body, checked, wasLost);
-          attempt.commit(outbox, term);
+          attempt = yield* this.#runBodyWhenReady(body, checked, wasTrimmed);
+          attempt.commit(outbox, generation);
         }
         if (attempt.status === 'pending') yield attempt.whenEnded();
         const { status, record }: Attempt<T> = attempt;
         if (status === 'failed') throw attempt.error;
         if (status === 'succeeded') {
-          if (record !== undefined) precedence.onCommit();
+          if (record !== undefined) priority.onCommit();
           return attempt.result;
         }
-        wasLost = status === 'trimmed';
-        if (wasLost) trimmed++;
-        precedence.onConflict(count, record === undefined ? ANY_STREAM : contestedStream(record));
+        wasTrimmed = status === 'trimmed';
+        if (wasTrimmed) trimmed++;
+        priority.onConflict(count, record === undefined ? ANY_STREAM : contestedStream(record));
         if (record !== undefined) this.#publishConflict(record, count);
       }
     } finally {
-      precedence.end();
+      priority.end();
     }
   }
 
@@ -222,45 +229,45 @@ export class Transactions {
     body: () => T,
     checked: CheckedTransact,
     first: Attempt<T> | undefined,
-    term: number,
+    generation: number,
   ): T {
-    const { gate, calls, link, afterChange } = this.#context;
-    const settled = new Settled<T>();
+    const { openState, calls, link, afterChange } = this.#context;
+    const deferred = new Deferred<T>();
     if (first === undefined) this.#checkCall();
     calls.drain();
-    calls.call(this.#slowPath(body, checked, first, term), settled);
-    if (!settled.isSettled()) calls.drain();
+    calls.call(this.#slowPath(body, checked, first, generation), deferred);
+    if (!deferred.isSettled()) calls.drain();
     const durableResults = this.#durableResults;
     afterChange(true);
-    return gate.runSync(() => link.takeWhenDurable(settled, durableResults));
+    return openState.runSync(() => link.takeWhenDurable(deferred, durableResults));
   }
 
   /** Runs the transaction function once no other thread has priority and this thread has caught up. */
   *#runBodyWhenReady<T>(
     body: () => T,
     checked: CheckedTransact,
-    wasLost: boolean,
+    wasTrimmed: boolean,
   ): CallSteps<Attempt<T>> {
-    const { client, playback, precedence } = this.#context;
-    if (precedence.mustYield) yield* runProcedure(client, precedence.waitForPriority());
+    const { client, playback, priority } = this.#context;
+    if (priority.mustYield) yield* runProcedure(client, priority.waitForPriority());
     // caughtUp() checks this too, but even an empty generator costs as much as the rest of the call.
     const isBehind = !client.isTail(playback.position);
-    if (isBehind && (!checked.stale || wasLost)) {
-      const { behind, hasBacklog } = precedence;
+    if (isBehind && (!checked.stale || wasTrimmed)) {
+      const { behind, hasBacklog } = priority;
       if (hasBacklog) yield* caughtUp(client, playback);
-      if (hasBacklog || !playback.tryPlayTo(client.tail())) precedence.onPlayed(behind);
+      if (hasBacklog || !playback.tryPlayTo(client.tail())) priority.onPlayed(behind);
       yield* caughtUp(client, playback);
     }
     // Even a stale transaction cannot use views that are behind the trim mark.
     while (isBehind && playback.position < client.memory.sequencer.trimMark()) {
       yield* caughtUp(client, playback);
     }
-    const attempt = this.#runBody(body, checked, wasLost);
+    const attempt = this.#runBody(body, checked, wasTrimmed);
     if (
       client.memory.capabilities.hasOtherProcesses &&
       (yield* this.#isOutdated(attempt, checked))
     ) {
-      return this.#runBody(body, checked, wasLost);
+      return this.#runBody(body, checked, wasTrimmed);
     }
     return attempt;
   }
@@ -286,9 +293,9 @@ export class Transactions {
   /**
    * Starts an attempt, and runs the transaction function against the views as they are. If the function
    * changes something, the attempt is still pending and the caller must commit it.
-   * @param wasLost Whether the previous attempt read a value that was trimmed.
+   * @param wasTrimmed Whether the previous attempt read a value that was trimmed.
    */
-  #runBody<T>(body: () => T, checked: CheckedTransact, wasLost: boolean): Attempt<T> {
+  #runBody<T>(body: () => T, checked: CheckedTransact, wasTrimmed: boolean): Attempt<T> {
     const { readOnly, stale, durability } = checked;
     const { client, holds, outbox, playback } = this.#context;
     const snapshot = playback.position;
@@ -298,7 +305,7 @@ export class Transactions {
     if (this.clock !== undefined) transaction.beganAt = this.clock();
     const attempt = new Attempt<T>(holds, snapshot);
     // After a trim ended an attempt, also hold everything that the function may read from the log.
-    const lowest = wasLost ? this.#lowestReference() : undefined;
+    const lowest = wasTrimmed ? this.#lowestReference() : undefined;
     if (lowest !== undefined) holds.hold(lowest);
     // The views must stay at the snapshot, whatever the function calls.
     playback.isFrozen = true;
@@ -308,16 +315,16 @@ export class Transactions {
     this.#durability = durability;
     try {
       const result = checkResult(body());
-      if (transaction.isLost) attempt.lost();
-      else attempt.returned(result, transaction.commit());
+      if (transaction.isSnapshotTrimmed) attempt.trimmed();
+      else attempt.returned(result, transaction.toCommitRecord());
     } catch (error) {
-      if (transaction.isLost) attempt.lost();
+      if (transaction.isSnapshotTrimmed) attempt.trimmed();
       else attempt.failed(error);
     } finally {
       this.current = undefined;
       running.pop();
       this.isReadOnly = false;
-      transaction.trials?.rollBackAll();
+      transaction.undoLog?.rollBackAll();
       playback.isFrozen = false;
       if (lowest !== undefined) holds.release(lowest);
     }
@@ -336,15 +343,15 @@ export class Transactions {
     const outer = this.#durability;
     this.isReadOnly ||= readOnly;
     this.#durability ??= durability;
-    if (transaction && durability === 'commit') transaction.partWaits = true;
-    transaction?.beginPart();
+    if (transaction && durability === 'commit') transaction.nestedNeedsDurability = true;
+    transaction?.beginSavepoint();
     let hasReturned = false;
     try {
       const value = checkResult(body());
       hasReturned = true;
       return value;
     } finally {
-      transaction?.endPart(hasReturned);
+      transaction?.endSavepoint(hasReturned);
       this.isReadOnly = wasReadOnly;
       this.#durability = outer;
     }
@@ -358,8 +365,8 @@ export class Transactions {
 
   /** Throws if the log is closed, or if the caller is a hook of an object, which cannot wait for calls. */
   #checkCall(): void {
-    const { client, gate, playback } = this.#context;
-    gate.check();
+    const { client, openState, playback } = this.#context;
+    openState.check();
     if (!client.flight.isOnStack && !playback.isApplying) return;
     const text = 'an object must not run a transaction in apply(), checkpoint() or restore()';
     throw new TangoError('ERR_UNSUPPORTED', text);

@@ -1,5 +1,5 @@
 /** Collects the verdicts that a checkpoint stores for the entries below its mark that must not be trimmed. */
-import type { KnownVerdicts } from '../base/checkpoint-table.ts';
+import type { CheckpointSummary } from '../base/checkpoint-table.ts';
 import type { Playback } from '../playback/playback.ts';
 import { lowestOf } from '../records/large-record.ts';
 import { type LogClient, type Position, type Procedure, TimeSlice } from '../records/log.ts';
@@ -12,23 +12,23 @@ import { RecordKind } from '../records/record.ts';
 export function* abortedFrom(
   client: LogClient,
   playback: Playback,
-  { limit: from, covered, limitBefore }: Omit<KnownVerdicts, 'aborted'>,
-): Procedure<KnownVerdicts> {
+  { limit: from, covered, limitBefore }: Omit<CheckpointSummary, 'aborted'>,
+): Procedure<CheckpointSummary> {
   const { loader, judge } = playback;
   const aborted: [Position, number][] = [];
-  const turns = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
+  const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
   let limit = from;
   // Entries below the previous limit need no verdict, and were judged under other limits.
   for (let position = Math.max(from, limitBefore); position < covered; position++) {
-    if (turns.isOver()) yield* turns.next();
+    if (timeSlice.isOver()) yield* timeSlice.next();
     const batch = yield* loader.load(position);
     if (typeof batch === 'string') continue;
     const records = yield* judge.reassemble(position, batch.records);
-    const without = yield* judge.decide(position, records);
-    for (const index of without) aborted.push([position, index]);
+    const abortedIndexes = yield* judge.decide(position, records);
+    for (const index of abortedIndexes) aborted.push([position, index]);
     // Threads that judge commits with this checkpoint need the parts of a large record.
     for (const [index, record] of batch.records.entries()) {
-      if (record.kind !== RecordKind.LARGE || without.has(index)) continue;
+      if (record.kind !== RecordKind.LARGE || abortedIndexes.has(index)) continue;
       limit = Math.min(limit, lowestOf(record));
     }
   }

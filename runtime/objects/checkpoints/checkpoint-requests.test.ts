@@ -22,7 +22,7 @@ requests('a request is due only once, even if it cannot be met', () => {
   assert.not(one.isDue);
   ask(200);
   assert.ok(one.isDue);
-  one.checkpointed(200);
+  one.onCheckpoint(200);
   assert.not(one.isDue, 'another thread was faster');
 });
 

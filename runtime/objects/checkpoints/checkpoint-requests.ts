@@ -10,7 +10,7 @@
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { newestCheckpoint } from '../playback/checkpoints-in-log.ts';
-import { isWorthStates } from '../playback/stream-positions.ts';
+import { isRestoreWorthwhile } from '../playback/stream-positions.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { type LogClient, type Position, type Procedure, pause } from '../records/log.ts';
 
@@ -27,9 +27,9 @@ export class CheckpointRequests {
   readonly #loader: EntryLoader;
   readonly #isPossible: boolean;
   /** This thread ignores requests up to this position: they are met, are its own, or were attempted. */
-  #settled: Position = 0;
+  #handledUpTo: Position = 0;
   /** The number of calls in this thread that are waiting for a checkpoint. */
-  #waiting = 0;
+  #waitingCalls = 0;
 
   /** @param isPossible Whether the log writes checkpoints automatically. */
   constructor(client: LogClient, loader: EntryLoader, isPossible: boolean) {
@@ -40,19 +40,22 @@ export class CheckpointRequests {
 
   /** Whether another thread is waiting for a checkpoint. */
   get isDue(): boolean {
-    return this.#client.memory.views.requestedCheckpoint() > this.#settled && this.#waiting === 0;
+    return (
+      this.#client.memory.views.requestedCheckpoint() > this.#handledUpTo &&
+      this.#waitingCalls === 0
+    );
   }
 
   /** Returns the position that another thread wants covered, if any. Returns each request only once. */
   take(): Position | undefined {
     if (!this.isDue) return undefined;
-    this.checkpointed(this.#client.memory.views.requestedCheckpoint());
-    return this.#settled;
+    this.onCheckpoint(this.#client.memory.views.requestedCheckpoint());
+    return this.#handledUpTo;
   }
 
   /** Marks requests up to `covered` as handled, because a checkpoint was played or is being started. */
-  checkpointed(covered: Position): void {
-    this.#settled = Math.max(this.#settled, covered);
+  onCheckpoint(covered: Position): void {
+    this.#handledUpTo = Math.max(this.#handledUpTo, covered);
   }
 
   /**
@@ -66,24 +69,24 @@ export class CheckpointRequests {
     const covered = yield* this.#newest();
     const tail = this.#client.tail();
     const entries = tail - Math.max(from, covered);
-    if (entries < ENTRIES_MIN || !isWorthStates(memory.views.stateBytes(), entries)) return;
+    if (entries < ENTRIES_MIN || !isRestoreWorthwhile(memory.views.stateBytes(), entries)) return;
     // No request is needed if a checkpoint is already in progress.
-    if (this.#waiting === 0 && memory.views.owner(AdvisoryLock.CHECKPOINT) === 0) {
-      this.#settled = tail;
+    if (this.#waitingCalls === 0 && memory.views.owner(AdvisoryLock.CHECKPOINT) === 0) {
+      this.#handledUpTo = tail;
       memory.views.requestCheckpoint(tail);
     }
     const begin = context.now();
-    const playingMs = entries / PLAYED_PER_MS;
-    const answerMs = playingMs > IDLE_MS ? IDLE_MS : BUSY_MS;
-    const isOver = (): boolean => {
-      const isBegun = memory.views.owner(AdvisoryLock.CHECKPOINT) !== 0;
-      return context.now() - begin >= (isBegun ? playingMs : answerMs);
+    const playbackMs = entries / PLAYED_PER_MS;
+    const responseMs = playbackMs > IDLE_MS ? IDLE_MS : BUSY_MS;
+    const hasTimedOut = (): boolean => {
+      const hasStarted = memory.views.owner(AdvisoryLock.CHECKPOINT) !== 0;
+      return context.now() - begin >= (hasStarted ? playbackMs : responseMs);
     };
-    this.#waiting++;
+    this.#waitingCalls++;
     try {
-      while (!isOver() && (yield* this.#newest()) <= covered) yield* pause(POLL_MS);
+      while (!hasTimedOut() && (yield* this.#newest()) <= covered) yield* pause(POLL_MS);
     } finally {
-      this.#waiting--;
+      this.#waitingCalls--;
     }
   }
 

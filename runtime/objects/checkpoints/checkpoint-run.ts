@@ -18,7 +18,7 @@ import {
 } from '../base/checkpoint-index.ts';
 import { concatPieces } from '../base/object-state.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
-import { lowestIn } from '../playback/checkpoints-in-log.ts';
+import { lowestReferenceIn } from '../playback/checkpoints-in-log.ts';
 import type { Playback } from '../playback/playback.ts';
 import { type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { type BatchRecord, type Mark, type ObjectId, RecordKind } from '../records/record.ts';
@@ -86,7 +86,7 @@ export class CheckpointRun {
     const limitBefore = playback.judge.limitAt(covered);
     // Read the holds again AFTER the mark. A transaction that starts later has its snapshot above the mark.
     const held = Math.max(limitBefore, Math.min(mark.held, covered, lowestHold()));
-    const verdicts = yield* abortedFrom(client, playback, { limit: held, covered, limitBefore });
+    const summary = yield* abortedFrom(client, playback, { limit: held, covered, limitBefore });
     const offeredSizes = Array.from(offered.values(), ({ bytes }) => bytes);
     this.#publishSize([...encoder.sizes, ...offeredSizes], mark.usage);
     this.#checkSpace(appender.footprintOf(encoder.sizes));
@@ -98,15 +98,16 @@ export class CheckpointRun {
       if (!encoder.states.has(object)) sections.push(section);
     }
     encoder.clear();
-    const relocated = this.#relocated || lowestIn(sections) < covered ? this.#relocated : undefined;
-    const index = { ...verdicts, ...(relocated !== undefined && { relocated }), sections };
+    const relocated =
+      this.#relocated || lowestReferenceIn(sections) < covered ? this.#relocated : undefined;
+    const index = { ...summary, ...(relocated !== undefined && { relocated }), sections };
     const position = yield* this.#appendRecord(index);
     yield* playback.playTo(position + 1);
     return covered;
   }
 
   /** Called when playback reaches a mark of this thread. Freezes the views if the mark is the current one. */
-  marked({ number }: Mark): void {
+  onMark({ number }: Mark): void {
     if (this.#mark?.number !== number) return;
     this.#mark.objects = this.#context.hosted.all();
     this.#tools.encoder.captureHosted();
@@ -133,12 +134,12 @@ export class CheckpointRun {
     this.#mark = undefined;
     encoder.clear();
     // Objects whose values are relocated need views BEFORE the mark. Other threads are asked for the rest.
-    const referring = relocates
+    const objectsWithReferences = relocates
       ? companions.missing().filter((object) => directory.objectOf(object)?.refers)
       : [];
-    const early = yield* companions.open(referring, playback.position);
-    if (relocates) yield* this.#relocate(early);
-    yield* offers.ask(companions.missing(early.players));
+    const earlyCompanions = yield* companions.open(objectsWithReferences, playback.position);
+    if (relocates) yield* this.#relocate(earlyCompanions);
+    yield* offers.request(companions.missing(earlyCompanions.players));
     // Read the holds now: a transaction that commits right after the mark soon releases its hold.
     const mark = {
       number: nextMarkNumber(),
@@ -152,11 +153,14 @@ export class CheckpointRun {
     client.run(heartbeats, { done: () => {}, failed: () => {} });
     const covered = position + 1;
     yield* playback.playTo(covered);
-    if (turns.isElsewhere) throw overtakenError(position);
+    if (turns.isHeldByOtherProcess) throw overtakenError(position);
     const offered = yield* offers.collect(position);
-    const late = yield* companions.open(companions.missing(early.players, offered), covered);
-    if (early.players.size > 0) yield* early.playTo(covered);
-    for (const { players } of [early, late]) encoder.capture(players);
+    const lateCompanions = yield* companions.open(
+      companions.missing(earlyCompanions.players, offered),
+      covered,
+    );
+    if (earlyCompanions.players.size > 0) yield* earlyCompanions.playTo(covered);
+    for (const { players } of [earlyCompanions, lateCompanions]) encoder.capture(players);
     yield* encoder.encode();
     return { mark, covered, offered };
   }
@@ -192,11 +196,11 @@ export class CheckpointRun {
   }
 
   /** Publishes the size of the data at the mark to all threads, for the size limit. */
-  #publishSize(stateSizes: readonly number[], moment: UsageSnapshot): void {
+  #publishSize(stateSizes: readonly number[], usageSnapshot: UsageSnapshot): void {
     // Without relocation, the size of the values that stay in the log is unknown.
     if (this.#relocated === undefined) return;
     const dataBytes = dataBytesOf(stateSizes, this.#relocated);
-    this.#context.client.memory.usage.setMeasured(dataBytes, moment);
+    this.#context.client.memory.usage.setMeasured(dataBytes, usageSnapshot);
   }
 
   /** Throws if the states do not fit. Appending some of them would use space that the next attempt needs. */

@@ -41,46 +41,46 @@ function fixture(): Fixture {
 
 turns('the first mark wins the turn, and later marks do not extend it', () => {
   const all = fixture();
-  all.turns.marked(OTHER, 10);
+  all.turns.onMark(OTHER, 10);
   all.ms = SESSION_MS - 1;
-  all.turns.marked(THIRD, 11);
-  assert.ok(all.turns.isElsewhere);
+  all.turns.onMark(THIRD, 11);
+  assert.ok(all.turns.isHeldByOtherProcess);
   all.ms = SESSION_MS;
-  assert.not(all.turns.isElsewhere);
+  assert.not(all.turns.isHeldByOtherProcess);
 });
 
 turns('a turn lasts while its writer reports progress', () => {
   const all = fixture();
-  all.turns.marked(OTHER, 10);
+  all.turns.onMark(OTHER, 10);
   for (let i = 1; i < 100; i++) {
     all.ms = i * (SESSION_MS / 2);
-    all.turns.stillWriting(OTHER);
+    all.turns.onHeartbeat(OTHER);
   }
-  assert.ok(all.turns.isElsewhere);
+  assert.ok(all.turns.isHeldByOtherProcess);
   all.ms += SESSION_MS - 1;
-  all.turns.stillWriting(THIRD);
+  all.turns.onHeartbeat(THIRD);
   all.ms++;
-  assert.not(all.turns.isElsewhere);
+  assert.not(all.turns.isHeldByOtherProcess);
 });
 
 turns('a turn ends when its thread or its process exits', () => {
   const all = fixture();
-  all.turns.marked(OTHER, 10);
+  all.turns.onMark(OTHER, 10);
   all.live(new Map([[2, { upTo: OTHER, living: [[OTHER, 0]] }]]));
-  assert.ok(all.turns.isElsewhere);
+  assert.ok(all.turns.isHeldByOtherProcess);
   all.live(new Map([[2, { upTo: OTHER, living: [] }]]));
-  assert.not(all.turns.isElsewhere);
-  all.turns.marked(THIRD, 20);
-  assert.not(all.turns.isElsewhere);
+  assert.not(all.turns.isHeldByOtherProcess);
+  all.turns.onMark(THIRD, 20);
+  assert.not(all.turns.isHeldByOtherProcess);
 });
 
 turns('a turn ends when its checkpoint is written', () => {
   const all = fixture();
-  all.turns.marked(OTHER, 10);
-  all.turns.checkpointed(5);
-  assert.ok(all.turns.isElsewhere);
-  all.turns.checkpointed(11);
-  assert.not(all.turns.isElsewhere);
+  all.turns.onMark(OTHER, 10);
+  all.turns.onCheckpoint(5);
+  assert.ok(all.turns.isHeldByOtherProcess);
+  all.turns.onCheckpoint(11);
+  assert.not(all.turns.isHeldByOtherProcess);
 });
 
 turns.run();

@@ -31,25 +31,25 @@ export class CheckpointTurns {
   }
 
   /** Whether a thread of another process is writing a checkpoint, as far as this thread has played. */
-  get isElsewhere(): boolean {
-    return this.#isOfOther(this.#client.incarnation);
+  get isHeldByOtherProcess(): boolean {
+    return this.#belongsToOtherProcess(this.#client.incarnation);
   }
 
   /** Called when the mark of a checkpoint has been played. */
-  marked(writer: number, position: Position): void {
-    if (this.#isOfOther(writer)) return;
+  onMark(writer: number, position: Position): void {
+    if (this.#belongsToOtherProcess(writer)) return;
     this.#turn = { writer, covered: position + 1, endMs: 0 };
-    this.stillWriting(writer);
+    this.onHeartbeat(writer);
   }
 
   /** Called when a heartbeat of `writer` has been played. */
-  stillWriting(writer: number): void {
+  onHeartbeat(writer: number): void {
     const { context, times } = this.#client;
     if (this.#turn?.writer === writer) this.#turn.endMs = context.now() + times.sessionTimeoutMs;
   }
 
   /** Called when a checkpoint record has been played. */
-  checkpointed(covered: Position): void {
+  onCheckpoint(covered: Position): void {
     if (this.#turn?.covered === covered) this.#turn = undefined;
   }
 
@@ -68,7 +68,7 @@ export class CheckpointTurns {
   }
 
   /** Whether the turn belongs to a process other than the process of `incarnation`. */
-  #isOfOther(incarnation: number): boolean {
+  #belongsToOtherProcess(incarnation: number): boolean {
     const { context, memory } = this.#client;
     if (memory.processes === undefined || this.#turn === undefined) return false;
     const { writer, endMs } = this.#turn;

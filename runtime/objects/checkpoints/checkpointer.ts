@@ -75,8 +75,8 @@ export class Checkpointer {
   }
 
   /** Called when playback has played a checkpoint record. */
-  checkpointed({ sections, covered }: CheckpointIndex): void {
-    this.turns.checkpointed(covered);
+  onCheckpoint({ sections, covered }: CheckpointIndex): void {
+    this.turns.onCheckpoint(covered);
     this.#covered = Math.max(this.#covered, covered);
     this.#lastSizes = new Map(sections.map(({ object, bytes }) => [object, bytes]));
     this.#stateBytes = dataBytesOf(this.#lastSizes.values());
@@ -84,18 +84,18 @@ export class Checkpointer {
   }
 
   /** Called when playback has played everything up to the mark at `position`, and nothing after it. */
-  marked(mark: Mark, writer: number, position: Position): void {
+  onMark(mark: Mark, writer: number, position: Position): void {
     const { client } = this.#context;
-    if (mark.number === OtherMark.STILL_WRITING) return this.turns.stillWriting(writer);
-    if (isOfCheckpoint(mark)) this.turns.marked(writer, position);
+    if (mark.number === OtherMark.STILL_WRITING) return this.turns.onHeartbeat(writer);
+    if (isOfCheckpoint(mark)) this.turns.onMark(writer, position);
     if (writer === client.incarnation) {
-      this.#run?.marked(mark);
+      this.#run?.onMark(mark);
     } else if (
       !client.memory.capabilities.hasOtherProcesses ||
       isSameProcess(writer, client.incarnation)
     ) {
       // The writer asks for states through shared memory, so only threads of its process can answer.
-      this.offers.marked(position, writer);
+      this.offers.onMark(position, writer);
     }
   }
 
@@ -185,7 +185,7 @@ export class Checkpointer {
     yield* playback.playTo(client.tail());
     const companion = yield* companions.open(companions.missing(), playback.position);
     if (now !== undefined) yield* expireDue(client, companion, now);
-    const moment = client.memory.usage.snapshot();
+    const usageSnapshot = client.memory.usage.snapshot();
     yield* companions.catchUp(companion);
     encoder.clear();
     encoder.captureHosted();
@@ -200,7 +200,7 @@ export class Checkpointer {
     const relocation = new Relocation(client, playback.loader, appender);
     const referencedBytes = yield* relocation.bytesOf(companions.views(companion));
     const dataBytes = dataBytesOf(states.values(), referencedBytes);
-    client.memory.usage.setMeasured(dataBytes, moment);
+    client.memory.usage.setMeasured(dataBytes, usageSnapshot);
     let nextDeadline = Number.POSITIVE_INFINITY;
     for (const player of companion.players.values()) {
       nextDeadline = Math.min(nextDeadline, player.nextDeadline?.() ?? nextDeadline);
@@ -220,10 +220,10 @@ export class Checkpointer {
   /** Acquires the encoder and the right to write a checkpoint. Returns false if either is in use. */
   #tryAcquire(takesOver = false): boolean {
     this.#isEncoderWanted = this.#isEncoding;
-    if (this.#isEncoding || this.turns.isElsewhere) return false;
+    if (this.#isEncoding || this.turns.isHeldByOtherProcess) return false;
     const { incarnation, membership, memory } = this.#context.client;
-    const keepsRight = (owner: number): boolean => !takesOver && membership.lives(owner);
-    this.#isEncoding = memory.views.tryLock(AdvisoryLock.CHECKPOINT, incarnation, keepsRight);
+    const retainsLock = (owner: number): boolean => !takesOver && membership.lives(owner);
+    this.#isEncoding = memory.views.tryLock(AdvisoryLock.CHECKPOINT, incarnation, retainsLock);
     return this.#isEncoding;
   }
 

@@ -13,11 +13,11 @@ import { nominalBytes } from '../../../actors/log-memory.ts';
 import type { UsageSnapshot } from '../../../shared-memory/log-usage.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import {
+  Deferred,
   type Position,
   type Procedure,
   pause,
-  Settled,
-  untilRefused,
+  untilRejected,
   untilTrimsDurable,
 } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
@@ -39,7 +39,7 @@ const [HISTORY_SHARE_MIN, HISTORY_SHARE_MAX] = [1 / 4, 7 / 16];
 /** The log is too long if it fills these shares of its capacity or of its positions. */
 const [BYTES_SHARE, POSITIONS_SHARE] = [7 / 8, 1 / 2];
 /** How often a thread checks the rules while it appends LogGarbage.bytesMin() bytes. */
-const CHECKS = 16;
+const CHECKS_PER_MIN_GARBAGE = 16;
 const WAIT_MS = 1;
 
 export interface CompactionContext extends CheckpointContext {
@@ -65,8 +65,8 @@ export class Compaction {
   #failedAt: UsageSnapshot | undefined;
   /** The tail at the end of the last runForSpace(). */
   #retriedAt: Position = -1;
-  /** The playback position and the lowest pin at the last call of tend(). */
-  #tended = { position: 0, pin: Number.POSITIVE_INFINITY };
+  /** The playback position and the lowest pin at the last call of maintain(). */
+  #lastMaintained = { position: 0, pin: Number.POSITIVE_INFINITY };
 
   /** @param trigger The option `compaction.trigger`, or 0 if compaction is disabled. */
   constructor(context: CompactionContext, trigger: number) {
@@ -93,22 +93,22 @@ export class Compaction {
 
   /** Whether any thread of any process is writing a checkpoint. */
   get isWriting(): boolean {
-    return this.#writer.incarnation !== 0 || this.#context.checkpointer.turns.isElsewhere;
+    return this.#writer.incarnation !== 0 || this.#context.checkpointer.turns.isHeldByOtherProcess;
   }
 
-  marked(): void {
-    this.#garbage.marked();
+  onMark(): void {
+    this.#garbage.onMark();
   }
 
-  checkpointed(index: CheckpointIndex): void {
-    this.#garbage.checkpointed(index);
+  onCheckpoint(index: CheckpointIndex): void {
+    this.#garbage.onCheckpoint(index);
   }
 
-  /** See LogGarbage.opened(). */
-  opened(object: ObjectId, count: number): void {
-    this.#garbage.opened(object, count);
+  /** See LogGarbage.onViewOpened(). */
+  onViewOpened(object: ObjectId, count: number): void {
+    this.#garbage.onViewOpened(object, count);
     // The new view may have played removals although the thread's position is unchanged.
-    this.#tended.position = -1;
+    this.#lastMaintained.position = -1;
   }
 
   /**
@@ -121,7 +121,7 @@ export class Compaction {
     const checks =
       appendedBytes >= this.checksAgainAt.bytes || appends >= this.checksAgainAt.appends;
     if (checks) {
-      const bytes = this.#garbage.bytesMin() / CHECKS;
+      const bytes = this.#garbage.bytesMin() / CHECKS_PER_MIN_GARBAGE;
       this.checksAgainAt = {
         bytes: appendedBytes + bytes,
         appends: appends + bytes / client.space.footprint(0, 1),
@@ -132,14 +132,14 @@ export class Compaction {
   }
 
   /** Call periodically. Deletions and closed feeds can make compaction due without adding much to the log. */
-  tend(): void {
+  maintain(): void {
     const { client, playback } = this.#context;
     if (!this.isOn || this.#isRunning) return;
     const pin =
       client.memory.sizes.historyBytes === undefined ? Infinity : this.history.lowestPin();
-    const hasPinMoved = pin > this.#tended.pin;
-    const hasChanged = playback.position !== this.#tended.position;
-    this.#tended = { position: playback.position, pin };
+    const hasPinMoved = pin > this.#lastMaintained.pin;
+    const hasChanged = playback.position !== this.#lastMaintained.position;
+    this.#lastMaintained = { position: playback.position, pin };
     if (hasPinMoved) this.#trimAt = 0;
     if (hasChanged) this.#garbage.checkForRemovals();
     const mayRetry = this.#mayFitAfterDeletions();
@@ -174,9 +174,9 @@ export class Compaction {
     // Deletions may have made space for a checkpoint that failed before.
     if (this.#garbage.costMax() <= client.space.free() && this.#retriedAt !== client.tail())
       this.#retryAt = 0;
-    const ended = new Settled<void>();
+    const ended = new Deferred<void>();
     client.run(this.run(isForced), ended);
-    yield* untilRefused(client, ended.isSettled);
+    yield* untilRejected(client, ended.isSettled);
     this.#retriedAt = client.tail();
   }
 
@@ -197,7 +197,7 @@ export class Compaction {
   *runAtClose(garbagePerCost: number, garbageMin: number): Procedure<void> {
     const { checkpointer, client } = this.#context;
     while (this.#isRunning) yield* pause(WAIT_MS);
-    this.tend();
+    this.maintain();
     if (this.isOn) yield* this.run();
     const isDue = (): boolean =>
       this.#garbage.bytes() >= Math.max(garbageMin, garbagePerCost * this.#garbage.cost());
@@ -236,7 +236,7 @@ export class Compaction {
     const garbage = this.#garbage;
     if (client.memory.usage.total() < this.#retryAt) return false;
     const isTooLong = this.#isTooLong(garbage.start);
-    const least = Math.max(
+    const garbageThreshold = Math.max(
       this.#garbage.bytesMin(),
       isTooLong ? 0 : GARBAGE_PER_COST * garbage.cost(),
     );
@@ -244,20 +244,20 @@ export class Compaction {
       client.memory.sequencer.tail() - garbage.start > POSITIONS_SHARE * client.space.positionsMax;
     // A checkpoint cannot replace what a transaction or a backup holds.
     return (
-      (lacksPositions || garbage.bytes() >= least) &&
-      garbage.bytes(lowestHold()) >= (lacksPositions ? 1 : least)
+      (lacksPositions || garbage.bytes() >= garbageThreshold) &&
+      garbage.bytes(lowestHold()) >= (lacksPositions ? 1 : garbageThreshold)
     );
   }
 
   *#tryCheckpoint(isForced: boolean): Procedure<void> {
     const { checkpointer, client } = this.#context;
     const takesOver = this.#writer.isBlocked(this.#garbage.costMax());
-    const moment = client.memory.usage.snapshot();
+    const usageSnapshot = client.memory.usage.snapshot();
     try {
       yield* checkpointer.tryWrite(() => isForced || this.#isCheckpointDue(), { takesOver });
     } catch (error) {
       this.#retryAt = client.memory.usage.total() + this.#garbage.bytesMin();
-      this.#failedAt = moment;
+      this.#failedAt = usageSnapshot;
       throw error;
     }
   }
@@ -272,8 +272,8 @@ export class Compaction {
     const { sequencer, usage } = client.memory;
     const trimMark = sequencer.trimMark();
     this.#trimAt = usage.total() + this.#garbage.bytesMin();
-    // Record the pin now: a pin that limits this trim may be released before tend() sees it.
-    this.#tended.pin = Math.min(this.#tended.pin, this.history.lowestPin());
+    // Record the pin now: a pin that limits this trim may be released before maintain() sees it.
+    this.#lastMaintained.pin = Math.min(this.#lastMaintained.pin, this.history.lowestPin());
     yield* this.history.trim(this.#isTooLong);
     // Disk space is freed only when the trim has been persisted.
     if (sequencer.trimMark() !== trimMark && client.space.isBoundByDisk())

@@ -29,9 +29,9 @@ export class Companions {
   *open(objects: readonly ObjectId[], position: Position): Procedure<Playback> {
     const { client, hosted } = this.#context;
     const companion = new Playback(client);
-    const turns = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
+    const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
     for (const object of objects) {
-      if (turns.isOver()) yield* turns.next();
+      if (timeSlice.isOver()) yield* timeSlice.next();
       const hasFailed = this.#encoder.unencodable.has(object);
       companion.host(object, hasFailed ? hosted.recorded(object) : hosted.detached(object));
     }

@@ -33,7 +33,7 @@ const RETRY_MS = 10;
 /** On a full disk, this share of the reserve is saved for a clear() or drop, and the checkpoint after it. */
 const BULK_REMOVAL_SHARE = 1 / 8;
 
-interface LimitContext extends Pick<ThreadContext, 'client' | 'playback'> {
+interface QuotaContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
   readonly compaction: Pick<Compaction, 'isOn' | 'backpressure'>;
   readonly hosted: { healthy(object: ObjectId): ObjectPlayer | undefined };
@@ -51,8 +51,8 @@ export function dataBytesMax({ space }: LogClient): number {
   return Math.floor(DATA_SHARE * space.capacity());
 }
 
-export class DataLimit {
-  readonly #context: LimitContext;
+export class DataQuota {
+  readonly #context: QuotaContext;
   /**
    * From this thread's last measurement: the earliest deadline in maps that are not open, the earliest time
    * for another measurement, and the tail.
@@ -61,11 +61,11 @@ export class DataLimit {
   #nextMeasurementMs = 0;
   #tail = -1;
 
-  constructor(context: LimitContext) {
+  constructor(context: QuotaContext) {
     this.#context = context;
   }
 
-  /** Whether the log is so near a limit that changes of `bytes` have to pass refusalsOf(). */
+  /** Whether the log is so near a limit that changes of `bytes` have to pass rejectionsOf(). */
   isNear(bytes: number): boolean {
     const { client, compaction } = this.#context;
     if (compaction.backpressure.lacksSpace(bytes)) return true;
@@ -80,37 +80,37 @@ export class DataLimit {
   }
 
   /** Waits until the log has space for the changes of one entry. Returns the rejected changes with errors. */
-  *refusalsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
+  *rejectionsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
     const { client, compaction } = this.#context;
     let growths = yield* this.#growthsOf(changes);
     // Estimate again, because the views may have changed during the expiry or the measurement.
     if (compaction.isOn && (yield* this.#tryImproveEstimate(growths)))
       growths = yield* this.#growthsOf(changes);
-    const refusals = new Map<C, TangoError>();
+    const rejections = new Map<C, TangoError>();
     const max = compaction.isOn ? dataBytesMax(client) : Number.POSITIVE_INFINITY;
     let used = client.memory.usage.data().bytes;
     let [allowedBytes, error] = [0, undefined as TangoError | undefined];
     for (const [i, change] of changes.entries()) {
       const { bytes } = growths[i];
       if (bytes > 0 && used + bytes > max)
-        refusals.set(change, (error ??= this.#limitError(bytes, used, max)));
+        rejections.set(change, (error ??= this.#quotaError(bytes, used, max)));
       else {
         used = Math.max(0, used + bytes);
         allowedBytes += change.bytes;
       }
     }
-    if (allowedBytes === 0) return refusals;
+    if (allowedBytes === 0) return rejections;
     const spaceError = (yield* compaction.backpressure.makeSpace(allowedBytes))
       ? undefined
       : compaction.backpressure.spaceError(allowedBytes);
     const reserveError = spaceError && this.#reserveError(allowedBytes);
     let entryBytes = client.space.footprint(BATCH_HEADER_BYTES, 1);
     for (const [i, change] of changes.entries()) {
-      if (refusals.has(change)) continue;
-      const refusal =
+      if (rejections.has(change)) continue;
+      const rejection =
         growths[i].bytes >= 0 ? spaceError : !growths[i].hasBulkRemoval && reserveError;
-      if (refusal) {
-        refusals.set(change, refusal);
+      if (rejection) {
+        rejections.set(change, rejection);
         continue;
       }
       client.memory.usage.track(growths[i].bytes, change.bytes + entryBytes);
@@ -118,7 +118,7 @@ export class DataLimit {
       entryBytes = 0;
     }
     if (used >= NEAR_SHARE * max) this.#warn(used, max);
-    return refusals;
+    return rejections;
   }
 
   *#growthsOf(changes: readonly Candidate[]): Procedure<Growth[]> {
@@ -140,16 +140,17 @@ export class DataLimit {
     const { client, playback, now } = this.#context;
     const needed = growths.reduce((sum, { bytes }) => sum + Math.max(0, bytes), 0);
     const { usage } = client.memory;
-    const isRefused = (): boolean =>
+    const isRejected = (): boolean =>
       needed > 0 && usage.data().bytes + needed > dataBytesMax(client);
-    const hasExpired = isRefused() && (yield* expireDue(client, playback, now()));
-    const isInDoubt = (): boolean =>
-      isRefused() ? this.#mayBeTooHigh(usage.data()) : this.#mayBeTooLow(usage.data());
+    const hasExpired = isRejected() && (yield* expireDue(client, playback, now()));
+    const isEstimateUncertain = (): boolean =>
+      isRejected() ? this.#mayBeTooHigh(usage.data()) : this.#mayBeTooLow(usage.data());
     let hasMeasured = false;
     // A checkpoint of this thread cancels the measurement. Pause, so that the checkpoint can start.
-    while (isInDoubt() && !(hasMeasured = yield* this.#tryMeasure())) yield* pause(RETRY_MS);
+    while (isEstimateUncertain() && !(hasMeasured = yield* this.#tryMeasure()))
+      yield* pause(RETRY_MS);
     const hasExpiredSince =
-      hasMeasured && isRefused() && (yield* expireDue(client, playback, now()));
+      hasMeasured && isRejected() && (yield* expireDue(client, playback, now()));
     return hasExpired || hasMeasured || hasExpiredSince;
   }
 
@@ -161,7 +162,7 @@ export class DataLimit {
     const { client, checkpointer } = this.#context;
     const max = dataBytesMax(client);
     // The parts of another process's checkpoint are untracked, and would trigger repeated measurements.
-    if (checkpointer.turns.isElsewhere && bytes > NEAR_SHARE * max) return false;
+    if (checkpointer.turns.isHeldByOtherProcess && bytes > NEAR_SHARE * max) return false;
     if (hasBulkRemovals && client.context.now() >= this.#nextMeasurementMs) return true;
     return untrackedBytes > TOLERANCE * max && bytes + untrackedBytes > NEAR_SHARE * max;
   }
@@ -193,7 +194,7 @@ export class DataLimit {
     return true;
   }
 
-  #limitError(needed: number, used: number, max: number): TangoError {
+  #quotaError(needed: number, used: number, max: number): TangoError {
     const { space } = this.#context.client;
     const sizes = `${describeSizes(needed, used, max)}, which is ${100 * DATA_SHARE} % of`;
     if (space.isBoundByDisk()) {

@@ -21,7 +21,7 @@ export interface Growth {
 }
 
 /** The updates that each change makes to one object. */
-type Trial = Map<Growth, Update[]>;
+type UpdatesByChange = Map<Growth, Update[]>;
 
 /**
  * Returns the growth of each record. Built-in objects estimate their own operations. For other classes, the
@@ -31,7 +31,7 @@ export function growthsOf(
   records: readonly ObjectRecord[],
   find: (object: ObjectId) => ObjectPlayer | undefined,
 ): Growth[] {
-  const trials = new Map<ObjectPlayer, Trial>();
+  const updatesByPlayer = new Map<ObjectPlayer, UpdatesByChange>();
   const freed = new Map<string, EarlierRemovals>();
   const growths = records.map((record) => {
     const growth = { bytes: 0, hasBulkRemoval: false };
@@ -41,14 +41,14 @@ export function growthsOf(
       if (bytes === FREES_UNKNOWN) growth.hasBulkRemoval = true;
       else if (bytes !== undefined) growth.bytes += bytes;
       else if (player !== undefined) {
-        const trial: Trial = trials.get(player) ?? new Map();
-        trials.set(player, trial);
-        if (!trial.get(growth)?.push(update)) trial.set(growth, [update]);
+        const updatesByChange: UpdatesByChange = updatesByPlayer.get(player) ?? new Map();
+        updatesByPlayer.set(player, updatesByChange);
+        if (!updatesByChange.get(growth)?.push(update)) updatesByChange.set(growth, [update]);
       }
     }
     return growth;
   });
-  for (const [player, trial] of trials) tryOut(player, trial);
+  for (const [player, updatesByChange] of updatesByPlayer) measureUpdates(player, updatesByChange);
   for (const one of growths) if (one.hasBulkRemoval && one.bytes <= 0) one.bytes += ALWAYS_ALLOWED;
   return growths;
 }
@@ -78,16 +78,16 @@ function estimate(
 }
 
 /** Measures the updates and adds the results to their growths. If that throws, counts their encoded sizes. */
-function tryOut(player: ObjectPlayer, trial: Trial): void {
+function measureUpdates(player: ObjectPlayer, updatesByChange: UpdatesByChange): void {
   let added: number[];
   try {
-    added = measureEach(player, [...trial.values()]);
+    added = measureEach(player, [...updatesByChange.values()]);
   } catch {
-    added = Array.from(trial.values(), (updates) =>
+    added = Array.from(updatesByChange.values(), (updates) =>
       updates.reduce((sum, one) => sum + recordBytes(one), 0),
     );
   }
-  for (const [i, growth] of [...trial.keys()].entries()) growth.bytes += added[i];
+  for (const [i, growth] of [...updatesByChange.keys()].entries()) growth.bytes += added[i];
 }
 
 function measureEach(player: ObjectPlayer, changes: readonly (readonly Update[])[]): number[] {

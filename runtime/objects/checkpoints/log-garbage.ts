@@ -3,7 +3,7 @@
  */
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
-import { lowestIn } from '../playback/checkpoints-in-log.ts';
+import { lowestReferenceIn } from '../playback/checkpoints-in-log.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { RecordAppender } from './record-appender.ts';
@@ -14,7 +14,7 @@ const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
 const GARBAGE_SHARE_MIN = 1 / 32;
 
 /** The last checkpoint that this thread has played. */
-interface Last {
+interface LastCheckpoint {
   readonly limit: Position;
   /** The lowest position that the checkpoint needs. */
   readonly start: Position;
@@ -24,11 +24,11 @@ interface Last {
   readonly dataBytes: number;
 }
 
-const NONE: Last = { limit: 0, start: 0, cost: 0, relocated: 0, dataBytes: 0 };
+const NONE: LastCheckpoint = { limit: 0, start: 0, cost: 0, relocated: 0, dataBytes: 0 };
 
 export class LogGarbage {
   readonly #context: CheckpointContext;
-  #last = NONE;
+  #lastCheckpoint = NONE;
   /** The size of each state in the last checkpoint, and about how many elements the state has. */
   #sizes = new Map<ObjectId, number>();
   #counts = new Map<ObjectId, number>();
@@ -42,20 +42,20 @@ export class LogGarbage {
   }
 
   /** A checkpoint stores the states at its mark. They may shrink before its record is appended. */
-  marked(): void {
+  onMark(): void {
     this.#countsAtMark = new Map();
     this.#addCounts(this.#countsAtMark);
   }
 
-  checkpointed({ sections, limit, relocated }: CheckpointIndex): void {
-    const lowest = lowestIn(sections);
+  onCheckpoint({ sections, limit, relocated }: CheckpointIndex): void {
+    const lowest = lowestReferenceIn(sections);
     // Ignore a checkpoint that did not relocate its values: it replaces little more than the previous one.
     if (lowest < Number.POSITIVE_INFINITY && relocated === undefined) return;
     this.#sizes = new Map(sections.map(({ object, bytes }) => [object, bytes]));
     const cost =
       new RecordAppender(this.#context.client).footprintOf(this.#sizes.values()) + (relocated ?? 0);
     const dataBytes = dataBytesOf(this.#sizes.values(), relocated);
-    this.#last = {
+    this.#lastCheckpoint = {
       limit,
       start: Math.min(limit, lowest),
       cost,
@@ -69,7 +69,7 @@ export class LogGarbage {
   }
 
   /** Called when a new view of `object` has started from a state with `count` elements. */
-  opened(object: ObjectId, count: number): void {
+  onViewOpened(object: ObjectId, count: number): void {
     if (count > 0) this.#counts.set(object, count);
   }
 
@@ -99,18 +99,18 @@ export class LogGarbage {
 
   /** The lowest position that the current state depends on. */
   get start(): Position {
-    return Math.max(this.#last.start, this.#context.client.memory.sequencer.trimMark());
+    return Math.max(this.#lastCheckpoint.start, this.#context.client.memory.sequencer.trimMark());
   }
 
   /** Returns the size of the last checkpoint, less what has been deleted since. */
   cost(): number {
-    return Math.min(this.#last.cost * this.#remaining, this.costMax());
+    return Math.min(this.#lastCheckpoint.cost * this.#remaining, this.costMax());
   }
 
   /** Returns a likely upper bound for the next checkpoint: everything since the last one may be new data. */
   costMax(): number {
     const { memory, space } = this.#context.client;
-    const { cost, dataBytes } = this.#last;
+    const { cost, dataBytes } = this.#lastCheckpoint;
     const { bytes, untrackedBytes } = memory.usage.data();
     const estimate = (bytes + untrackedBytes) * (dataBytes > 0 ? Math.max(1, cost / dataBytes) : 1);
     return Math.min(estimate, Math.max(cost, space.used(this.start)));
@@ -124,9 +124,9 @@ export class LogGarbage {
   /** Returns the bytes below `end` that a checkpoint would replace, less its own cost. */
   bytes(end: Position = Number.POSITIVE_INFINITY): number {
     const { memory, space } = this.#context.client;
-    const from = Math.max(this.#last.limit, memory.sequencer.trimMark());
+    const from = Math.max(this.#lastCheckpoint.limit, memory.sequencer.trimMark());
     if (end <= from) return 0;
     const above = Number.isFinite(end) ? space.used(end) : 0;
-    return space.used(from) - above + this.#last.relocated - this.cost();
+    return space.used(from) - above + this.#lastCheckpoint.relocated - this.cost();
   }
 }

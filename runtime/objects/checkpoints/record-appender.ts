@@ -5,7 +5,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT, EntryKind, entryFootprint } from '../../../shared-memory/entry-layout.ts';
 import type { Section } from '../base/checkpoint-index.ts';
 import type { EncodedState } from '../base/object-state.ts';
-import { dependsOn, rechunk } from '../records/large-record.ts';
+import { lowestRequiredPosition, rechunk } from '../records/large-record.ts';
 import {
   EntryAppends,
   type LogClient,
@@ -91,11 +91,11 @@ export class RecordAppender {
   *parts(pieces: Iterable<Uint8Array>, urgent = true): Procedure<Position[]> {
     const parts: Position[] = [];
     const appends = new EntryAppends(this.#client, urgent);
-    const turns = new TimeSlice(this.#client.context);
+    const timeSlice = new TimeSlice(this.#client.context);
     for (const part of this.#cut(pieces)) {
       yield* this.#add(appends, [part], [], parts);
       if (parts.length === 1) yield* appends.end();
-      if (turns.isOver()) yield* turns.next();
+      if (timeSlice.isOver()) yield* timeSlice.next();
     }
     yield* appends.end();
     return parts;
@@ -106,16 +106,16 @@ export class RecordAppender {
    */
   *states(states: ReadonlyMap<ObjectId, EncodedState>): Procedure<Section[]> {
     const appends = new EntryAppends(this.#client);
-    const turns = new TimeSlice(this.#client.context);
+    const timeSlice = new TimeSlice(this.#client.context);
     const sections: Section[] = [];
     for (const [object, { length: bytes, digest, lowest, pieces }] of states) {
       const parts: Position[] = [];
       for (const part of this.#cut(pieces)) {
         yield* this.#add(appends, [part], [], parts);
-        if (turns.isOver()) yield* turns.next();
+        if (timeSlice.isOver()) yield* timeSlice.next();
       }
-      const refers = lowest < Number.POSITIVE_INFINITY && { lowest };
-      sections.push({ object, bytes, digest, ...refers, parts });
+      const lowestField = lowest < Number.POSITIVE_INFINITY && { lowest };
+      sections.push({ object, bytes, digest, ...lowestField, parts });
     }
     yield* appends.end();
     return sections;
@@ -138,14 +138,14 @@ export class RecordAppender {
     const bytes = encodeRecord(record);
     const parts = yield* this.parts([bytes], urgent);
     // A record that depends on nothing gets its first part as snapshot, so no thread needs a verdict on it.
-    const snapshot = Math.min(dependsOn(record), parts[0]);
+    const snapshot = Math.min(lowestRequiredPosition(record), parts[0]);
     return { kind: RecordKind.LARGE, snapshot, bytes: bytes.length, parts };
   }
 
   /** Splits bytes into parts. Each part is valid only until the next part is produced. */
   *#cut(pieces: Iterable<Uint8Array>): Iterable<BatchRecord> {
-    const most = this.bytesMax - PART_OVERHEAD_BYTES;
-    if (this.#part.length !== most) this.#part = new Uint8Array(most);
+    const partBytesMax = this.bytesMax - PART_OVERHEAD_BYTES;
+    if (this.#part.length !== partBytesMax) this.#part = new Uint8Array(partBytesMax);
     for (const bytes of rechunk(pieces, this.#part)) yield { kind: RecordKind.PART, bytes };
   }
 

@@ -56,12 +56,12 @@ export class Relocation {
   }
 
   /**
-   * Relocates the values below `limit`, and returns the number of bytes appended. Stops early if no space
+   * Relocates the values below `end`, and returns the number of bytes appended. Stops early if no space
    * would be left for the states.
    * @param play Plays the views of `players` to the tail.
    */
-  *run(players: Players, limit: Position, play: () => Procedure<void>): Procedure<number> {
-    for (const step of yield* this.#stepsBelow(limit, players)) {
+  *run(players: Players, end: Position, play: () => Procedure<void>): Procedure<number> {
+    for (const step of yield* this.#stepsBelow(end, players)) {
       let hasSpace = true;
       for (const [object, { player, references }] of step) {
         hasSpace &&= yield* this.#relocate(object, player, references);
@@ -74,12 +74,12 @@ export class Relocation {
 
   /** Returns the total size of the updates that the views refer to. */
   *bytesOf(players: Players): Procedure<number> {
-    const turns = new TimeSlice(this.#client.context);
+    const timeSlice = new TimeSlice(this.#client.context);
     let bytes = 0;
     for (const step of yield* this.#stepsBelow(this.#client.tail(), players)) {
       for (const { references } of step.values()) {
         for (const at of references.sort((one, other) => one.position - other.position)) {
-          if (turns.isOver()) yield* turns.next();
+          if (timeSlice.isOver()) yield* timeSlice.next();
           const update = yield* unlessTrimmed(this.#reader.read(at));
           bytes += update === undefined ? 0 : recordBytes(update);
         }
@@ -91,11 +91,11 @@ export class Relocation {
   *#relocate(object: ObjectId, player: Player, references: LogReference[]): Procedure<boolean> {
     // Sort, so that references to the same entry are read together.
     references.sort((one, other) => one.position - other.position);
-    const turns = new TimeSlice(this.#client.context);
+    const timeSlice = new TimeSlice(this.#client.context);
     let batch: Update[] = [];
     let bytes = BATCH_HEADER_BYTES;
     for (const at of references) {
-      if (turns.isOver()) yield* turns.next();
+      if (timeSlice.isOver()) yield* timeSlice.next();
       // Another thread may have relocated the value and trimmed the log.
       const update = yield* unlessTrimmed(this.#updateFor(player, at));
       if (update === undefined) continue;
@@ -127,37 +127,37 @@ export class Relocation {
     return true;
   }
 
-  /** Groups the views' references below `limit` into steps, lowest first. */
-  *#stepsBelow(limit: Position, players: Players): Procedure<Step[]> {
+  /** Groups the views' references below `end` into steps, lowest first. */
+  *#stepsBelow(end: Position, players: Players): Procedure<Step[]> {
     const first = this.#client.memory.sequencer.trimMark();
-    const perPart = Math.max(1, (limit - first) / PARTS);
+    const perPart = Math.max(1, (end - first) / PARTS);
     const parts: Step[] = Array.from({ length: PARTS }, () => new Map());
     let count = 0;
-    const turns = new TimeSlice(this.#client.context, CLOCK_CHECK_INTERVAL);
+    const timeSlice = new TimeSlice(this.#client.context, CLOCK_CHECK_INTERVAL);
     for (const [object, player] of players) {
-      if (turns.isOver()) yield* turns.next();
+      if (timeSlice.isOver()) yield* timeSlice.next();
       const frozen = player.frozenReferences?.();
       if (frozen === undefined) continue;
       const thawing = frozen.thaw()[Symbol.iterator]();
       try {
         for (const at of frozen.references) {
-          if (turns.isOver()) yield* turns.next();
-          if (at === undefined || at.from >= limit) continue;
+          if (timeSlice.isOver()) yield* timeSlice.next();
+          if (at === undefined || at.from >= end) continue;
           add(parts[Math.max(0, Math.floor((at.from - first) / perPart))], object, player, at);
           count++;
         }
-        while (!thawing.next().done) if (turns.isOver()) yield* turns.next();
+        while (!thawing.next().done) if (timeSlice.isOver()) yield* timeSlice.next();
       } finally {
         // Finish thawing even if this procedure is abandoned.
         while (!thawing.next().done);
       }
     }
-    return yield* joined(turns, parts, Math.min(STEP_REFERENCES_MAX, Math.ceil(count / STEPS)));
+    return yield* joined(timeSlice, parts, Math.min(STEP_REFERENCES_MAX, Math.ceil(count / STEPS)));
   }
 }
 
 /** Merges adjacent sections, so that each step except the last has at least `enough` references. */
-function* joined(turns: TimeSlice, parts: readonly Step[], enough: number): Procedure<Step[]> {
+function* joined(timeSlice: TimeSlice, parts: readonly Step[], enough: number): Procedure<Step[]> {
   const steps: Step[] = [];
   let taken = enough;
   for (const part of parts) {
@@ -168,7 +168,7 @@ function* joined(turns: TimeSlice, parts: readonly Step[], enough: number): Proc
       }
       for (const at of references) {
         add(steps[steps.length - 1], object, player, at);
-        if (turns.isOver()) yield* turns.next();
+        if (timeSlice.isOver()) yield* timeSlice.next();
       }
       taken += references.length;
     }
@@ -177,7 +177,7 @@ function* joined(turns: TimeSlice, parts: readonly Step[], enough: number): Proc
 }
 
 function add(step: Step, object: ObjectId, player: Player, at: LogReference): void {
-  const there = step.get(object);
-  if (there === undefined) step.set(object, { player, references: [at] });
-  else there.references.push(at);
+  const existing = step.get(object);
+  if (existing === undefined) step.set(object, { player, references: [at] });
+  else existing.references.push(at);
 }

@@ -1,8 +1,8 @@
 /** Determines which prefix of the log a checkpoint replaces. */
 import type { PositionedVerdicts } from '../base/checkpoint-table.ts';
-import { lowestIn, newestCheckpoint, sectionsOf } from '../playback/checkpoints-in-log.ts';
+import { lowestReferenceIn, newestCheckpoint, sectionsOf } from '../playback/checkpoints-in-log.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
-import { dependsOn } from '../records/large-record.ts';
+import { lowestRequiredPosition } from '../records/large-record.ts';
 import { type LogClient, type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 
@@ -32,15 +32,15 @@ export function* replacedBy(
   loader: EntryLoader,
   { covered, limit, position: end }: PositionedVerdicts,
 ): Procedure<Position> {
-  const turns = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
+  const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
   for (let position = covered; position < end; position++) {
-    if (turns.isOver()) yield* turns.next();
+    if (timeSlice.isOver()) yield* timeSlice.next();
     const batch = yield* loader.load(position, ANY_STREAM);
     if (typeof batch === 'string') continue;
     // The record's writer had died or had not held its snapshot. The next checkpoint will cover the record.
-    if (batch.records.some((record) => dependsOn(record) < limit)) return 0;
+    if (batch.records.some((record) => lowestRequiredPosition(record) < limit)) return 0;
   }
   // Referenced values were relocated above the limit. Any that could not be relocated must stay.
-  const lowest = lowestIn((yield* sectionsOf(client, loader, end)).values());
+  const lowest = lowestReferenceIn((yield* sectionsOf(client, loader, end)).values());
   return Math.min(limit, lowest);
 }

@@ -25,7 +25,7 @@ export interface CheckpointContext extends ThreadContext {
 
 export class StateEncoder {
   readonly #context: CheckpointContext;
-  readonly #standing: ViewScan;
+  readonly #viewScan: ViewScan;
   readonly #frozen = new Map<ObjectId, FrozenBytes>();
   /** The encoded states. Complete once encode() has returned. */
   readonly states = new Map<ObjectId, EncodedState>();
@@ -34,7 +34,7 @@ export class StateEncoder {
 
   constructor(context: CheckpointContext) {
     this.#context = context;
-    this.#standing = context.playback.standing((object, player) => this.#freeze(object, player));
+    this.#viewScan = context.playback.standing((object, player) => this.#freeze(object, player));
   }
 
   /** The size of each encoded state, in bytes. */
@@ -49,7 +49,7 @@ export class StateEncoder {
 
   /** Discards all states and thaws all views. Call it BEFORE taking views, and when done with the states. */
   clear(): void {
-    this.#standing.begin();
+    this.#viewScan.begin();
     for (const { thaw } of this.#frozen.values()) for (const _step of thaw?.() ?? []);
     this.#frozen.clear();
     this.states.clear();
@@ -57,25 +57,26 @@ export class StateEncoder {
 
   /** Captures every view that hosted() returns. Later changes are not part of the captured states. */
   captureHosted(): void {
-    this.#standing.begin(this.#context.playback.players);
+    this.#viewScan.begin(this.#context.playback.players);
   }
 
   /** Captures the views of further objects. Call it AFTER captureHosted(). */
   capture(players: ReadonlyMap<ObjectId, Player>): void {
     for (const [object, player] of players) {
       // An object that was opened meanwhile is passed twice, at the same position.
-      if (!this.#frozen.has(object)) this.#standing.add(object, player);
+      if (!this.#frozen.has(object)) this.#viewScan.add(object, player);
     }
   }
 
   *encode(): Procedure<void> {
-    const turns = new TimeSlice(this.#context.client.context);
+    const timeSlice = new TimeSlice(this.#context.client.context);
     do {
       // Encode the view that visit() has just frozen, and the views that were frozen before a change.
       for (const [object, frozen] of this.#frozen) {
-        for (const _step of this.#steps(object, frozen)) if (turns.isOver()) yield* turns.next();
+        for (const _step of this.#steps(object, frozen))
+          if (timeSlice.isOver()) yield* timeSlice.next();
       }
-    } while (yield* this.#standing.visit());
+    } while (yield* this.#viewScan.visit());
   }
 
   #freeze(object: ObjectId, player: Player): void {

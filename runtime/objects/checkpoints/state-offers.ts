@@ -20,12 +20,12 @@ import type { RecordAppender } from './record-appender.ts';
 import { type CheckpointContext, StateEncoder } from './state-encoder.ts';
 
 /** The most objects whose states can be requested, because their list has to fit in an entry. */
-const WANTED_MAX = 1000;
+const REQUESTED_OBJECTS_MAX = 1000;
 /** How long a thread has to announce an offer, and how long it has to deliver the states. */
-const ANSWER_MS_MAX = 10;
-const COMING_MS_MAX = 1000;
-const WAIT_PAUSE_MS = 0.5;
-const WHAT = 'a list for a checkpoint';
+const RESPONSE_TIMEOUT_MS = 10;
+const DELIVERY_TIMEOUT_MS = 1000;
+const POLL_MS = 0.5;
+const LIST_DESCRIPTION = 'a list for a checkpoint';
 
 export class StateOffers {
   readonly #context: CheckpointContext;
@@ -33,7 +33,7 @@ export class StateOffers {
   readonly #encoder: StateEncoder;
   /** Whether this thread is encoding states for another thread. Read-only outside this class. */
   isOffering = false;
-  #asked = 0;
+  #requestedCount = 0;
 
   constructor(context: CheckpointContext, appender: RecordAppender) {
     this.#context = context;
@@ -42,49 +42,58 @@ export class StateOffers {
   }
 
   /** Requests states, BEFORE the mark. Requests none if there are too many or the space is half used. */
-  *ask(objects: readonly ObjectId[]): Procedure<void> {
+  *request(objects: readonly ObjectId[]): Procedure<void> {
     const { views } = this.#context.client.memory;
     const { space } = this.#context.client;
-    const isSpacious = space.free() >= space.used();
-    const isAsking = isSpacious && objects.length > 0 && objects.length <= WANTED_MAX;
-    const list = isAsking ? yield* this.#appender.parts([encodeValue(objects, WHAT)]) : [];
-    const isAsked = list.length === 1;
-    views.requestStates(isAsked ? list[0] : -1);
-    this.#asked = isAsked ? objects.length : 0;
+    const hasSpace = space.free() >= space.used();
+    const shouldRequest = hasSpace && objects.length > 0 && objects.length <= REQUESTED_OBJECTS_MAX;
+    const list = shouldRequest
+      ? yield* this.#appender.parts([encodeValue(objects, LIST_DESCRIPTION)])
+      : [];
+    const isRequested = list.length === 1;
+    views.requestStates(isRequested ? list[0] : -1);
+    this.#requestedCount = isRequested ? objects.length : 0;
   }
 
   /** Collects the states that other threads offer for the mark. Call it AFTER appending the mark. */
   *collect(mark: Position): Procedure<Map<ObjectId, Section>> {
     const { memory, context } = this.#context.client;
-    const begin = context.now();
+    const startMs = context.now();
     const found = new Map<ObjectId, Section>();
-    const left = new Set<number>();
+    const pendingThreads = new Set<number>();
     for (let thread = memory.sizes.actorThreads; thread < memory.threads.count; thread++) {
-      if (thread !== this.#context.link.thread) left.add(thread);
+      if (thread !== this.#context.link.thread) pendingThreads.add(thread);
     }
     for (;;) {
-      let isComing = false;
-      for (const thread of left) {
-        const isThere = memory.threads.state(thread) === ThreadState.ALIVE;
-        const offer = isThere ? memory.views.offerOf(thread, mark) : NO_STATES;
-        isComing ||= offer === STATES_COMING;
+      let isOfferPending = false;
+      for (const thread of pendingThreads) {
+        const isAlive = memory.threads.state(thread) === ThreadState.ALIVE;
+        const offer = isAlive ? memory.views.offerOf(thread, mark) : NO_STATES;
+        isOfferPending ||= offer === STATES_COMING;
         if (offer === undefined || offer === STATES_COMING) continue;
-        left.delete(thread);
+        pendingThreads.delete(thread);
         for (const section of this.#listAt<Section>(offer)) found.set(section.object, section);
       }
-      const endMs = begin + (isComing ? COMING_MS_MAX : ANSWER_MS_MAX);
-      if (found.size === this.#asked || left.size === 0 || context.now() >= endMs) return found;
-      yield* pause(WAIT_PAUSE_MS);
+      const endMs = startMs + (isOfferPending ? DELIVERY_TIMEOUT_MS : RESPONSE_TIMEOUT_MS);
+      if (
+        found.size === this.#requestedCount ||
+        pendingThreads.size === 0 ||
+        context.now() >= endMs
+      )
+        return found;
+      yield* pause(POLL_MS);
     }
   }
 
   /** Called when playback reaches another thread's mark. Freezes and offers the views that it requested. */
-  marked(mark: Position, writer: number): void {
+  onMark(mark: Position, writer: number): void {
     const { views } = this.#context.client.memory;
     // A checkpoint that has already ended needs no states.
-    const isWanted = views.owner(AdvisoryLock.CHECKPOINT) === writer && !this.isOffering;
+    const isCheckpointRunning = views.owner(AdvisoryLock.CHECKPOINT) === writer && !this.isOffering;
     const players = new Map<ObjectId, Player>();
-    for (const object of this.#listAt<ObjectId>(isWanted ? views.requestedStates() : -1)) {
+    for (const object of this.#listAt<ObjectId>(
+      isCheckpointRunning ? views.requestedStates() : -1,
+    )) {
       const player = this.#encoder.hosted(object);
       if (player?.writer === this.#context.client.incarnation) players.set(object, player);
     }
@@ -93,7 +102,7 @@ export class StateOffers {
     this.isOffering = true;
     this.#encoder.clear();
     this.#encoder.capture(players);
-    const ended = (): void => {
+    const cleanUp = (): void => {
       this.#encoder.clear();
       this.isOffering = false;
       // If the offer has failed, withdraw it so that the other thread stops waiting.
@@ -101,7 +110,7 @@ export class StateOffers {
         views.offer(this.#context.link.thread, mark, NO_STATES);
       }
     };
-    this.#context.client.run(this.#offer(mark), { done: ended, failed: ended });
+    this.#context.client.run(this.#offer(mark), { done: cleanUp, failed: cleanUp });
   }
 
   *#offer(mark: Position): Procedure<void> {
@@ -109,7 +118,7 @@ export class StateOffers {
     yield* pause(0);
     yield* this.#encoder.encode();
     const sections = yield* this.#appender.states(this.#encoder.states);
-    const list = yield* this.#appender.parts([encodeValue(sections, WHAT)]);
+    const list = yield* this.#appender.parts([encodeValue(sections, LIST_DESCRIPTION)]);
     if (list.length === 1)
       this.#context.client.memory.views.offer(this.#context.link.thread, mark, list[0]);
   }

@@ -10,7 +10,7 @@ const BYTES_PER_MS = 20_000;
 
 export class WriterWatch {
   readonly #client: LogClient;
-  #seen = { writer: 0, beats: 0, ms: 0 };
+  #lastObserved = { writer: 0, beats: 0, ms: 0 };
   /** Scales the timeout, and doubles with each takeover in a row so that an overloaded machine can finish. */
   #factor = 1;
 
@@ -34,10 +34,11 @@ export class WriterWatch {
       ms: context.now(),
     };
     if (now.writer === 0) this.#factor = 1;
-    if (now.writer !== this.#seen.writer || now.beats !== this.#seen.beats) this.#seen = now;
+    if (now.writer !== this.#lastObserved.writer || now.beats !== this.#lastObserved.beats)
+      this.#lastObserved = now;
     if (
       now.writer === 0 ||
-      now.ms - this.#seen.ms <= this.#factor * (SILENT_MS + bytes / BYTES_PER_MS)
+      now.ms - this.#lastObserved.ms <= this.#factor * (SILENT_MS + bytes / BYTES_PER_MS)
     )
       return false;
     this.#factor *= 2;

@@ -2,7 +2,7 @@
 
 import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
-import { decodeVerdicts } from '../base/checkpoint-index.ts';
+import { decodeSummary } from '../base/checkpoint-index.ts';
 import type { DirectoryEntry } from '../hosting/directory.ts';
 import type { HostedObjects, HostingContext } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
@@ -135,16 +135,16 @@ export function readChanges(
   context: HistoryContext,
   options: ChangesOptions,
 ): FeedIterable<Change> {
-  context.gate.check();
+  context.openState.check();
   checkKeys('changes', options, KEYS);
-  const { client, gate } = context;
+  const { client, openState } = context;
   const { from = client.tail(), to, objects } = options;
   if (to !== undefined) checkPosition(to, 'to');
   if (objects !== undefined) checkNames(objects);
   const names = objects && new Set(objects);
   const signal = checkSignal(options.signal);
   const place = checkPlace(from);
-  const bounds = { to, isDurableOnly: true, signal, checkOpen: () => gate.check() };
+  const bounds = { to, isDurableOnly: true, signal, checkOpen: () => openState.check() };
   return feedIterable(
     client,
     bounds,
@@ -347,7 +347,7 @@ class CommittedEntries {
     });
     return records.flatMap((record, index) => {
       if (record.kind === RecordKind.CHECKPOINT) {
-        this.#judge.passCheckpoint(position, decodeVerdicts(record.index, position));
+        this.#judge.passCheckpoint(position, decodeSummary(record.index, position));
       }
       if (aborted.has(index)) return [];
       if (record.kind === RecordKind.UPDATE) return [{ index, updates: [record] }];

@@ -59,7 +59,7 @@ export class Copies {
    * selection. Calls must not overlap. Rejects with ERR_TRIMMED or ERR_CLOSED.
    */
   follow(choose: (all: ListedObject[]) => ListedObject[]): Promise<ListedObject[]> {
-    this.#context.gate.check();
+    this.#context.openState.check();
     // Run as one procedure, which continues even while this thread blocks waiting for the hold to end.
     return this.#context.run(this.#follow(choose));
   }

@@ -70,7 +70,7 @@ export class Snapshot implements ObjectsAt {
 
   /** @internal Use `tango.at`. Rejects with ERR_TRIMMED if the state at `position` cannot be rebuilt. */
   static async at(context: HistoryContext, position: Position): Promise<Snapshot> {
-    context.gate.check();
+    context.openState.check();
     checkPosition(position);
     if (position > context.client.tail()) throw unwrittenError(position);
     const { object, player } = detachedObject(Directory, DIRECTORY_ID, 'the directory');

@@ -22,7 +22,7 @@ import {
 import type { Player } from '../base/player.ts';
 import type { CheckpointRequests } from '../checkpoints/checkpoint-requests.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
-import type { DataLimit } from '../checkpoints/data-limit.ts';
+import type { DataQuota } from '../checkpoints/data-limit.ts';
 import { Playback } from '../playback/playback.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
@@ -47,8 +47,8 @@ export interface HostingContext extends ThreadContext {
   readonly directory: Directory;
   readonly requests: CheckpointRequests;
   readonly sessions: Sessions;
-  readonly compaction: Pick<Compaction, 'opened'>;
-  readonly limit: Pick<DataLimit, 'objectCreated'>;
+  readonly compaction: Pick<Compaction, 'onViewOpened'>;
+  readonly quota: Pick<DataQuota, 'objectCreated'>;
   /** Creates the binding for a new object. `host` is called with the object's view. */
   bind(entry: ObjectEntry, host: (player: ObjectPlayer) => void): ObjectBinding;
 }
@@ -97,7 +97,7 @@ export class HostedObjects {
 
   /** Opens an object, creating it if needed. Every call for a name returns the same instance. */
   async open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
-    this.#context.gate.check();
+    this.#context.openState.check();
     checkObject(type, name);
     const { keeper } = type;
     if (keeper === undefined) return this.#openSerialized(type, name, options);
@@ -113,7 +113,7 @@ export class HostedObjects {
     try {
       return (await opening) as O;
     } finally {
-      this.#context.precedence.end();
+      this.#context.priority.end();
       if (this.#opening.get(name) === opening) this.#opening.delete(name);
     }
   }
@@ -152,7 +152,7 @@ export class HostedObjects {
       // Try the constructor BEFORE registering the name, so that a broken class cannot claim it.
       detachedObject(type, DIRECTORY_ID, name, options);
       entry = await directory.create(name, typeName, storesReferences(type), commitIn(options));
-      this.#context.limit.objectCreated();
+      this.#context.quota.objectCreated();
     }
     checkType(name, typeName, entry.type);
     const known = this.byId.get(entry.id);
@@ -167,7 +167,7 @@ export class HostedObjects {
     }
     this.byId.set(id, { type, options, name, object, player });
     this.#types.set(typeName, type);
-    this.#context.compaction.opened(id, count);
+    this.#context.compaction.onViewOpened(id, count);
     // Play recent entries now, with yields, so the first read does not block. That read reports errors.
     await this.#catchUp().catch(() => {});
     return object;
@@ -213,21 +213,21 @@ export class HostedObjects {
 
   /** If the replay would be long, requests a checkpoint from another thread and starts `past` there. */
   *#requestCheckpoint(past: Playback): Procedure<void> {
-    const { client, playback, precedence, requests } = this.#context;
+    const { client, playback, priority, requests } = this.#context;
     if (!(yield* past.isFarBehind())) return;
     yield* requests.wait(past.position);
-    precedence.askToCatchUp();
+    priority.requestCatchUp();
     yield* playback.playTo(client.tail());
     yield* past.begin(playback.position, past.position);
   }
 
   async #catchUp(): Promise<void> {
-    const { client, playback, precedence, sync } = this.#context;
+    const { client, playback, priority, sync } = this.#context;
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       await sync();
       if (!playback.isFarFrom(client.tail())) return;
       // Request priority again, because another thread may have held it.
-      precedence.askToCatchUp();
+      priority.requestCatchUp();
     }
   }
 }

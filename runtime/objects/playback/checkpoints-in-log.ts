@@ -5,7 +5,7 @@
 import {
   CHECKPOINTS_ID,
   decodeIndex,
-  decodeVerdicts,
+  decodeSummary,
   type Section,
 } from '../base/checkpoint-index.ts';
 import { CheckpointTable, type PositionedVerdicts } from '../base/checkpoint-table.ts';
@@ -46,7 +46,7 @@ export class KnownCheckpoints {
     for (;;) {
       const trimmed = lowest();
       try {
-        yield* this.#learn(client, loader, trimmed);
+        yield* this.#addNewCheckpoints(client, loader, trimmed);
         this.#table = this.#table.from(trimmed);
         // If the start has moved, some checkpoints may have been replaced and trimmed before they were
         // read.
@@ -58,14 +58,14 @@ export class KnownCheckpoints {
   }
 
   /** Adds the checkpoints that are new in the log. Throws ERR_TRIMMED if a trim overtakes the search. */
-  *#learn(client: LogClient, loader: EntryLoader, trimmed: Position): Procedure<void> {
+  *#addNewCheckpoints(client: LogClient, loader: EntryLoader, trimmed: Position): Procedure<void> {
     const reader = new StreamReader(client, CHECKPOINTS_ID, Math.max(this.#end, trimmed));
     yield* reader.sync();
     const positions = reader.takeKnown(Number.POSITIVE_INFINITY);
     for (const position of positions) {
       // The checkpoint may have been replaced and trimmed.
       const index = yield* unlessTrimmed(indexAt(loader, position));
-      if (index !== undefined) this.#table.add({ ...decodeVerdicts(index, position), position });
+      if (index !== undefined) this.#table.add({ ...decodeSummary(index, position), position });
     }
     // Advance only AFTER adding all of them, so that a concurrent search finds them too.
     this.#end = Math.max(this.#end, (positions.at(-1) ?? -1) + 1);
@@ -80,11 +80,11 @@ class Found {
   sections: { readonly position: Position; readonly all: Sections } | undefined;
 }
 
-const foundBy = new WeakMap<LogClient, Found>();
+const foundByClient = new WeakMap<LogClient, Found>();
 
 function foundOf(client: LogClient): Found {
-  let found = foundBy.get(client);
-  if (found === undefined) foundBy.set(client, (found = new Found()));
+  let found = foundByClient.get(client);
+  if (found === undefined) foundByClient.set(client, (found = new Found()));
   return found;
 }
 
@@ -125,15 +125,15 @@ function* scanForCheckpoints(
   end: Position,
 ): Procedure<CheckpointTable> {
   const table = new CheckpointTable();
-  const turns = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
+  const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
   let lowest: Position = 0;
   for (let position = Math.min(end, client.tail()) - 1; position >= lowest; position--) {
-    if (turns.isOver()) yield* turns.next();
+    if (timeSlice.isOver()) yield* timeSlice.next();
     const index = yield* indexAt(loader, position);
     if (index === undefined) continue;
-    const verdicts = decodeVerdicts(index, position);
-    table.add({ ...verdicts, position });
-    lowest = Math.max(lowest, verdicts.limit);
+    const summary = decodeSummary(index, position);
+    table.add({ ...summary, position });
+    lowest = Math.max(lowest, summary.limit);
   }
   return table;
 }
@@ -178,7 +178,7 @@ export function forgetSections(client: LogClient, position: Position): void {
 }
 
 /** Returns the lowest position that any of the states refers to, or Infinity. */
-export function lowestIn(states: Iterable<Pick<Section, 'lowest'>>): Position {
+export function lowestReferenceIn(states: Iterable<Pick<Section, 'lowest'>>): Position {
   let least = Number.POSITIVE_INFINITY;
   for (const { lowest = least } of states) least = Math.min(least, lowest);
   return least;

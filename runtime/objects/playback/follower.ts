@@ -18,7 +18,7 @@ interface FollowedViews {
   /** Plays the log to its tail. */
   sync(): Promise<unknown>;
   /** Does periodic housekeeping, such as starting a checkpoint that is due. */
-  tend(): void;
+  maintain(): void;
 }
 
 export class Follower {
@@ -47,7 +47,7 @@ export class Follower {
 
   async #poll(): Promise<void> {
     if (this.#isFollowing || this.#views.isOpening || --this.#pollsToSkip > 0) return;
-    this.#views.tend();
+    this.#views.maintain();
     if (this.#client.tail() - this.#views.position < LAG_MAX) return;
     this.#isFollowing = true;
     try {

@@ -33,8 +33,8 @@ export class Holds {
 
   /** Returns the lowest position that any live thread holds, or Infinity. */
   lowestOfAll(threads: ThreadTable): Position {
-    const lives = (thread: ThreadIndex): boolean => threads.state(thread) === ThreadState.ALIVE;
-    return this.#table.lowestHold(threads.count, lives);
+    const isAlive = (thread: ThreadIndex): boolean => threads.state(thread) === ThreadState.ALIVE;
+    return this.#table.lowestHold(threads.count, isAlive);
   }
 
   /** Holds `position`. Place the hold FIRST, then check that the position is not trimmed, then rely on it. */

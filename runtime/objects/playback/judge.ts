@@ -16,7 +16,7 @@
  * or more positions above its snapshot. It also aborts if its snapshot is below the limit of the last
  * checkpoint record before it, because those entries may be trimmed.
  */
-import { CheckpointTable, type KnownVerdicts } from '../base/checkpoint-table.ts';
+import { type CheckpointSummary, CheckpointTable } from '../base/checkpoint-table.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { reassembleRecords } from '../records/large-record.ts';
 import type { LogClient, Position, Procedure } from '../records/log.ts';
@@ -24,9 +24,9 @@ import { ReadSet } from '../records/read-set.ts';
 import { type BatchRecord, type Commit, RecordKind } from '../records/record.ts';
 import {
   type Aborted,
+  EMPTY_ENTRY,
   type JudgedEntry,
   NONE_ABORTED,
-  NOTHING,
   RecentEntries,
 } from './recent-entries.ts';
 
@@ -80,7 +80,7 @@ export class Judge {
   }
 
   /** Called when playback reaches the checkpoint record at `position`. Later commits are all above it. */
-  passCheckpoint(position: Position, verdicts: KnownVerdicts): void {
+  passCheckpoint(position: Position, verdicts: CheckpointSummary): void {
     // No valid snapshot is below the limit any more, so older checkpoints are not needed.
     this.#checkpoints = this.#checkpoints.from(verdicts.limit);
     this.#checkpoints.add({ ...verdicts, position });
@@ -105,8 +105,9 @@ export class Judge {
       if (record.kind === RecordKind.LARGE) return undefined;
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
       // An own commit reads only hosted objects, so it is valid if none has changed since its snapshot.
-      const isQuiet = index === 0 && record.snapshot >= (isOwn ? this.recent.quietFrom : position);
-      if (isQuiet && !this.#isOutOfBounds(record, position)) continue;
+      const isUnchanged =
+        index === 0 && record.snapshot >= (isOwn ? this.recent.quietFrom : position);
+      if (isUnchanged && !this.#isOutOfBounds(record, position)) continue;
       const isValid = this.#tryCompare(position, records, index, aborted ?? NONE_ABORTED);
       if (isValid === undefined) return undefined;
       isCompared ||= record.snapshot < position;
@@ -126,14 +127,14 @@ export class Judge {
    */
   *decide(position: Position, records: Records): Procedure<Aborted> {
     const found = new Map<Position, JudgedEntry>();
-    const cases = [new PendingEntry(position, records)];
-    for (let top = cases.at(-1); top !== undefined; top = cases.at(-1)) {
-      const depends = yield* this.#proceed(top, found);
-      if (depends !== undefined) {
-        cases.push(depends);
+    const pendingEntries = [new PendingEntry(position, records)];
+    for (let top = pendingEntries.at(-1); top !== undefined; top = pendingEntries.at(-1)) {
+      const dependency = yield* this.#proceed(top, found);
+      if (dependency !== undefined) {
+        pendingEntries.push(dependency);
         continue;
       }
-      cases.pop();
+      pendingEntries.pop();
       found.set(top.position, { records: top.records, aborted: top.aborted, bytes: 0 });
       this.#client.memory.verdicts.put(top.position, verdictsOf(top.records, top.aborted));
     }
@@ -145,7 +146,7 @@ export class Judge {
    * are left as they are, because their parts may be trimmed. Throws ERR_TRIMMED or ERR_CORRUPT.
    */
   *reassemble(position: Position, records: Records): Procedure<Records> {
-    const hasAborted = (index: number): boolean => this.#known(position, index) === false;
+    const hasAborted = (index: number): boolean => this.#knownVerdict(position, index) === false;
     return yield* reassembleRecords(this.#loader, records, this.limitAt(position), hasAborted);
   }
 
@@ -190,7 +191,7 @@ export class Judge {
       if (record.kind === RecordKind.LARGE) aborted.add(one.index);
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
       if (one.reads === undefined) {
-        const known = this.#known(position, one.index);
+        const known = this.#knownVerdict(position, one.index);
         const isDecided = known !== undefined || this.#isOutOfBounds(record, position);
         if (isDecided && !known) aborted.add(one.index);
         if (isDecided) continue;
@@ -202,10 +203,10 @@ export class Judge {
         one.next = this.#client.memory.sequencer.nextOf(one.reads, one.next, position);
         if (one.next === position) break;
         const entry = yield* this.#entryAt(one.next, found);
-        const isHit = isTouched(one.reads, entry.records, entry.records.length, entry.aborted);
+        const conflicts = isTouched(one.reads, entry.records, entry.records.length, entry.aborted);
         // An earlier entry needs a verdict only if its changes would conflict.
-        if (isHit && entry instanceof PendingEntry) return entry;
-        one.isTouched = isHit;
+        if (conflicts && entry instanceof PendingEntry) return entry;
+        one.isTouched = conflicts;
       }
       if (one.isTouched) aborted.add(one.index);
       one.reads = undefined;
@@ -221,20 +222,20 @@ export class Judge {
     const recent = this.recent.get(position) ?? found.get(position);
     if (recent !== undefined) return recent;
     const batch = yield* this.#loader.load(position);
-    if (typeof batch === 'string') return NOTHING;
+    if (typeof batch === 'string') return EMPTY_ENTRY;
     const records = yield* this.reassemble(position, batch.records);
     const aborted = new Set<number>();
     for (const [index, record] of records.entries()) {
       if (record.kind === RecordKind.LARGE) aborted.add(index);
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
-      const isCommitted = this.#known(position, index);
+      const isCommitted = this.#knownVerdict(position, index);
       if (isCommitted === undefined) return new PendingEntry(position, records);
       if (!isCommitted) aborted.add(index);
     }
     return { records, aborted, bytes: batch.bytes };
   }
 
-  #known(position: Position, index: number): boolean | undefined {
+  #knownVerdict(position: Position, index: number): boolean | undefined {
     const known = this.#checkpoints.verdictOf(position, index);
     return known ?? this.#client.memory.verdicts.get(position, index);
   }
@@ -252,8 +253,8 @@ function isOfOneObject(records: Records): boolean {
   const [record] = records;
   if (records.length > 1 || record.kind !== RecordKind.COMMIT) return false;
   const { object } = record.reads[0];
-  const isOfIt = (one: { object: number }): boolean => one.object === object;
-  return record.reads.every(isOfIt) && record.updates.every(isOfIt);
+  const isSameObject = (one: { object: number }): boolean => one.object === object;
+  return record.reads.every(isSameObject) && record.updates.every(isSameObject);
 }
 
 function verdictsOf(records: Records, aborted: Aborted | undefined): boolean[] {

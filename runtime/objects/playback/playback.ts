@@ -10,7 +10,7 @@
  */
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { WAKE_STREAM_BITS } from '../../../shared-memory/view-table.ts';
-import { CHECKPOINTS_ID, decodeIndex, decodeVerdicts } from '../base/checkpoint-index.ts';
+import { CHECKPOINTS_ID, decodeIndex, decodeSummary } from '../base/checkpoint-index.ts';
 import {
   ABORTED,
   COMMITTED,
@@ -38,14 +38,20 @@ import {
 import { isUnchanged } from '../records/trimmed-range.ts';
 import { checkpointsInLog, forgetSections, sectionsOf } from './checkpoints-in-log.ts';
 import { Judge } from './judge.ts';
-import { type Aborted, NONE_ABORTED, NOTHING, retainedBytes } from './recent-entries.ts';
+import { type Aborted, EMPTY_ENTRY, NONE_ABORTED, retainedBytes } from './recent-entries.ts';
 import { readStates } from './state-restorer.ts';
-import { hasMany, isLong, isWorthStates, ObjectStreams, positionsOf } from './stream-positions.ts';
+import {
+  hasMany,
+  isLong,
+  isRestoreWorthwhile,
+  ObjectStreams,
+  positionsOf,
+} from './stream-positions.ts';
 
 /** The polling interval while waiting for another pass to finish. */
 const PASS_POLL_MS = 0.05;
 /** The number of records between two checks of the clock. A position without records counts as one. */
-const PLAYED_AT_ONCE = 16;
+const RECORDS_PER_CLOCK_CHECK = 16;
 /** Playback is far behind at this many positions, or at this many per hosted stream if that is more. */
 const [FAR, FAR_PER_STREAM] = [4096, 64];
 
@@ -56,7 +62,7 @@ export class Playback {
   readonly players = new Map<ObjectId, Player>();
   readonly #streams = new ObjectStreams();
   readonly #listener: PlaybackListener;
-  readonly #standing = new Set<ViewScan>();
+  readonly #viewScans = new Set<ViewScan>();
   /** Every entry below this position has been played, and no other entry. Read-only outside this class. */
   position: Position = 0;
   /** A bit mask of the streams that are or were hosted, for ViewTable.prepareToWait(). */
@@ -104,7 +110,7 @@ export class Playback {
       this.#runObjectCode(body);
       return true;
     };
-    return new ViewScan(this.#standing, tryCapture, capture);
+    return new ViewScan(this.#viewScans, tryCapture, capture);
   }
 
   host(object: ObjectId, player: Player): void {
@@ -114,7 +120,7 @@ export class Playback {
   }
 
   unhost(object: ObjectId): void {
-    this.#changing(object);
+    this.#beforeViewChange(object);
     // The stream is reference-counted: the next object that reuses it may be hosted already.
     if (this.players.delete(object)) this.#streams.remove(streamOf(object));
   }
@@ -124,18 +130,18 @@ export class Playback {
    * that has a token, and then fills the hole. Throws ERR_CORRUPT, or ERR_TRIMMED if no checkpoint replaces
    * a trimmed part of the log. Entries played before an error remain played.
    */
-  *playTo(limit: Position): Procedure<void> {
+  *playTo(end: Position): Procedure<void> {
     while (this.isOccupied || this.isFrozen) yield* pause(PASS_POLL_MS);
     const { gateway, memory } = this.#client;
     let caughtUpAt = -1;
     this.isOccupied = true;
     try {
-      while (this.position < limit) {
+      while (this.position < end) {
         try {
-          yield* this.#play(limit);
+          yield* this.#play(end);
         } catch (error) {
           if (!isTrimmedError(error)) throw error;
-          if ((yield* this.#jump(this.#coveredMax)) || (yield* this.#skipTrimmed(limit))) continue;
+          if ((yield* this.#jump(this.#coveredMax)) || (yield* this.#skipTrimmed(end))) continue;
           // Retry once: the checkpoints that were just read may show that the trimmed record has aborted.
           // Also, a process that was disconnected learns of a trim before it receives the checkpoint above
           // the trim.
@@ -162,20 +168,20 @@ export class Playback {
   }
 
   /** Plays towards `limit` as far as possible without waiting. Returns true if it has reached `limit`. */
-  tryPlayTo(limit: Position): boolean {
+  tryPlayTo(end: Position): boolean {
     if (this.isOccupied || this.isFrozen) return false;
-    if (this.position < limit) this.#skipUnhosted(limit);
-    if (this.position === limit) return true;
-    if (limit - this.position >= FAR || this.#client.isEvicted(this.position)) return false;
+    if (this.position < end) this.#skipUnhosted(end);
+    if (this.position === end) return true;
+    if (end - this.position >= FAR || this.#client.isEvicted(this.position)) return false;
     this.isOccupied = true;
-    const turns = new TimeSlice(this.#client.context, PLAYED_AT_ONCE);
+    const timeSlice = new TimeSlice(this.#client.context, RECORDS_PER_CLOCK_CHECK);
     try {
-      for (let isOver = false; this.position < limit && !isOver; ) {
-        const records = this.#trySome(limit);
+      for (let isSliceOver = false; this.position < end && !isSliceOver; ) {
+        const records = this.#playAvailable(end);
         if (records === 0) return false;
-        isOver = turns.isOver(records);
+        isSliceOver = timeSlice.isOver(records);
       }
-      return this.position === limit;
+      return this.position === end;
     } catch (error) {
       if (isTrimmedError(error)) return false;
       throw error;
@@ -193,8 +199,8 @@ export class Playback {
     try {
       if (this.position !== position && !this.tryPlayTo(position)) return undefined;
       const { records } = batch;
-      const isCertain = records.length === 1 && records[0].kind === RecordKind.UPDATE;
-      const aborted = isCertain ? NONE_ABORTED : this.judge.tryDecide(position, records, true);
+      const isPlainUpdate = records.length === 1 && records[0].kind === RecordKind.UPDATE;
+      const aborted = isPlainUpdate ? NONE_ABORTED : this.judge.tryDecide(position, records, true);
       // Block other passes: an object's code may start one, which would play this entry again.
       this.isOccupied = true;
       return aborted && this.#applyEntry(batch, aborted);
@@ -217,66 +223,66 @@ export class Playback {
   }
 
   /** Whether it would take long to play everything below `limit`. */
-  isFarFrom(limit: Position): boolean {
-    return isLong(this.#client, this.#streams, { from: this.position, limit });
+  isFarFrom(end: Position): boolean {
+    return isLong(this.#client, this.#streams, { from: this.position, limit: end });
   }
 
   /** Skips the entries of other streams, as far as the sequencer's memory identifies them. */
-  #skipUnhosted(limit: Position): void {
+  #skipUnhosted(end: Position): void {
     const { sequencer } = this.#client.memory;
-    this.position = sequencer.nextOf(this.#streams, this.position, limit);
+    this.position = sequencer.nextOf(this.#streams, this.position, end);
   }
 
-  *#play(limit: Position): Procedure<void> {
-    this.#skipUnhosted(limit);
+  *#play(end: Position): Procedure<void> {
+    this.#skipUnhosted(end);
     const { map, memory } = this.#client;
-    const entries = limit - this.position;
-    const far = Math.max(FAR, FAR_PER_STREAM * this.#streams.size);
+    const entries = end - this.position;
+    const farThreshold = Math.max(FAR, FAR_PER_STREAM * this.#streams.size);
     // Reading from the file costs time in proportion to the bytes, so even a few positions can be far.
     const isInFile = this.#client.isEvicted(this.position);
-    if ((entries < far && !isInFile) || map.sequencer === NO_SEQUENCER)
-      return yield* this.#scan(limit);
-    const isStatesCheaper = isInFile
+    if ((entries < farThreshold && !isInFile) || map.sequencer === NO_SEQUENCER)
+      return yield* this.#scan(end);
+    const isRestoreCheaper = isInFile
       ? memory.views.stateBytes() <= memory.usage.bytesSince(this.position) / 2
-      : isWorthStates(memory.views.stateBytes(), entries);
-    const mayJump = this.#listener.mayJump() && isStatesCheaper;
-    if (mayJump && (yield* this.#jump(Math.min(limit, this.#coveredMax)))) return;
+      : isRestoreWorthwhile(memory.views.stateBytes(), entries);
+    const mayJump = this.#listener.mayJump() && isRestoreCheaper;
+    if (mayJump && (yield* this.#jump(Math.min(end, this.#coveredMax)))) return;
     // Backpointers are unnecessary where #skipUnhosted() can skip entries.
-    if (memory.sequencer.grantRingCovers(this.position)) return yield* this.#scan(limit);
+    if (memory.sequencer.grantRingCovers(this.position)) return yield* this.#scan(end);
     const positions = yield* positionsOf(this.#client, this.#streams, {
       from: this.position,
-      limit,
+      limit: end,
     });
-    if (positions === undefined) return yield* this.#scan(limit);
-    const turns = new TimeSlice(this.#client.context, PLAYED_AT_ONCE);
+    if (positions === undefined) return yield* this.#scan(end);
+    const timeSlice = new TimeSlice(this.#client.context, RECORDS_PER_CLOCK_CHECK);
     for (const position of positions) {
       this.position = position;
-      if (turns.isOver(yield* this.#playNext())) yield* turns.next();
+      if (timeSlice.isOver(yield* this.#playNext())) yield* timeSlice.next();
     }
-    this.position = limit;
+    this.position = end;
   }
 
-  *#scan(limit: Position): Procedure<void> {
-    const turns = new TimeSlice(this.#client.context, PLAYED_AT_ONCE);
-    for (this.#skipUnhosted(limit); this.position < limit; this.#skipUnhosted(limit)) {
-      const records = this.#trySome(limit) || (yield* this.#playNext());
-      if (turns.isOver(records)) yield* turns.next();
+  *#scan(end: Position): Procedure<void> {
+    const timeSlice = new TimeSlice(this.#client.context, RECORDS_PER_CLOCK_CHECK);
+    for (this.#skipUnhosted(end); this.position < end; this.#skipUnhosted(end)) {
+      const records = this.#playAvailable(end) || (yield* this.#playNext());
+      if (timeSlice.isOver(records)) yield* timeSlice.next();
     }
   }
 
   /** Plays the next entries that need no further reads. Returns the number of their records. */
-  #trySome(limit: Position): number {
+  #playAvailable(end: Position): number {
     // Leave the flight once for all entries, instead of in each #applyEntry().
     if (this.#client.flight.depth > 0)
-      return this.#client.outsideFlight(() => this.#trySome(limit));
+      return this.#client.outsideFlight(() => this.#playAvailable(end));
     let records = 0;
-    const loaded = this.loader.tryLoadSome(this.position, limit, this.#streams);
+    const loaded = this.loader.tryLoadSome(this.position, end, this.#streams);
     for (const { position, batch } of loaded) {
       this.position = position;
       if (!this.#tryApplyEntry(batch)) return records;
       records += recordsOf(batch);
     }
-    if (records > 0) this.#skipUnhosted(limit);
+    if (records > 0) this.#skipUnhosted(end);
     return records;
   }
 
@@ -299,7 +305,7 @@ export class Playback {
   #tryApplyEntry(batch: LoadedBatch): boolean {
     const { position } = this;
     if (typeof batch === 'string') {
-      if (batch === 'nothing') this.judge.recent.put(position, NOTHING);
+      if (batch === 'nothing') this.judge.recent.put(position, EMPTY_ENTRY);
       this.position = position + 1;
       return true;
     }
@@ -362,10 +368,10 @@ export class Playback {
         break;
       }
       case RecordKind.MARK:
-        this.#listener.marked(record, writer, position);
+        this.#listener.onMark(record, writer, position);
         break;
       case RecordKind.CHECKPOINT:
-        this.#learn(record.index, position);
+        this.#addCheckpoint(record.index, position);
     }
     return COMMITTED;
   }
@@ -374,17 +380,17 @@ export class Playback {
     const player = this.players.get(update.object);
     // A drop has no operation.
     if (player === undefined || update.start === update.end) return undefined;
-    if (this.#standing.size > 0) this.#changing(update.object);
+    if (this.#viewScans.size > 0) this.#beforeViewChange(update.object);
     player.writer = writer;
     return player.apply(update, at);
   }
 
-  #learn(encoded: Uint8Array, position: Position): void {
-    const verdicts = decodeVerdicts(encoded, position);
-    this.judge.passCheckpoint(position, verdicts);
+  #addCheckpoint(encoded: Uint8Array, position: Position): void {
+    const summary = decodeSummary(encoded, position);
+    this.judge.passCheckpoint(position, summary);
     if (this.#listener === NO_LISTENER) return;
     forgetSections(this.#client, position);
-    this.#listener.checkpointed(decodeIndex(encoded, position));
+    this.#listener.onCheckpoint(decodeIndex(encoded, position));
   }
 
   /**
@@ -404,7 +410,7 @@ export class Playback {
         const foreign = (body: () => void) => this.#runObjectCode(body);
         const reading = {
           loader: this.loader,
-          turns: new TimeSlice(this.#client.context),
+          timeSlice: new TimeSlice(this.#client.context),
           runObjectCode: foreign,
         };
         const restore = yield* readStates(reading, this.players, sections);
@@ -412,7 +418,7 @@ export class Playback {
         this.judge.learnAll(all);
         // Restore all views or none. That is why every state was read first: a trim can interrupt the
         // reading.
-        this.#runObjectCode(() => restore((object) => this.#changing(object)));
+        this.#runObjectCode(() => restore((object) => this.#beforeViewChange(object)));
         this.position = found.covered;
         return true;
       } catch (error) {
@@ -424,8 +430,8 @@ export class Playback {
   }
 
   /** Skips the trimmed positions. Returns false if they may have contained changes to the hosted views. */
-  *#skipTrimmed(limit: Position): Procedure<boolean> {
-    const trimmed = Math.min(limit, this.#client.memory.sequencer.trimMark());
+  *#skipTrimmed(end: Position): Procedure<boolean> {
+    const trimmed = Math.min(end, this.#client.memory.sequencer.trimMark());
     if (trimmed <= this.position) return false;
     for (const stream of this.#streams.keys()) {
       if (!(yield* isUnchanged(this.#client, stream, this.position, trimmed))) return false;
@@ -435,7 +441,7 @@ export class Playback {
   }
 
   /** Call BEFORE a view changes or is removed, so that checkpoints in progress can capture it. */
-  #changing(object: ObjectId): void {
-    for (const views of this.#standing) views.beforeChange(object);
+  #beforeViewChange(object: ObjectId): void {
+    for (const views of this.#viewScans) views.beforeChange(object);
   }
 }

@@ -4,13 +4,13 @@ import { AdvisoryLock, type ViewTable } from '../../../shared-memory/view-table.
 import { AFTER_PAUSE } from '../../log/procedure.ts';
 import { clientOfLog } from '../../testing/client-of-log.ts';
 import type { LogClient } from '../records/log.ts';
-import { ANY_STREAM, Precedence } from './precedence.ts';
+import { ANY_STREAM, Priority } from './precedence.ts';
 
-const precedence = suite('precedence');
+const priorityTests = suite('precedence');
 
 interface TwoThreads {
-  readonly loser: Precedence;
-  readonly other: Precedence;
+  readonly loser: Priority;
+  readonly other: Priority;
   readonly views: ViewTable;
   /** Makes the other thread yield, calling `each` after every pause. Returns the number of pauses. */
   looks(each?: () => void): number;
@@ -26,7 +26,7 @@ function twoThreads(): TwoThreads {
   let now = 0;
   let tail = 0;
   client.start({ self: 0, now: () => now, random: () => 0, send: () => {}, after: () => {} });
-  const threadOf = (incarnation: number): Precedence => {
+  const threadOf = (incarnation: number): Priority => {
     const { context, memory } = client;
     const membership = { lives: (one: number) => one !== 9 };
     const own = { context, memory, incarnation, membership, tail: () => tail };
@@ -37,7 +37,7 @@ function twoThreads(): TwoThreads {
         return true;
       },
     };
-    const thread = new Precedence(own as unknown as LogClient, playback);
+    const thread = new Priority(own as unknown as LogClient, playback);
     thread.streams = [7];
     return thread;
   };
@@ -63,7 +63,7 @@ function twoThreads(): TwoThreads {
   };
 }
 
-precedence(
+priorityTests(
   'a transaction that loses twice gets priority, which lasts briefly after it commits',
   () => {
     const { loser, other, looks, append } = twoThreads();
@@ -82,7 +82,7 @@ precedence(
   },
 );
 
-precedence('priority ends as soon as its thread is idle', () => {
+priorityTests('priority ends as soon as its thread is idle', () => {
   const { loser, looks } = twoThreads();
   loser.onConflict(2, 7);
   loser.onCommit();
@@ -100,7 +100,7 @@ precedence('priority ends as soon as its thread is idle', () => {
   );
 });
 
-precedence('a lagging thread gets priority after one loss, or if it cannot catch up', () => {
+priorityTests('a lagging thread gets priority after one loss, or if it cannot catch up', () => {
   const { loser, other, append } = twoThreads();
   append(1000);
   loser.onPlayed(1001);
@@ -115,7 +115,7 @@ precedence('a lagging thread gets priority after one loss, or if it cannot catch
   assert.ok(other.mustYield, 'it has just had a conflict');
 });
 
-precedence(
+priorityTests(
   'only writers of the same object yield, until the transaction has lost repeatedly',
   () => {
     const { loser, other } = twoThreads();
@@ -129,7 +129,7 @@ precedence(
   },
 );
 
-precedence('no thread waits forever, or for a dead thread', () => {
+priorityTests('no thread waits forever, or for a dead thread', () => {
   const { loser, other, looks, views } = twoThreads();
   for (const [conflicts, most] of [
     [2, 1000],
@@ -147,16 +147,19 @@ precedence('no thread waits forever, or for a dead thread', () => {
   assert.is(views.owner(AdvisoryLock.PRECEDENCE), 2, 'another thread takes its place');
 });
 
-precedence('a thread that catches up delays each change briefly, a limited number of times', () => {
-  const { loser, looks } = twoThreads();
-  loser.askToCatchUp();
-  const all = Array.from({ length: 21 }, () => looks());
-  const isShort = all.slice(0, 20).every((each) => each > 1 && each < 100);
-  assert.ok(isShort && all[20] === 0, `polls: ${all}`);
-  loser.end();
-});
+priorityTests(
+  'a thread that catches up delays each change briefly, a limited number of times',
+  () => {
+    const { loser, looks } = twoThreads();
+    loser.requestCatchUp();
+    const all = Array.from({ length: 21 }, () => looks());
+    const isShort = all.slice(0, 20).every((each) => each > 1 && each < 100);
+    assert.ok(isShort && all[20] === 0, `polls: ${all}`);
+    loser.end();
+  },
+);
 
-precedence('a thread with a long backlog slows other threads but does not stop them', () => {
+priorityTests('a thread with a long backlog slows other threads but does not stop them', () => {
   const { loser, looks, append } = twoThreads();
   append(20_000);
   for (const ask of [() => loser.onPlayed(20_000), () => loser.onConflict(1, ANY_STREAM)]) {
@@ -167,7 +170,7 @@ precedence('a thread with a long backlog slows other threads but does not stop t
   }
 });
 
-precedence('a repeatedly losing transaction gets priority once it has caught up', () => {
+priorityTests('a repeatedly losing transaction gets priority once it has caught up', () => {
   const { loser, looks, append } = twoThreads();
   append(20_000);
   loser.onConflict(2, 7);
@@ -176,4 +179,4 @@ precedence('a repeatedly losing transaction gets priority once it has caught up'
   assert.ok(looks() > 100, 'afterwards the others wait for it');
 });
 
-precedence.run();
+priorityTests.run();

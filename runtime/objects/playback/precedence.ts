@@ -20,7 +20,7 @@ import { running } from './running.ts';
 
 /** The conflicts after which a transaction gets priority for one object, and priority over all threads. */
 const CONFLICTS_MAX = 2;
-const CONFLICTS_ALONE_MAX = 4;
+const CONFLICTS_BEFORE_EXCLUSIVE = 4;
 /** A thread that is this many positions behind would probably conflict again. */
 const FAR_BEHIND = 64;
 /** With this many positions to play, catching up takes too long to stop other threads for it. */
@@ -28,9 +28,9 @@ const BACKLOG = 1024;
 /** For this long after a conflict, a thread asks for priority as soon as it falls far behind. */
 const CONTESTED_MS = 200;
 /** How long other threads wait for a transaction that has priority for one object. */
-const TRIES_MS_MAX = 100;
+const STREAM_WAIT_MS_MAX = 100;
 /** How long other threads wait for a transaction that has priority over all threads. */
-const TRIES_ALONE_MS_MAX = 1000;
+const EXCLUSIVE_WAIT_MS_MAX = 1000;
 /** How long a thread keeps its priority after succeeding. */
 const GRACE_MS = 2;
 /** How long each change waits for a thread that is catching up, and how many changes wait. */
@@ -42,10 +42,10 @@ const POLL_MS = 0.2;
 export const ANY_STREAM = -1;
 const CATCHING_UP = -2;
 
-export class Precedence {
+export class Priority {
   readonly #client: LogClient;
   readonly #playback: Pick<Playback, 'position' | 'tryPlayTo'>;
-  #hasAsked = false;
+  #hasRequested = false;
   #contestedMs = 0;
   /** The stream for which a retried transaction gets priority once its thread has played its backlog. */
   #postponed: StreamId | undefined;
@@ -72,10 +72,10 @@ export class Precedence {
   onConflict(conflicts: number, stream: StreamId): void {
     this.#contestedMs = this.#client.context.now() + CONTESTED_MS;
     if (conflicts < CONFLICTS_MAX && this.behind < FAR_BEHIND) return;
-    const wanted = conflicts < CONFLICTS_ALONE_MAX ? stream : ANY_STREAM;
-    if (!this.hasBacklog) return this.#ask(wanted);
-    this.#postponed = conflicts < CONFLICTS_MAX ? undefined : wanted;
-    this.askToCatchUp();
+    const requestedStream = conflicts < CONFLICTS_BEFORE_EXCLUSIVE ? stream : ANY_STREAM;
+    if (!this.hasBacklog) return this.#request(requestedStream);
+    this.#postponed = conflicts < CONFLICTS_MAX ? undefined : requestedStream;
+    this.requestCatchUp();
   }
 
   /**
@@ -84,30 +84,31 @@ export class Precedence {
    * @param before How far behind the thread was before playing.
    */
   onPlayed(before = Number.POSITIVE_INFINITY): void {
-    if (this.#postponed !== undefined) return this.#ask(this.#postponed);
+    if (this.#postponed !== undefined) return this.#request(this.#postponed);
     const isContested = this.#client.context.now() < this.#contestedMs;
     if (this.behind < Math.max(isContested ? 0 : before, FAR_BEHIND)) return;
-    if (this.hasBacklog) this.askToCatchUp();
-    else this.#ask(this.streams.length === 1 ? this.streams[0] : ANY_STREAM);
+    if (this.hasBacklog) this.requestCatchUp();
+    else this.#request(this.streams.length === 1 ? this.streams[0] : ANY_STREAM);
   }
 
   /** Reports that the transaction has succeeded. Its thread keeps any priority briefly. */
   onCommit(): void {
     const { incarnation, memory } = this.#client;
-    if (this.#hasAsked) memory.views.transfer(AdvisoryLock.PRECEDENCE, incarnation, -incarnation);
-    this.#hasAsked = false;
+    if (this.#hasRequested)
+      memory.views.transfer(AdvisoryLock.PRECEDENCE, incarnation, -incarnation);
+    this.#hasRequested = false;
   }
 
-  askToCatchUp(): void {
-    this.#ask(CATCHING_UP);
+  requestCatchUp(): void {
+    this.#request(CATCHING_UP);
   }
 
   /** Gives up priority, because this thread has caught up or its transaction has failed. */
   end(): void {
     const { incarnation, memory } = this.#client;
-    if (this.#hasAsked) memory.views.unlock(AdvisoryLock.PRECEDENCE, incarnation);
+    if (this.#hasRequested) memory.views.unlock(AdvisoryLock.PRECEDENCE, incarnation);
     this.#postponed = undefined;
-    this.#hasAsked = false;
+    this.#hasRequested = false;
   }
 
   /** Whether another thread has priority for the streams that this thread changes. Usually costs one load. */
@@ -140,10 +141,10 @@ export class Precedence {
       const last = tail;
       tail = this.#client.tail();
       const isIdle = owner < 0 && tail === last;
-      const isLate = now - since >= this.#waitMsMax(owner);
+      const hasTimedOut = now - since >= this.#waitMsMax(owner);
       // This change has waited long enough. The next change waits again.
-      if (isLate && this.#isCatchingUp && ++this.#waitedChanges < CATCH_UP_CHANGES_MAX) return;
-      if (isIdle || isLate || !this.#lives(owner)) {
+      if (hasTimedOut && this.#isCatchingUp && ++this.#waitedChanges < CATCH_UP_CHANGES_MAX) return;
+      if (isIdle || hasTimedOut || !this.#isAlive(owner)) {
         views.unlock(AdvisoryLock.PRECEDENCE, owner);
         break;
       }
@@ -159,19 +160,19 @@ export class Precedence {
   #waitMsMax(owner: number): number {
     if (owner < 0) return GRACE_MS;
     if (this.#isCatchingUp) return CATCH_UP_MS_MAX;
-    const isAlone = this.#client.memory.views.contested() === ANY_STREAM;
-    return isAlone ? TRIES_ALONE_MS_MAX : TRIES_MS_MAX;
+    const isExclusive = this.#client.memory.views.contested() === ANY_STREAM;
+    return isExclusive ? EXCLUSIVE_WAIT_MS_MAX : STREAM_WAIT_MS_MAX;
   }
 
-  #ask(stream: number): void {
+  #request(stream: number): void {
     const { incarnation, memory } = this.#client;
-    this.#hasAsked = true;
+    this.#hasRequested = true;
     if (stream !== CATCHING_UP) this.#postponed = undefined;
     // Take over from a thread that has already succeeded, or has died.
-    memory.views.takePriority(incarnation, stream, (one) => one > 0 && this.#lives(one));
+    memory.views.takePriority(incarnation, stream, (one) => one > 0 && this.#isAlive(one));
   }
 
-  #lives(owner: number): boolean {
+  #isAlive(owner: number): boolean {
     return this.#client.membership.lives(Math.abs(owner));
   }
 }

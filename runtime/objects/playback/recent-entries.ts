@@ -14,12 +14,12 @@ export interface JudgedEntry {
   readonly bytes: number;
 }
 
-export const NOTHING: JudgedEntry = { records: [], aborted: NONE_ABORTED, bytes: 0 };
+export const EMPTY_ENTRY: JudgedEntry = { records: [], aborted: NONE_ABORTED, bytes: 0 };
 
 /** The cache is small: garbage collections copy young entries, and commits need only the latest entries. */
-const ENTRIES = 256;
+const ENTRIES_MAX = 256;
 const BYTES_MAX = 32 * 1024;
-const SHORT_BYTES_MAX = BYTES_MAX / ENTRIES;
+const SHORT_BYTES_MAX = BYTES_MAX / ENTRIES_MAX;
 
 export class RecentEntries {
   /** Allocated with the first entry, because many playbacks never play one. */
@@ -32,15 +32,15 @@ export class RecentEntries {
   quietFrom: Position = Number.POSITIVE_INFINITY;
 
   get(position: Position): JudgedEntry | undefined {
-    const at = position % ENTRIES;
+    const at = position % ENTRIES_MAX;
     return this.#positions?.[at] === position ? this.#entries[at] : undefined;
   }
 
   /** Caches the entry at `position`. Pass NOTHING if the position has no entry of objects. */
   put(position: Position, entry: JudgedEntry): void {
-    if (entry !== NOTHING) this.quietFrom = position + 1;
-    const at = position % ENTRIES;
-    this.#positions ??= new Float64Array(ENTRIES).fill(-1);
+    if (entry !== EMPTY_ENTRY) this.quietFrom = position + 1;
+    const at = position % ENTRIES_MAX;
+    this.#positions ??= new Float64Array(ENTRIES_MAX).fill(-1);
     this.#positions[at] = position;
     this.#bytes += entry.bytes - (this.#entries[at]?.bytes ?? 0);
     this.#entries[at] = entry;
@@ -49,9 +49,9 @@ export class RecentEntries {
   }
 
   #forgetBelow(last: Position): void {
-    this.#oldest = Math.max(this.#oldest, last - ENTRIES + 1);
+    this.#oldest = Math.max(this.#oldest, last - ENTRIES_MAX + 1);
     while (this.#bytes > BYTES_MAX && this.#oldest < last) {
-      const at = this.#oldest++ % ENTRIES;
+      const at = this.#oldest++ % ENTRIES_MAX;
       this.#bytes -= this.#entries[at]?.bytes ?? 0;
       this.#entries[at] = undefined;
     }

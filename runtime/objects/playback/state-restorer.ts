@@ -10,7 +10,7 @@ import type { Sections } from './checkpoints-in-log.ts';
 
 interface Reading {
   readonly loader: EntryLoader;
-  readonly turns: TimeSlice;
+  readonly timeSlice: TimeSlice;
   /** Runs the code of objects. */
   runObjectCode(body: () => void): void;
 }
@@ -41,11 +41,11 @@ export function* readStates(
 
 /** Reads one state, and returns a function that restores it. For a sliced state, most work is done here. */
 function* read(
-  { loader, turns, runObjectCode }: Reading,
+  { loader, timeSlice, runObjectCode }: Reading,
   player: Player,
   { bytes, parts }: Section,
 ): Procedure<() => void> {
-  if (turns.isOver()) yield* turns.next();
+  if (timeSlice.isOver()) yield* timeSlice.next();
   const first = yield* partAt(loader, parts[0]);
   if (player.restoring === undefined || !isInSlices(first)) {
     const state = yield* readParts(loader, parts, bytes);
@@ -56,7 +56,7 @@ function* read(
   for (const position of parts) {
     for (const slice of reader.read(yield* partAt(loader, position))) {
       runObjectCode(() => restoring.take(slice));
-      if (turns.isOver()) yield* turns.next();
+      if (timeSlice.isOver()) yield* timeSlice.next();
     }
   }
   reader.checkEnd();

@@ -13,11 +13,11 @@ import { unlessTrimmed } from '../records/trimmed-range.ts';
 /**
  * If the streams have more entries per position than this, scanning is faster than following backpointers.
  */
-const DENSE = 0.3;
+const DENSE_SHARE = 0.3;
 /** With this many entries to play, it is worth searching for a closer checkpoint. */
-const MANY = 1024;
+const CHECKPOINT_SEARCH_ENTRIES_MIN = 1024;
 /** A new thread needs longer to play this many entries than to wait for other threads. */
-const LONG = 256;
+const LONG_PLAYBACK_ENTRIES = 256;
 
 /** Writing and reading this many bytes of a checkpoint takes as long as playing one entry. */
 const BYTES_PER_ENTRY = 64;
@@ -51,7 +51,7 @@ export function* positionsOf(
   client: LogClient,
   streams: ObjectStreams,
   { from, limit }: PositionRange,
-  most = DENSE * (limit - from),
+  most = DENSE_SHARE * (limit - from),
 ): Procedure<Position[] | undefined> {
   const positions = new Set<Position>();
   for (const stream of [...streams.keys()]) {
@@ -77,17 +77,19 @@ export function* hasMany(
   const tail = client.tail();
   // Counting would read the history, which a checkpoint replaces.
   if (from < usage.stateStart() && client.isEvicted(from)) return true;
-  if (tail - from < MANY) return false;
+  if (tail - from < CHECKPOINT_SEARCH_ENTRIES_MIN) return false;
   if (sequencer.grantRingCovers(from) && from >= sequencer.trimMark()) {
-    return isLong(client, streams, { from, limit: tail }, MANY);
+    return isLong(client, streams, { from, limit: tail }, CHECKPOINT_SEARCH_ENTRIES_MIN);
   }
   return (
-    (yield* unlessTrimmed(positionsOf(client, streams, { from, limit: tail }, MANY))) === undefined
+    (yield* unlessTrimmed(
+      positionsOf(client, streams, { from, limit: tail }, CHECKPOINT_SEARCH_ENTRIES_MIN),
+    )) === undefined
   );
 }
 
 /** Whether reading `bytes` of states takes no longer than playing `entries` entries. */
-export function isWorthStates(bytes: number, entries: number): boolean {
+export function isRestoreWorthwhile(bytes: number, entries: number): boolean {
   return bytes <= entries * BYTES_PER_ENTRY;
 }
 
@@ -96,7 +98,7 @@ export function isLong(
   { memory }: LogClient,
   streams: ObjectStreams,
   { from, limit }: PositionRange,
-  many = LONG,
+  many = LONG_PLAYBACK_ENTRIES,
 ): boolean {
   let at = from;
   for (let left = many; left > 0; left--) {

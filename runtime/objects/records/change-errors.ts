@@ -14,7 +14,7 @@ export function isFull(error: unknown): boolean {
   return isLogFull(error) && error.position === undefined;
 }
 
-/** Returns true if an actor has exited. The log is then closed, which OpenGate reports. */
+/** Returns true if an actor has exited. The log is then closed, which OpenState reports. */
 export function isExit(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_ACTOR_EXITED';
 }

@@ -34,45 +34,45 @@ export function* readParts(
   bytes: number,
   starts: number[] = [],
 ): Procedure<Uint8Array> {
-  const whole = new Uint8Array(bytes);
+  const reassembled = new Uint8Array(bytes);
   let at = 0;
   for (const position of parts) {
     const part = yield* partAt(loader, position);
-    if (at + part.length > bytes) throw corruptPart(position);
-    whole.set(part, at);
+    if (at + part.length > bytes) throw corruptPartError(position);
+    reassembled.set(part, at);
     starts.push(at);
     at += part.length;
   }
-  if (at !== bytes) throw corruptPart(parts[0]);
-  return whole;
+  if (at !== bytes) throw corruptPartError(parts[0]);
+  return reassembled;
 }
 
 /** Reads the bytes of one part. Throws ERR_TRIMMED or ERR_CORRUPT. */
 export function* partAt(loader: EntryLoader, position: Position): Procedure<Uint8Array> {
   const batch = yield* loader.load(position);
   const part = typeof batch === 'string' ? undefined : batch.records[0];
-  if (part?.kind !== RecordKind.PART) throw corruptPart(position);
+  if (part?.kind !== RecordKind.PART) throw corruptPartError(position);
   return part.bytes;
 }
 
 /**
- * Replaces each LARGE record with the reassembled record. Records that depend on a position below `limit`,
+ * Replaces each LARGE record with the reassembled record. Records that depend on a position below `lowestSnapshot`,
  * or are known to have aborted, are left as they are: they have no effect, and their parts may be trimmed.
  */
 export function* reassembleRecords(
   loader: EntryLoader,
   records: readonly BatchRecord[],
-  limit: Position,
+  lowestSnapshot: Position,
   hasAborted: (index: number) => boolean = () => false,
 ): Procedure<readonly BatchRecord[]> {
   if (!records.some(({ kind }) => kind === RecordKind.LARGE)) return records;
-  const whole: BatchRecord[] = [];
+  const reassembled: BatchRecord[] = [];
   for (const [index, record] of records.entries()) {
-    const isRetained = record.kind === RecordKind.LARGE && lowestOf(record) >= limit;
-    if (!isRetained || hasAborted(index)) whole.push(record);
-    else whole.push(yield* reassembleRecord(loader, record));
+    const isRetained = record.kind === RecordKind.LARGE && lowestOf(record) >= lowestSnapshot;
+    if (!isRetained || hasAborted(index)) reassembled.push(record);
+    else reassembled.push(yield* reassembleRecord(loader, record));
   }
-  return whole;
+  return reassembled;
 }
 
 function* reassembleRecord(loader: EntryLoader, { parts, bytes }: Large): Procedure<BatchRecord> {
@@ -89,13 +89,13 @@ export function lowestOf({ snapshot, parts }: Large): Position {
   return Math.min(snapshot, parts[0]);
 }
 
-export function corruptPart(position: Position): TangoError {
+export function corruptPartError(position: Position): TangoError {
   const text = `a part of a large record is missing or has the wrong size: position=${position}`;
   return new TangoError('ERR_CORRUPT', text, { position });
 }
 
 /** Returns the lowest position that must still be in the log to decide whether the record takes effect. */
-export function dependsOn(record: BatchRecord): Position {
+export function lowestRequiredPosition(record: BatchRecord): Position {
   if (record.kind === RecordKind.COMMIT && record.reads.length > 0) return record.snapshot;
   return record.kind === RecordKind.LARGE ? lowestOf(record) : Number.POSITIVE_INFINITY;
 }

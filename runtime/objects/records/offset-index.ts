@@ -9,7 +9,7 @@
  */
 import { countOf } from '../values/count-of.ts';
 import type { EntryLoader } from './entry-loader.ts';
-import { corruptPart, readParts } from './large-record.ts';
+import { corruptPartError, readParts } from './large-record.ts';
 import type { Position, Procedure } from './log.ts';
 import { decodeRecord, PART_OVERHEAD_BYTES, RecordKind, type Update } from './record.ts';
 import { RecordReader } from './record-bytes.ts';
@@ -98,7 +98,7 @@ export class OffsetIndex {
       const bytes = loader.tryLoadBytes(position, at + skipped, end + skipped);
       if (bytes === undefined) return position;
       if (bytes.length === end - start) return bytes;
-      if (bytes.length === 0) throw corruptPart(position);
+      if (bytes.length === 0) throw corruptPartError(position);
       whole ??= new Uint8Array(end - start);
       whole.set(bytes, at - start);
       at += bytes.length;

@@ -45,14 +45,14 @@ class Output {
   /** Cached prefixes of `bytes`, by length. Creating a subarray costs as much as writing a short entry. */
   views: Uint8Array[] = [];
 
-  /** Switches to a new buffer that holds the first `kept` bytes and has space for `more` bytes. */
-  reallocate(more: number, kept = this.at): void {
+  /** Switches to a new buffer that holds the first `retainedBytes` bytes and has space for `more` bytes. */
+  reallocate(more: number, retainedBytes = this.at): void {
     const before = this.bytes;
-    this.limit = Math.max(BYTES, kept + more, 2 * kept);
+    this.limit = Math.max(BYTES, retainedBytes + more, 2 * retainedBytes);
     this.bytes = Buffer.allocUnsafeSlow(this.limit + FIXED_BYTES);
     this.fields = new DataView(this.bytes.buffer);
     this.views = [];
-    this.at = before.copy(this.bytes, 0, 0, kept);
+    this.at = before.copy(this.bytes, 0, 0, retainedBytes);
   }
 
   word(value: number): void {

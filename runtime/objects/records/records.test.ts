@@ -273,8 +273,10 @@ records('the cache of recent entries is bounded by size, and retains one long en
     const bytesInAll = retainedBytes([record], 80);
     recent.put(position, { records: [record], aborted: NONE_ABORTED, bytes: bytesInAll });
   }
-  const kept = Array.from({ length: 300 }, (_, i) => i).filter((i) => recent.get(i) !== undefined);
-  assert.equal(kept, [297, 298, 299]);
+  const retained = Array.from({ length: 300 }, (_, i) => i).filter(
+    (i) => recent.get(i) !== undefined,
+  );
+  assert.equal(retained, [297, 298, 299]);
   for (let position = 300; position < 900; position++) {
     recent.put(position, { records: [], aborted: NONE_ABORTED, bytes: 1024 });
   }

@@ -27,7 +27,7 @@ export type SessionId = number;
 const SESSIONS_MAX = 2 ** 20;
 
 /** The generation of changes that are never rejected: releases, and changes on behalf of all threads. */
-export const ANY_TERM = Number.POSITIVE_INFINITY;
+export const ANY_GENERATION = Number.POSITIVE_INFINITY;
 
 export class OwnSession {
   readonly #table: ViewTable;

@@ -263,11 +263,11 @@ export class ValueEncoder {
     }
   }
 
-  /** Forgets all objects except the first `kept`, so that they are written in full if they recur. */
-  #forgetFrom(kept: number): void {
+  /** Forgets all objects except the first `retainedCount`, so that they are written in full if they recur. */
+  #forgetFrom(retainedCount: number): void {
     this.#numbers = undefined;
-    this.#objects.truncate(kept);
-    this.#numbersOf.truncate(kept);
+    this.#objects.truncate(retainedCount);
+    this.#numbersOf.truncate(retainedCount);
   }
 
   #content(value: object): void {

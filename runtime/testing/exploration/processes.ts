@@ -34,7 +34,7 @@ export function appender(
             next();
           },
           failed: (error) =>
-            report(isRefusal(error) ? { kind: 'refused', position: -1, what } : failed(error)),
+            report(isRejection(error) ? { kind: 'refused', position: -1, what } : failed(error)),
         });
       };
       next();
@@ -43,7 +43,7 @@ export function appender(
 }
 
 /** Returns true if the append failed because every unit that staged the entry has left the log. */
-function isRefusal(error: unknown): boolean {
+function isRejection(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_ACTOR_EXITED' && !('position' in error);
 }
 

@@ -60,7 +60,7 @@ function* ask(
 }
 
 /** Sends a request to a unit from client ANNE and returns the outcome. */
-function asked(log: SimulatedLog, unit: number, type: MessageType, request = {}): number {
+function requestOutcome(log: SimulatedLog, unit: number, type: MessageType, request = {}): number {
   return log.ran(ANNE, () => ask(unit, type, request)).outcome;
 }
 
@@ -144,13 +144,13 @@ function grants(...positions: Position[]): () => Position {
 // protocol.md#epoch
 corfu('a unit rejects epochs at or below its sealed epoch and serves all higher ones', () => {
   const log = faultFreeLog();
-  asked(log, 0, UNIT_SEAL, { epoch: 3 });
+  requestOutcome(log, 0, UNIT_SEAL, { epoch: 3 });
   for (const type of [UNIT_WRITE, UNIT_FILL, UNIT_TRIM, UNIT_TRIM_PREFIX]) {
     const answer = log.ran(ANNE, () => ask(0, type, { epoch: 3, value: 999 }));
     assert.equal([answer.outcome, answer.value], [SEALED, 3]);
   }
-  assert.is(asked(log, 0, UNIT_FILL, { epoch: 4, position: 0 }), OK);
-  assert.is(asked(log, 0, UNIT_FILL, { epoch: 7, position: 1 }), OK);
+  assert.is(requestOutcome(log, 0, UNIT_FILL, { epoch: 4, position: 0 }), OK);
+  assert.is(requestOutcome(log, 0, UNIT_FILL, { epoch: 7, position: 1 }), OK);
 });
 
 // protocol.md#write-once
@@ -170,13 +170,13 @@ corfu('a sealer waits for the write in progress, and the highest address counts 
   assert.is(log.value(change).epoch, 2);
   assert.is(slots.writtenLimit(), 6);
   assert.is(log.tail, 6);
-  assert.is(asked(log, 0, UNIT_FILL, { position: 6 }), SEALED);
+  assert.is(requestOutcome(log, 0, UNIT_FILL, { position: 6 }), SEALED);
 });
 
 // protocol.md#epoch
 corfu('a repeated seal succeeds, and a seal of a lower epoch is rejected', () => {
   const log = faultFreeLog();
-  asked(log, 0, UNIT_FILL, { position: 4 });
+  requestOutcome(log, 0, UNIT_FILL, { position: 4 });
   for (let i = 0; i < 2; i++) {
     const { outcome, value } = log.ran(ANNE, () => ask(0, UNIT_SEAL, { epoch: 3 }));
     assert.equal([outcome, value], [OK, 3]);
@@ -191,9 +191,9 @@ corfu('a written page is never written again, with the same bytes or others', ()
   const log = faultFreeLog();
   log.appended(BERTA, 'first');
   const before = log.at(0);
-  assert.is(asked(log, 0, UNIT_WRITE, { value: staged(log, 0, 0, 'first') }), WRITTEN);
-  assert.is(asked(log, 0, UNIT_WRITE, { value: staged(log, 0, 0, 'other') }), WRITTEN);
-  assert.is(asked(log, 0, UNIT_FILL), WRITTEN);
+  assert.is(requestOutcome(log, 0, UNIT_WRITE, { value: staged(log, 0, 0, 'first') }), WRITTEN);
+  assert.is(requestOutcome(log, 0, UNIT_WRITE, { value: staged(log, 0, 0, 'other') }), WRITTEN);
+  assert.is(requestOutcome(log, 0, UNIT_FILL), WRITTEN);
   assert.equal(log.at(0), before);
 });
 
@@ -201,9 +201,9 @@ corfu('a written page is never written again, with the same bytes or others', ()
 corfu('junk rejects writes, reads as junk and uses no bytes', () => {
   const log = faultFreeLog();
   const free = log.memory.unit(0).chunks.freeCount();
-  for (let position = 0; position < 40; position++) asked(log, 0, UNIT_FILL, { position });
+  for (let position = 0; position < 40; position++) requestOutcome(log, 0, UNIT_FILL, { position });
   assert.is(log.memory.unit(0).chunks.freeCount(), free);
-  assert.is(asked(log, 0, UNIT_WRITE, { value: staged(log, 0, 0, 'late') }), JUNK);
+  assert.is(requestOutcome(log, 0, UNIT_WRITE, { value: staged(log, 0, 0, 'late') }), JUNK);
   assert.is(log.atAddress(0, 0, 0), 'junk');
 });
 
@@ -373,8 +373,8 @@ corfu("a race between filler and writer leaves the winner's value on all replica
     name: 'race',
     count: IS_LONG ? 1000 : 60,
     file: import.meta.url,
-    run: (_seed, createWorld) => {
-      const world = createWorld({ faults: { killable: [] } });
+    run: (_seed, createSimulation) => {
+      const world = createSimulation({ faults: { killable: [] } });
       // Allow for the extra tokens of requests that are retried while the client or sequencer stalls.
       const slots = 1024;
       const log = new SimulatedLog(world, { replicas: 3, slots, times: { operationMs: 60_000 } });

@@ -580,13 +580,13 @@ onBothLinks(
       const position = log.appended(BERTA, 'after');
       assert.is(log.read(CARLA, position), 'after');
       for (let lost = 0; lost < 5; lost++) {
-        const refused = ['ERR_CORRUPT', lost];
+        const rejection = ['ERR_CORRUPT', lost];
         const fills = log.run(CARLA, (client) => fillPosition(client, lost));
-        assert.equal(codeOf(log.end(fills)), refused);
+        assert.equal(codeOf(log.end(fills)), rejection);
         const reads = log.run(BERTA, (client) => readPosition(client, lost));
-        assert.equal(codeOf(log.end(reads)), refused);
+        assert.equal(codeOf(log.end(reads)), rejection);
         const trims = log.run(BERTA, (client) => trimPosition(client, lost));
-        assert.equal(codeOf(log.end(trims)), refused);
+        assert.equal(codeOf(log.end(trims)), rejection);
       }
       // Appends whose entries were only in the lost memory still finish, with either outcome.
       log.resume(ANNE);

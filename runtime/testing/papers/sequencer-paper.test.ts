@@ -277,8 +277,8 @@ onBothLinks(
         }
       }
       for (const [position, text] of done) assert.is(log.read(CARLA, position), text);
-      const refused = log.end(log.append(ANNE, 'of a stream', [RED]));
-      assert.is(refused.kind === 'failed' && refused.code, 'ERR_UNSUPPORTED');
+      const rejected = log.end(log.append(ANNE, 'of a stream', [RED]));
+      assert.is(rejected.kind === 'failed' && rejected.code, 'ERR_UNSUPPORTED');
 
       const tail = log.clients[ANNE].tail();
       log.ran(BERTA, REPLACE);

@@ -27,7 +27,7 @@ export interface Mutation {
  * A test file to run. A string selects test cases by name; a regular expression must match the failure
  * output.
  */
-export type SeenBy = readonly [
+export type CatchingTest = readonly [
   test: string,
   words?: string | RegExp | undefined,
   env?: Environment,
@@ -36,13 +36,13 @@ export type SeenBy = readonly [
 type Environment = Readonly<Record<string, string>>;
 
 /** A mutant and the test that must catch it. */
-export interface SeenMutation extends Mutation {
+export interface Mutant extends Mutation {
   readonly what: string;
   /** Edits to other modules. */
   readonly with?: readonly Mutation[];
-  readonly seenBy: SeenBy;
+  readonly seenBy: CatchingTest;
   /** A second test that must also catch the mutant. */
-  readonly andBy?: SeenBy;
+  readonly andBy?: CatchingTest;
   /** Set if the edit breaks no rule, so that the test must pass. */
   readonly isHarmless?: true;
 }
@@ -118,7 +118,7 @@ function edited(name: string, original: string, edits: Mutation['edits']): strin
 /**
  * Runs a test from the copy in `folder`, and kills it once it has failed and printed a match for `enough`.
  */
-async function runTest(folder: string, [test, words, own]: SeenBy, enough?: RegExp) {
+async function runTest(folder: string, [test, words, own]: CatchingTest, enough?: RegExp) {
   const CASE = typeof words === 'string' ? words : undefined;
   // LONG enables all cases. TMPDIR ensures that a killed test's files are deleted with the copy.
   const env = { ...process.env, LONG: '1', SEED: undefined, CASE, TMPDIR: folder, ...own };
@@ -151,12 +151,12 @@ interface Suite {
  * Defines a test for each mutant; the short run tests only one. `MUTANT=words` selects the mutants with
  * these words in their description or test file, and `VERBOSE=1` prints the test output.
  */
-export function testMutants(mutants: Suite, all: readonly SeenMutation[]): void {
+export function testMutants(mutants: Suite, all: readonly Mutant[]): void {
   const { MUTANT, VERBOSE } = process.env;
-  const isNamed = ({ what, seenBy }: SeenMutation) => `${seenBy[0]} ${what}`.includes(MUTANT ?? '');
+  const isNamed = ({ what, seenBy }: Mutant) => `${seenBy[0]} ${what}`.includes(MUTANT ?? '');
   const chosen = MUTANT === undefined ? someOf(all, 1) : all.filter(isNamed);
   const source = new MutantCopy();
-  const edit = (mutant: SeenMutation): string => source.edit(mutant, ...(mutant.with ?? []));
+  const edit = (mutant: Mutant): string => source.edit(mutant, ...(mutant.with ?? []));
   mutants.before(() => source.open());
   mutants.after(() => source.close());
 

@@ -19,7 +19,7 @@ export const JOURNAL = clientActor(0x101);
 export const ABSENT: ActorId = 0xffff;
 
 /** Returns the simulator's id for `actor` on `thread`. A client has only one id. */
-export function worldId(actor: ActorId, thread: ThreadIndex): ActorId {
+export function simulationId(actor: ActorId, thread: ThreadIndex): ActorId {
   if (clientThreadOf(actor) !== NO_THREAD) return actor;
   return actor + thread * (isUnitActor(actor) ? UNIT_MEMORIES_MAX : SEQUENCERS_MAX);
 }

@@ -335,10 +335,18 @@ export class SimulatedClients {
     client: number,
     position: Position,
     value: string,
-    meanwhile: OperationOutcome = 'failed',
+    pendingOutcome: OperationOutcome = 'failed',
   ): { end(outcome: OperationOutcome, at: Position): void; endWith(entry: LogEntry): void } {
     const called = ++this.#moment;
-    const base = { kind, client, position, value, call: called, return: 0, outcome: meanwhile };
+    const base = {
+      kind,
+      client,
+      position,
+      value,
+      call: called,
+      return: 0,
+      outcome: pendingOutcome,
+    };
     this.#open.set(called, base);
     const log = (outcome: OperationOutcome, at: Position, text = value): void => {
       this.#open.delete(called);

@@ -34,7 +34,7 @@ import { Housekeeper } from '../../recovery/housekeeper.ts';
 import { Monitor } from '../../recovery/monitor.ts';
 import { HostedActor, type MidStepStalls, type Slowness } from './hosted-actor.ts';
 import { Operation, type Outcome } from './operation.ts';
-import { ABSENT, HOUSEKEEPER, JOURNAL, worldId } from './routes.ts';
+import { ABSENT, HOUSEKEEPER, JOURNAL, simulationId } from './routes.ts';
 import { type MemoryListener, SimulatedMemory } from './simulated-memory.ts';
 import { Supervisor } from './simulated-supervisor.ts';
 import { SimulatedThread } from './simulated-thread.ts';
@@ -250,8 +250,8 @@ export class SimulatedLog extends TestLog {
     const actors = map.units().map(unitActor);
     if (map.sequencer !== NO_SEQUENCER) actors.push(map.sequencer);
     const isServed = (actor: ActorId): boolean => {
-      const home = this.memory.hosts.hostOf(hostIndexOf(actor));
-      return home >= 0 && !this.threads[home].dead;
+      const hostThread = this.memory.hosts.hostOf(hostIndexOf(actor));
+      return hostThread >= 0 && !this.threads[hostThread].dead;
     };
     return actors.every(isServed) && rebuildOf(map.projection) === undefined;
   }
@@ -263,10 +263,10 @@ export class SimulatedLog extends TestLog {
   #route(to: ActorId, type: number): ActorId {
     if (type === MessageType.JOURNAL_SYNC || type === MessageType.JOURNAL_TRIM) return JOURNAL;
     if (clientThreadOf(to) !== NO_THREAD) return to;
-    const home = this.memory.hosts.hostOf(hostIndexOf(to));
-    const thread = home < 0 ? undefined : this.threads[home];
+    const hostThread = this.memory.hosts.hostOf(hostIndexOf(to));
+    const thread = hostThread < 0 ? undefined : this.threads[hostThread];
     if (thread === undefined) return ABSENT;
-    const id = worldId(to, thread.index);
+    const id = simulationId(to, thread.index);
     if (!thread.dead && !thread.hosted.has(id)) this.#adopt(to, id, thread);
     return id;
   }

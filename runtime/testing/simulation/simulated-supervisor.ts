@@ -132,8 +132,8 @@ export class Supervisor {
    */
   #replace(index: number, waitedMs: number): void {
     const log = this.#log;
-    const isHome = actorsAt(log.memory, log.map(), index).length > 0;
-    if (!isHome || !this.#othersLive()) return log.spawn(index);
+    const isHost = actorsAt(log.memory, log.map(), index).length > 0;
+    if (!isHost || !this.#othersLive()) return log.spawn(index);
     if (waitedMs >= this.ownRepairMs && this.repairer !== undefined) {
       return this.repairer(() => this.#replaceLater(index, 0));
     }

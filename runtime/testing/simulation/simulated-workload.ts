@@ -53,12 +53,12 @@ interface Shape extends SimulatedLogOptions {
 }
 
 /** Runs one seed and throws if anything is wrong. */
-export function simulateLog(seed: number, createWorld: CreateSimulation): undefined {
+export function simulateLog(seed: number, createSimulation: CreateSimulation): undefined {
   const random = new Random(seed).fork('shape');
   const shape = drawShape(random);
   const chaos = drawChaos(random.fork('chaos'));
   const killable = drawKillable(random, shape);
-  const world = createWorld({
+  const world = createSimulation({
     faults: { killable, killsMax: 1 + random.below(3), stallMaxMs: 200 },
     stepsMax: STEPS_MAX,
   });

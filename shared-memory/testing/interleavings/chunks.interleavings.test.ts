@@ -135,9 +135,9 @@ function checkEntries(memory: UnitMemory, shape: Shape): void {
     const tenant = shape.anne.includes(address) ? ANNE : BERTA;
     assert.is(words[offset / WORD_BYTES], tenant + address, `entry ${address} keeps its bytes`);
     const state = stateOf(memory, chunks.chunkOf(offset));
-    const kept = state !== ChunkState.FREE;
+    const isRetained = state !== ChunkState.FREE;
     // A RECLAIMING chunk can be restored after the second check of its limit, but a FREE chunk cannot.
-    assert.ok(kept, `the chunk of entry ${address} is not reclaimed`);
+    assert.ok(isRetained, `the chunk of entry ${address} is not reclaimed`);
   }
 }
 

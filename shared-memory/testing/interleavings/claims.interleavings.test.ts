@@ -39,20 +39,20 @@ function registers(): Program {
     },
     killable: ['a', 'b'],
     atEnd(glance) {
-      const kept = after.read(1);
+      const stored = after.read(1);
       let winners = 0;
       for (const name of TEXTS) {
         const done = glance.thread(name).outcome as { outcome: string; read: string } | undefined;
         if (done === undefined) continue;
-        assert.is(done.read, kept, 'all proposers read the text of the winner');
-        assert.is(done.outcome, kept === name ? 'written' : 'present');
+        assert.is(done.read, stored, 'all proposers read the text of the winner');
+        assert.is(done.outcome, stored === name ? 'written' : 'present');
         if (done.outcome === 'written') winners++;
         if (done.outcome === 'written') assert.is(after.highestHint(), 1);
       }
       assert.ok(winners === 1 || glance.kills > 0, 'one proposer wins');
       const [first, second] = glance.thread('reader').outcome as (string | undefined)[];
-      assert.ok(first === undefined || first === kept, 'a value that was read never changes');
-      assert.ok(second === undefined ? first === undefined : second === kept);
+      assert.ok(first === undefined || first === stored, 'a value that was read never changes');
+      assert.ok(second === undefined ? first === undefined : second === stored);
     },
   };
 }
@@ -134,7 +134,8 @@ function versionFirst(): Program {
 
 type ReportExit = (table: ThreadTable, buffer: SharedArrayBuffer, incarnation: number) => boolean;
 
-const tellWell: ReportExit = (table, _buffer, incarnation) => table.markExited(0, incarnation);
+const reportCorrectly: ReportExit = (table, _buffer, incarnation) =>
+  table.markExited(0, incarnation);
 
 const wordAt = (offset: number): number => (THREAD_TABLE_HEADER_BYTES + offset) / WORD_BYTES;
 
@@ -175,20 +176,20 @@ function exits(reportExit: ReportExit, isNext: boolean): Program {
     threads: {
       owner: () => {
         const table = view();
-        const told = reportExit(table, buffer, dead);
-        if (!isNext) return told;
+        const reports = reportExit(table, buffer, dead);
+        if (!isNext) return reports;
         table.release(0);
         assert.is(table.claim(0, 1), 0, 'the index is free');
         enterFlight(table, 0);
         table.prepareToSleep(0);
-        return told;
+        return reports;
       },
       monitor: () => reportExit(view(), buffer, dead),
     },
     atEnd(glance) {
       const [owner, monitor] = [glance.thread('owner'), glance.thread('monitor')];
-      const told = [owner, monitor].filter(({ outcome }) => outcome === true).length;
-      assert.ok(told === 1 || (glance.kills > 0 && told === 0), 'a death is reported once');
+      const reports = [owner, monitor].filter(({ outcome }) => outcome === true).length;
+      assert.ok(reports === 1 || (glance.kills > 0 && reports === 0), 'a death is reported once');
       if (isNext && owner.state === 'ended') {
         assert.is(after.state(0), ThreadState.ALIVE, 'the next tenant is alive');
         assert.ok(inFlight(after, 0), 'the next tenant is in flight');
@@ -205,8 +206,8 @@ function exits(reportExit: ReportExit, isNext: boolean): Program {
 
 for (const kills of someOf([1, 0], 1)) {
   claims(`a death is reported once and does not harm the next tenant, kills=${kills}`, () => {
-    explore(`exits kills ${kills}`, () => exits(tellWell, false), { kills });
-    explore(`exits, next tenant kills ${kills}`, () => exits(tellWell, true), { kills });
+    explore(`exits kills ${kills}`, () => exits(reportCorrectly, false), { kills });
+    explore(`exits, next tenant kills ${kills}`, () => exits(reportCorrectly, true), { kills });
   });
 
   claims(`a register has one winner and all agree, kills=${kills}`, () => {

@@ -67,16 +67,16 @@ function sleeper(
   const doorbells = readConstants(() => new ThreadTable(table));
   const receivers = rings.map((words) => new MailboxReceiver(words, 0, RING_WORDS));
   let found = 0;
-  const look = (): boolean => {
+  const poll = (): boolean => {
     const before = found;
     for (const receiver of receivers) if (receiver.next() !== NO_RECORD) found++;
     return found > before;
   };
   // Allow one timeout for each sender that may die, plus the wake-ups in between.
   for (let turn = 0; turn < 2 * rings.length + 1 && found < rings.length; turn++) {
-    if (behaviour.pollsFirst && look()) continue;
+    if (behaviour.pollsFirst && poll()) continue;
     const heard = doorbells.prepareToSleep(SLEEPER);
-    if (behaviour.pollsFirst || !look()) {
+    if (behaviour.pollsFirst || !poll()) {
       if (!behaviour.async) doorbells.sleep(SLEEPER, heard, 500);
       else {
         const rung = doorbells.sleepAsync(SLEEPER, heard, 500);
@@ -85,7 +85,7 @@ function sleeper(
     }
     doorbells.markAwake(SLEEPER);
   }
-  if (found < rings.length) look();
+  if (found < rings.length) poll();
   return found;
 }
 

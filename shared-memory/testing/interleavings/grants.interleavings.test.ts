@@ -16,7 +16,7 @@ const STREAM = 5;
 const FOREIGN = 6;
 const WANTED = new Set([STREAM]);
 /** So small that the second lap begins with the third grant. */
-const KEPT = 2;
+const GRANT_RING_LENGTH = 2;
 const [A, B] = [11, 12];
 
 const grants = suite('grant ring interleavings');
@@ -26,7 +26,7 @@ type Pass = (memory: SequencerMemory, from: number, to: number) => number;
 const passing: Pass = (memory, from, to) => memory.nextOf(WANTED, from, to);
 
 /** Broken on purpose: trusts the loaded words without checking the tail again. */
-const believing: Pass = (memory, from, to) => {
+const skipsTailCheck: Pass = (memory, from, to) => {
   memory.grantRingCovers = () => true;
   return memory.nextOf(WANTED, from, to);
 };
@@ -40,7 +40,11 @@ function grant(memory: SequencerMemory, owner: number, stream: number): number {
 
 /** `a` may die with the lock. The rebuild then advances the tail by one more, and `b` continues. */
 function program(pass: Pass, raise = 0): Program {
-  const buffer = allocateSequencer({ backpointers: 4, streamsMax: 2, grantRingLength: KEPT });
+  const buffer = allocateSequencer({
+    backpointers: 4,
+    streamsMax: 2,
+    grantRingLength: GRANT_RING_LENGTH,
+  });
   const memory = (): SequencerMemory => readConstants(() => new SequencerMemory(buffer));
   return {
     threads: {
@@ -88,7 +92,7 @@ grants('random executions have no race by vector clocks', () => {
 
 grants('finds a reader that does not check the tail again', () => {
   assertFinds(/nothing of the stream is passed over/, () =>
-    explore('mutant tail not checked', () => program(believing)),
+    explore('mutant tail not checked', () => program(skipsTailCheck)),
   );
 });
 

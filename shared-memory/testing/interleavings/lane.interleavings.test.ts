@@ -24,7 +24,7 @@ import { readConstants } from './watched-memory.ts';
 const EPOCH = 1;
 const LIMIT = 2;
 const WRITERS = [11, 12];
-const LOOKS = 2;
+const POLLS = 2;
 const PAYLOAD = new Uint8Array(new Int32Array(payloadOf(7)).buffer);
 const ENTRY = { payload: PAYLOAD, streams: [], kind: EntryKind.APPLICATION, sequence: 0 };
 
@@ -75,7 +75,7 @@ const inFlight: Append = (memory, thread) => {
 };
 
 /** Broken on purpose: loads the notice count before entering the flight. */
-const looksEarly: Append = (memory, thread) => {
+const checksEarly: Append = (memory, thread) => {
   const threads = tableOn(memory);
   const early = threads.notices();
   const lane = laneOn(memory, thread, { notices: () => early } as ThreadTable);
@@ -108,7 +108,7 @@ function against(stop: Stop, append: Append, writers: number): Program {
       stop(memory);
       const quiescence = new Quiescence(tableOn(memory));
       quiescence.begin();
-      for (let look = 0; !quiescence.passed(); look++) if (look === LOOKS) return undefined;
+      for (let poll = 0; !quiescence.passed(); poll++) if (poll === POLLS) return undefined;
       return { tail: sequencerOn(memory).tail(), words: wordsOf(viewsOn(memory.unit)) };
     },
   };
@@ -145,7 +145,7 @@ for (const [what, stop] of Object.entries(CONDITIONS)) {
 
   lanes(`finds a notice check that comes before the flight: ${what}`, () => {
     assertFinds(/is (written|granted) after/, () =>
-      explore(`early check, ${what}`, () => against(stop, looksEarly, 1), { races: false }),
+      explore(`early check, ${what}`, () => against(stop, checksEarly, 1), { races: false }),
     );
   });
 }

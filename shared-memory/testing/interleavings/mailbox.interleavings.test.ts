@@ -67,7 +67,7 @@ function sendAll(words: Int32Array, shape: Shape, first: number, sendOne: Send):
 /** Records each received record as [length, ...content]. */
 function receive(words: Int32Array, shape: Shape, polls: number): void {
   const receiver = new MailboxReceiver(words, 0, shape.ringWords);
-  for (let look = 0; look < polls; look++) {
+  for (let poll = 0; poll < polls; poll++) {
     const index = receiver.next();
     if (index === NO_RECORD) continue;
     const length = words[index];

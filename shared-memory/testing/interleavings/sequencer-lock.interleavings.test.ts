@@ -153,7 +153,7 @@ type Seal = (memory: SequencerMemory) => number | undefined;
 /** Seals, and returns the tail once the lock is seen free. Returns undefined if it is still held. */
 const sealThenCheck: Seal = (memory) => {
   memory.seal(EPOCH);
-  for (let look = 0; look < POLLS; look++) if (memory.lockOwner() === 0) return memory.tail();
+  for (let poll = 0; poll < POLLS; poll++) if (memory.lockOwner() === 0) return memory.tail();
   return undefined;
 };
 
@@ -237,7 +237,7 @@ function sealingInFlight(announces: boolean): Program {
         memory.seal(EPOCH);
         const quiescence = new Quiescence(tableOn());
         quiescence.begin();
-        for (let look = 0; look < POLLS; look++) if (quiescence.passed()) return memory.tail();
+        for (let poll = 0; poll < POLLS; poll++) if (quiescence.passed()) return memory.tail();
         return undefined;
       },
     },
@@ -306,7 +306,7 @@ function rebuilding(steps: BuildSteps): Program {
         memory.seal(EPOCH);
         memory.breakLock(OWNERS.a);
         steps.before(memory, publish);
-        for (let look = 0; look < POLLS; look++) {
+        for (let poll = 0; poll < POLLS; poll++) {
           if (!memory.tryLock(SEALER)) continue;
           steps.build(memory);
           memory.unlock();
@@ -318,25 +318,31 @@ function rebuilding(steps: BuildSteps): Program {
         if (Atomics.load(new Int32Array(layout), PROJECTION) === 0) return undefined;
         const memory = viewOn(buffer);
         if (!memory.tryLock(OWNERS.b)) return undefined;
-        let told: unknown;
+        let observed: unknown;
         if (memory.serves(EPOCH + 1)) {
           const record = memory.findStream(STREAM, true);
           const earlier = BUILT.map((_, i) => memory.streamPosition(record, i));
           const unknown = memory.findStream(OTHER_STREAM, false);
-          told = { earlier, unknown, first: memory.initialBackpointer(), position: memory.tail() };
+          observed = {
+            earlier,
+            unknown,
+            first: memory.initialBackpointer(),
+            position: memory.tail(),
+          };
           memory.setTail(memory.tail() + 1);
         }
         memory.unlock();
-        return told;
+        return observed;
       },
     },
     startsAfter: { builder: ['a'] },
     killable: ['a'],
     atEnd(glance) {
-      const told = glance.thread('b').outcome;
+      const observed = glance.thread('b').outcome;
       const first = HISTORY_START - 1;
       const expected = { earlier: BUILT, unknown: -1, first, position: BUILT[0] + 1 };
-      if (told !== undefined) assert.equal(told, expected, 'the new epoch sees what was built');
+      if (observed !== undefined)
+        assert.equal(observed, expected, 'the new epoch sees what was built');
       if (glance.thread('builder').outcome !== true) return;
       for (let record = 0; record < after.streamsKnown; record++) {
         assert.is(after.findStream(after.streamOf(record), false), record, 'nothing is left over');
@@ -372,14 +378,14 @@ locks('random executions have no race by vector clocks', () => {
 });
 
 locks('finds a lock that is taken with a separate load and store', () => {
-  const looking: Grant = (buffer, owner, epoch) =>
+  const checksThenStores: Grant = (buffer, owner, epoch) =>
     lockedStep((memory) => {
       if (memory.lockOwner() !== 0) return false;
       Atomics.store(new Int32Array(buffer), LOCK, owner);
       return true;
     })(buffer, owner, epoch);
   assertFinds(/the thread that is inside has the lock/, () =>
-    explore('mutant check then store', () => locking({ grant: looking })),
+    explore('mutant check then store', () => locking({ grant: checksThenStores })),
   );
 });
 

@@ -38,16 +38,16 @@ function stalled(end: End): Program {
     threads: { thread: () => view().beat(0, session), a: ender, b: ender },
     killable: ['a', 'b'],
     atEnd(glance) {
-      const goesOn = glance.thread('thread').outcome as boolean;
+      const hasResumed = glance.thread('thread').outcome as boolean;
       const ends = ['a', 'b'].map(
         (name) => glance.thread(name).outcome as { seen: number; hasEnded: boolean } | undefined,
       );
       for (const one of ends) {
         const isOfBefore = one?.hasEnded === true && one.seen === before;
-        assert.not(isOfBefore && goesOn, 'a successful heartbeat keeps the session live');
+        assert.not(isOfBefore && hasResumed, 'a successful heartbeat keeps the session live');
       }
       if (ends.some((one) => one?.hasEnded)) assert.not(after.isLive(0, session), 'ended');
-      if (!goesOn)
+      if (!hasResumed)
         assert.ok(after.isLive(0, session + 1), 'a failed heartbeat leaves the next session live');
     },
   };

@@ -59,14 +59,14 @@ function twoWriters(): Program {
       const outcomes = writers.map((name) => glance.thread(name).outcome);
       const winner = outcomes.indexOf(OK);
       assert.ok(outcomes.filter((outcome) => outcome === OK).length <= 1, 'one writer wins');
-      const kept = readEntry(memory, 0, 0);
+      const stored = readEntry(memory, 0, 0);
       if (winner >= 0)
-        assert.equal(kept, payloadOf(7 + winner), 'the value of the winner is stored');
+        assert.equal(stored, payloadOf(7 + winner), 'the value of the winner is stored');
       else if (glance.kills === 0) assert.unreachable('a writer that was not killed has won');
       for (const outcome of outcomes)
         assert.ok([OK, WRITTEN, undefined].includes(outcome as never));
       const read = glance.thread('reader').outcome;
-      if (read !== UNWRITTEN) assert.equal(read, kept, 'a value that was read never changes');
+      if (read !== UNWRITTEN) assert.equal(read, stored, 'a value that was read never changes');
     },
   };
 }
@@ -83,15 +83,15 @@ function writerAndFiller(): Program {
     killable: ['writer', 'filler'],
     atEnd(glance) {
       const [wrote, filled] = ['writer', 'filler'].map((name) => glance.thread(name).outcome);
-      const kept = readEntry(memory, 0, 0);
-      if (wrote === OK) assert.equal(kept, payloadOf(7), 'a value that was written stays');
-      if (filled === OK) assert.is(kept, JUNK, 'junk stays');
+      const stored = readEntry(memory, 0, 0);
+      if (wrote === OK) assert.equal(stored, payloadOf(7), 'a value that was written stays');
+      if (filled === OK) assert.is(stored, JUNK, 'junk stays');
       assert.not(wrote === OK && filled === OK, 'the slot is decided once');
-      if (wrote === JUNK) assert.is(kept, JUNK);
-      if (filled === WRITTEN) assert.equal(kept, payloadOf(7));
+      if (wrote === JUNK) assert.is(stored, JUNK);
+      if (filled === WRITTEN) assert.equal(stored, payloadOf(7));
       if (memory.slots.load(0) !== SlotWord.UNWRITTEN) assert.ok(memory.slots.writtenLimit() >= 1);
       const read = glance.thread('reader').outcome;
-      if (read !== UNWRITTEN) assert.equal(read, kept, 'a value that was read never changes');
+      if (read !== UNWRITTEN) assert.equal(read, stored, 'a value that was read never changes');
     },
   };
 }

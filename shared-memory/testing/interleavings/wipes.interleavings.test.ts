@@ -21,7 +21,7 @@ import { readConstants } from './watched-memory.ts';
 /** The projection that names the unit, and the one that does not. */
 const [OLD, NEW] = [1, 2];
 const REFERENCE = 100;
-const LOOKS = 2;
+const POLLS = 2;
 /** The wiped memory is sealed up to this epoch. The writers in these programs check only the hint. */
 const SEALED = 1;
 
@@ -65,7 +65,7 @@ type Wipe = (memory: Memory) => boolean;
 function wipeOnceQuiet(memory: Memory): boolean {
   const quiescence = new Quiescence(tableOn(memory));
   quiescence.begin();
-  for (let look = 0; look < LOOKS; look++) if (quiescence.passed()) return wipe(memory);
+  for (let poll = 0; poll < POLLS; poll++) if (quiescence.passed()) return wipe(memory);
   return false;
 }
 
@@ -94,7 +94,7 @@ const waitFirst: Wipe = (memory) => {
   const quiescence = new Quiescence(tableOn(memory));
   quiescence.begin();
   if (registersOn(memory).write(NEW, '') !== 'written') return false;
-  for (let look = 0; look < LOOKS; look++) if (quiescence.passed()) return wipe(memory);
+  for (let poll = 0; poll < POLLS; poll++) if (quiescence.passed()) return wipe(memory);
   return false;
 };
 

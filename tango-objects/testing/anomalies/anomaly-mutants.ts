@@ -1,11 +1,11 @@
 /** Mutants of the transaction rules: one for each check that every execution must pass. */
-import type { SeenBy, SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
+import type { CatchingTest, Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const READ_SET = 'runtime/objects/records/read-set';
 const TRANSACTION = 'runtime/objects/changes/transaction';
 const STALE = /read what .* has changed before it/;
 
-export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
+export const ANOMALY_MUTANTS: readonly Mutant[] = [
   {
     what: 'the commit decision ignores the read set',
     file: READ_SET,
@@ -15,13 +15,13 @@ export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a read is not added to the read set',
     file: TRANSACTION,
-    edits: [before('read(participant, key) {', 'return;')],
+    edits: [before("read(player, key) {", 'return;')],
     seenBy: hermitage('G2-item', STALE),
   },
   {
     what: 'a scan is not added to the read set',
     file: TRANSACTION,
-    edits: [before('read(participant, key) {', 'if (key === undefined) return;')],
+    edits: [before("read(player, key) {", 'if (key === undefined) return;')],
     seenBy: hermitage('by entries', STALE),
   },
   {
@@ -76,6 +76,6 @@ function before(head: string, code: string): [string, string] {
   return [head, `${head} ${code}`];
 }
 
-function hermitage(scenario: string, expectedOutput: RegExp): SeenBy {
+function hermitage(scenario: string, expectedOutput: RegExp): CatchingTest {
   return ['tango-objects/testing/anomalies/hermitage', expectedOutput, { CASE: scenario }];
 }

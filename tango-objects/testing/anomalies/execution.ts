@@ -43,14 +43,14 @@ export class Execution {
     hosts: readonly Host[],
     specs: readonly TransactionSpec[],
     choices: Choices,
-    world: ExecutionContext,
+    context: ExecutionContext,
   ) {
     this.mode = mode;
     this.programs = specs.map(
       (spec, i) => new Program(hosts[i], spec, mode.grain, () => this.#now),
     );
     this.#choices = choices;
-    this.#context = world;
+    this.#context = context;
     this.#faults = mode.fault === 'none' ? 0 : 1;
   }
 

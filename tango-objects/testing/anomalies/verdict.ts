@@ -92,6 +92,6 @@ function transactionsOf(attempt: Attempt): Transaction[] {
     reads.length === 0 || begun === Number.POSITIVE_INFINITY
       ? []
       : [{ operations: reads, outcome: 'ok', call, return: begun, name: `the reads of ${name}` }];
-  const told = outcome === 'committed' ? 'ok' : outcome === 'unfinished' ? 'unknown' : 'fail';
-  return [...snapshot, { operations, outcome: told, call, return: attempt.return, name }];
+  const reported = outcome === 'committed' ? 'ok' : outcome === 'unfinished' ? 'unknown' : 'fail';
+  return [...snapshot, { operations, outcome: reported, call, return: attempt.return, name }];
 }

@@ -38,17 +38,17 @@ const CAUSES: Readonly<Record<string, (tango: Tango) => Promise<unknown>>> = {
     await (await logs.attach(tango)).drop('old');
   },
   'priority of a thread that has succeeded': async (tango) => {
-    const { precedence } = viewsOf(await logs.attach(tango));
-    precedence.onConflict(4, ANY_STREAM);
-    precedence.onCommit();
+    const { priority } = viewsOf(await logs.attach(tango));
+    priority.onConflict(4, ANY_STREAM);
+    priority.onCommit();
   },
   'priority of a thread that has left': async (tango) => {
     const other = await logs.attach(tango);
-    viewsOf(other).precedence.onConflict(4, ANY_STREAM);
+    viewsOf(other).priority.onConflict(4, ANY_STREAM);
     await other.close();
   },
   'a thread that never finishes catching up': async (tango) => {
-    viewsOf(await logs.attach(tango)).precedence.askToCatchUp();
+    viewsOf(await logs.attach(tango)).priority.requestCatchUp();
   },
   'a request for a checkpoint': async (tango) => {
     viewsOf(tango).client.memory.views.requestCheckpoint(tango.log.tailSync());

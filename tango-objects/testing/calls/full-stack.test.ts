@@ -17,7 +17,7 @@ inLongRun(fullStack)('a stack overflow during an append does not block other app
   const payload = new Uint8Array(20);
   const append = (): number => tango.log.appendSync(payload, { streams: [5] });
   for (let i = 0; i < 5000; i++) append();
-  let refused = 0;
+  let rejected = 0;
   /** Returns the number of frames that fit below this call. */
   const recurse = (): number => {
     let below = 0;
@@ -28,14 +28,14 @@ inLongRun(fullStack)('a stack overflow during an append does not block other app
       try {
         append();
       } catch {
-        refused++;
+        rejected++;
       }
     }
     return below;
   };
   const from = (calls: number): number => (calls === 0 ? recurse() : from(calls - 1));
   for (let calls = 0; calls < 100; calls++) from(calls % 16);
-  assert.ok(refused > 0);
+  assert.ok(rejected > 0);
   const position = append();
   assert.ok((await other.log.append(payload)) > position);
 });

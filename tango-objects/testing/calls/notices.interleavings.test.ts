@@ -9,11 +9,11 @@ import * as assert from 'uvu/assert';
 import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
 import { DISK_FULL } from '../../../actors/sequencer.ts';
 import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
-import { OpenGate } from '../../../runtime/log/open-gate.ts';
+import { OpenState } from '../../../runtime/log/open-gate.ts';
 import { clientOn } from '../../../runtime/log/thread-client.ts';
 import { FastPath, type FastPathContext } from '../../../runtime/objects/changes/fast-path.ts';
 import { CheckpointRequests } from '../../../runtime/objects/checkpoints/checkpoint-requests.ts';
-import { ANY_STREAM, Precedence } from '../../../runtime/objects/playback/precedence.ts';
+import { ANY_STREAM, Priority } from '../../../runtime/objects/playback/precedence.ts';
 import { EntryLoader } from '../../../runtime/objects/records/entry-loader.ts';
 import { OwnSession } from '../../../runtime/objects/sessions/own-session.ts';
 import { smallLog } from '../../../runtime/testing/simulation/small-log.ts';
@@ -48,7 +48,7 @@ const EMPTY = {
   asksOutcome: false,
   bytes: 0,
   isLarge: false,
-  term: 0,
+  generation: 0,
 };
 
 /** Sets a condition. Returns false if the condition could not be set at that moment. */
@@ -106,11 +106,11 @@ function fastPathOn(buffers: LogBuffers): FastPath {
     session,
     playback,
     compaction,
-    limit: { isNear: () => false },
+    quota: { isNear: () => false },
     link: new MinimalLink(client, WRITER),
-    gate: new OpenGate(memory.threads),
+    openState: new OpenState(memory.threads),
     directory: { drops: 0 },
-    precedence: new Precedence(client, playback),
+    priority: new Priority(client, playback),
     compactSoon: () => (compaction.isBusy ||= requests.isDue),
   } as unknown as FastPathContext);
 }

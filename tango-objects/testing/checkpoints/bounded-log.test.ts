@@ -42,16 +42,16 @@ async function countRejected(
   keys: number,
   bytes: number,
 ): Promise<number> {
-  let refusals = 0;
+  let rejections = 0;
   for (let i = 0; i < count; i++) {
     try {
       await map.set(i % keys, new Uint8Array(bytes).fill(i));
     } catch (error) {
       checkFull(error);
-      refusals++;
+      rejections++;
     }
   }
-  return refusals;
+  return rejections;
 }
 
 function checkFull(error: unknown): void {
@@ -208,12 +208,12 @@ inLongRun(bounded)('two threads can write large values concurrently', async () =
   const other = await logs.attach(tango);
   const map: Values = await tango.map('m');
   const same: Values = await other.map('m');
-  const refusals = await Promise.all([
+  const rejections = await Promise.all([
     countRejected(map, 8, 1, 1e6),
     countRejected(same, 8, 1, 1e6),
     countRejected(map, 8, 1, 5e4),
   ]);
-  assert.equal(refusals, [0, 0, 0]);
+  assert.equal(rejections, [0, 0, 0]);
   await checkStillWorks(tango, map);
 });
 
@@ -277,11 +277,15 @@ inLongRun(bounded)(
     // An earlier version may have left a store in this state.
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-full-'));
     try {
-      const kept = { directory, durability: 'later' } as const;
-      const before = await logs.openWithThreads({ ...kept, logBytes: MIB, entryBytesMax: 4096 });
+      const diskOptions = { directory, durability: 'later' } as const;
+      const before = await logs.openWithThreads({
+        ...diskOptions,
+        logBytes: MIB,
+        entryBytesMax: 4096,
+      });
       await full(before);
       await before.close();
-      const after = await logs.openWithThreads(kept);
+      const after = await logs.openWithThreads(diskOptions);
       const same: Values = await after.map('m');
       assert.is(await countRejected(same, 100, 400, 1000), 0);
       assert.is(same.size, 400);

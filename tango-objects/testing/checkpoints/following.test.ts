@@ -117,7 +117,7 @@ following('an idle thread does not fall far behind', async () => {
   const views = {
     isOpening: false,
     sync,
-    tend: () => {},
+    maintain: () => {},
     get position() {
       return position;
     },
@@ -294,7 +294,12 @@ following('a view that fails to catch up is not retried in a tight loop', async 
     throw new Error('a part of the log is missing');
   };
   const client = { tail: () => 1_000_000 };
-  const follower = new Follower(client, { position: 0, isOpening: false, sync, tend: () => {} });
+  const follower = new Follower(client, {
+    position: 0,
+    isOpening: false,
+    sync,
+    maintain: () => {},
+  });
   follower.begin();
   await until('the first attempt', () => tries > 0);
   await waitManyPolls();

@@ -101,28 +101,28 @@ inLongRun(test)('a lock is released when its process closes the log', async () =
 test('loses nothing when the gateway is killed and replaced', async () => {
   const [one, other] = await openTwo();
   const map = await one.map<number, number>('m');
-  let told = 0;
+  let acknowledged = 0;
   let isOver = false;
   const writing = (async () => {
     for (let i = 0; !isOver; i++) {
       const code = await codeOf(() => map.set(i, i));
-      if (code === 'none') told++;
+      if (code === 'none') acknowledged++;
       else assert.ok(['ERR_ACTOR_EXITED', 'ERR_TIMEOUT'].includes(code), code);
     }
   })();
   for (let i = 0; i < 3; i++) {
-    const before = told;
-    await until('changes succeed', () => told > before + 5);
+    const before = acknowledged;
+    await until('changes succeed', () => acknowledged > before + 5);
     await one.kill('gateway');
   }
-  const before = told;
-  await until('changes succeed', () => told > before + 5);
+  const before = acknowledged;
+  await until('changes succeed', () => acknowledged > before + 5);
   isOver = true;
   await writing;
   const same = await other.map<number, number>('m');
   await Promise.all([one.sync(), other.sync()]);
   assert.equal([...same], [...map]);
-  assert.ok(same.size >= told);
+  assert.ok(same.size >= acknowledged);
 });
 
 inLongRun(test)(
@@ -204,8 +204,12 @@ inLongRun(test)('calls time out when neither the gateway nor etcd is available',
   try {
     await one.kill('gateway');
     const asking = [() => one.sync(), () => one.log.trimPrefix(1), () => one.transact(() => 0)];
-    const told = Promise.all([...asking, append].map(codeOf));
-    const [sync, trim, transact, change] = await within(60_000, 'the results of the calls', told);
+    const acknowledged = Promise.all([...asking, append].map(codeOf));
+    const [sync, trim, transact, change] = await within(
+      60_000,
+      'the results of the calls',
+      acknowledged,
+    );
     assert.equal([sync, trim, transact], ['ERR_TIMEOUT', 'ERR_TIMEOUT', 'ERR_TIMEOUT']);
     assert.ok(['ERR_ACTOR_EXITED', 'ERR_TIMEOUT'].includes(change), change);
     // No replacement gateway starts while this thread blocks.
@@ -238,9 +242,9 @@ test('a running log migrates to etcd together with concurrent changes', async ()
   await map.set(-1, -1);
   const thread = await attach(own.handle);
   const same = await thread.map<number, number>('m');
-  let told = 0;
+  let acknowledged = 0;
   const writing = (async () => {
-    while ((await codeOf(() => same.set(told, told))) === 'none') told++;
+    while ((await codeOf(() => same.set(acknowledged, acknowledged))) === 'none') acknowledged++;
   })();
   const position = own.log.tailSync();
   const moved = await own.migrate({ etcd: newEtcdOptions() });
@@ -248,7 +252,7 @@ test('a running log migrates to etcd together with concurrent changes', async ()
   await writing;
   assert.is(await codeOf(() => map.set(1, 1)), 'ERR_CLOSED');
   const there = await moved.map<number, number>('m');
-  assert.is(there.size, told + 1);
+  assert.is(there.size, acknowledged + 1);
   assert.is((await moved.at(position)).position, position);
   await thread.close();
 });

@@ -32,9 +32,9 @@ async function run({ handle, lock, unblockSignal }: LockWriterData): Promise<voi
     await map.set('relies on the lock', 'holder');
   } else {
     blockUntilNotified(unblockSignal);
-    const refused = codeOf(() => map.set('relies on the lock', 'stalled'));
+    const rejected = codeOf(() => map.set('relies on the lock', 'stalled'));
     const { isHeld } = hold;
-    const codes = [await refused, await codeOf(() => map.set('does not', 'stalled'))];
+    const codes = [await rejected, await codeOf(() => map.set('does not', 'stalled'))];
     parentPort?.postMessage({ isHeld, codes } satisfies AfterStall);
   }
   await tango.close();

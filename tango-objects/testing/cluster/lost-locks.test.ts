@@ -91,7 +91,7 @@ async function checkStalledHolder([one, other]: readonly Tango[]): Promise<void>
   const { worker, first } = await start('writer', {
     handle: one.handle,
     lock: 's',
-    unblockSignal: unblockSignal,
+    unblockSignal,
   });
   const lock = await other.lock('s');
   const hold = await within(TIMEOUT_MS, 'the lock of a stalled thread', lock.acquire());
@@ -176,8 +176,8 @@ inLongRun(lostLocks)(
     const [one, other] = await openTwo(sessionTimeoutMs);
     const order = { handle: one.handle, shared: nothing() };
     const { first } = await start('lock', { ...order, lock: 'kept', what: 'hold' });
-    const kept = await other.lock('kept');
-    const next = kept.acquire();
+    const retained = await other.lock('kept');
+    const next = retained.acquire();
     const map = await other.map<number, number>('load');
     let isOver = false;
     const loading = (async () => {
@@ -192,7 +192,7 @@ inLongRun(lostLocks)(
     isOver = true;
     await loading;
     await other.sync();
-    assert.is(kept.holder?.token, first);
+    assert.is(retained.holder?.token, first);
     await workers[0].terminate();
     await within(TIMEOUT_MS, 'the lock that was retained', next);
   },

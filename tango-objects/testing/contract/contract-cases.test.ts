@@ -233,10 +233,10 @@ const [
   FEED,
   LISTED,
   CONFLICTS,
-  TRIAL,
+  ROLLBACK,
   NOTHING,
   VALUES,
-  REFUSED,
+  UNENCODABLE,
   LARGE,
 ] = Object.keys(CONTRACT_CASES);
 const WRONG: readonly (readonly [caseName: string, type: typeof Correct, message: RegExp])[] = [
@@ -254,12 +254,12 @@ const WRONG: readonly (readonly [caseName: string, type: typeof Correct, message
     ChangesWholeObject,
     /get\('a'\) with set\('b', 2\) meanwhile: attempts=2, expected=1/,
   ],
-  [TRIAL, NeverRollsBack, /the object, after a transaction has thrown|the transaction/],
+  [ROLLBACK, NeverRollsBack, /the object, after a transaction has thrown|the transaction/],
   [NOTHING, AppendsAnyway, /the entries that set\(.*\) appends/],
   [NOTHING, LosesChanges, /the entries that set\(.*\) appends|gives/],
   [VALUES, StoresJson, /the value/],
-  [REFUSED, AppendsFirst, /the tail/],
-  [REFUSED, ThrowsWrongCode, /the codes of a/],
+  [UNENCODABLE, AppendsFirst, /the tail/],
+  [UNENCODABLE, ThrowsWrongCode, /the codes of a/],
   [LARGE, KeysOfAnySize, /the codes of a key/],
 ];
 

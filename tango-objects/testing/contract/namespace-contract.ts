@@ -121,9 +121,14 @@ function statOf(namespace: TangoNamespace, path: string): NodeStat | undefined {
 function observed(one: TangoNamespace | NamespaceModel, path: string): unknown[] {
   const isModel = one instanceof NamespaceModel;
   const data = isModel ? one.data(path) : one.get(path).data;
-  const look = isModel ? one.look(path) : statOf(one, path);
+  const nodeStat = isModel ? one.look(path) : statOf(one, path);
   const names = one.children(path);
-  return [path, data, look, names.map((name) => observed(one, path.replace(/\/?$/, `/${name}`)))];
+  return [
+    path,
+    data,
+    nodeStat,
+    names.map((name) => observed(one, path.replace(/\/?$/, `/${name}`))),
+  ];
 }
 
 const path = fc.constantFrom('/a', '/b', '/a/b', '/a/c', '/a/b/c', '/a/n0000000000');

@@ -154,9 +154,9 @@ closing(
     await until('a thread has exited', () =>
       others.some((thread) => threads.state(thread) !== ThreadState.ALIVE),
     );
-    const refused = sequencer.rejectReason();
+    const rejectReason = sequencer.rejectReason();
     await closed;
-    assert.is(refused, JOURNAL_ENDED);
+    assert.is(rejectReason, JOURNAL_ENDED);
   },
 );
 

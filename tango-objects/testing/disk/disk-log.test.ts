@@ -275,9 +275,9 @@ inLongRun(diskLog)('reports disk statistics', async () => {
   assert.ok((again.recovered?.positions ?? 0) > position && again.recovered?.cutBytes === 0);
 });
 
-for (const isKept of someOf([true, false], 1)) {
-  diskLog(`a backup of a log ${isKept ? 'on disk' : 'in memory'} opens as a store`, async () => {
-    const source = await open(isKept ? { directory: join(directory, 'source') } : {});
+for (const isOnDisk of someOf([true, false], 1)) {
+  diskLog(`a backup of a log ${isOnDisk ? 'on disk' : 'in memory'} opens as a store`, async () => {
+    const source = await open(isOnDisk ? { directory: join(directory, 'source') } : {});
     opened.push(source);
     const map = await source.map<number, string>('numbers');
     for (let i = 0; i < 500; i++) void map.set(i, `${i}`);

@@ -250,11 +250,11 @@ for (const removal of ['clear', 'drop']) {
     await tango.checkpoint();
     // Removes the data as soon as the next checkpoint has frozen the map at its mark.
     const { checkpointer } = viewsOf(tango);
-    const marked = checkpointer.marked;
+    const marked = checkpointer.onMark;
     const removed = new Promise((resolve) => {
-      checkpointer.marked = (...values) => {
-        checkpointer.marked = marked;
-        checkpointer.marked(...values);
+      checkpointer.onMark = (...values) => {
+        checkpointer.onMark = marked;
+        checkpointer.onMark(...values);
         queueMicrotask(() => resolve(removal === 'clear' ? map.clear() : tango.drop('large')));
       };
     });

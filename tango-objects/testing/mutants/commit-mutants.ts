@@ -10,7 +10,7 @@
  * - Breaking mechanisms that help progress but not safety: precedence, backoff, and the takeover of the
  *   right to write a checkpoint.
  */
-import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const COMMITS = 'tango-objects/testing/transactions/commit-rules';
 const CHECKPOINTS = 'tango-objects/testing/checkpoints/checkpoint-rules';
@@ -27,7 +27,7 @@ const PLAYBACK = 'runtime/objects/playback/playback';
 const LARGE = 'runtime/objects/records/large-record';
 const FEED = 'runtime/objects/history/change-feed';
 
-export const COMMIT_MUTANTS: readonly SeenMutation[] = [
+export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'the read set is never checked',
     file: READ_SET,
@@ -86,7 +86,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a commit at its snapshot position ignores earlier records in the same entry',
     file: JUDGE,
-    edits: [['const isQuiet = index === 0 && ', 'const isQuiet = ']],
+    edits: [["const isUnchanged = index === 0 && ", "const isUnchanged = "]],
     seenBy: [COMMITS, 'a record before it in its own entry'],
   },
   {
@@ -187,7 +187,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'playback does not pass a checkpoint to the judge',
     file: PLAYBACK,
-    edits: [['this.judge.passCheckpoint(position, verdicts);', '']],
+    edits: [["this.judge.passCheckpoint(position, summary);", '']],
     seenBy: [CHECKPOINTS, 'from below its limit aborts'],
   },
   {
@@ -226,7 +226,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the commit outcomes in a checkpoint are ignored',
     file: JUDGE,
-    edits: [['#known(position, index) {', '#known(position, index) { return undefined;']],
+    edits: [["#knownVerdict(position, index) {", "#knownVerdict(position, index) { return undefined;"]],
     seenBy: [CHECKPOINTS, 'a checkpoint lists the aborted commits among the retained entries'],
   },
   {
@@ -250,7 +250,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the states of unhosted objects include changes after the mark',
     file: RUN,
-    edits: [['(early.players, offered), covered)', '(early.players, offered), client.tail())']],
+    edits: [["(earlyCompanions.players, offered), covered)", "(earlyCompanions.players, offered), client.tail())"]],
     seenBy: [CHECKPOINTS, 'a checkpoint stores the states at its mark, regardless of later'],
   },
   {
@@ -291,7 +291,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a trim ignores commits between the mark and the record',
     file: 'runtime/objects/checkpoints/replaced-range',
-    edits: [['if (batch.records.some((record) => dependsOn(record) < limit))', 'if (false)']],
+    edits: [["if (batch.records.some((record) => lowestRequiredPosition(record) < limit))", 'if (false)']],
     seenBy: [CHECKPOINTS, 'judged without it'],
   },
   {

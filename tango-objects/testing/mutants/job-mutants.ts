@@ -1,5 +1,5 @@
 /** Mutants of the job queue's rules, each with the test that must catch it. */
-import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const TABLE = 'tango-objects/jobs/job-table';
 const RULES = 'tango-objects/jobs/job-rules';
@@ -8,7 +8,7 @@ const JOBS = 'tango-objects/testing/jobs/jobs';
 const FAULTS = 'tango-objects/testing/jobs/jobs-faults';
 const SHUTDOWN = 'tango-objects/testing/jobs/jobs-shutdown';
 
-export const JOB_MUTANTS: readonly SeenMutation[] = [
+export const JOB_MUTANTS: readonly Mutant[] = [
   {
     what: 'a thread can finish a job that it has lost',
     file: TABLE,

@@ -1,12 +1,12 @@
 /** Mutants of the expiry rules, each with the test that must catch it. */
-import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const VIEW = 'tango-objects/map/map-view';
 const EXPIRY = 'tango-objects/map/map-expiry';
 const TIME = 'runtime/objects/changes/timekeeper';
 const TEST = 'tango-objects/testing/objects/expiry';
 
-export const MAP_MUTANTS: readonly SeenMutation[] = [
+export const MAP_MUTANTS: readonly Mutant[] = [
   {
     what: 'an expiry deletes an entry that was renewed',
     file: VIEW,
@@ -64,13 +64,13 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a conditional change checks a stale view',
     file: TIME,
-    edits: [['if (gate.isOpen && !playback', 'if (false && !playback']],
+    edits: [["if (openState.isOpen && !playback", 'if (false && !playback']],
     seenBy: [TEST, 'conditional change'],
   },
   {
     what: 'an expiry swallows the error of a lost session',
     file: 'runtime/objects/changes/transactions',
-    edits: [['undefined, ANY_TERM', 'undefined']],
+    edits: [["undefined, ANY_GENERATION", 'undefined']],
     seenBy: [TEST, 'lost session'],
   },
   {

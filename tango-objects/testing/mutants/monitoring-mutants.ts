@@ -1,9 +1,9 @@
 /** Mutants of exports, events and the dashboard, each with the test that must catch it. */
-import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const MONITORING = 'tango-objects/testing/monitoring/monitoring';
 
-export const MONITORING_MUTANTS: readonly SeenMutation[] = [
+export const MONITORING_MUTANTS: readonly Mutant[] = [
   {
     what: 'an export does not copy its values out of the log',
     file: 'tango-objects/export/running-export',

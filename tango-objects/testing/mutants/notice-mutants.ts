@@ -2,7 +2,7 @@
  * Mutants of the ordering rules for each condition that closes the fast path: checking the condition before
  * loading the notices, and sending the notice before storing the condition.
  */
-import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const TEST = 'tango-objects/testing/calls/notices.interleavings';
 const FAST_PATH = 'runtime/objects/changes/fast-path';
@@ -13,7 +13,7 @@ const VIEWS = 'shared-memory/view-table';
  * Evaluates the expression `check` before the notices are loaded. `early` is an equivalent expression that
  * is valid there.
  */
-function checksEarly(condition: string, file: string, check: string, early = check): SeenMutation {
+function checksEarly(condition: string, file: string, check: string, early = check): Mutant {
   return {
     what: `a thread checks too early whether ${condition}`,
     file,
@@ -30,7 +30,7 @@ function notifiesEarly(
   file: string,
   store: string,
   notice = 'this.#notice();',
-): SeenMutation {
+): Mutant {
   return {
     what: `a thread sends the notice too early when ${condition}`,
     file,
@@ -42,7 +42,7 @@ function notifiesEarly(
   };
 }
 
-export const NOTICE_MUTANTS: readonly SeenMutation[] = [
+export const NOTICE_MUTANTS: readonly Mutant[] = [
   checksEarly(
     'a storage unit is sealed',
     KEEPER,
@@ -56,10 +56,10 @@ export const NOTICE_MUTANTS: readonly SeenMutation[] = [
     'sequencer.serves(1)',
   ),
   checksEarly('the disk rejects writes', KEEPER, 'sequencer.rejectReason()'),
-  checksEarly('the log is closed', FAST_PATH, 'gate.isOpen'),
+  checksEarly('the log is closed', FAST_PATH, "openState.isOpen"),
   checksEarly('an object is dropped', FAST_PATH, 'client.memory.views.drops()'),
   checksEarly('the session has ended', FAST_PATH, 'session.isOver(session.term)'),
-  checksEarly('another thread goes first', FAST_PATH, 'precedence.mustYield'),
+  checksEarly('another thread goes first', FAST_PATH, "priority.mustYield"),
   checksEarly('a checkpoint is asked for', FAST_PATH, 'this.#context.compactSoon()'),
   notifiesEarly(
     'the disk rejects writes',

@@ -1,5 +1,5 @@
 /** Mutants of objects, history and values stored in the log, each with the test that must catch it. */
-import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 import { JOB_MUTANTS } from './job-mutants.ts';
 import { MAP_MUTANTS } from './map-mutants.ts';
 
@@ -27,13 +27,13 @@ const PAST = 'runtime/objects/history/history';
 const MAP = 'tango-objects/map/map-view';
 const PLACED = 'tango-objects/map/location-entries';
 
-export const OBJECT_MUTANTS: readonly SeenMutation[] = [
+export const OBJECT_MUTANTS: readonly Mutant[] = [
   ...MAP_MUTANTS,
   ...JOB_MUTANTS,
   {
     what: 'a large record takes effect although its parts are below a checkpoint limit',
     file: LARGE,
-    edits: [['&& lowestOf(record) >= limit', '']],
+    edits: [["&& lowestOf(record) >= lowestSnapshot", '']],
     seenBy: [CHECKPOINTS, 'with parts below the limit'],
   },
   {
@@ -113,7 +113,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a thread can still write after losing its session',
     file: OUTBOX,
-    edits: [['if (!changes.some(isOver))', 'if (true)']],
+    edits: [["if (!changes.some(isExpired))", 'if (true)']],
     seenBy: [EXPIRED, 'the next change of any kind is rejected, exactly once'],
   },
   {
@@ -220,7 +220,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a fast-path change ignores the loss of its session',
     file: OUTBOX,
-    edits: [['term < session.losses', 'false']],
+    edits: [["generation < session.losses", 'false']],
     seenBy: [EXPIRED, 'finds out after a death'],
   },
   {
@@ -250,7 +250,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a nested transaction has no speculative state of its own',
     file: 'runtime/objects/base/undo-scopes',
-    edits: [['below.part < part &&', 'false &&']],
+    edits: [["below.level < level &&", 'false &&']],
     seenBy: [
       'tango-objects/testing/transactions/bodies',
       'the cost of rolling back a nested transaction depends only on its own',
@@ -259,7 +259,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: "using a change's result in a transaction does not count as a read",
     file: TRANSACTION,
-    edits: [['for (const key of update.keys)\n            this.read(participant, key);', '']],
+    edits: [["for (const key of update.keys)\n            this.read(player, key);", '']],
     seenBy: [OBJECTS, 'using the result of a change in a transaction reads its key'],
   },
   {
@@ -352,19 +352,19 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a transaction continues after a value in its snapshot was trimmed',
     file: VIEWS,
-    edits: [['current.isLost = true;', ';']],
+    edits: [["current.isSnapshotTrimmed = true;", ';']],
     seenBy: [REFERENCES, 'begins again, transactSync'],
   },
   {
     what: 'a transaction that lost a value to a trim retries on the same snapshot',
     file: TRANSACTIONS,
-    edits: [['(!checked.stale || wasLost)', '!checked.stale', 'everywhere']],
+    edits: [["(!checked.stale || wasTrimmed)", '!checked.stale', 'everywhere']],
     seenBy: [REFERENCES, 'begins again, transact'],
   },
   {
     what: 'a transaction that lost a value to a trim retries without holding its references',
     file: TRANSACTIONS,
-    edits: [['wasLost ? this.#lowestReference() : undefined', 'undefined']],
+    edits: [["wasTrimmed ? this.#lowestReference() : undefined", 'undefined']],
     seenBy: [REFERENCES, 'holds what it may read'],
   },
   {

@@ -75,7 +75,7 @@ moves('moves all or nothing', async () => {
   other.multiSync([{ create: '/a' }, { create: '/x' }, { create: '/e' }]);
   one.createSync('/plain');
   const before = [tree(one, '/a'), tree(other, '/a')];
-  const refused: (readonly [call: () => unknown, code: string, key?: string])[] = [
+  const invalidCalls: (readonly [call: () => unknown, code: string, key?: string])[] = [
     [() => one.move('/no', other), 'ERR_NO_NODE'],
     [() => one.move('/plain', other, '/no/plain'), 'ERR_NO_NODE'],
     [() => one.move('/plain', other, '/x'), 'ERR_NODE_EXISTS'],
@@ -86,7 +86,7 @@ moves('moves all or nothing', async () => {
     [() => other.move('/', one, '/b'), 'ERR_INVALID_ARGUMENT'],
     [() => one.move('/plain', foreign, '/b'), 'ERR_INVALID_ARGUMENT'],
   ];
-  for (const [call, code] of refused) assert.is(await codeOf(call), code, String(call));
+  for (const [call, code] of invalidCalls) assert.is(await codeOf(call), code, String(call));
   assert.equal([tree(one, '/a'), tree(other, '/a')], before);
   assert.equal(
     [one.children('/'), other.children('/')],

@@ -160,7 +160,7 @@ nodes('rejects invalid options, versions, changes and values', async () => {
 });
 
 /** Changes whose preconditions fail, with the expected error code and key. */
-const REFUSED: readonly (readonly [change: NodeChange, code: string, key?: string])[] = [
+const INVALID_CHANGES: readonly (readonly [change: NodeChange, code: string, key?: string])[] = [
   [{ create: '/no/a' }, 'ERR_NO_NODE'],
   [{ create: '/no/a', sequential: true }, 'ERR_NO_NODE'],
   [{ create: '/' }, 'ERR_NODE_EXISTS'],
@@ -200,7 +200,7 @@ nodes('a failed precondition gives the same error in every form of the call', as
   one.createSync('/s');
   one.createSync('/s/n0000000001');
   const before = paths(same).map((path) => [path, same.get(path)]);
-  for (const [change, code, path] of REFUSED) {
+  for (const [change, code, path] of INVALID_CHANGES) {
     const ways: Record<string, () => unknown> = {
       promise: () => applySingleChange(one, change, false),
       sync: () => applySingleChange(one, change, true),

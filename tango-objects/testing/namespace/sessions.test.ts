@@ -181,8 +181,8 @@ sessions('an ended session stays ended in every view and at every position', asy
   await one.endSession(session, false);
   const position = tango.log.tailSync();
   // The other client has not yet played the end of its session.
-  const promised = same.create('/late', 1, EPHEMERAL);
-  assert.is(await codeOf(() => promised), 'ERR_SESSION_EXPIRED');
+  const creation = same.create('/late', 1, EPHEMERAL);
+  assert.is(await codeOf(() => creation), 'ERR_SESSION_EXPIRED');
   assert.is.not(same.session, session);
   assert.is(await same.create('/late', 1, EPHEMERAL), '/late');
   assert.is(one.exists('/late')?.ephemeralOwner, same.session);

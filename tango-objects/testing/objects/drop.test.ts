@@ -64,8 +64,8 @@ drop('handles invalid names, unknown names and calls inside a transaction', asyn
 inLongRun(drop)('dropped objects have no lasting cost', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
-  const kept = await tango.map<string, string>('kept');
-  await kept.set('k', 'v');
+  const retained = await tango.map<string, string>('kept');
+  await retained.set('k', 'v');
   let [objects, streams] = [0, 0];
   for (let i = 0; i < OBJECTS; i++) {
     const map = await (i % 2 === 0 ? tango : other).map<string, string>(`order ${i}`);
@@ -79,7 +79,7 @@ inLongRun(drop)('dropped objects have no lasting cost', async () => {
   }
   assert.is(tango.stats().views.objects, objects);
   assert.is(tango.stats().log.streams, streams);
-  assert.is(kept.get('k'), 'v');
+  assert.is(retained.get('k'), 'v');
   await tango.forget(await tango.checkpoint());
   const late = await logs.attach(tango);
   assert.is((await late.map<string, string>('kept')).get('k'), 'v');
@@ -105,8 +105,8 @@ inLongRun(drop)(
 drop('an object can be dropped while a checkpoint is written', async () => {
   const tango = await logs.open({ logBytes: 16 * 2 ** 20, link: LINKS.at(-1) });
   const large = await tango.map<number, string>('large');
-  const kept = await tango.map<string, number>('kept');
-  await kept.set('k', 1);
+  const retained = await tango.map<string, number>('kept');
+  await retained.set('k', 1);
   await tango.transact(() => {
     for (let i = 0; i < 5000; i++) large.setSync(i, 'x'.repeat(50));
   });

@@ -132,7 +132,7 @@ pools('rejects an unknown task, and suggests the nearest name', async () => {
   // @ts-expect-error inherited by every object
   assert.is(await codeOf(() => shared.run('hasOwnProperty')), 'ERR_INVALID_ARGUMENT');
   // These calls are never run. They check that the compiler rejects them.
-  const refused = [
+  const rejected = [
     // @ts-expect-error its first parameter is not a Tango
     () => shared.run('plus', 1),
     // @ts-expect-error a field is missing
@@ -142,7 +142,7 @@ pools('rejects an unknown task, and suggests the nearest name', async () => {
     // @ts-expect-error the result is a number
     async (): Promise<string> => shared.run('add', 1),
   ];
-  assert.is(refused.length, 4);
+  assert.is(rejected.length, 4);
 });
 
 inLongRun(pools)('rejects tasks if the module does not load', async () => {

@@ -116,8 +116,8 @@ function begin(order: ProcessConfig, take: (report: Report) => void): ProcessRun
     stdio: ['ignore', 'inherit', 'inherit', 'ipc', 'pipe'],
   });
   running.add(child);
-  const waiting = new Map<string, (isTold: boolean) => void>();
-  const told = new Set<string>();
+  const waiting = new Map<string, (wasReported: boolean) => void>();
+  const reportedKinds = new Set<string>();
   let failure: unknown;
   const lines = createInterface({ input: child.stdio[REPORTS] as Readable });
   lines.on('line', (line) => {
@@ -125,7 +125,7 @@ function begin(order: ProcessConfig, take: (report: Report) => void): ProcessRun
     try {
       const report = JSON.parse(line) as Report;
       take(report);
-      told.add(report.kind);
+      reportedKinds.add(report.kind);
       waiting.get(report.kind)?.(true);
     } catch (error) {
       failure = error;
@@ -143,7 +143,7 @@ function begin(order: ProcessConfig, take: (report: Report) => void): ProcessRun
     child,
     waitForReport: (kind) => {
       const telling = new Promise<boolean>((resolve) => {
-        if (told.has(kind) || !running.has(child)) resolve(told.has(kind));
+        if (reportedKinds.has(kind) || !running.has(child)) resolve(reportedKinds.has(kind));
         else waiting.set(kind, resolve);
       });
       return within(DEADLINE_MS, `a process that reports ${kind}`, telling);

@@ -196,9 +196,9 @@ export class ReportChecker {
       this.landed++;
       this.#place([position, text]);
     }
-    const isKept = ([position]: Placed): boolean => position >= trimMark;
-    this.#placed = new Map([...this.#placed].filter(isKept));
-    this.#seen = new Map([...this.#seen].filter(isKept));
+    const isRetained = ([position]: Placed): boolean => position >= trimMark;
+    this.#placed = new Map([...this.#placed].filter(isRetained));
+    this.#seen = new Map([...this.#seen].filter(isRetained));
     for (const position of this.#seen.keys()) {
       assert(position < tail, `a position that was seen is not given again: position=${position}`);
     }

@@ -141,8 +141,8 @@ export class ObjectHost {
     const past = new Playback(this.client, {
       played: (_batch, outcomes) =>
         this.#options.findings.recordOutcomes(past.position - 1, outcomes),
-      marked: () => {},
-      checkpointed: () => {},
+      onMark: () => {},
+      onCheckpoint: () => {},
       mayJump: () => true,
       *farBehind() {},
     });
@@ -237,15 +237,15 @@ export class ObjectHost {
   #watchPlayback(listener: PlaybackListener): void {
     const { judge } = this.playback;
     const { findings, mark } = this.#options;
-    const { played, checkpointed } = listener;
+    const { played, onCheckpoint } = listener;
     listener.played = (batch, outcomes) => {
       findings.recordOutcomes(this.playback.position - 1, outcomes);
       this.reportDigests();
       played(batch, outcomes);
     };
-    listener.checkpointed = (index) => {
+    listener.onCheckpoint = (index) => {
       findings.checkCheckpoint(index);
-      checkpointed(index);
+      onCheckpoint(index);
     };
     replace(this.playback, 'tryPlayOwn', (tryPlayOwn) => (batch, position) => {
       const outcomes = tryPlayOwn(batch, position) as readonly RecordOutcome[] | undefined;

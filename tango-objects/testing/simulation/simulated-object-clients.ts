@@ -166,7 +166,7 @@ export class SimulatedObjectClients {
     const run = (): Procedure<TransactionResult> => this.#body(host, conflicts);
     this.#log.run(client, run, (outcome) => {
       if (outcome.kind === 'failed') {
-        host.parts.precedence.end();
+        host.parts.priority.end();
         this.#checkError(outcome, false);
         this.#end(logged, 'fail');
         return then(outcome);
@@ -181,8 +181,8 @@ export class SimulatedObjectClients {
           this.#world.mark('trim passed a stale snapshot');
         }
         if (held) host.parts.holds.release(snapshot);
-        if (ended.kind === 'done' && !isAborted) host.parts.precedence.onCommit();
-        host.parts.precedence.end();
+        if (ended.kind === 'done' && !isAborted) host.parts.priority.onCommit();
+        host.parts.priority.end();
         then(ended);
       });
     });
@@ -270,9 +270,9 @@ export class SimulatedObjectClients {
    */
   *#body(host: ObjectHost, conflicts: number): Procedure<TransactionResult> {
     const random = this.#random;
-    const { client, playback, precedence, holds } = host.parts;
-    if (conflicts > 0) precedence.onConflict(conflicts, random.pick(OBJECTS));
-    if (precedence.mustYield) yield* precedence.waitForPriority();
+    const { client, playback, priority, holds } = host.parts;
+    if (conflicts > 0) priority.onConflict(conflicts, random.pick(OBJECTS));
+    if (priority.mustYield) yield* priority.waitForPriority();
     const isStale = random.chance(0.3);
     if (!isStale) yield* host.catchUp();
     while (playback.position < client.memory.sequencer.trimMark()) yield* host.catchUp();

@@ -71,18 +71,18 @@ export interface ObjectsRun {
 }
 
 /** Runs one seed and throws on any violation. */
-export function simulateObjects(seed: number, createWorld: CreateSimulation): ObjectsRun {
+export function simulateObjects(seed: number, createSimulation: CreateSimulation): ObjectsRun {
   const random = new Random(seed).fork('shape');
   const shape = drawShape(random);
   // Views cannot detect the loss of a whole chain or positions that are granted twice, so exclude those
   // faults.
   const chaos = { ...drawChaos(random.fork('chaos')), mayLose: false, losesSequencer: false };
   const killable = drawKillable(random, shape);
-  const world = createWorld({
+  const simulation = createSimulation({
     faults: { killable, killsMax: 1 + random.below(3), stallMaxMs: 200 },
     stepsMax: STEPS_MAX,
   });
-  return new SeedRun(world, shape, chaos, random.fork('faults')).run();
+  return new SeedRun(simulation, shape, chaos, random.fork('faults')).run();
 }
 
 function drawShape(random: Random): Shape {

@@ -47,8 +47,8 @@ simulation(`satisfies all invariants in ${SEEDS} seeds`, () => {
   const report = runSeeds({
     ...run,
     count: SEEDS,
-    run: (seed, createWorld) => {
-      simulateObjects(seed, createWorld);
+    run: (seed, createSimulation) => {
+      simulateObjects(seed, createSimulation);
       return undefined;
     },
   });
@@ -63,8 +63,8 @@ simulation('is deterministic for a given seed', () => {
       const histories: string[] = [];
       const { worlds } = runSeed(seed, {
         ...run,
-        run: (one, createWorld) => {
-          histories.push(simulateObjects(one, createWorld).history);
+        run: (one, createSimulation) => {
+          histories.push(simulateObjects(one, createSimulation).history);
           return undefined;
         },
       });

@@ -20,11 +20,11 @@ export function transactionsOf(records: readonly ClientRecord[]): Transaction[] 
   return records.flatMap((record) => {
     const plan = record.input as PlannedTransaction;
     const { operations, nestedFrom = operations.length, nestedThrows } = plan;
-    const kept = nestedThrows ? operations.slice(0, nestedFrom) : operations;
+    const effective = nestedThrows ? operations.slice(0, nestedFrom) : operations;
     const found = record.outcome === 'ok' ? (record.output as FoundLists) : undefined;
     const { outcome, call } = record;
     const name = `${describe(plan)} of client ${record.client}`;
-    const outer = kept.flatMap((one, i) => operationsOf(one, found?.[i]));
+    const outer = effective.flatMap((one, i) => operationsOf(one, found?.[i]));
     const times = { call, return: record.return };
     const transaction: Transaction = { operations: outer, outcome, ...times, name };
     if (!nestedThrows) return [transaction];

@@ -1,8 +1,8 @@
 /** A minimal `ViewsLink` for a client of a test log, without a disk, an event loop or mailboxes. */
 import type { LogClient } from '../../../runtime/log/log-client.ts';
-import { OpenGate } from '../../../runtime/log/open-gate.ts';
+import { OpenState } from '../../../runtime/log/open-gate.ts';
 import type { Procedure } from '../../../runtime/log/procedure.ts';
-import { Settled } from '../../../runtime/log/settled.ts';
+import { Deferred } from '../../../runtime/log/settled.ts';
 import type { ViewsLink } from '../../../runtime/objects/playback/thread-context.ts';
 import { Views } from '../../../runtime/objects/views.ts';
 import { assert } from '../../../shared-memory/assert.ts';
@@ -18,7 +18,7 @@ export class MinimalLink implements ViewsLink {
   readonly blockUntilDurable = nothing;
   readonly startIdleTimer = nothing;
   readonly work = nothing;
-  readonly takeWhenDurable = <T>(outcome: Settled<T>): T => outcome.take();
+  readonly takeWhenDurable = <T>(outcome: Deferred<T>): T => outcome.take();
   readonly timeSliced = <T>(result: Promise<T>): Promise<T> => result;
   readonly atTickEnd = (task: () => void): void => queueMicrotask(task);
   onIdle: () => void = nothing;
@@ -32,8 +32,8 @@ export class MinimalLink implements ViewsLink {
   }
 
   views(compactAt: number): Views {
-    const gate = new OpenGate({ closed: () => false, notice: nothing });
-    return new Views({ link: this, gate, compactAt, types: [] });
+    const openState = new OpenState({ closed: () => false, notice: nothing });
+    return new Views({ link: this, openState, compactAt, types: [] });
   }
 
   run<T>(procedure: Procedure<T>): Promise<T> {
@@ -45,7 +45,7 @@ export class MinimalLink implements ViewsLink {
   }
 
   runSync<T>(procedure: Procedure<T>): T {
-    const settled = new Settled<T>();
+    const settled = new Deferred<T>();
     this.client.run(procedure, settled);
     this.drive(settled.isSettled);
     return settled.take();

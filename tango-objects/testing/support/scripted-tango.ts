@@ -9,7 +9,7 @@ import { appendSystemEntry } from '../../../runtime/log/append-entry.ts';
 import { trimPrefix } from '../../../runtime/log/chain.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { Position, StreamId } from '../../../runtime/log/log-entry.ts';
-import { type Completion, Settled } from '../../../runtime/log/settled.ts';
+import { type Completion, Deferred } from '../../../runtime/log/settled.ts';
 import {
   CHECKPOINTS_ID,
   type CheckpointIndex,
@@ -219,7 +219,7 @@ export class ScriptedTango extends Tango {
   #append(records: readonly BatchRecord[], streams: readonly ObjectId[]): Position {
     const { link } = this.#parts;
     const payload = encodeBatch(link.client.incarnation, 0, records);
-    const settled = new Settled<Position>();
+    const settled = new Deferred<Position>();
     link.client.append(payload, streams, true, settled, EntryKind.OBJECTS);
     link.drive(settled.isSettled);
     return settled.take();

@@ -40,8 +40,8 @@ bodies('a transaction can read but not change an object of another log', async (
             Reflect.apply(Reflect.get(caller.object, method), caller.object, one.slice(1));
           }),
         );
-        const isRefused = code === 'ERR_UNSUPPORTED' || contract.errors?.includes(code) === true;
-        assert.ok(isRefused, `${contract.name}.${method}: ${code}`);
+        const isRejected = code === 'ERR_UNSUPPORTED' || contract.errors?.includes(code) === true;
+        assert.ok(isRejected, `${contract.name}.${method}: ${code}`);
       }
     }
     assert.equal(
@@ -61,7 +61,7 @@ bodies("a transaction nested in another log's transaction can only read", async 
   const lock = await other.lock('lock');
   hits.setSync('ann', 1);
   const tail = other.log.tailSync();
-  const refused: Readonly<Record<string, () => unknown>> = {
+  const forbiddenCalls: Readonly<Record<string, () => unknown>> = {
     transactSync: () => other.transactSync(() => hits.setSync('ann', 2)),
     transact: () => other.transact(() => hits.setSync('ann', 2)),
     'the outer log in the inner body': () => other.transactSync(() => own.addSync(1)),
@@ -73,7 +73,7 @@ bodies("a transaction nested in another log's transaction can only read", async 
     object: () => other.map('new'),
     drop: () => other.drop('hits'),
   };
-  for (const [name, call] of Object.entries(refused)) {
+  for (const [name, call] of Object.entries(forbiddenCalls)) {
     const code = await codeOf(() => tango.transact(() => void [own.addSync(1), call()]));
     assert.is(code, 'ERR_UNSUPPORTED', name);
   }
@@ -225,11 +225,11 @@ bodies(
     const tango = await logs.open();
     const numbers = await tango.object(Numbers, 'numbers');
     const seen = tango.transactSync(() => {
-      for (const [kept, lost] of [
+      for (const [committed, lost] of [
         [1, -1],
         [2, 3],
       ]) {
-        numbers.add(kept);
+        numbers.add(committed);
         const part = (): void => {
           if (lost < 0) assert.throws(() => numbers.add(lost), /below 0/);
           else numbers.add(lost);
@@ -307,17 +307,17 @@ inLongRun(bodies)(
     const expected = new Map<number, number>();
     tango.transactSync(() => {
       for (let part = 0; part < 40; part++) {
-        const isKept = part % 3 !== 1;
+        const shouldCommit = part % 3 !== 1;
         const count = 7 + part ** 2;
         const body = (): void => {
           for (let i = 0; i < count; i++) {
             map.setSync(i, part);
             set.addSync(part * 2000 + i);
-            if (isKept) expected.set(i, part);
+            if (shouldCommit) expected.set(i, part);
           }
-          if (!isKept) throw NESTED_ERROR;
+          if (!shouldCommit) throw NESTED_ERROR;
         };
-        if (isKept) tango.transactSync(body);
+        if (shouldCommit) tango.transactSync(body);
         else assert.throws(() => tango.transactSync(body), isOf(NESTED_ERROR));
         if (part % 7 === 0) assert.equal([...map], [...expected], `after part ${part}`);
       }

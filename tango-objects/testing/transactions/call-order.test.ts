@@ -68,9 +68,9 @@ for (const link of LINKS) {
 order('a failed call does not block later calls', async () => {
   const { tango, map } = await twoClients('mailbox');
   const failing = codeOf(() => tango.transact(() => map.set('a', Symbol('no') as never)));
-  const refused = codeOf(() => map.set('x'.repeat(70_000), 1));
+  const rejected = codeOf(() => map.set('x'.repeat(70_000), 1));
   const after = map.set('a', 1);
-  assert.equal([await failing, await refused], ['ERR_INVALID_ARGUMENT', 'ERR_INVALID_ARGUMENT']);
+  assert.equal([await failing, await rejected], ['ERR_INVALID_ARGUMENT', 'ERR_INVALID_ARGUMENT']);
   await after;
   assert.is(map.get('a'), 1);
 });

@@ -30,8 +30,8 @@ const LIVENESS_MS = 5000;
 const STEPS_MAX = 400_000;
 const CLIENTS = 3;
 
-export function simulateDiskLog(seed: number, createWorld: CreateSimulation): undefined {
-  new Seed(new Random(seed).fork('kept'), createWorld).run();
+export function simulateDiskLog(seed: number, createSimulation: CreateSimulation): undefined {
+  new Seed(new Random(seed).fork('kept'), createSimulation).run();
 }
 
 class Seed {
@@ -43,9 +43,9 @@ class Seed {
   readonly #replicas: number;
   #disk: SimulatedDisk;
 
-  constructor(random: Random, createWorld: CreateSimulation) {
+  constructor(random: Random, createSimulation: CreateSimulation) {
     this.#random = random;
-    this.#createWorld = createWorld;
+    this.#createWorld = createSimulation;
     this.#shape = smallShape(random.pick([512, 1024, 4096]));
     this.#chains = 1 + random.below(2);
     this.#replicas = 1 + random.below(2);
@@ -66,23 +66,29 @@ class Seed {
       stepsMax: STEPS_MAX,
     });
     const disk = this.#disk;
-    const kept = new LogDisk(disk, world, this.#shape, random.fork('disk'));
+    const logDisk = new LogDisk(disk, world, this.#shape, random.fork('disk'));
     const log = new SimulatedLog(world, {
-      ...{ kept, chains: this.#chains, replicas: this.#replicas, clients: CLIENTS },
+      ...{ kept: logDisk, chains: this.#chains, replicas: this.#replicas, clients: CLIENTS },
       ...{ spares: 1, actorThreads: 5 },
       ...{ slots: 256, chunks: 256, repairs: true, housekeeper: true },
       links: random.pick([['direct'], ['mailbox'], ['direct', 'mailbox']]),
     });
     this.#history.begin(contentsOf(log));
     // Check what a reader on another thread would see just before an eviction.
-    kept.beforeEviction = (end) => {
+    logDisk.beforeEviction = (end) => {
       const { sequencer } = log.memory;
       for (let position = sequencer.memoryMark(); position < end; position++) {
         this.#history.checkRead(position, log.at(position).at(-1) ?? 'lost', sequencer.trimMark());
       }
     };
     while (log.end(log.run(0, (one) => buildSequencer(one, new Deadline(one)))).kind !== 'done');
-    const clients = new DiskLogClients(log, kept, this.#history, random.fork('clients'), runNumber);
+    const clients = new DiskLogClients(
+      log,
+      logDisk,
+      this.#history,
+      random.fork('clients'),
+      runNumber,
+    );
     clients.begin();
     const endMs = world.now() + random.logarithmic(1, RUN_MS);
     const fails = random.chance(0.2);
@@ -99,9 +105,9 @@ class Seed {
     const isCalm = !fails && random.chance(0.3);
     const closes = random.chance(0.3);
     if (isCalm || closes) world.run({ untilMs: endMs });
-    if (isCalm) this.#endAll(world, clients, kept);
+    if (isCalm) this.#endAll(world, clients, logDisk);
     if (closes) {
-      const isClosed = kept.finish();
+      const isClosed = logDisk.finish();
       if (isClosed && !fails) checkDurableEnd(log);
       end(isClosed && isCalm);
       if (isClosed) {
@@ -126,9 +132,9 @@ class Seed {
   }
 
   /** Stops all faults and checks that every pending operation completes. */
-  #endAll(world: Simulation, clients: DiskLogClients, kept: LogDisk): void {
-    kept.slowness = 0;
-    kept.kills = 0;
+  #endAll(world: Simulation, clients: DiskLogClients, logDisk: LogDisk): void {
+    logDisk.slowness = 0;
+    logDisk.kills = 0;
     world.stopFaults();
     clients.isStopping = true;
     const untilMs = world.now() + LIVENESS_MS;
