@@ -5,6 +5,7 @@ import { checkKeys, checkPosition, checkSignal, invalid } from '../common/argume
 import { type EntriesContext, type EntriesOptions, readEntries } from './entries.ts';
 import { unlessAborted } from './log/abort.ts';
 import { checkPayload, checkStreams } from './log/append-arguments.ts';
+import { Deferred } from './log/deferred.ts';
 import type { FeedIterable } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import {
@@ -15,12 +16,11 @@ import {
   toPublicEntry,
 } from './log/log-entry.ts';
 import type { MailboxLink } from './log/mailbox-link.ts';
-import type { OpenState } from './log/open-gate.ts';
+import type { OpenState } from './log/open-state.ts';
 import type { PlayedEntry } from './log/played-entry.ts';
 import type { Procedure } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwrittenError } from './log/read.ts';
 import { trimBelow, trimEntry } from './log/requested-trim.ts';
-import { Deferred } from './log/settled.ts';
 import { StreamReader } from './log/stream-reader.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';
 import {

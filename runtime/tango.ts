@@ -9,7 +9,7 @@ import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashboard.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
 import type { FeedIterable } from './log/feed.ts';
-import { OpenState } from './log/open-gate.ts';
+import { OpenState } from './log/open-state.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';

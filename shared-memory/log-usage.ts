@@ -23,7 +23,7 @@ const DISK_FREE = 3;
 const STATE_START = 4;
 /**
  * Sums over the changes whose effect on the data was estimated: see
- * runtime/objects/checkpoints/data-limit.ts.
+ * runtime/objects/checkpoints/data-quota.ts.
  */
 const [TRACKED_GROWTH, TRACKED_BYTES, BULK_REMOVALS] = [5, 6, 7];
 /** The last measurement, minus the sums at that time. */

@@ -10,7 +10,7 @@ import { objects, STORES } from '../workloads/objects.ts';
 import { rejectionReason, runTiny } from '../workloads/testing/tiny-trial.ts';
 import { pointOf } from '../workloads/workload.ts';
 import type { ObjectCalls, ObjectKind } from './keyed-calls.ts';
-import { openLocations, type Store } from './open-places.ts';
+import { openLocations, type Store } from './open-locations.ts';
 
 type Use = (one: ObjectCalls, other: ObjectCalls) => Promise<void>;
 

@@ -4,7 +4,7 @@ import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
 import type { Distribution } from '../harness/random.ts';
 import { kindKnob, type ObjectKind } from '../stores/keyed-calls.ts';
-import { checkInstalled, openLocations, type Store } from '../stores/open-places.ts';
+import { checkInstalled, openLocations, type Store } from '../stores/open-locations.ts';
 import type { Point, Trial } from '../sweep/trial.ts';
 import { type ClientThread, startClient } from './client-threads.ts';
 import type { ObjectLocation, ObjectTask } from './clients/object-client.ts';

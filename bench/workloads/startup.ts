@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { UsageError } from '../../cli/text/option-values.ts';
-import { checkInstalled, openLocations } from '../stores/open-places.ts';
+import { checkInstalled, openLocations } from '../stores/open-locations.ts';
 import type { TransactionLocation } from './clients/transaction-client.ts';
 import { type FirstCalls, type FirstCallsTask, makeFirstCalls } from './first-calls.ts';
 import * as knob from './knobs.ts';

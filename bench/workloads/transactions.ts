@@ -3,7 +3,7 @@
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
 import type { Distribution } from '../harness/random.ts';
-import { checkInstalled, openLocations } from '../stores/open-places.ts';
+import { checkInstalled, openLocations } from '../stores/open-locations.ts';
 import type { Point } from '../sweep/trial.ts';
 import type { TransactionLocation, TransactionTask } from './clients/transaction-client.ts';
 import * as knob from './knobs.ts';

@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Deferred } from '../log/deferred.ts';
 import { readPosition } from '../log/read.ts';
-import { Deferred } from '../log/settled.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
 import type { ClusterEntry } from './entry-batch.ts';
 import { EntryPlacer } from './entry-placer.ts';

@@ -11,11 +11,11 @@ import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.t
 import { alignUp, highWord, lowWord } from '../../shared-memory/words.ts';
 import { appendSystemEntry } from '../log/append-entry.ts';
 import { Deadline } from '../log/deadline.ts';
+import type { Completion } from '../log/deferred.ts';
 import type { AppendRequest, GatewayCalls, LogAccess } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Answer, call, NO_ANSWER, type Procedure, pause } from '../log/procedure.ts';
-import type { Completion } from '../log/settled.ts';
 import { trimEntryOf } from './entry-batch.ts';
 import { decodeError } from './error-encoding.ts';
 

@@ -20,11 +20,11 @@ import { ENTRY_ALIGNMENT, EntryKind, payloadOffset } from '../../shared-memory/e
 import { type EntryHeader, stageHeader } from '../../shared-memory/entry-writer.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { alignUp } from '../../shared-memory/words.ts';
+import type { Completion } from './deferred.ts';
 import type { AppendRequest, LogAccess } from './log-access.ts';
 import { NO_ANSWER } from './procedure.ts';
 import type { Operation } from './procedure-runs.ts';
 import type { RequestHandler } from './request-table.ts';
-import type { Completion } from './settled.ts';
 
 /** Describes the reply that interrupted an append. */
 export interface Interruption {

@@ -7,12 +7,12 @@ import { DISK_FAILED, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequenc
 import type { TangoError } from '../../common/tango-error.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
+import type { Completion } from './deferred.ts';
 import { diskError, isDiskFullError, journalDownError } from './disk-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { ACTOR_EXITED, type Answer, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 import { Queue } from './queue.ts';
-import type { Completion } from './settled.ts';
 
 const POLL_MS = 1;
 /** The pause before a retry after the journal's thread has died, while its replacement starts. */

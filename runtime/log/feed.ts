@@ -10,7 +10,7 @@ import { checkCanBecomeDurable, durableTail } from './durable-results.ts';
 import { beginWait } from './endless-waits.ts';
 import type { LogClient } from './log-client.ts';
 import type { Position } from './log-entry.ts';
-import { isClosing } from './open-gate.ts';
+import { isClosing } from './open-state.ts';
 import { type Pin, pinLog } from './pins.ts';
 import { timeSliced } from './time-slices.ts';
 

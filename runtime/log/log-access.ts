@@ -13,10 +13,10 @@ import type { Flight } from '../../shared-memory/flight.ts';
 import { NO_STAGING, Staging, type StagingArea } from '../../shared-memory/staging.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes, LinkKind, Membership } from './client-options.ts';
+import type { Completion } from './deferred.ts';
 import { publish } from './events.ts';
 import { LogSpace } from './log-space.ts';
 import { fillRequest, type Procedure } from './procedure.ts';
-import type { Completion } from './settled.ts';
 
 /** Once a unit has used this much memory, the actor threads are started so that they can reclaim it. */
 const START_ACTORS_BYTES = 4 * 1024 * 1024;

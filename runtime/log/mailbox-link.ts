@@ -22,6 +22,7 @@ import {
 } from '../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { LinkKind, Membership } from './client-options.ts';
+import { Deferred } from './deferred.ts';
 import { isDiskFullError, journalDownError } from './disk-error.ts';
 import type { Durability } from './durability.ts';
 import { DurableResults, type DurableResultsHost, type InlineSync } from './durable-results.ts';
@@ -29,7 +30,6 @@ import { LogClient, type LogClientOptions } from './log-client.ts';
 import { isJournalMissing, membershipOf } from './membership.ts';
 import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';
-import { Deferred } from './settled.ts';
 import { isSliceOver, settleNextTick } from './time-slices.ts';
 
 const WORK_MS = 2;

@@ -1,6 +1,6 @@
 /** Lets an attached thread detect that the owner has exited while its own event loop is blocked. */
 import type { MailboxLink } from './mailbox-link.ts';
-import type { OpenState } from './open-gate.ts';
+import type { OpenState } from './open-state.ts';
 
 /** @param leave Fails all operations of this thread. It may be called more than once. */
 export function pollOwnerWhileBlocked(

@@ -1,9 +1,9 @@
 /** Runs operations and limits how many are in progress. Each runs until it has to wait for its client. */
 import type { Message } from '../../actors/message.ts';
+import type { Completion } from './deferred.ts';
 import { AFTER_PAUSE, type Answer, answerOf, type Effect, type Procedure } from './procedure.ts';
 import { Queue } from './queue.ts';
 import type { RequestHandler } from './request-table.ts';
-import type { Completion } from './settled.ts';
 
 /** The most procedures that may be in progress at once, with one request each. Further ones are queued. */
 export const PROCEDURES_MAX = 1024;

@@ -4,7 +4,7 @@
  * itself, as on the direct link, before it tries the actors again.
  */
 import type { ActorContext } from '../../actors/actor.ts';
-import type { Completion } from './settled.ts';
+import type { Completion } from './deferred.ts';
 
 /** The actors count as slow if most appends in a sample of APPENDS take longer than SLOW_MS. */
 const SAMPLE_SIZE = 32;

@@ -9,7 +9,7 @@ import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { Recovered } from '../journal/disk-store.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { dataBytesMax } from '../objects/checkpoints/data-limit.ts';
+import { dataBytesMax } from '../objects/checkpoints/data-quota.ts';
 import type { StateSizes } from './state-sizes.ts';
 
 /** The statistics that {@link Tango.stats} returns. See docs/operations/metrics.md. */

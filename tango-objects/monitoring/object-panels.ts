@@ -12,7 +12,7 @@ import {
 import { type Html, html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
-import { dataBytesMax } from '../../runtime/objects/checkpoints/data-limit.ts';
+import { dataBytesMax } from '../../runtime/objects/checkpoints/data-quota.ts';
 import { isSameProcess, processOf } from '../../shared-memory/process-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { JobInfo } from '../jobs/tango-jobs.ts';

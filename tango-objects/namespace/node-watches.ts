@@ -2,7 +2,7 @@
 
 import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
-import { isClosing } from '../../runtime/log/open-gate.ts';
+import { isClosing } from '../../runtime/log/open-state.ts';
 import { Queue } from '../../runtime/log/queue.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';

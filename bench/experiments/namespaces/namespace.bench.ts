@@ -21,7 +21,7 @@ import { latencySpread, type Rate, type Rounds, rateResult } from '../../harness
 import { measureThreads, RoundThreads } from '../../harness/round-threads.ts';
 import { findZooKeeper, ZooKeeperServer } from '../../stores/zookeeper-server.ts';
 import { NODE_CALLS, type NodeCall, type NodeClient } from './node-client.ts';
-import { type NodeLocation, type NodeOrder, openNodes, ZOOKEEPER } from './node-places.ts';
+import { type NodeLocation, type NodeOrder, openNodes, ZOOKEEPER } from './node-locations.ts';
 
 const WORKER = new URL(`./node-worker${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
 const BLOCKING = 0;

@@ -1,7 +1,7 @@
 /** The entry file of a thread of the `namespace` experiment. */
 import { workerData } from 'node:worker_threads';
 import { serveOrders } from '../../harness/order-thread.ts';
-import { NodeLoad, type NodeLocation, type NodeOrder, openNodes } from './node-places.ts';
+import { NodeLoad, type NodeLocation, type NodeOrder, openNodes } from './node-locations.ts';
 
 void serveOrders<NodeOrder>(async () => {
   const location = workerData as NodeLocation;

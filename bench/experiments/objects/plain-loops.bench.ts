@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { Experiment } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
-import { openLocations } from '../../stores/open-places.ts';
+import { openLocations } from '../../stores/open-locations.ts';
 import { isPeerInstalled } from '../../stores/peer-packages.ts';
 import type { LoopTask } from './plain-loops-worker.ts';
 

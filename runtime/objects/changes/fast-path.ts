@@ -14,7 +14,7 @@ import { APPENDED_BYTES, APPENDS } from '../../../actors/thread-counters.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
-import type { DataQuota } from '../checkpoints/data-limit.ts';
+import type { DataQuota } from '../checkpoints/data-quota.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import type { Position } from '../records/log.ts';
 import { encodeBatch } from '../records/record-writer.ts';

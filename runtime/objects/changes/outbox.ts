@@ -14,7 +14,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
-import type { DataQuota } from '../checkpoints/data-limit.ts';
+import type { DataQuota } from '../checkpoints/data-quota.ts';
 import { RecordAppender } from '../checkpoints/record-appender.ts';
 import { type CallSteps, runProcedure } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';

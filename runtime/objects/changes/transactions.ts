@@ -11,13 +11,13 @@
  * submitted to the outbox like a plain change, and may be appended on either of its paths.
  *
  * Each attempt (attempt.ts) runs the transaction function, called `body` here, against one snapshot. After
- * repeated conflicts, the thread gets priority over other threads (precedence.ts).
+ * repeated conflicts, the thread gets priority over other threads (priority.ts).
  */
 
 import { AsyncResource } from 'node:async_hooks';
 import { TangoError } from '../../../common/tango-error.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
-import { ANY_STREAM } from '../playback/precedence.ts';
+import { ANY_STREAM } from '../playback/priority.ts';
 import { running } from '../playback/running.ts';
 import {
   abortedError,

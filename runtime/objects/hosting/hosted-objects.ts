@@ -22,7 +22,7 @@ import {
 import type { Player } from '../base/player.ts';
 import type { CheckpointRequests } from '../checkpoints/checkpoint-requests.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
-import type { DataQuota } from '../checkpoints/data-limit.ts';
+import type { DataQuota } from '../checkpoints/data-quota.ts';
 import { Playback } from '../playback/playback.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';

@@ -2,7 +2,7 @@
 import type { LogClient, MailboxLink, OpenState, Position, Procedure } from '../records/log.ts';
 import type { Holds } from './holds.ts';
 import type { Playback } from './playback.ts';
-import type { Priority } from './precedence.ts';
+import type { Priority } from './priority.ts';
 
 export interface ThreadContext {
   readonly link: ViewsLink;

@@ -56,8 +56,9 @@ export function* partAt(loader: EntryLoader, position: Position): Procedure<Uint
 }
 
 /**
- * Replaces each LARGE record with the reassembled record. Records that depend on a position below `lowestSnapshot`,
- * or are known to have aborted, are left as they are: they have no effect, and their parts may be trimmed.
+ * Replaces each LARGE record with the reassembled record. Records that depend on a position below
+ * `lowestSnapshot`, or are known to have aborted, are left as they are: they have no effect, and their parts
+ * may be trimmed.
  */
 export function* reassembleRecords(
   loader: EntryLoader,

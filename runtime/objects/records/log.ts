@@ -11,6 +11,7 @@ export {
 export { unlessAborted, yieldToEventLoop } from '../../log/abort.ts';
 export { EntryAppends } from '../../log/append-entry.ts';
 export { trimPrefix } from '../../log/chain.ts';
+export { type Completion, Deferred } from '../../log/deferred.ts';
 export { isDiskFullError } from '../../log/disk-error.ts';
 export { checkDurability, commitIn, type Durability, durabilityIn } from '../../log/durability.ts';
 export {
@@ -30,12 +31,11 @@ export type { LogClient } from '../../log/log-client.ts';
 export type { Position, StreamId } from '../../log/log-entry.ts';
 export { describeSizes } from '../../log/log-space.ts';
 export type { MailboxLink } from '../../log/mailbox-link.ts';
-export type { OpenState } from '../../log/open-gate.ts';
+export type { OpenState } from '../../log/open-state.ts';
 export { type Pin, pinLog } from '../../log/pins.ts';
 export { PositionReader } from '../../log/position-reader.ts';
 export { type Procedure, pause, unlessCancelled } from '../../log/procedure.ts';
 export { Queue } from '../../log/queue.ts';
 export { readPosition, unwrittenError } from '../../log/read.ts';
-export { type Completion, Deferred } from '../../log/settled.ts';
 export { StreamReader } from '../../log/stream-reader.ts';
 export { isSliceOver, runTimeSliced, TimeSlice, timeSliced } from '../../log/time-slices.ts';

@@ -15,13 +15,13 @@ export const ANOMALY_MUTANTS: readonly Mutant[] = [
   {
     what: 'a read is not added to the read set',
     file: TRANSACTION,
-    edits: [before("read(player, key) {", 'return;')],
+    edits: [before('read(player, key) {', 'return;')],
     seenBy: hermitage('G2-item', STALE),
   },
   {
     what: 'a scan is not added to the read set',
     file: TRANSACTION,
-    edits: [before("read(player, key) {", 'if (key === undefined) return;')],
+    edits: [before('read(player, key) {', 'if (key === undefined) return;')],
     seenBy: hermitage('by entries', STALE),
   },
   {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DISK_FULL } from '../../../actors/sequencer.ts';
-import { ANY_STREAM } from '../../../runtime/objects/playback/precedence.ts';
+import { ANY_STREAM } from '../../../runtime/objects/playback/priority.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { open, type Tango } from '../../tango.ts';

@@ -21,7 +21,7 @@ const JUDGE = 'runtime/objects/playback/judge';
 const READ_SET = 'runtime/objects/records/read-set';
 const CHECKPOINTER = 'runtime/objects/checkpoints/checkpointer';
 const RUN = 'runtime/objects/checkpoints/checkpoint-run';
-const DATA_LIMIT = 'runtime/objects/checkpoints/data-limit';
+const DATA_LIMIT = 'runtime/objects/checkpoints/data-quota';
 const TRIMMER = 'runtime/objects/checkpoints/history-trimmer';
 const PLAYBACK = 'runtime/objects/playback/playback';
 const LARGE = 'runtime/objects/records/large-record';
@@ -86,7 +86,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a commit at its snapshot position ignores earlier records in the same entry',
     file: JUDGE,
-    edits: [["const isUnchanged = index === 0 && ", "const isUnchanged = "]],
+    edits: [['const isUnchanged = index === 0 && ', 'const isUnchanged = ']],
     seenBy: [COMMITS, 'a record before it in its own entry'],
   },
   {
@@ -187,7 +187,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'playback does not pass a checkpoint to the judge',
     file: PLAYBACK,
-    edits: [["this.judge.passCheckpoint(position, summary);", '']],
+    edits: [['this.judge.passCheckpoint(position, summary);', '']],
     seenBy: [CHECKPOINTS, 'from below its limit aborts'],
   },
   {
@@ -226,7 +226,9 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'the commit outcomes in a checkpoint are ignored',
     file: JUDGE,
-    edits: [["#knownVerdict(position, index) {", "#knownVerdict(position, index) { return undefined;"]],
+    edits: [
+      ['#knownVerdict(position, index) {', '#knownVerdict(position, index) { return undefined;'],
+    ],
     seenBy: [CHECKPOINTS, 'a checkpoint lists the aborted commits among the retained entries'],
   },
   {
@@ -250,7 +252,12 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'the states of unhosted objects include changes after the mark',
     file: RUN,
-    edits: [["(earlyCompanions.players, offered), covered)", "(earlyCompanions.players, offered), client.tail())"]],
+    edits: [
+      [
+        '(earlyCompanions.players, offered), covered)',
+        '(earlyCompanions.players, offered), client.tail())',
+      ],
+    ],
     seenBy: [CHECKPOINTS, 'a checkpoint stores the states at its mark, regardless of later'],
   },
   {
@@ -291,7 +298,9 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a trim ignores commits between the mark and the record',
     file: 'runtime/objects/checkpoints/replaced-range',
-    edits: [["if (batch.records.some((record) => lowestRequiredPosition(record) < limit))", 'if (false)']],
+    edits: [
+      ['if (batch.records.some((record) => lowestRequiredPosition(record) < limit))', 'if (false)'],
+    ],
     seenBy: [CHECKPOINTS, 'judged without it'],
   },
   {

@@ -64,13 +64,13 @@ export const MAP_MUTANTS: readonly Mutant[] = [
   {
     what: 'a conditional change checks a stale view',
     file: TIME,
-    edits: [["if (openState.isOpen && !playback", 'if (false && !playback']],
+    edits: [['if (openState.isOpen && !playback', 'if (false && !playback']],
     seenBy: [TEST, 'conditional change'],
   },
   {
     what: 'an expiry swallows the error of a lost session',
     file: 'runtime/objects/changes/transactions',
-    edits: [["undefined, ANY_GENERATION", 'undefined']],
+    edits: [['undefined, ANY_GENERATION', 'undefined']],
     seenBy: [TEST, 'lost session'],
   },
   {

@@ -56,10 +56,10 @@ export const NOTICE_MUTANTS: readonly Mutant[] = [
     'sequencer.serves(1)',
   ),
   checksEarly('the disk rejects writes', KEEPER, 'sequencer.rejectReason()'),
-  checksEarly('the log is closed', FAST_PATH, "openState.isOpen"),
+  checksEarly('the log is closed', FAST_PATH, 'openState.isOpen'),
   checksEarly('an object is dropped', FAST_PATH, 'client.memory.views.drops()'),
   checksEarly('the session has ended', FAST_PATH, 'session.isOver(session.term)'),
-  checksEarly('another thread goes first', FAST_PATH, "priority.mustYield"),
+  checksEarly('another thread goes first', FAST_PATH, 'priority.mustYield'),
   checksEarly('a checkpoint is asked for', FAST_PATH, 'this.#context.compactSoon()'),
   notifiesEarly(
     'the disk rejects writes',

@@ -33,7 +33,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a large record takes effect although its parts are below a checkpoint limit',
     file: LARGE,
-    edits: [["&& lowestOf(record) >= lowestSnapshot", '']],
+    edits: [['&& lowestOf(record) >= lowestSnapshot', '']],
     seenBy: [CHECKPOINTS, 'with parts below the limit'],
   },
   {
@@ -113,7 +113,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a thread can still write after losing its session',
     file: OUTBOX,
-    edits: [["if (!changes.some(isExpired))", 'if (true)']],
+    edits: [['if (!changes.some(isExpired))', 'if (true)']],
     seenBy: [EXPIRED, 'the next change of any kind is rejected, exactly once'],
   },
   {
@@ -220,7 +220,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a fast-path change ignores the loss of its session',
     file: OUTBOX,
-    edits: [["generation < session.losses", 'false']],
+    edits: [['generation < session.losses', 'false']],
     seenBy: [EXPIRED, 'finds out after a death'],
   },
   {
@@ -250,7 +250,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a nested transaction has no speculative state of its own',
     file: 'runtime/objects/base/undo-scopes',
-    edits: [["below.level < level &&", 'false &&']],
+    edits: [['below.level < level &&', 'false &&']],
     seenBy: [
       'tango-objects/testing/transactions/bodies',
       'the cost of rolling back a nested transaction depends only on its own',
@@ -259,7 +259,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: "using a change's result in a transaction does not count as a read",
     file: TRANSACTION,
-    edits: [["for (const key of update.keys)\n            this.read(player, key);", '']],
+    edits: [['for (const key of update.keys)\n            this.read(player, key);', '']],
     seenBy: [OBJECTS, 'using the result of a change in a transaction reads its key'],
   },
   {
@@ -352,19 +352,19 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a transaction continues after a value in its snapshot was trimmed',
     file: VIEWS,
-    edits: [["current.isSnapshotTrimmed = true;", ';']],
+    edits: [['current.isSnapshotTrimmed = true;', ';']],
     seenBy: [REFERENCES, 'begins again, transactSync'],
   },
   {
     what: 'a transaction that lost a value to a trim retries on the same snapshot',
     file: TRANSACTIONS,
-    edits: [["(!checked.stale || wasTrimmed)", '!checked.stale', 'everywhere']],
+    edits: [['(!checked.stale || wasTrimmed)', '!checked.stale', 'everywhere']],
     seenBy: [REFERENCES, 'begins again, transact'],
   },
   {
     what: 'a transaction that lost a value to a trim retries without holding its references',
     file: TRANSACTIONS,
-    edits: [["wasTrimmed ? this.#lowestReference() : undefined", 'undefined']],
+    edits: [['wasTrimmed ? this.#lowestReference() : undefined', 'undefined']],
     seenBy: [REFERENCES, 'holds what it may read'],
   },
   {

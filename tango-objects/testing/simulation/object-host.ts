@@ -3,10 +3,10 @@
  * They are instrumented to report digests and outcomes to `AgreementChecker` and to mark rare events.
  */
 
+import type { Completion } from '../../../runtime/log/deferred.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import { type Procedure, pause } from '../../../runtime/log/procedure.ts';
-import type { Completion } from '../../../runtime/log/settled.ts';
 import { CHECKPOINTS_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import type {
   PlaybackListener,

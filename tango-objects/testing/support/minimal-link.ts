@@ -1,8 +1,9 @@
 /** A minimal `ViewsLink` for a client of a test log, without a disk, an event loop or mailboxes. */
+
+import { Deferred } from '../../../runtime/log/deferred.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
-import { OpenState } from '../../../runtime/log/open-gate.ts';
+import { OpenState } from '../../../runtime/log/open-state.ts';
 import type { Procedure } from '../../../runtime/log/procedure.ts';
-import { Deferred } from '../../../runtime/log/settled.ts';
 import type { ViewsLink } from '../../../runtime/objects/playback/thread-context.ts';
 import { Views } from '../../../runtime/objects/views.ts';
 import { assert } from '../../../shared-memory/assert.ts';

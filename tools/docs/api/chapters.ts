@@ -13,7 +13,8 @@ export const CHAPTERS: Readonly<Record<string, string>> = {
     NodeEvent NodeEventType WatchKind`,
   Ledgers: 'TangoLedgers LedgerEntriesOptions',
   Pools: 'TangoPool PoolOptions TaskOptions PoolCloseOptions TaskModule PoolStats TaskTimes',
-  'Snapshots and change feeds': `TangoSnapshot FeedIterable ChangesOptions Change ChangePlace ObjectChange MapChange
+  'Snapshots and change feeds': `TangoSnapshot FeedIterable ChangesOptions Change ChangePlace
+    ObjectChange MapChange
     SetChange ListChange QueueChange RegisterChange JobChange LedgerChange`,
   'Custom objects': 'TangoObject ObjectType ApplyContext FrozenState Restoring ObjectBinding',
   'The shared log': `SharedLog AppendOptions TailOptions EntriesOptions StreamCursor LogEntry DataEntry

@@ -4,9 +4,9 @@ import { AdvisoryLock, type ViewTable } from '../../../shared-memory/view-table.
 import { AFTER_PAUSE } from '../../log/procedure.ts';
 import { clientOfLog } from '../../testing/client-of-log.ts';
 import type { LogClient } from '../records/log.ts';
-import { ANY_STREAM, Priority } from './precedence.ts';
+import { ANY_STREAM, Priority } from './priority.ts';
 
-const priorityTests = suite('precedence');
+const priorityTests = suite('priority');
 
 interface TwoThreads {
   readonly loser: Priority;
