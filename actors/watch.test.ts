@@ -30,11 +30,11 @@ const THREAD = `
   const { watch, table, address, buffer, thread, incarnation, busy } = workerData;
   setInterval(() => {}, 1 << 30);
   (async () => {
-    const { Watched, watchThreads } = await import(watch);
+    const { MonitorConnection, watchThreads } = await import(watch);
     const { ThreadTable } = await import(table);
     const place = { address, threads: new ThreadTable(buffer), monitor: 0 };
     if (thread === undefined) await watchThreads(place);
-    else globalThis.watched = new Watched(place, thread, incarnation);
+    else globalThis.watched = new MonitorConnection(place, thread, incarnation);
     if (thread !== undefined) {
       globalThis.watched.introduced.then(() => new ThreadTable(buffer).beat(thread));
     }

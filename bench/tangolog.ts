@@ -81,9 +81,7 @@ function experimentsCommand(onExit: (code: number) => void): Command {
 async function runExperiments(given: readonly string[], options: BenchOptions): Promise<number> {
   // Imported lazily, so that `tangolog run` does not load their packages.
   const { benchCommand } = await import('./experiments/bench-command.ts');
-  const { findExperiment: experimentNamed, experiments } = await import(
-    './experiments/experiments.ts'
-  );
+  const { findExperiment, experiments } = await import('./experiments/experiments.ts');
   const {
     listSweeps,
     normalizeSweepName: sweepNamed,
@@ -93,7 +91,7 @@ async function runExperiments(given: readonly string[], options: BenchOptions): 
   const names = given.map(sweepNamed);
   // `--list` prints the same list for any valid names.
   const chosen = options.list ? names.filter((name) => !sweeps.includes(name)) : names;
-  const unknown = chosen.find((name) => experimentNamed(name) === undefined);
+  const unknown = chosen.find((name) => findExperiment(name) === undefined);
   if (unknown !== undefined) {
     if (sweeps.includes(unknown)) {
       throw new UsageError(`a sweep must run alone: remove all names except ${show(unknown)}`);

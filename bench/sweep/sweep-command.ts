@@ -58,8 +58,8 @@ export async function sweepCommand(
   const hasOnlyExperimentFlags = flags.every((flag) => EXPERIMENT_FLAGS.has(flag));
   const wantsHelp = flags.some((flag) => HELP.has(flag));
   if (!hasOnlyExperimentFlags && !wantsHelp) return command;
-  const { findExperiment: experimentNamed } = await import('../experiments/experiments.ts');
-  if (experimentNamed(name) === undefined) return command;
+  const { findExperiment } = await import('../experiments/experiments.ts');
+  if (findExperiment(name) === undefined) return command;
   return hasOnlyExperimentFlags ? undefined : command.addHelpText('after', sharedNameHelp(name));
 }
 

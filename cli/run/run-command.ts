@@ -163,9 +163,9 @@ async function runMoney(flags: RunFlags): Promise<void> {
   checkSizes(flags, MONEY_ENTRY_BYTES);
   if (flags.directory !== undefined) {
     // Imported lazily, because it loads about two hundred modules that would slow down every other command.
-    const { checkExistingStore: checkFoundStore } = await import('./money/existing-store.ts');
+    const { checkExistingStore } = await import('./money/existing-store.ts');
     const { directory } = flags;
-    await withProgress('checking the store', (report) => checkFoundStore(directory, report));
+    await withProgress('checking the store', (report) => checkExistingStore(directory, report));
   }
   const options = { ...rest, window };
   await runOverLinks(flags, {

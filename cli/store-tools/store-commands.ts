@@ -109,8 +109,8 @@ function importCommand(): Command {
     .action((directory: string, file: string | undefined, { logBytes, partial }: ImportFlags) =>
       withErrorCode(async () => {
         const { importStore } = await import('./import-store.ts');
-        const { openInput: readingFrom } = await import('./export-source.ts');
-        const source = await readingFrom(isStandard(file) ? undefined : file);
+        const { openInput } = await import('./export-source.ts');
+        const source = await openInput(isStandard(file) ? undefined : file);
         // If the import is still reading, it rejects with this error.
         source.on('error', () => {});
         await interruptible(SIGNALS, async (stop) => {

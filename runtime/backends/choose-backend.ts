@@ -24,8 +24,8 @@ export async function openBackend(
     return directory === undefined ? new MemoryBackend(options) : openDisk(directory, options);
   }
   if (directory !== undefined) {
-    const { needsMigration: isStillIn } = await import('../cluster/migrate.ts');
-    if (isStillIn(directory, etcd)) {
+    const { needsMigration } = await import('../cluster/migrate.ts');
+    if (needsMigration(directory, etcd)) {
       const source = await openDiskToMigrate(directory, withoutEtcd);
       return openEtcd(await migrateStore(source, etcd));
     }

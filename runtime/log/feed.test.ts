@@ -13,7 +13,7 @@ const DEADLINE_MS = 10_000;
 /** Returns a client of a log that other threads append to constantly: every read finds a higher tail. */
 function busyClient(): LogClient {
   let tail = 0;
-  const sequencer = { refused: () => 0 };
+  const sequencer = { rejectReason: () => 0 };
   const memory = { sequencer, capabilities: { hasDurableMark: false } };
   const arrivals = new Arrivals(new ViewTable(allocateViewTable(1)));
   return { tail: () => tail++, arrivals, memory } as unknown as LogClient;

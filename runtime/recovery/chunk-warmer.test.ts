@@ -50,7 +50,7 @@ warming('touches each upcoming chunk once, in small steps', () => {
     const unit = new Unit(chunkBytes);
     const client = {
       map: { units: () => [0] },
-      memory: { sizes: {}, unit: () => ({ chunks: unit, touch: unit.touch.bind(unit) }) },
+      memory: { sizes: {}, unit: () => ({ chunks: unit, prefault: unit.touch.bind(unit) }) },
     };
     const warmer = new ChunkWarmer(client as unknown as LogAccess);
     assert.is(round(warmer, unit), 0, 'nothing is in use');
