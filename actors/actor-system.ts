@@ -75,18 +75,18 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   /**
    * Starts all actor threads and waits until they are ready. If that fails, all threads are terminated. If
-   * `waits` is false, returns immediately and leaves it to startDeferred() to start the threads.
+   * `waitUntilReady` is false, returns immediately, and startDeferred() starts the threads later.
    */
   static async start<Data extends ActorThreadData>(
     options: ActorSystemOptions<Data>,
-    waits = true,
+    waitUntilReady = true,
   ): Promise<ActorSystem<Data>> {
     const system = new ActorSystem(options);
     if (!existsSync(options.entry)) throw bundledError();
     const { actorThreads } = options.memory.sizes;
     for (let thread = 0; thread < actorThreads; thread++) system.#claim(thread);
     // Do not defer under the permission model: threads may be forbidden, and open() must report that.
-    if (!waits && process.permission === undefined) {
+    if (!waitUntilReady && process.permission === undefined) {
       system.#deferred = setTimeout(system.startDeferred, DEFERRED_MS).unref();
       return system;
     }
@@ -113,7 +113,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
         inRootContext(() => this.#launch(this.#threads.length));
       this.#deferred = undefined;
     } catch {
-      // The system cannot start a thread at the moment, so retry later.
+      // The thread could not be created, so retry later.
       this.#deferred = setTimeout(this.startDeferred, DEFERRED_MS).unref();
     }
   };
@@ -239,18 +239,19 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   async #respawn(thread: ThreadIndex): Promise<void> {
     const { signal } = this.#closing;
-    const before = this.#failedStarts[thread] ?? 0;
-    const pauseMs = Math.min(RESPAWN_MS * 2 ** before, RESPAWN_MS_MAX);
-    if (before > 0) await unrefDelay(pauseMs, signal);
+    const failures = this.#failedStarts[thread] ?? 0;
+    const pauseMs = Math.min(RESPAWN_MS * 2 ** failures, RESPAWN_MS_MAX);
+    if (failures > 0) await unrefDelay(pauseMs, signal);
     if (!this.#isClosing) await this.#options.vacated?.(thread, signal);
     if (this.#isClosing) return;
     this.#options.memory.threads.release(thread);
-    this.#failedStarts[thread] = before + 1;
+    // Count this start as failed in advance. #launch() resets the count once the thread is ready.
+    this.#failedStarts[thread] = failures + 1;
     this.#claim(thread);
     try {
       this.#launch(thread);
     } catch {
-      // The system cannot start a thread at the moment. Free the index and retry.
+      // The thread could not be created. Free the index and retry.
       this.#options.memory.threads.release(thread);
       return this.#respawn(thread);
     }

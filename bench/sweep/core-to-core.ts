@@ -36,11 +36,11 @@ const ANSWER_MS_MAX = 10_000;
  * increase it. Blocks the thread for a few tenths of a second, or longer on a busy machine.
  */
 export async function measureCoreToCore(): Promise<number> {
-  const latestMs = performance.now() + BUSY_MS_MAX;
+  const deadlineMs = performance.now() + BUSY_MS_MAX;
   const rounds: number[] = [];
   while (rounds.filter(isCoreToCore).length < ROUNDS) {
     rounds.push(await measureRound());
-    if (performance.now() > latestMs) break;
+    if (performance.now() > deadlineMs) break;
   }
   return Math.min(...rounds);
 }
@@ -52,10 +52,10 @@ async function measureRound(): Promise<number> {
   try {
     await once(worker, 'message');
     const baton = new Baton(words, 0);
-    const latestMs = performance.now() + ROUND_MS_MAX;
+    const deadlineMs = performance.now() + ROUND_MS_MAX;
     const all: number[] = [];
     const apart: number[] = [];
-    while (apart.length < SAMPLES && performance.now() < latestMs) {
+    while (apart.length < SAMPLES && performance.now() < deadlineMs) {
       const ns = measureSample(baton);
       all.push(ns);
       if (isCoreToCore(ns)) apart.push(ns);
@@ -82,11 +82,11 @@ function measureSample(baton: Baton): number {
 
 /** Spins until the baton returns. Throws if the other thread has died. */
 function awaitTurn(baton: Baton): void {
-  let latestMs = 0;
+  let deadlineMs = 0;
   for (;;) {
     for (let spin = 0; spin < SPINS_PER_CLOCK_READ; spin++) if (baton.isTurnOf(Turn.ASKER)) return;
-    latestMs ||= performance.now() + ANSWER_MS_MAX;
-    if (performance.now() > latestMs) {
+    deadlineMs ||= performance.now() + ANSWER_MS_MAX;
+    if (performance.now() > deadlineMs) {
       throw new Error(`the other thread did not respond within ${ANSWER_MS_MAX} ms`);
     }
   }

@@ -20,12 +20,17 @@ import { followingJob, submittedJob, withSuccessor } from './job-schedule.ts';
 import { encodeJob } from './job-state.ts';
 import type { JobTable } from './job-table.ts';
 
+/**
+ * Estimates how many bytes `operation` adds to the encoded state. The result is negative if the operation
+ * frees space, or if it must pass the size limit regardless (ALWAYS_ALLOWED).
+ */
 export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): number {
   checkOperation(operation);
   switch (operation[0]) {
     case SUBMIT:
       return submitGrowth(table, operation);
     case ADD: {
+      // ADD is the format 1 operation. It is equivalent to a SUBMIT at `dueAt` with a delay of 0.
       const [, key, data, dueAt, ...options] = operation;
       return submitGrowth(table, [SUBMIT, key, data, dueAt, 0, ...options]);
     }
@@ -37,7 +42,7 @@ export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): numb
       const job = table.runningJob(runOfOperation(operation));
       if (job === undefined) return ALWAYS_ALLOWED;
       // A successor or the next repetition takes the job's place.
-      const next = followingJob(job, operation[5]);
+      const next = followingJob(job, /* now */ operation[5]);
       const remaining = next === undefined ? 0 : jobSize(newJob(job.key, job.number, next));
       return Math.min(remaining - jobSize(job), ALWAYS_ALLOWED);
     }
@@ -51,9 +56,11 @@ function submitGrowth<T>(table: JobTable<T>, operation: Submit<T>): number {
   const job = table.get(key);
   if (job === undefined)
     return jobSize(newJob(key, table.size, submittedJob(operation, undefined)));
+  // If the job is running and has no successor yet, the new job is stored beside it as its successor.
   if (job.worker !== undefined && job.next === undefined) {
     return jobSize(withSuccessor(job, submittedJob(operation, job))) - jobSize(job);
   }
+  // Otherwise the new data replaces the data of the successor, or of the job if it has no successor.
   return overwriteGrowth(contentOf((job.next ?? job).data), data);
 }
 

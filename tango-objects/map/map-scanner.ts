@@ -1,6 +1,7 @@
 /**
  * The reads of a map that visit many entries: iteration, ranges, index lookups and getMany(). Each read sees
- * the entries at a single moment (ExpiryScan), so no entry expires in the middle of a read.
+ * the entries at a single moment (ExpiryScan), so no entry expires in the middle of a read. A read skips
+ * expired entries, and then deletes them with expireSkipped(), which may change the view.
  */
 import { invalid } from '../../common/arguments.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
@@ -110,7 +111,7 @@ export class MapScanner<K, V> {
     return new RangeCursor(outlivesChanges ? tree.snapshot() : tree.root, range, shape);
   }
 
-  /** Lazily yields `pick(entry)` for up to `limit` entries, and skips entries that expired by `scan`. */
+  /** Lazily yields `pick(entry)` for up to `limit` entries, and skips those that `scan` finds expired. */
   #iterate<T>(
     pick: (entry: Cursor<K, StoredValue>) => T,
     cursor = this.#map.entries.cursor(),

@@ -7,9 +7,9 @@ import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkLabels, familyText, type Sample } from './metrics-text.ts';
 import { elementsOf, readIfAvailable } from './object-info.ts';
 
-/** The maximum number of objects reported, because each object is a series that Prometheus must store. */
+/** The maximum number of objects in `object_elements`. Each is a series that Prometheus must store. */
 const OBJECTS_MAX = 100;
-const OWN_LABELS = ['object', 'class', 'state'];
+const RESERVED_LABELS = ['object', 'class', 'state'];
 
 /** The options of {@link Tango.metrics}. */
 export interface MetricsOptions {
@@ -30,7 +30,7 @@ export function metricsText(
 ): string {
   checkKeys('metrics', options, ['labels']);
   const { labels = {} } = options;
-  const common = checkLabels(labels, OWN_LABELS);
+  const common = checkLabels(labels, RESERVED_LABELS);
   context.openState.check();
   const { memory, all, attached, disk } = stats;
   const { jobs, elements } = objectSamples(context);

@@ -53,9 +53,10 @@ export interface SmallMessage {
   readonly second: number;
 }
 
-/** Byte offsets within `PeerTask.buffer`. */
+/** The byte offset in `PeerTask.buffer` of the mailbox that carries records to the worker. */
 export const OUTGOING_OFFSET = 0;
 
+/** Returns the byte offset of the return mailbox, which carries records from the worker. */
 export function backOffset(ringWords: number): number {
   return mailboxBytesFor(ringWords);
 }
@@ -64,12 +65,13 @@ export function batonOffset(ringWords: number): number {
   return 2 * mailboxBytesFor(ringWords);
 }
 
+/** The main thread's handle to the worker. It is unrelated to the peer stores of other benchmarks. */
 export interface Peer extends AsyncDisposable {
   readonly worker: Worker;
   readonly words: Int32Array;
   readonly sender: MailboxSender;
   readonly receiver: MailboxReceiver;
-  /** The baton's index in `words`. */
+  /** The index in `words` of the baton, a shared word through which the two threads alternate. */
   readonly baton: number;
 }
 
@@ -117,15 +119,15 @@ export function spinForSpace(sender: MailboxSender): number {
 }
 
 function spinUntil(attempt: () => number): number {
-  let latest = 0;
+  let deadlineMs = 0;
   for (;;) {
     for (let spin = 0; spin < SPINS_PER_CLOCK_READ; spin++) {
       const index = attempt();
       if (index !== NO_RECORD) return index;
     }
     const now = performance.now();
-    if (latest === 0) latest = now + TIMEOUT_MS;
-    else if (now > latest)
+    if (deadlineMs === 0) deadlineMs = now + TIMEOUT_MS;
+    else if (now > deadlineMs)
       throw new Error(`the other thread did not respond within ${TIMEOUT_MS} ms`);
   }
 }

@@ -18,7 +18,7 @@ import {
 type Namespace = TangoNamespace<Uint8Array>;
 
 const DATA = new Uint8Array(DATA_BYTES).fill(1);
-const AT_ONCE = 64;
+const CONCURRENT_CALLS = 64;
 
 export class TangoNodes implements NodeClient {
   readonly blocking: NodeCalls;
@@ -73,7 +73,7 @@ export class TangoNodes implements NodeClient {
   }
 
   async clear(created: number): Promise<void> {
-    const plan = { ms: Number.POSITIVE_INFINITY, window: AT_ONCE, callsMax: created };
+    const plan = { ms: Number.POSITIVE_INFINITY, window: CONCURRENT_CALLS, callsMax: created };
     await callFor(plan, (number) => this.#namespace.delete(childOf('/created', number)));
   }
 

@@ -19,7 +19,7 @@ import {
 } from './node-client.ts';
 
 const DATA = Buffer.alloc(DATA_BYTES, 1);
-const AT_ONCE = 64;
+const CONCURRENT_CALLS = 64;
 
 export class ZooKeeperNodes implements NodeClient {
   /** There are no blocking calls, because a reply arrives through the event loop. */
@@ -63,7 +63,7 @@ export class ZooKeeperNodes implements NodeClient {
 
   async clear(created: number): Promise<void> {
     const parent = this.#path('/created');
-    const plan = { ms: Number.POSITIVE_INFINITY, window: AT_ONCE, callsMax: created };
+    const plan = { ms: Number.POSITIVE_INFINITY, window: CONCURRENT_CALLS, callsMax: created };
     await callFor(plan, (number) =>
       request((done) => this.#client.remove(childOf(parent, number), ANY_VERSION, done)),
     );

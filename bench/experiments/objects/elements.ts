@@ -18,7 +18,7 @@ export const KINDS = [
 export type Kind = (typeof KINDS)[number];
 
 /** The number of elements that are added and then awaited together. */
-const AT_ONCE = 250;
+const BATCH_SIZE = 250;
 const NAME = 'elements';
 const RESOLUTION_MS = 1;
 const SETTLE_TICKS = 5;
@@ -91,8 +91,8 @@ async function mapOf(
 /** Resolves when all elements are in the log. This thread's view may not have played them yet. */
 export async function load(tango: Tango, kind: Kind, elements: number): Promise<void> {
   const add = await adderOf(tango, kind);
-  for (let from = 0; from < elements; from += AT_ONCE) {
-    await add(from, Math.min(elements, from + AT_ONCE));
+  for (let from = 0; from < elements; from += BATCH_SIZE) {
+    await add(from, Math.min(elements, from + BATCH_SIZE));
     // On the direct link a change completes immediately, so awaiting it does not yield to the event loop.
     await setImmediate();
   }

@@ -13,7 +13,7 @@ import type { Experiment, Report } from '../../harness/experiment.ts';
 import { latencySpread, rateResult, spreadOf } from '../../harness/measure.ts';
 
 const TTL_MS = 3_600_000;
-const AT_ONCE = 250;
+const BATCH_SIZE = 250;
 const POLL_MS = 10;
 
 const parameters = {
@@ -88,8 +88,8 @@ async function load(
 ): Promise<void> {
   const before = heapBytes();
   await withPauses('load', one, report, async () => {
-    for (let from = 0; from < one.entries; from += AT_ONCE) {
-      const length = Math.min(AT_ONCE, one.entries - from);
+    for (let from = 0; from < one.entries; from += BATCH_SIZE) {
+      const length = Math.min(BATCH_SIZE, one.entries - from);
       await Promise.all(Array.from({ length }, (_, i) => add(`entry-${from + i}`, i)));
       await setImmediate();
     }

@@ -27,7 +27,8 @@ export type GrowthSize =
 
 /** Operations that are cheaper than reading the clock are timed in groups of this many. */
 const CALLS = 20;
-const AT_ONCE = 1000;
+/** The number of distinct keys in the large map, whose writes fill the log with entries. */
+const LARGE_MAP_KEYS = 1000;
 const VALUE = 'x'.repeat(50);
 const STREAM = 7;
 /** The object that a thread opens first when the case times its second object. */
@@ -37,31 +38,31 @@ export const CASES: readonly GrowthCase[] = [
   {
     name: 'open the first of N objects after a checkpoint',
     of: 'objects',
-    prepare: (tango, size) => amongObjects(tango, size, openFirst),
+    prepare: (tango, size) => prepareManyObjects(tango, size, openFirst),
   },
   {
     name: 'open the next of N objects after a checkpoint',
     of: 'objects',
-    prepare: (tango, size) => amongObjects(tango, size, openNext),
+    prepare: (tango, size) => prepareManyObjects(tango, size, openNext),
   },
   {
     name: 'open the first map after N checkpoints',
     of: 'checkpoints',
-    prepare: (tango, size) => afterCheckpoints(tango, size, openFirst),
+    prepare: (tango, size) => prepareManyCheckpoints(tango, size, openFirst),
   },
   {
     name: 'open the next map after N checkpoints',
     of: 'checkpoints',
-    prepare: (tango, size) => afterCheckpoints(tango, size, openNext),
+    prepare: (tango, size) => prepareManyCheckpoints(tango, size, openNext),
   },
   {
     name: 'open a tiny map changed just now among N entries',
     of: 'entries',
-    prepare: amongEntries,
+    prepare: prepareManyEntries,
   },
   { name: "get from a 'log' map of N keys set at once", of: 'keys', prepare: getFromLog },
-  { name: 'one of N updates at once', of: 'updates', prepare: updateAtOnce },
-  { name: 'one of N transactions at once', of: 'transactions', prepare: transactAtOnce },
+  { name: 'one of N updates at once', of: 'updates', prepare: updateConcurrently },
+  { name: 'one of N transactions at once', of: 'transactions', prepare: transactConcurrently },
   {
     name: 'playSync of a small entry, entryBytesMax of N KiB',
     of: 'entryKib',
@@ -76,7 +77,7 @@ export const LOG_OPTIONS: OpenOptions = { logBytes: 512 * MIB, compaction: false
 /** Attaches, and resolves to the milliseconds that it takes to open the first object or a later one. */
 type Open = (tango: Tango, name: string) => Promise<number>;
 
-async function amongObjects(tango: Tango, count: number, openOne: Open): Promise<Timed> {
+async function prepareManyObjects(tango: Tango, count: number, openOne: Open): Promise<Timed> {
   const other = await tango.map<number, number>(OTHER);
   await other.set(0, 0);
   for (let i = 1; i < count; i++) {
@@ -88,7 +89,7 @@ async function amongObjects(tango: Tango, count: number, openOne: Open): Promise
   return () => openOne(tango, `map ${1 + (round++ % (count - 1))}`);
 }
 
-async function afterCheckpoints(tango: Tango, count: number, openOne: Open): Promise<Timed> {
+async function prepareManyCheckpoints(tango: Tango, count: number, openOne: Open): Promise<Timed> {
   const other = await tango.map<number, number>(OTHER);
   const map = await tango.map<number, number>('map');
   await other.set(0, 0);
@@ -99,10 +100,10 @@ async function afterCheckpoints(tango: Tango, count: number, openOne: Open): Pro
   return () => openOne(tango, 'map');
 }
 
-async function amongEntries(tango: Tango, count: number): Promise<Timed> {
+async function prepareManyEntries(tango: Tango, count: number): Promise<Timed> {
   const large = await tango.map<number, number>('large');
   const tiny = await tango.map<number, number>('tiny');
-  for (let i = 0; i < count; i++) large.setSync(i % AT_ONCE, i);
+  for (let i = 0; i < count; i++) large.setSync(i % LARGE_MAP_KEYS, i);
   return () => {
     tiny.setSync(0, 1);
     return openFirst(tango, 'tiny');
@@ -110,14 +111,14 @@ async function amongEntries(tango: Tango, count: number): Promise<Timed> {
 }
 
 async function openFirst({ handle }: Tango, name: string): Promise<number> {
-  await using joined = await attach(handle);
-  return await timeOpen(joined, name);
+  await using attached = await attach(handle);
+  return await timeOpen(attached, name);
 }
 
 async function openNext({ handle }: Tango, name: string): Promise<number> {
-  await using joined = await attach(handle);
-  await joined.map(OTHER);
-  return await timeOpen(joined, name);
+  await using attached = await attach(handle);
+  await attached.map(OTHER);
+  return await timeOpen(attached, name);
 }
 
 async function timeOpen(tango: Tango, name: string): Promise<number> {
@@ -143,12 +144,12 @@ async function getFromLog(tango: Tango, count: number): Promise<Timed> {
   };
 }
 
-async function updateAtOnce(tango: Tango, count: number): Promise<Timed> {
+async function updateConcurrently(tango: Tango, count: number): Promise<Timed> {
   const map = await tango.map<number, number>('map');
   return () => timeAll(count, (key) => map.update(key, (value = 0) => value + 1));
 }
 
-async function transactAtOnce(tango: Tango, count: number): Promise<Timed> {
+async function transactConcurrently(tango: Tango, count: number): Promise<Timed> {
   const map = await tango.map<number, number>('map');
   return () => timeAll(count, (key) => tango.transact(() => map.setSync(key, key)));
 }

@@ -17,7 +17,7 @@ import { TrialFolder } from '../../workloads/trial-log.ts';
 import type { SizeMetrics, SizeStore, SizeTask } from './size-process.ts';
 
 const PROGRAM = fileURLToPath(new URL('./size-process.js', import.meta.url));
-const OWN = { name: 'tangolog', build: new URL('../../../index.js', import.meta.url).href };
+const TANGOLOG = { name: 'tangolog', build: new URL('../../../index.js', import.meta.url).href };
 /** One change per key, which yields a store without history. */
 const FEWEST_CHANGES = 100;
 
@@ -57,7 +57,7 @@ class Samples {
       name,
       spreadOf(rounds.map((one) => one[figure])).median,
     ]);
-    const { [OWN.name]: value, ...peers } = Object.fromEntries(medians);
+    const { [TANGOLOG.name]: value, ...peers } = Object.fromEntries(medians);
     return { value, peers };
   }
 }
@@ -78,7 +78,7 @@ export const experiment: Experiment<typeof parameters> = {
 };
 
 function findContenders(report: Report): Contender[] {
-  const contenders: Contender[] = [OWN];
+  const contenders: Contender[] = [TANGOLOG];
   const baseline = process.env.TANGOLOG_BASELINE;
   if (baseline) {
     const index = resolve(baseline, 'dist', 'index.js');
@@ -124,7 +124,7 @@ async function measureHistory(all: Contender[], sizes: Sizes, report: Report): P
     }
     if (build === undefined) continue;
     // An earlier build may not support this option.
-    const historyBytes = one === OWN ? 0 : undefined;
+    const historyBytes = one === TANGOLOG ? 0 : undefined;
     inMemory.add(one, await inProcess({ build, historyBytes }, change));
   }
   const memory = { name: 'RSS', unit: 'MiB' };
@@ -145,7 +145,7 @@ async function measureLoad(
   for (const one of all.filter(({ build }) => place === 'disk' || build !== undefined)) {
     using folder = new TrialFolder(tmpdir());
     const directory = place === 'disk' ? join(folder.path, 'store') : undefined;
-    const timeout = one === OWN ? 0 : sizes.peerLoadMs;
+    const timeout = one === TANGOLOG ? 0 : sizes.peerLoadMs;
     const task = { kind: 'load', records, first: sizes.firstRecords } as const;
     const figures = await inProcess({ build: one.build, directory }, task, timeout);
     samples.add(one, figures);

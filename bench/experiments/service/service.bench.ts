@@ -14,11 +14,15 @@ import type { Experiment } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
 import { isPeerInstalled } from '../../stores/peer-packages.ts';
 
-const ENDING = extname(import.meta.url);
-const OWN = fileURLToPath(new URL(`../../../examples/service${ENDING}`, import.meta.url));
-const SQLITE = fileURLToPath(new URL(`./sqlite-service-worker${ENDING}`, import.meta.url));
+const EXTENSION = extname(import.meta.url);
+const TANGOLOG_SERVICE = fileURLToPath(
+  new URL(`../../../examples/service${EXTENSION}`, import.meta.url),
+);
+const SQLITE_SERVICE = fileURLToPath(
+  new URL(`./sqlite-service-worker${EXTENSION}`, import.meta.url),
+);
 const PEER = 'better-sqlite3';
-const REQUESTS_A_VISIT = 10;
+const REQUESTS_PER_VISIT = 10;
 const PHASES = ['requests, cold', 'requests, warm'];
 
 const parameters = {
@@ -34,17 +38,19 @@ export const experiment: Experiment<typeof parameters> = {
   description: 'The example service, cold and warm, compared with a better-sqlite3 version.',
   parameters,
   async run({ clients: counts, visitors, rounds }, report) {
-    if (!existsSync(OWN)) return report.note('This experiment needs the examples of a checkout.');
+    if (!existsSync(TANGOLOG_SERVICE))
+      return report.note('This experiment needs the examples of a checkout.');
     for (const clients of counts) {
-      const [own, peer]: number[][][] = [[], []];
+      const [tangologRounds, sqliteRounds]: number[][][] = [[], []];
       for (let round = 0; round < rounds; round++) {
-        own.push(await measure(OWN, clients, visitors));
-        if (isPeerInstalled(PEER)) peer.push(await measure(SQLITE, clients, visitors));
+        tangologRounds.push(await measure(TANGOLOG_SERVICE, clients, visitors));
+        if (isPeerInstalled(PEER))
+          sqliteRounds.push(await measure(SQLITE_SERVICE, clients, visitors));
       }
       for (const [phase, name] of PHASES.entries()) {
-        const { median: value, ...details } = spreadOf(own.map((rates) => rates[phase]));
-        const its = peer.map((rates) => rates[phase]);
-        const peers = its.length === 0 ? {} : { [PEER]: spreadOf(its).median };
+        const { median: value, ...details } = spreadOf(tangologRounds.map((rates) => rates[phase]));
+        const sqliteRates = sqliteRounds.map((rates) => rates[phase]);
+        const peers = sqliteRates.length === 0 ? {} : { [PEER]: spreadOf(sqliteRates).median };
         report.add({ name, unit: 'requests/s', value, details, peers, parameters: { clients } });
       }
     }
@@ -72,7 +78,7 @@ async function measure(program: string, clients: number, phases: readonly number
         while (next < end) await visit(socket, next++);
       });
       await Promise.race([Promise.all(visits), failed]);
-      rates.push((1000 * REQUESTS_A_VISIT * visitors) / (performance.now() - startMs));
+      rates.push((1000 * REQUESTS_PER_VISIT * visitors) / (performance.now() - startMs));
     }
     return rates;
   } finally {
@@ -85,17 +91,17 @@ async function measure(program: string, clients: number, phases: readonly number
 
 async function visit(socket: Socket, visitor: number): Promise<void> {
   const tag = `t${visitor % 50}`;
-  const token = await ask(socket, `POST /users?name=u${visitor}&tag=${tag}&tag=new`);
+  const token = await sendRequest(socket, `POST /users?name=u${visitor}&tag=${tag}&tag=new`);
   const points = `POST /points?add=${(visitor * 7919) % 1000}`;
   const round = [points, 'GET /me', 'GET /top', `GET /tagged?tag=${tag}`];
-  for (const request of ['GET /me', ...round, ...round]) await ask(socket, request, token);
+  for (const request of ['GET /me', ...round, ...round]) await sendRequest(socket, request, token);
 }
 
 /**
  * Sends a raw request, because Node's HTTP client is slower than the service. A response is one short
  * write.
  */
-async function ask(socket: Socket, request: string, token = ''): Promise<string> {
+async function sendRequest(socket: Socket, request: string, token = ''): Promise<string> {
   socket.write(`${request} HTTP/1.1\r\nhost: localhost\r\nauthorization: ${token}\r\n\r\n`);
   const [answer] = (await once(socket, 'data')) as [string];
   if (!answer.startsWith('HTTP/1.1 20')) throw new Error(`${request} has failed: ${answer}`);
