@@ -57,7 +57,7 @@ export const BUILT_EPOCH = 72 / WORD_BYTES;
 export const LOCK_OFFSET = 128;
 /** The tail is split into two 32-bit words, because a 64-bit load is several times slower. */
 export const TAIL_LOW = 136 / WORD_BYTES;
-export const TAIL_UNITS = 140 / WORD_BYTES;
+export const TAIL_HIGH = 140 / WORD_BYTES;
 export const TAIL_UNIT = 2 ** 30;
 export const DECIDED_MARK = 256 / LONG_BYTES;
 export const TRIM_MARK = 320 / LONG_BYTES;

@@ -57,7 +57,7 @@ export interface SmallMessage {
 export const OUTGOING_OFFSET = 0;
 
 /** Returns the byte offset of the return mailbox, which carries records from the worker. */
-export function backOffset(ringWords: number): number {
+export function returnOffset(ringWords: number): number {
   return mailboxBytesFor(ringWords);
 }
 
@@ -86,7 +86,7 @@ export async function startPeer(mode: PeerMode, ringWords: number): Promise<Peer
     worker,
     words,
     sender: new MailboxSender(words, OUTGOING_OFFSET, ringWords),
-    receiver: new MailboxReceiver(words, backOffset(ringWords), ringWords),
+    receiver: new MailboxReceiver(words, returnOffset(ringWords), ringWords),
     baton: batonOffset(ringWords) / Int32Array.BYTES_PER_ELEMENT,
     async [Symbol.asyncDispose]() {
       await worker.terminate();

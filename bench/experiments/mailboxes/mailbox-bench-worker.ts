@@ -7,13 +7,13 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { Baton } from '../../../shared-memory/baton.ts';
 import { MailboxReceiver, MailboxSender, NO_RECORD } from '../../../shared-memory/mailbox.ts';
 import {
-  backOffset,
   batonOffset,
   KIND_WORD,
   OUTGOING_OFFSET,
   type PeerTask,
   RECORD_WORDS,
   RecordKind,
+  returnOffset,
   type SmallMessage,
   spinForSpace,
   TIMEOUT_MS,
@@ -24,7 +24,7 @@ const RELEASE_RECORDS = 64;
 function run({ mode, buffer, ringWords }: PeerTask, port: MessagePort): void {
   const words = new Int32Array(buffer);
   const receiver = new MailboxReceiver(words, OUTGOING_OFFSET, ringWords);
-  const sender = new MailboxSender(words, backOffset(ringWords), ringWords);
+  const sender = new MailboxSender(words, returnOffset(ringWords), ringWords);
   port.postMessage('ready');
   switch (mode) {
     case 'mailbox sink':

@@ -53,6 +53,13 @@ export function containerName(keeper: ObjectType<unknown>): string {
 
 const NAME_BYTES_MAX = 1024;
 
+/** Returns the required methods that `type` lacks, or all of them if it has some other fault. */
+function missingMethods(type: unknown): readonly string[] {
+  const prototype = typeof type === 'function' ? type.prototype : undefined;
+  const missing = METHODS.filter((method) => typeof prototype?.[method] !== 'function');
+  return missing.length > 0 ? missing : METHODS;
+}
+
 export function typeNameOf(type: ObjectType<unknown>): string {
   return type.typeName ?? type.name;
 }
@@ -67,7 +74,7 @@ export function checkObject(type: unknown, name: unknown): void {
   if (!isObjectType(type)) {
     const expected = isOfOtherCopy(type)
       ? 'of the same copy of tangolog: two are loaded, see `npm ls tangolog`'
-      : `a class that extends TangoObject, with ${METHODS.join(', ')}`;
+      : `a class that extends TangoObject and defines ${missingMethods(type).join(', ')}`;
     throw invalid('type', type, expected);
   }
   const typeName: unknown = typeNameOf(type);

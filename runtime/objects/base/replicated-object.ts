@@ -49,6 +49,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   /** @internal Use `tango.object`. */
   constructor(binding: ObjectBinding) {
+    if (typeof binding?.bind !== 'function') {
+      const text = `objects cannot be created with new; use tango.object(${new.target.name}, name)`;
+      throw new TangoError('ERR_INVALID_ARGUMENT', `${text}, and pass the binding to super()`);
+    }
     this.#binding = binding;
     this.name = binding.name;
     const hooks = this as SizeHooks;
@@ -197,7 +201,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
    * change that has completed in any thread. In a transaction, it is the transaction's snapshot plus its
    * own changes. The call blocks only if another thread is in the middle of writing an entry.
    *
-   * @param read A synchronous function that reads the state without changing it.
+   * @param read A synchronous function that reads the state without changing it. Its result is not copied
+   *   or frozen, so return a copy of anything mutable.
    * @param key The key that the result depends on. A transaction then conflicts only with changes of that
    *   key or of the whole object. Omit it if the result depends on the whole object.
    * @throws `ERR_CLOSED`, `ERR_CORRUPT`, `ERR_DROPPED` or `ERR_TRIMMED`: see {@link TangoObject}.

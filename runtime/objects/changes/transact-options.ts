@@ -96,8 +96,8 @@ export function checkResult<T>(result: T): T {
 
 function asyncBody(): TangoError {
   const text =
-    'the body of a transaction must not await, nor return a promise: await what it needs before the ' +
-    'transaction, and what follows from it afterwards; nothing is changed';
+    'a transaction function must not be async or return a promise, so nothing was changed; use Sync ' +
+    'methods such as setSync() in it, and await other work before or after the transaction';
   return new TangoError('ERR_ASYNC_TRANSACTION', text);
 }
 

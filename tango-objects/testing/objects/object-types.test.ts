@@ -274,4 +274,20 @@ types(
   },
 );
 
+types('the error for an incomplete class names the missing method', async () => {
+  const tango = await logs.open();
+  class Incomplete extends Sum {}
+  Object.assign(Incomplete.prototype, { restore: undefined });
+  const error = await (async () => tango.object(Incomplete, 'a'))().catch((error) => error);
+  assert.match(error.message, /and defines restore:/);
+});
+
+types('calling a constructor directly throws a coded error', () => {
+  assert.throws(
+    () => Reflect.construct(Sum, []),
+    (error: TangoError) =>
+      error.code === 'ERR_INVALID_ARGUMENT' && error.message.includes('tango.object(Sum, name)'),
+  );
+});
+
 types.run();
