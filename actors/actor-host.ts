@@ -149,6 +149,7 @@ export class ActorHost {
     }
   }
 
+  /** Returns the time until the next timer is due, or 1 ms if messages are waiting for mailbox space. */
   msUntilTimer(): number {
     if (this.#spilled > 0) return 1;
     return this.#timers.nextMs - performance.now();

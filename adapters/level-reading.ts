@@ -25,6 +25,7 @@ export interface LevelRange extends ReadOptions {
 
 export const HAS_SNAPSHOTS = level.AbstractSnapshot !== undefined;
 
+/** Sorts after every key, because keys contain only Latin-1 characters (see keyOf()). */
 const ABOVE_ALL_KEYS = '\u0100';
 
 /**
@@ -151,6 +152,8 @@ export class LevelSnapshot extends Snapshot {
   range(bounds: Bounds): Entries {
     const { gt, gte = '', lt, lte = ABOVE_ALL_KEYS, reverse } = bounds;
     const shared = reverse ? this.#down : this.#up;
+    // `passed` is an exclusive start: the range's bound at first, and then the last key returned. Other
+    // readers move `shared`, so every step seeks again.
     let passed = reverse ? lt : gt;
     let from = reverse ? lte : gte;
     return {

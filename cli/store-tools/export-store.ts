@@ -19,7 +19,7 @@ export interface Exported {
   readonly missing: readonly string[];
   /** The number of entries in application streams. They belong to no object, and are not exported. */
   readonly otherEntries: number;
-  /** The damage in older history at which the counting of `otherEntries` has stopped. */
+  /** Set if older entries are corrupt. `otherEntries` then counts only the entries before the damage. */
   readonly historyDamage?: TangoError;
 }
 
@@ -59,7 +59,10 @@ export function exportStore(
   );
 }
 
-/** Reads all history. The objects do not depend on it, so damage there must not fail the export. */
+/**
+ * Counts the entries in application streams, whose ids are below DIRECTORY_ID, by reading the whole log. The
+ * objects do not depend on old entries, so corruption there is returned instead of failing the export.
+ */
 async function countOtherEntries(
   log: SharedLog,
 ): Promise<Pick<Exported, 'otherEntries' | 'historyDamage'>> {

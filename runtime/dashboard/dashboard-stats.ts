@@ -20,6 +20,7 @@ const HISTORY_MAX = 60;
 /** Caps the thread list, so that the page stays short for a log with many threads. */
 const THREADS_MAX = 64;
 const RANGES_MAX = 8;
+/** How long a storage unit is listed in `newUnits` after it is first seen. */
 const NEW_MS = 10_000;
 
 /** Rates per second since the previous sample. `positions` counts the positions granted. */
@@ -55,18 +56,21 @@ export interface DashboardStats {
   readonly durableMark: number | undefined;
   /** Absent in the statistics sent by earlier versions. */
   readonly size?: LogSize;
+  /** The states of the log's positions: a sample of the whole log, and each of the last positions. */
   readonly tape: Tape;
   readonly epoch: number;
   /** True if an epoch is sealed without a following projection, or the new sequencer is not built yet. */
   readonly isReconfiguring: boolean;
   readonly streams: number;
-  /** The most recent ranges. New entries go to the last range. */
+  /** The most recent position ranges of the projection. New entries go to the last range. */
   readonly ranges: readonly Range[];
+  /** The number of older ranges that `ranges` omits. */
   readonly earlierRanges: number;
   readonly units: readonly UnitStats[];
   readonly newUnits: readonly UnitId[];
   readonly spareUnits: number;
   readonly threads: readonly DashboardThread[];
+  /** The number of threads that `threads` omits. */
   readonly moreThreads: number;
   readonly totals: Readonly<Record<ThreadCounter, number>>;
   /** The rates of recent samples, oldest first. Empty in the first sample. */
@@ -80,6 +84,7 @@ interface Sample {
   readonly trimMark: number;
   readonly counted: ReadonlyMap<ThreadIndex, CounterValues<ThreadCounter>>;
   readonly totals: CounterValues<ThreadCounter>;
+  /** The threads that occupy an index in the thread table, whether they are alive or not. */
   readonly tenants: readonly DashboardThread[];
 }
 

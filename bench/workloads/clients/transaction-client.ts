@@ -35,8 +35,9 @@ interface Numbers {
 
 /** The store in which one client runs its transactions. */
 interface Store extends AsyncDisposable {
+  /** The client's main map. All clients use the same one, unless `own` is 'map'. */
   readonly map: Numbers;
-  /** The map that all clients share. */
+  /** The map for the `sharePercent` transactions. It is separate from `map`, unless `sharePercent` is 0. */
   readonly common: Numbers;
   transactSync(body: () => void): void;
   /** Absent if the store has only blocking calls. */

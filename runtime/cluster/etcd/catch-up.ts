@@ -1,4 +1,7 @@
-/** Reads the current state of the log from etcd: the live processes, the base, and the batches in order. */
+/**
+ * Reads the current state of the log from etcd: the live processes, the base (where the log begins, after
+ * the last trim), and the batches of entries in order. runtime/cluster/README.md describes the keys.
+ */
 import { checkStoredFields } from '../../../common/unknown-format.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { EtcdClient, RequestOptions } from './etcd-client.ts';
@@ -33,8 +36,9 @@ interface Contents {
   readonly base: KnownBase | undefined;
   /** The number of batches ever appended, including trimmed ones. */
   readonly batches: number;
+  /** The value of each live process's key, by process number. */
   readonly alive: ReadonlyMap<number, string>;
-  /** Undefined if the limit was never raised. */
+  /** The log's size limit in bytes, or undefined if the limit was never raised. */
   readonly raisedLimit: number | undefined;
   /**
    * The batches in etcd, in order, including any that are trimmed but not yet deleted. Undefined if the
@@ -44,8 +48,8 @@ interface Contents {
 }
 
 /**
- * Decodes the base. Throws ERR_UNSUPPORTED for an unknown field, which is how a later format stops running
- * processes.
+ * Decodes the base. Throws ERR_UNSUPPORTED if it has an unknown field. An upgrade to a later format can
+ * therefore stop the processes that run this version, by adding a field.
  */
 export function baseOf({ value, createRevision, modRevision }: KeyValue): KnownBase {
   const base = fromValue<Base>(value);
@@ -106,6 +110,7 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
   return { ...found, stored: storedBatches.sort((a, b) => a.revision - b.revision) };
 }
 
+/** The part of the log that this process has seen so far. */
 export interface SeenPrefix {
   readonly base: KnownBase;
   /** The number of batches seen since the log was created. `position` is one past their last entry. */
@@ -169,10 +174,11 @@ export async function readLinearizable(
   }
 }
 
+/** The end of the log in etcd at one moment. A follower that has reached it has seen all earlier changes. */
 export interface Mark {
   /** The number of batches ever appended, including trimmed ones. */
   readonly batches: number;
-  /** The revision of the last trim. */
+  /** The revision at which the base key was last modified. Every trim increases it. */
   readonly base: number;
 }
 
@@ -182,7 +188,8 @@ export async function readMark(client: EtcdClient, patience: RequestOptions): Pr
   const kvs = await readLinearizable(client, range, patience);
   const head = kvs.find(({ key }) => key === keys.head);
   const base = kvs.find(({ key }) => key === keys.base);
-  // If the log has been deleted, the mark is unreachable, and the follower reports the deletion.
+  // If the log has been deleted, `base` is Infinity, so the follower never reaches the mark. It reports the
+  // deletion instead.
   return { batches: head?.version ?? 0, base: base?.modRevision ?? Number.POSITIVE_INFINITY };
 }
 

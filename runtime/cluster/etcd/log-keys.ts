@@ -3,11 +3,13 @@ import { limitOf, nominalBytes } from '../../../actors/log-memory.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape } from '../cluster-log.ts';
 
+/** Where the log in etcd begins. Each trim advances the base. */
 export interface Base {
   /** The revision of the last trimmed batch, or 0 if nothing has been trimmed. */
   readonly revision: number;
   /** The position at which the log begins: one past the last trimmed entry. */
   readonly position: Position;
+  /** The number of batches that have been trimmed. */
   readonly batches: number;
 }
 
@@ -35,6 +37,7 @@ const DEFAULT_SIZES = {
   chains: 1,
 } as const;
 
+/** The key of a batch, and the entry count and size that are encoded in the key. */
 export interface BatchName {
   readonly key: string;
   readonly entries: number;
@@ -50,8 +53,10 @@ export class LogKeys {
   readonly prefix: string;
   readonly meta: string;
   readonly processCounter: string;
+  /** Exists only while a log is being copied to this prefix. */
   readonly copy: string;
   readonly origin: string;
+  /** Put with every batch, so its etcd version is the number of batches ever appended. */
   readonly head: string;
   /** A copy of `meta` within the watched keys, written whenever the limit is raised. */
   readonly limit: string;
