@@ -152,21 +152,21 @@ export class LevelSnapshot extends Snapshot {
   range(bounds: Bounds): Entries {
     const { gt, gte = '', lt, lte = ABOVE_ALL_KEYS, reverse } = bounds;
     const shared = reverse ? this.#down : this.#up;
-    // `passed` is an exclusive start: the range's bound at first, and then the last key returned. Other
+    // `after` is an exclusive start: the range's bound at first, and then the last key returned. Other
     // readers move `shared`, so every step seeks again.
-    let passed = reverse ? lt : gt;
+    let after = reverse ? lt : gt;
     let from = reverse ? lte : gte;
     return {
       next() {
-        shared.seek(passed ?? from);
+        shared.seek(after ?? from);
         let step = shared.next();
-        if (!step.done && step.value[0] === passed) step = shared.next();
+        if (!step.done && step.value[0] === after) step = shared.next();
         if (step.done || !isWithin(step.value[0], bounds)) return { done: true, value: undefined };
-        passed = step.value[0];
+        after = step.value[0];
         return step;
       },
       seek(key: string) {
-        passed = undefined;
+        after = undefined;
         from = key;
       },
     };

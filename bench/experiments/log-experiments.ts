@@ -7,7 +7,7 @@ import { latencyResult, recordWarm } from '../harness/measure.ts';
 import { randomNumbers } from '../harness/random.ts';
 import { PLAYED_BY } from '../workloads/clients/playback-client.ts';
 import { PLAIN_RECORDS, ringLatency, ringRate } from './mailboxes/bare-ring.ts';
-import { pingMessages, startPeer } from './mailboxes/mailbox-bench-peer.ts';
+import { pingMessages, startWorker } from './mailboxes/mailbox-bench-peer.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
 const MIB = 2 ** 20;
@@ -196,7 +196,7 @@ export const appendLatency = pointsExperiment({
 });
 
 async function measureMessages(count: number): Promise<Histogram> {
-  await using peer = await startPeer('message echo', SMALLEST_RING_WORDS);
+  await using peer = await startWorker('message echo', SMALLEST_RING_WORDS);
   return await recordWarm(count, (histogram, times) => pingMessages(peer, histogram, times));
 }
 

@@ -13,7 +13,7 @@ import {
   type Points,
 } from './measured-run.ts';
 import type { Curve, Filter } from './plot.ts';
-import { capital, describeKnob, showKnob, wordsOf } from './words.ts';
+import { capitalize, describeKnob, showKnob, wordsOf } from './words.ts';
 
 /**
  * If a plot has more curves than this, or more than there are colours, the reader selects curves with
@@ -73,7 +73,7 @@ export function filtersOf(
   const open = others.find(({ name }) => name === 'clients') ?? others[0];
   const chosen = best === undefined ? others.map(() => 0) : indexes(best, others);
   const filters = others.map((knob, index) => ({
-    label: capital(wordsOf(knob.name)),
+    label: capitalize(wordsOf(knob.name)),
     values: knob.values.map((value) => showKnob(knob.name, value)),
     names: knob.values.map((value) => nameValue(knob.name, value)),
     chosen: knob === open ? knob.values.map((_value, place) => place) : [chosen[index]],

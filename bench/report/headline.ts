@@ -12,12 +12,12 @@ import {
 import { showValue } from './page/numbers.ts';
 import { outagesOf } from './timeline-figure.ts';
 import {
-  capital,
+  capitalize,
   describeFigure,
   describeKnob,
+  latencySubject,
   listWords,
   operationsOf,
-  timedOf,
 } from './words.ts';
 
 /** Returns undefined if no point has a rate. */
@@ -39,7 +39,7 @@ function describeOutage(run: MeasuredRun): string | undefined {
   const events = new Set(
     hit.flatMap(({ trials }) => trials.flatMap((one) => eventOf(one.timeline) ?? [])),
   );
-  const event = events.size === 1 ? capital([...events][0]) : 'After a failure';
+  const event = events.size === 1 ? capitalize([...events][0]) : 'After a failure';
   const lengths = hit.map((point) => gapOf(point));
   const [least, most] = [Math.min(...lengths), Math.max(...lengths)].map((ms) =>
     showValue(ms, 'ms'),
@@ -91,7 +91,7 @@ function withKnobs({ varying }: MeasuredRun, { point }: MeasuredPoint): string {
 function showLatency({ point, figures }: MeasuredPoint, name: string | undefined): string {
   if (name === undefined || figures[name] === undefined) return '';
   const { phrase, unit } = describeFigure(name);
-  const timed = timedOf(point.workload);
+  const timed = latencySubject(point.workload);
   const subject = timed === operationsOf(point.workload) ? '' : ` of ${timed}`;
   return `; the ${phrase}${subject} is ${showValue(figures[name].median, unit)}`;
 }

@@ -9,7 +9,7 @@ import {
   type MeasuredRun,
 } from './measured-run.ts';
 import type { Axis, Curve, Figure, View } from './plot.ts';
-import { capital, describeFigure, operationsIn, wordsOf } from './words.ts';
+import { capitalize, describeFigure, operationsIn, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
 /** The main metric of a workload that kills threads. */
@@ -61,7 +61,7 @@ function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
     panels: [
       {
         x: knobAxis(knob),
-        y: { label: capital(what), unit, scale: scaleFor(heights) },
+        y: { label: capitalize(what), unit, scale: scaleFor(heights) },
         curves: [...curves, ...guide],
       },
     ],
@@ -100,7 +100,7 @@ export function axisPositionOf(
 }
 
 export function knobAxis({ name, values, isNumeric }: Knob): Axis {
-  const label = capital(wordsOf(name));
+  const label = capitalize(wordsOf(name));
   if (!isNumeric) return { label, unit: '', scale: 'words', words: values.map(String) };
   const numbers = values.map(Number);
   const unit = name.endsWith('Bytes') ? 'bytes' : '';

@@ -5,7 +5,7 @@
 import { combine, filtersOf, mainKnob } from './combinations.ts';
 import { highest, type Knob, knobValue, type MeasuredRun } from './measured-run.ts';
 import type { Axis, Curve, Figure, View } from './plot.ts';
-import { capital, describeFigure, operationsIn, showKnob, wordsOf } from './words.ts';
+import { capitalize, describeFigure, operationsIn, showKnob, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
 
@@ -68,8 +68,8 @@ function loadView(run: MeasuredRun, latency: string, along: Knob | undefined): V
     name: label.replace('latency, ', ''),
     panels: [
       {
-        x: { label: capital(operations), unit: 'per_s', scale: scaleFor(rates) },
-        y: { label: capital(label), unit, scale: scaleFor(heights) },
+        x: { label: capitalize(operations), unit: 'per_s', scale: scaleFor(rates) },
+        y: { label: capitalize(label), unit, scale: scaleFor(heights) },
         curves: curves.filter(({ line }) => line.length > 0),
         ...(along && { labels: wordsOf(along.name) }),
       },

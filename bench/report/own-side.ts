@@ -7,7 +7,7 @@ import { axisPositionOf, curvesOf, knobAxis } from './knob-figure.ts';
 import { scaleFor } from './load-figure.ts';
 import type { Knob, MeasuredPoint, Points, Spread } from './measured-run.ts';
 import type { Axis, Curve } from './plot.ts';
-import { capital, describeFigure } from './words.ts';
+import { capitalize, describeFigure } from './words.ts';
 
 export interface OwnSide {
   readonly curves: readonly Curve[];
@@ -70,7 +70,7 @@ function withGoodput(point: MeasuredPoint): MeasuredPoint {
 
 export function figureAxis(name: string): Axis {
   const { label, unit } = describeFigure(name);
-  return { label: capital(label.replace(/, %$/, '')), unit, scale: 'linear' };
+  return { label: capitalize(label.replace(/, %$/, '')), unit, scale: 'linear' };
 }
 
 export function axisFor({ label, unit }: Axis, curves: readonly Curve[], side: 'x' | 'y'): Axis {

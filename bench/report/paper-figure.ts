@@ -12,7 +12,7 @@ import { MODEL_HEADING, MODEL_NOTE, modelCurves, modelFindings } from './model-p
 import { axisFor, figureAxis, type OwnSide, ownSide } from './own-side.ts';
 import type { Axis, Curve, Figure, Panel, View } from './plot.ts';
 import { timelineFigure } from './timeline-figure.ts';
-import { capital, listWords } from './words.ts';
+import { capitalize, listWords } from './words.ts';
 
 /** The results of a paper's experiment other than its sweep. */
 export interface PaperParts {
@@ -159,7 +159,7 @@ function paperAxis(name: string, large: readonly Curve[], own: OwnSide | undefin
   const all = own?.common ? [...large, ...own.curves] : large;
   const values = new Set(all.flatMap(({ line }) => line.map((point) => point.x)));
   const ticks = [...values].sort((a, b) => a - b);
-  const axisLabel = own?.common ? own.x : { label: capital(label), unit: '' };
+  const axisLabel = own?.common ? own.x : { label: capitalize(label), unit: '' };
   return {
     label: axisLabel.label,
     unit: axisLabel.unit,

@@ -13,7 +13,7 @@ import {
 } from './measured-run.ts';
 import { type PercentileTable, parsePercentiles, valueAt } from './percentile-table.ts';
 import type { Curve, CurvePoint, Figure, View } from './plot.ts';
-import { capital, operationsIn, showKnob, timedOf, wordsOf } from './words.ts';
+import { capitalize, latencySubject, operationsIn, showKnob, wordsOf } from './words.ts';
 
 /** The axis ends at 99.99999 %. */
 const NINES_MAX = 7;
@@ -36,7 +36,7 @@ export function percentileFigure(run: MeasuredRun): Figure | undefined {
   return {
     id: 'percentiles',
     title: 'Latency by percentile',
-    choice: along ? capital(wordsOf(along.name)) : '',
+    choice: along ? capitalize(wordsOf(along.name)) : '',
     first: Math.max(first, 0),
     views,
   };
@@ -82,7 +82,7 @@ function percentileView(
     return [{ ...latency, name: name('latency') }, service];
   });
   const operations = operationsIn(run.points);
-  const timed = operations === 'entries' ? timedOf('playback') : operations;
+  const timed = operations === 'entries' ? latencySubject('playback') : operations;
   const key = [
     ...(run.file.repeats === 1 ? [] : ['Curves are medians of the repeats.']),
     `A curve ends where fewer than ten ${timed} took longer.`,

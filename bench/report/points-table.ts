@@ -3,7 +3,7 @@ import { csv } from '../sweep/results-csv.ts';
 import { knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
 import { escapeHtml } from './page/escape.ts';
 import { showValue } from './page/numbers.ts';
-import { capital, describeFigure, showKnob, wordsOf } from './words.ts';
+import { capitalize, describeFigure, showKnob, wordsOf } from './words.ts';
 
 /** Returns the names of all metrics, in the order in which the trials report them. */
 export function figureNames({ points }: MeasuredRun): string[] {
@@ -13,9 +13,9 @@ export function figureNames({ points }: MeasuredRun): string[] {
 export function pointsTable(run: MeasuredRun): string {
   const figures = figureNames(run);
   const heads = [
-    ...run.varying.map(({ name }) => columnHead(capital(wordsOf(name)))),
+    ...run.varying.map(({ name }) => columnHead(capitalize(wordsOf(name)))),
     columnHead('Repeats'),
-    ...figures.map((name) => columnHead(capital(describeFigure(name).label))),
+    ...figures.map((name) => columnHead(capitalize(describeFigure(name).label))),
   ];
   const caption =
     run.file.repeats === 1

@@ -5,7 +5,7 @@ import { listParameters } from '../harness/result-table.ts';
 import type { Constant } from '../papers/paper-experiment.ts';
 import type { ExperimentResults } from './experiment-points.ts';
 import { escapeHtml } from './page/escape.ts';
-import { capital } from './words.ts';
+import { capitalize } from './words.ts';
 
 type Result = ExperimentResults['results'][number];
 
@@ -41,7 +41,7 @@ function besides({ details = {}, detailsUnit, unit, peers = {} }: Result): strin
 
 export function constantsSection(constants: readonly Constant[]): string {
   const rows = constants.map(({ what, paper, here }) =>
-    [capital(what), paper, here].map(escapeHtml),
+    [capitalize(what), paper, here].map(escapeHtml),
   );
   const caption = 'Constants of this implementation. They are not measured.';
   return section('constants', 'Sizes and limits', caption, ['What', 'The paper', 'Here'], rows);

@@ -9,7 +9,7 @@ import { mergeNotes } from '../sweep/trial-notes.ts';
 import type { ExperimentResults } from './experiment-points.ts';
 import { hasFigures, type MeasuredRun, reachesRate } from './measured-run.ts';
 import { showValue, threeDigits } from './page/numbers.ts';
-import { capital, listWords, operationsOf, showKnob, wordsOf } from './words.ts';
+import { capitalize, listWords, operationsOf, showKnob, wordsOf } from './words.ts';
 
 /** The maximum number of trial notes that the header lists. */
 const NOTES_MAX = 8;
@@ -36,7 +36,7 @@ export function titleOf({ file, varying }: MeasuredRun): string {
   const subject = listWords([...new Set(names)]);
   const knobs = varying.filter(({ name }) => name !== 'workload').map(({ name }) => wordsOf(name));
   const by = knobs.length > 0 ? ` by ${listWords(knobs)}` : '';
-  return capital(`${subject || 'nothing measured'}${by}`);
+  return capitalize(`${subject || 'nothing measured'}${by}`);
 }
 
 type Experiments = readonly ExperimentResults[];

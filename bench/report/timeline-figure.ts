@@ -4,7 +4,7 @@ import type { TimelineRow } from '../sweep/trial.ts';
 import { knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
 import { showValue } from './page/numbers.ts';
 import type { CurvePoint, Figure, View } from './plot.ts';
-import { capital, describeKnob, operationsOf } from './words.ts';
+import { capitalize, describeKnob, operationsOf } from './words.ts';
 
 /** The maximum number of trials that get a plot, to limit the size of the page. */
 const TRIALS_MAX = 60;
@@ -40,7 +40,7 @@ function timelineView(
     panels: [
       {
         x: { label: 'Time since the start', unit: 'ms', scale: 'linear' },
-        y: { label: capital(operations), unit: 'per_s', scale: 'linear' },
+        y: { label: capitalize(operations), unit: 'per_s', scale: 'linear' },
         curves: [{ name: '', colour: 0, style: 'solid', line, isStepped: true }],
         events,
       },
@@ -98,7 +98,7 @@ function describeOutages(silences: readonly Outage[], operations: string): strin
     const same = silences.filter((one) => one.event === event);
     const first = `at ${showValue(same[0].atMs, 'ms')}`;
     const when = same.length === 1 ? first : `${same.length} times, first ${first}`;
-    const what = `${capital(event)} ${when}`;
+    const what = `${capitalize(event)} ${when}`;
     const lengths = same.map(({ ms }) => ms);
     const [least, most] = [Math.min(...lengths), Math.max(...lengths)];
     if (most === 0) return `${what}: ${operations} completed in every interval.`;

@@ -25,7 +25,7 @@ export function operationsIn(points: readonly { readonly point: Point }[]): stri
 }
 
 /** Returns what a workload's latency measures. For playback, this differs from what the rate counts. */
-export function timedOf(workload: string): string {
+export function latencySubject(workload: string): string {
   return ['playback', 'views'].includes(workload) ? 'playbacks' : operationsOf(workload);
 }
 
@@ -104,7 +104,7 @@ export function listWords(words: readonly string[]): string {
   return `${words.slice(0, -1).join(', ')} and ${words[words.length - 1]}`;
 }
 
-export function capital(text: string): string {
+export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 

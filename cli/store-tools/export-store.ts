@@ -31,14 +31,14 @@ export function exportStore(
 ): Promise<Exported> {
   return withReadOnlyStore(
     directory,
-    async (at, tango, { shape }) => {
-      const objects = at.named().filter((object) => !isLockTable(object));
+    async (snapshot, tango, { shape }) => {
+      const objects = snapshot.named().filter((object) => !isLockTable(object));
       const missing: string[] = [];
       const onSkipped = ({ name, type }: NamedObject, { message }: Error): void => {
         missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
       };
       const sizes = { ...shape, logBytes: limitOf(shape) };
-      const lines = exportLines({ source: at, objects, sizes, onSkipped });
+      const lines = exportLines({ source: snapshot, objects, sizes, onSkipped });
       let written = 0;
       let chunk = '';
       for await (const line of lines) {

@@ -22,7 +22,7 @@ import { readPosition } from '../log/read.ts';
 import { countTrimmed } from '../log/trimmed-count.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import { type ClusterEntry, clusterEntryBytes, encodeEntries } from './entry-batch.ts';
-import { inParts } from './etcd/catch-up.ts';
+import { splitIfTooLarge } from './etcd/catch-up.ts';
 import type { CopiedLog } from './etcd/copied-log.ts';
 import { copyLog } from './etcd/etcd-log.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd/etcd-options.ts';
@@ -101,7 +101,7 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, store?: StoreMov
         const entries = await log.run(entriesFrom(client, next, end, trimmed));
         // AFTER the entries were read. The application's own trims ignore the hold.
         if (sequencer.trimMark() > next) throw overtakenError();
-        await inParts(entries, async (some) => {
+        await splitIfTooLarge(entries, async (some) => {
           await copy.append(some.length, encodeEntries(some));
           return [];
         });

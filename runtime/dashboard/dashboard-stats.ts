@@ -21,7 +21,7 @@ const HISTORY_MAX = 60;
 const THREADS_MAX = 64;
 const RANGES_MAX = 8;
 /** How long a storage unit is listed in `newUnits` after it is first seen. */
-const NEW_MS = 10_000;
+const NEW_UNIT_MS = 10_000;
 
 /** Rates per second since the previous sample. `positions` counts the positions granted. */
 export type Rates = Readonly<Record<ThreadCounter | 'positions' | 'trimmed', number>> & {
@@ -139,7 +139,9 @@ export class StatsReader {
       ranges: ranges.slice(-RANGES_MAX),
       earlierRanges: Math.max(0, ranges.length - RANGES_MAX),
       units: units.map((unit) => unitStats(memory, unit)),
-      newUnits: [...this.#seenMs].filter(([, ms]) => sample.ms - ms < NEW_MS).map(([unit]) => unit),
+      newUnits: [...this.#seenMs]
+        .filter(([, ms]) => sample.ms - ms < NEW_UNIT_MS)
+        .map(([unit]) => unit),
       spareUnits: unitCount - units.length,
       threads: sample.tenants.slice(0, THREADS_MAX),
       moreThreads: Math.max(0, sample.tenants.length - THREADS_MAX),

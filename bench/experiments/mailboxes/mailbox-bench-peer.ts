@@ -22,15 +22,15 @@ export const TIMEOUT_MS = 10_000;
 const SPINS_PER_CLOCK_READ = 100_000;
 
 /** The transport, and whether the worker answers every record (echo) or only the last of a round (sink). */
-export type PeerMode =
+export type WorkerMode =
   | 'mailbox sink'
   | 'mailbox echo'
   | 'message sink'
   | 'message echo'
   | 'baton echo';
 
-export interface PeerTask {
-  readonly mode: PeerMode;
+export interface WorkerTask {
+  readonly mode: WorkerMode;
   /** Contains the outgoing mailbox, the return mailbox and the baton, in that order. */
   readonly buffer: SharedArrayBuffer;
   readonly ringWords: number;
@@ -53,7 +53,7 @@ export interface SmallMessage {
   readonly second: number;
 }
 
-/** The byte offset in `PeerTask.buffer` of the mailbox that carries records to the worker. */
+/** The byte offset in `WorkerTask.buffer` of the mailbox that carries records to the worker. */
 export const OUTGOING_OFFSET = 0;
 
 /** Returns the byte offset of the return mailbox, which carries records from the worker. */
@@ -66,7 +66,7 @@ export function batonOffset(ringWords: number): number {
 }
 
 /** The main thread's handle to the worker. It is unrelated to the peer stores of other benchmarks. */
-export interface Peer extends AsyncDisposable {
+export interface BenchWorker extends AsyncDisposable {
   readonly worker: Worker;
   readonly words: Int32Array;
   readonly sender: MailboxSender;
@@ -76,9 +76,9 @@ export interface Peer extends AsyncDisposable {
 }
 
 /** Starts the worker and resolves when it is ready. */
-export async function startPeer(mode: PeerMode, ringWords: number): Promise<Peer> {
+export async function startWorker(mode: WorkerMode, ringWords: number): Promise<BenchWorker> {
   const buffer = new SharedArrayBuffer(batonOffset(ringWords) + BATON_BYTES);
-  const task: PeerTask = { mode, buffer, ringWords };
+  const task: WorkerTask = { mode, buffer, ringWords };
   const worker = new Worker(WORKER, { workerData: task });
   await once(worker, 'message');
   const words = new Int32Array(buffer);
@@ -96,7 +96,7 @@ export async function startPeer(mode: PeerMode, ringWords: number): Promise<Peer
 
 /** Records the latency of postMessage round trips with a message the size of a record. */
 export async function pingMessages(
-  { worker }: Pick<Peer, 'worker'>,
+  { worker }: Pick<BenchWorker, 'worker'>,
   histogram: Histogram,
   count: number,
 ): Promise<void> {

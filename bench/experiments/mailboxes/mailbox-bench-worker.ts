@@ -10,18 +10,18 @@ import {
   batonOffset,
   KIND_WORD,
   OUTGOING_OFFSET,
-  type PeerTask,
   RECORD_WORDS,
   RecordKind,
   returnOffset,
   type SmallMessage,
   spinForSpace,
   TIMEOUT_MS,
+  type WorkerTask,
 } from './mailbox-bench-peer.ts';
 
 const RELEASE_RECORDS = 64;
 
-function run({ mode, buffer, ringWords }: PeerTask, port: MessagePort): void {
+function run({ mode, buffer, ringWords }: WorkerTask, port: MessagePort): void {
   const words = new Int32Array(buffer);
   const receiver = new MailboxReceiver(words, OUTGOING_OFFSET, ringWords);
   const sender = new MailboxSender(words, returnOffset(ringWords), ringWords);
@@ -95,4 +95,4 @@ function echoBaton(baton: Baton): void {
 }
 
 // `parentPort` is null if the main thread imports this file.
-if (parentPort !== null) run(workerData as PeerTask, parentPort);
+if (parentPort !== null) run(workerData as WorkerTask, parentPort);

@@ -11,14 +11,14 @@ import { once } from 'node:events';
 import type { Experiment, ParameterValues } from '../../harness/experiment.ts';
 import { measureRate, type Rate, rateResult } from '../../harness/measure.ts';
 import {
+  type BenchWorker,
   KIND_WORD,
-  type Peer,
   RECORD_WORDS,
   RecordKind,
   type SmallMessage,
   spinForRecord,
   spinForSpace,
-  startPeer,
+  startWorker,
 } from './mailbox-bench-peer.ts';
 
 const UNIT = 'records/s';
@@ -53,12 +53,16 @@ export const experiment: Experiment<typeof parameters> = {
 };
 
 async function mailboxRate(values: Values, batch: number): Promise<Rate> {
-  await using peer = await startPeer('mailbox sink', values.ringWords);
+  await using peer = await startWorker('mailbox sink', values.ringWords);
   return await measureRate(() => sendRecords(peer, values.records, batch), values);
 }
 
 /** Sends `count` records and spins until the worker has received all of them. */
-function sendRecords({ words, sender, receiver }: Peer, count: number, batch: number): number {
+function sendRecords(
+  { words, sender, receiver }: BenchWorker,
+  count: number,
+  batch: number,
+): number {
   for (let number = 1; number <= count; number++) {
     let index = sender.claim(RECORD_WORDS);
     if (index < 0) {
@@ -77,11 +81,15 @@ function sendRecords({ words, sender, receiver }: Peer, count: number, batch: nu
 }
 
 async function messageRate(values: Values, batch: number): Promise<Rate> {
-  await using peer = await startPeer('message sink', values.ringWords);
+  await using peer = await startWorker('message sink', values.ringWords);
   return await measureRate(() => postMessages(peer, values.messages, batch), values);
 }
 
-async function postMessages({ worker }: Peer, count: number, batch: number): Promise<number> {
+async function postMessages(
+  { worker }: BenchWorker,
+  count: number,
+  batch: number,
+): Promise<number> {
   const answer = once(worker, 'message');
   let waiting: SmallMessage[] = [];
   for (let number = 1; number <= count; number++) {

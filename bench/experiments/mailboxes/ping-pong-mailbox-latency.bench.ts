@@ -13,16 +13,16 @@ import type { Histogram } from '../../../shared-memory/histogram.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { latencyResult, recordLatencies, recordWarm } from '../../harness/measure.ts';
 import {
+  type BenchWorker,
   KIND_WORD,
-  type Peer,
-  type PeerMode,
   pingMessages,
   RECORD_WORDS,
   RecordKind,
   spinForRecord,
   spinForSpace,
-  startPeer,
+  startWorker,
   TIMEOUT_MS,
+  type WorkerMode,
 } from './mailbox-bench-peer.ts';
 
 const parameters = {
@@ -41,11 +41,11 @@ export const experiment: Experiment<typeof parameters> = {
     const { ringWords, mailboxRoundTrips, messageRoundTrips, batonRoundTrips } = values;
     const measure = async (
       name: string,
-      mode: PeerMode,
+      mode: WorkerMode,
       roundTrips: number,
-      body: (peer: Peer, histogram: Histogram, count: number) => void | Promise<void>,
+      body: (peer: BenchWorker, histogram: Histogram, count: number) => void | Promise<void>,
     ): Promise<void> => {
-      await using peer = await startPeer(mode, ringWords);
+      await using peer = await startWorker(mode, ringWords);
       const histogram = await recordWarm(roundTrips, (one, count) => body(peer, one, count));
       report.add(latencyResult(name, histogram, { roundTrips }));
     };
@@ -55,7 +55,11 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-function pingMailbox({ words, sender, receiver }: Peer, histogram: Histogram, count: number): void {
+function pingMailbox(
+  { words, sender, receiver }: BenchWorker,
+  histogram: Histogram,
+  count: number,
+): void {
   let number = 0;
   recordLatencies(histogram, count, () => {
     const index = spinForSpace(sender);
@@ -69,7 +73,11 @@ function pingMailbox({ words, sender, receiver }: Peer, histogram: Histogram, co
   });
 }
 
-function pingBaton({ words, baton: index }: Peer, histogram: Histogram, count: number): void {
+function pingBaton(
+  { words, baton: index }: BenchWorker,
+  histogram: Histogram,
+  count: number,
+): void {
   const baton = new Baton(words, index);
   recordLatencies(histogram, count, () => {
     baton.pass(1);

@@ -28,7 +28,7 @@ export type TransactionTask = TransactionLocation & {
   readonly sharePercent: number;
 };
 
-interface Numbers {
+interface NumberMap {
   get(key: number): number | undefined;
   set(key: number, value: number): void;
 }
@@ -36,15 +36,15 @@ interface Numbers {
 /** The store in which one client runs its transactions. */
 interface Store extends AsyncDisposable {
   /** The client's main map. All clients use the same one, unless `own` is 'map'. */
-  readonly map: Numbers;
+  readonly map: NumberMap;
   /** The map for the `sharePercent` transactions. It is separate from `map`, unless `sharePercent` is 0. */
-  readonly common: Numbers;
+  readonly common: NumberMap;
   transactSync(body: () => void): void;
   /** Absent if the store has only blocking calls. */
   readonly transact?: (body: () => void) => Promise<void>;
 }
 
-const SET_AT_ONCE = 1000;
+const FILL_BATCH_SIZE = 1000;
 /** Values are reduced modulo this limit, so that sums remain 31-bit integers. */
 const VALUE_LIMIT = 1_000_000;
 const COMMON = 'common';
@@ -124,13 +124,13 @@ async function openStore(task: TransactionTask): Promise<Store> {
   };
 }
 
-function numbersOf(map: TangoMap<number, number>): Numbers {
+function numbersOf(map: TangoMap<number, number>): NumberMap {
   return { get: (key) => map.get(key), set: (key, value) => map.setSync(key, value) };
 }
 
 async function fill(map: TangoMap<number, number>, from: number, keys: number): Promise<void> {
-  for (let first = 0; first < keys; first += SET_AT_ONCE) {
-    const length = Math.min(SET_AT_ONCE, keys - first);
+  for (let first = 0; first < keys; first += FILL_BATCH_SIZE) {
+    const length = Math.min(FILL_BATCH_SIZE, keys - first);
     await Promise.all(Array.from({ length }, (_, i) => map.set(from + first + i, 0)));
   }
 }

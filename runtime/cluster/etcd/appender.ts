@@ -13,7 +13,7 @@
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { OwnBatch } from '../cluster-log.ts';
-import { type Mark, readLinearizable } from './catch-up.ts';
+import { type LogEnd, readLinearizable } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, leaseExpiredFailure } from './etcd-failure.ts';
 import { Target } from './etcd-messages.ts';
@@ -22,7 +22,7 @@ import { type Membership, randomNumber } from './membership.ts';
 
 interface SendResult {
   /** If the batch was ever appended, it lies at or before this mark. */
-  readonly mark: Mark;
+  readonly mark: LogEnd;
   /** The revision at which the process's `live` key was created, or 0 if the process is considered dead. */
   readonly liveRevision: number;
 }
@@ -102,7 +102,7 @@ export class Appender {
    * because etcd reports that it is out of space even for the put that filled it, and that put has taken
    * effect.
    */
-  async #markAfter(key: string, timeoutMs: number): Promise<Mark | undefined> {
+  async #markAfter(key: string, timeoutMs: number): Promise<LogEnd | undefined> {
     const keys = await readLinearizable(this.#client, { key, keysOnly: true }, { timeoutMs }).catch(
       unknown,
     );

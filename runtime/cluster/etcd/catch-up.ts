@@ -74,10 +74,10 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
     page,
   ];
   const { header, responses } = await client.call(TXN, { success }, { keepsAlive: false });
-  const [base, marks, living, first] = responses.map(({ range }) => range!);
+  const [base, headAndLimit, liveKeys, first] = responses.map(({ range }) => range!);
   const revision = header!.revision;
   const [head, limit] = [keys.head, keys.limit].map((key) =>
-    marks.kvs.find((one) => one.key === key),
+    headAndLimit.kvs.find((one) => one.key === key),
   );
   const found = {
     revision,
@@ -85,7 +85,7 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
     batches: head?.version ?? 0,
     raisedLimit: limit && decodeMeta(limit.value)?.logBytes,
     alive: new Map(
-      living.kvs.map(({ key, value }) => [keys.processOf(key)!, Buffer.from(value).toString()]),
+      liveKeys.kvs.map(({ key, value }) => [keys.processOf(key)!, Buffer.from(value).toString()]),
     ),
   };
   if (found.base === undefined || found.batches === known) return { ...found, stored: undefined };
@@ -104,8 +104,8 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
   }
   const storedBatches = all.flatMap(({ key, createRevision }) => {
     const name = keys.batchOf(key);
-    const isThere = name !== undefined && createRevision <= revision;
-    return isThere ? [{ ...name, revision: createRevision }] : [];
+    const existed = name !== undefined && createRevision <= revision;
+    return existed ? [{ ...name, revision: createRevision }] : [];
   });
   return { ...found, stored: storedBatches.sort((a, b) => a.revision - b.revision) };
 }
@@ -158,14 +158,14 @@ interface KeysRead {
 export async function readLinearizable(
   client: EtcdClient,
   range: KeysRead,
-  patience: RequestOptions,
+  options: RequestOptions,
 ): Promise<readonly KeyValue[]> {
-  const plain = async () => (await client.call(RANGE_KEYS, range, patience)).kvs;
+  const plain = async () => (await client.call(RANGE_KEYS, range, options)).kvs;
   if (!client.mayReadStale) return plain();
   // This branch never runs, because the transaction has no comparison.
   const failure = [{ delete: { key: client.keys.copy } }];
   try {
-    const { responses } = await client.call(TXN, { success: [{ range }], failure }, patience);
+    const { responses } = await client.call(TXN, { success: [{ range }], failure }, options);
     return responses[0].range!.kvs;
   } catch (error) {
     // Before 3.4.20, etcd rejects every transaction once its quota is reached.
@@ -175,17 +175,17 @@ export async function readLinearizable(
 }
 
 /** The end of the log in etcd at one moment. A follower that has reached it has seen all earlier changes. */
-export interface Mark {
+export interface LogEnd {
   /** The number of batches ever appended, including trimmed ones. */
   readonly batches: number;
   /** The revision at which the base key was last modified. Every trim increases it. */
   readonly base: number;
 }
 
-export async function readMark(client: EtcdClient, patience: RequestOptions): Promise<Mark> {
+export async function readMark(client: EtcdClient, options: RequestOptions): Promise<LogEnd> {
   const { keys } = client;
   const range = { key: keys.base, rangeEnd: `${keys.head}\0`, keysOnly: true } as const;
-  const kvs = await readLinearizable(client, range, patience);
+  const kvs = await readLinearizable(client, range, options);
   const head = kvs.find(({ key }) => key === keys.head);
   const base = kvs.find(({ key }) => key === keys.base);
   // If the log has been deleted, `base` is Infinity, so the follower never reaches the mark. It reports the
@@ -217,7 +217,7 @@ export async function* readBatches(
 }
 
 function readGroup(client: EtcdClient, group: readonly StoredBatch[]): Promise<ReadBatch[]> {
-  return inParts(group, async (some) => {
+  return splitIfTooLarge(group, async (some) => {
     const success = some.map(({ key }) => ({ range: { key } }));
     const { found } = await client.transact({ success }, { keepsAlive: false });
     if (found.length !== some.length) throw new EtcdFailure('unknown', 'incomplete response');
@@ -228,7 +228,7 @@ function readGroup(client: EtcdClient, group: readonly StoredBatch[]): Promise<R
 /**
  * Passes all items to `call` at once. If etcd rejects the request as too large, retries each half in turn.
  */
-export async function inParts<Item, Result>(
+export async function splitIfTooLarge<Item, Result>(
   items: readonly Item[],
   call: (some: readonly Item[]) => Promise<Result[]>,
 ): Promise<Result[]> {
@@ -238,8 +238,8 @@ export async function inParts<Item, Result>(
     const isTooLarge = error instanceof EtcdFailure && error.isTooLarge;
     if (!isTooLarge || items.length === 1) throw error;
     const half = items.length >> 1;
-    const first = await inParts(items.slice(0, half), call);
-    return [...first, ...(await inParts(items.slice(half), call))];
+    const first = await splitIfTooLarge(items.slice(0, half), call);
+    return [...first, ...(await splitIfTooLarge(items.slice(half), call))];
   }
 }
 

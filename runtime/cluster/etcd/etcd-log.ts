@@ -9,7 +9,7 @@ import type {
   OwnBatch,
 } from '../cluster-log.ts';
 import { Appender } from './appender.ts';
-import type { Mark } from './catch-up.ts';
+import type { LogEnd } from './catch-up.ts';
 import { CopiedLog } from './copied-log.ts';
 import { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, leaseExpiredFailure } from './etcd-failure.ts';
@@ -121,7 +121,7 @@ class EtcdLog implements ClusterLog {
   readonly #follower: Follower;
   readonly #appender: Appender;
   readonly #trimmer: Trimmer;
-  readonly #marks: SharedRead<Mark>;
+  readonly #marks: SharedRead<LogEnd>;
   readonly #appends = new Set<Promise<unknown>>();
   #closing: Promise<void> | undefined;
 
@@ -176,7 +176,7 @@ class EtcdLog implements ClusterLog {
    * Waits until the follower has reached the mark. Times out only if the follower makes no progress for a
    * whole timeout, so a long log can take any time to read.
    */
-  async #reach(mark: Mark): Promise<void> {
+  async #reach(mark: LogEnd): Promise<void> {
     for (;;) {
       const { position } = this.#follower;
       try {

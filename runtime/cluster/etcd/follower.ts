@@ -16,7 +16,7 @@ import {
   continuesFrom,
   type KeyValue,
   type KnownBase,
-  type Mark,
+  type LogEnd,
   readBatches,
   readContents,
   readMark,
@@ -125,7 +125,7 @@ export class Follower {
   /**
    * Reads the current end of the log. Rejects if the log is not a continuation of what has been delivered.
    */
-  async readMark(patience: RequestOptions): Promise<Mark> {
+  async readMark(patience: RequestOptions): Promise<LogEnd> {
     const { batches, base } = this.#seen;
     const mark = await readMark(this.#client, patience);
     if (mark.batches >= batches && mark.base >= base.modRevision) return mark;
@@ -151,7 +151,7 @@ export class Follower {
    * Resolves once everything up to the mark has been delivered. It compares batch counts rather than
    * revisions, because a watch may skip batches and continue.
    */
-  async reach(mark: Mark, timeoutMs: number, isHeld = true): Promise<void> {
+  async reach(mark: LogEnd, timeoutMs: number, isHeld = true): Promise<void> {
     const reached = this.#waiters.once(() => this.#has(mark), timeoutMs, isHeld);
     if (!this.#isCheckingStall) void this.#checkForStall();
     if (await reached) return;
@@ -385,7 +385,7 @@ export class Follower {
     this.#waiters.check();
   }
 
-  #has({ batches, base }: Mark): boolean {
+  #has({ batches, base }: LogEnd): boolean {
     return this.#seen.batches >= batches && this.#seen.base.modRevision >= base;
   }
 

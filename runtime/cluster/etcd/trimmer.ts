@@ -3,7 +3,7 @@
  * that other processes have left behind.
  */
 import type { Position } from '../../log/log-entry.ts';
-import { inParts, OPERATIONS_MAX } from './catch-up.ts';
+import { OPERATIONS_MAX, splitIfTooLarge } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, Status } from './etcd-failure.ts';
 import { COMPACT } from './etcd-messages.ts';
@@ -81,7 +81,7 @@ export class Trimmer {
     for (const [key, { number }] of locations) if (number <= base.batches) keys.push(key);
     for (let i = 0; i < keys.length; i += OPERATIONS_MAX) {
       const some = keys.slice(i, i + OPERATIONS_MAX);
-      const ends = await inParts(some, async (keys) => {
+      const ends = await splitIfTooLarge(some, async (keys) => {
         const success = keys.map((key) => ({ delete: { key } }));
         return [(await this.#client.transact({ compare, success })).succeeded];
       });
