@@ -147,6 +147,8 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
     'setSync',
     'transaction',
     'get',
+    'setSync, sustained',
+    'transaction, sustained',
   ],
   adapters: ['both'],
   pool: ['empty task', 'task with a transaction'],

@@ -214,7 +214,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
         edits: [['epoch <= sealed', 'epoch <= sealed && request.type !== MessageType.UNIT_WRITE']],
       },
     ],
-    seenBy: explored('1A 1F 1G', /junk is never below a head|acknowledged and lost/),
+    seenBy: explored('1A 1F 1G', /must not hold junk if its head|acknowledged and lost/),
   },
   {
     what: 'two threads can claim the same spare',

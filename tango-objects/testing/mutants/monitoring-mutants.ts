@@ -8,7 +8,7 @@ export const MONITORING_MUTANTS: readonly Mutant[] = [
     what: 'an export does not copy its values out of the log',
     file: 'tango-objects/export/running-export',
     edits: [['hasValues: true', 'hasValues: false']],
-    seenBy: [MONITORING, 'holds nothing in the log: memory, direct'],
+    seenBy: [MONITORING, 'does not prevent trimming: memory, direct'],
   },
   {
     what: 'copies never release their hold on the log',
