@@ -10,7 +10,7 @@ const SLOW = [
   /\/bench\/workloads\/(?:failover|log-workloads|objects|startup|views)\.test\./,
   /\/(?:disk\/window|cluster\/limits|store-tools\/limits)\.test\./,
   /\/(?:history-bytes|full-disk|released-store|store-commands|cluster\/formats)\.test\./,
-  /\/(?:import-store|refused-open|jobs-shutdown|store-tools\/formats)\.test\./,
+  /\/(?:import-store|refused-open|jobs-shutdown|jobs-faults|disk\/closing|store-tools\/formats)\.test\./,
   /\/(?:sweep|open-report|round-trip|leaks)\.test\./,
   /\/(?:etcd-faults|etcd-refusals|etcd-restored|move-faults)\.test\./,
 ];
