@@ -24,12 +24,12 @@ export class EntryChunks<K, V> {
   /** The number of live entries in each chunk, for skipping the empty chunks that a sweep leaves behind. */
   #sizes: number[] = [];
   /**
-   * Copy-on-write generations. #cursors counts the cursors created. #listsCopied and #copied hold its value
+   * Copy-on-write generations. #generation counts the cursors created. #listsGeneration and #chunkGenerations hold its value
    * when the lists of chunks, and each chunk, were last copied. An older value means "shared".
    */
-  #cursors = 0;
-  #listsCopied = 0;
-  readonly #copied: number[] = [];
+  #generation = 0;
+  #listsGeneration = 0;
+  readonly #chunkGenerations: number[] = [];
 
   get earliest(): number {
     return this.#earliest.reduce((one, other) => Math.min(one, other), NEVER);
@@ -66,7 +66,7 @@ export class EntryChunks<K, V> {
    */
   put(entry: number, key: K, value: V, version: number, deadline: number): void {
     const chunk = entry >> CHUNK_BITS;
-    if (this.#copied[chunk] !== this.#cursors) this.#copy(chunk);
+    if (this.#chunkGenerations[chunk] !== this.#generation) this.#makeWritable(chunk);
     const items = this.#items[chunk];
     const becomesFull =
       items.length === SLOTS_PER_ENTRY * OFFSET_MASK && (entry & OFFSET_MASK) === OFFSET_MASK;
@@ -74,14 +74,14 @@ export class EntryChunks<K, V> {
     if (key === HOLE) this.#sizes[chunk]--;
     else if (at === items.length || items[at] === HOLE) this.#sizes[chunk]++;
     items[at] = key;
-    this.change(entry, value, version, deadline);
+    this.overwrite(entry, value, version, deadline);
     // Copy a chunk that has just become full, to drop the spare capacity that the array gained as it grew.
     if (becomesFull) this.#items[chunk] = items.slice();
   }
 
-  change(entry: number, value: V, version: number, deadline: number): void {
+  overwrite(entry: number, value: V, version: number, deadline: number): void {
     const chunk = entry >> CHUNK_BITS;
-    if (this.#copied[chunk] !== this.#cursors) this.#copy(chunk);
+    if (this.#chunkGenerations[chunk] !== this.#generation) this.#makeWritable(chunk);
     const items = this.#items[chunk];
     const at = SLOTS_PER_ENTRY * (entry & OFFSET_MASK);
     items[at + 1] = value;
@@ -101,9 +101,15 @@ export class EntryChunks<K, V> {
 
   /** Frees the chunks beyond `end`. There must be only holes from `end` on. */
   truncate(end: number): void {
-    this.#copyLists();
+    this.#makeListsWritable();
     const chunks = (end + OFFSET_MASK) >> CHUNK_BITS;
-    for (const list of [this.#items, this.#deadlines, this.#earliest, this.#latest, this.#copied]) {
+    for (const list of [
+      this.#items,
+      this.#deadlines,
+      this.#earliest,
+      this.#latest,
+      this.#chunkGenerations,
+    ]) {
       list.length = chunks;
     }
     this.#sizes.length = chunks;
@@ -127,7 +133,7 @@ export class EntryChunks<K, V> {
 
   /** Returns a cursor over a snapshot of the entries in [start, end). */
   cursor<T>(start: number, end: number, keyOf: (key: K) => T): Cursor<T, V> {
-    this.#cursors++;
+    this.#generation++;
     return new ChunkCursor(
       { items: this.#items, deadlines: this.#deadlines, latest: this.#latest, sizes: this.#sizes },
       start,
@@ -137,19 +143,19 @@ export class EntryChunks<K, V> {
   }
 
   /** Makes a chunk writable by copying it, or by creating it if it is new, so that no cursor shares it. */
-  #copy(chunk: number): void {
-    this.#copyLists();
+  #makeWritable(chunk: number): void {
+    this.#makeListsWritable();
     this.#items[chunk] = this.#items[chunk]?.slice() ?? [];
     this.#deadlines[chunk] = this.#deadlines[chunk]?.slice();
     this.#earliest[chunk] ??= NEVER;
     this.#latest[chunk] ??= NEVER;
     this.#sizes[chunk] ??= 0;
-    this.#copied[chunk] = this.#cursors;
+    this.#chunkGenerations[chunk] = this.#generation;
   }
 
-  #copyLists(): void {
-    if (this.#listsCopied === this.#cursors) return;
-    this.#listsCopied = this.#cursors;
+  #makeListsWritable(): void {
+    if (this.#listsGeneration === this.#generation) return;
+    this.#listsGeneration = this.#generation;
     this.#items = this.#items.slice();
     this.#deadlines = this.#deadlines.slice();
     this.#latest = this.#latest.slice();

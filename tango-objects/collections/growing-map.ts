@@ -31,8 +31,8 @@ export class GrowingMap<K, V> implements Iterable<[K, V]> {
   }
 
   get(key: K): V | undefined {
-    const later = this.#table?.get(key);
-    return later === undefined ? this.#map.get(key) : later;
+    const inTable = this.#table?.get(key);
+    return inTable === undefined ? this.#map.get(key) : inTable;
   }
 
   set(key: K, value: V): void {
@@ -44,21 +44,23 @@ export class GrowingMap<K, V> implements Iterable<[K, V]> {
   delete(key: K): boolean {
     const isDeleted = this.#map.delete(key) || this.#table?.delete(key) === true;
     if (this.#table !== undefined && this.size * SHRINK_FACTOR < this.#mapMax) {
-      for (const [one, value] of this.#table) this.#map.set(one, value);
+      for (const [movedKey, value] of this.#table) this.#map.set(movedKey, value);
       this.#table = undefined;
     }
     return isDeleted;
   }
 
   [Symbol.iterator](): IterableIterator<[K, V]> {
-    return this.#table === undefined ? this.#map[Symbol.iterator]() : this.#both(this.#table);
+    return this.#table === undefined
+      ? this.#map[Symbol.iterator]()
+      : this.#mapThenTable(this.#table);
   }
 
   *keys(): IterableIterator<K> {
     for (const [key] of this) yield key;
   }
 
-  *#both(table: HashTable<K, V>): IterableIterator<[K, V]> {
+  *#mapThenTable(table: HashTable<K, V>): IterableIterator<[K, V]> {
     yield* this.#map;
     for (const [key, value] of table) yield [key, value];
   }

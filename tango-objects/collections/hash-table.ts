@@ -98,7 +98,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     const entry = inShard ?? this.#first.get(key);
     if (entry === undefined) return this.#add(key, value, version, deadline);
     this.undo?.push(this.#undoStepFor(entry));
-    this.#entries.change(entry, value, version, deadline);
+    this.#entries.overwrite(entry, value, version, deadline);
     if (inShard === undefined) this.#firstValues.set(key, value);
   }
 
@@ -142,21 +142,21 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
 
   /** Records the entry number of a key, in the first Map if that has capacity and otherwise in a shard. */
   #register(key: K, entry: number, value: V): void {
-    const map = this.#first.size < this.#firstMax ? this.#first : this.#shardOf(key);
+    const map = this.#first.size < this.#firstMax ? this.#first : this.#ensureShard(key);
     map.set(key, entry);
     // Do not store undefined, so that a set uses no memory for values.
     if (map === this.#first && value !== undefined) this.#firstValues.set(key, value);
     this.#size++;
   }
 
-  #shardOf(key: K): Map<K, number> {
+  #ensureShard(key: K): Map<K, number> {
     this.#shards ??= Array.from({ length: SHARDS }, () => new Map());
     return this.#shards[shardOf(key)];
   }
 
   #remove(key: K, entry: number): void {
     if (this.#first.delete(key)) this.#firstValues.delete(key);
-    else this.#shardOf(key).delete(key);
+    else this.#ensureShard(key).delete(key);
     this.#entries.erase(entry);
     this.#size--;
     // Free the shards only well below the limit, so that the next key does not recreate them.
@@ -207,7 +207,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     const key = entries.key(from);
     entries.put(to, key, entries.value(from), entries.version(from), entries.deadline(from));
     entries.erase(from);
-    (this.#first.has(key) ? this.#first : this.#shardOf(key)).set(key, to);
+    (this.#first.has(key) ? this.#first : this.#ensureShard(key)).set(key, to);
   }
 }
 

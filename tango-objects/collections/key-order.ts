@@ -46,7 +46,7 @@ function normalize(key: unknown, traversal: Traversal): unknown {
       if (types.isUint8Array(key)) return Uint8Array.from(key);
       if (Array.isArray(key)) return normalizeArray(key, traversal);
   }
-  throw invalid('key', key, EXPECTED);
+  throw invalid('key', key, KEY_TYPES_TEXT);
 }
 
 function normalizeArray(key: readonly unknown[], traversal: Traversal): unknown[] {
@@ -56,12 +56,13 @@ function normalizeArray(key: readonly unknown[], traversal: Traversal): unknown[
   if (traversal.elements > KEY_BYTES_MAX) {
     throw invalid('key', key, `of at most ${KEY_BYTES_MAX} bytes`);
   }
-  const all = Array.from(key, (one) => normalize(one, traversal));
+  const normalized = Array.from(key, (element) => normalize(element, traversal));
   traversal.depth--;
-  return all;
+  return normalized;
 }
 
-const EXPECTED = 'null, a boolean, number, bigint, string, Uint8Array, Date or an array of these';
+const KEY_TYPES_TEXT =
+  'null, a boolean, number, bigint, string, Uint8Array, Date or an array of these';
 
 /**
  * Compares two keys that normalizeKey() has normalized. Returns a negative number, 0 or a positive number.
@@ -112,8 +113,8 @@ function compare(one: number, other: number): number {
 
 /** Compares arrays by the first element that differs. A prefix sorts before a longer array. */
 function compareArrays(one: readonly unknown[], other: readonly unknown[]): number {
-  const both = Math.min(one.length, other.length);
-  for (let i = 0; i < both; i++) {
+  const commonLength = Math.min(one.length, other.length);
+  for (let i = 0; i < commonLength; i++) {
     const order = compareKeys(one[i], other[i]);
     if (order !== 0) return order;
   }

@@ -5,19 +5,19 @@ import type { Cursor, VersionedEntries } from '../map/versioned-entries.ts';
 import { GrowingMap } from './growing-map.ts';
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
-/** A primitive that is equal for equal keys: the key itself, or its encoding prefixed with ENCODED. */
+/** A primitive that is equal for equal keys: the key itself, or its encoding prefixed with ENCODED_PREFIX. */
 export type KeyId = unknown;
 
-const ENCODED = '\0';
+const ENCODED_PREFIX = '\0';
 
 /** Returns the KeyId of a key. Objects, and strings that start with the prefix, are encoded. */
 export function keyIdOf(key: unknown): KeyId {
   const needsEncoding = typeof key === 'string' ? key.charCodeAt(0) === 0 : typeof key === 'object';
-  return needsEncoding && key !== null ? ENCODED + encodeKey(key) : key;
+  return needsEncoding && key !== null ? ENCODED_PREFIX + encodeKey(key) : key;
 }
 
 function isEncoded(id: KeyId): boolean {
-  return typeof id === 'string' && id.charCodeAt(0) === ENCODED.charCodeAt(0);
+  return typeof id === 'string' && id.charCodeAt(0) === ENCODED_PREFIX.charCodeAt(0);
 }
 
 /**
@@ -133,6 +133,6 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
   /** Returns the key for an ID. Falls back to decoding, because a cursor may reach a key that was deleted. */
   #keyOf(id: KeyId): K {
     if (!isEncoded(id)) return id as K;
-    return this.#keys?.get(id) ?? (decodeKey((id as string).slice(ENCODED.length)) as K);
+    return this.#keys?.get(id) ?? (decodeKey((id as string).slice(ENCODED_PREFIX.length)) as K);
   }
 }

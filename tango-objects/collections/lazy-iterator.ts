@@ -13,14 +13,14 @@ export class LazyIterator<T> implements IterableIterator<T> {
     Object.setPrototypeOf(LazyIterator.prototype, builtIn);
   }
 
-  readonly #take: () => T | typeof END;
+  readonly #nextValue: () => T | typeof END;
 
-  constructor(take: () => T | typeof END) {
-    this.#take = take;
+  constructor(nextValue: () => T | typeof END) {
+    this.#nextValue = nextValue;
   }
 
   next(): IteratorResult<T> {
-    const value = this.#take();
+    const value = this.#nextValue();
     return value === END ? { value: undefined, done: true } : { value, done: false };
   }
 

@@ -40,11 +40,11 @@ export interface ClassLines {
    * Returns the object's element count and its size in a checkpoint. Either is undefined if it is unknown.
    */
   inspect(
-    at: Snapshot,
+    snapshot: Snapshot,
     object: NamedObject,
   ): Promise<Record<'count' | 'bytes', number | undefined>>;
   /** Returns the object's lines. An empty object has no lines. */
-  read(at: ObjectSource, object: NamedObject): Promise<LineSource>;
+  read(source: ObjectSource, object: NamedObject): Promise<LineSource>;
   /** Creates an object, and returns the receiver of its lines. */
   beginImport(tango: Tango, name: string): Promise<ObjectImporter>;
 }

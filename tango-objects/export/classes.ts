@@ -40,14 +40,14 @@ function builtInClass<O>(
 ): ClassLines {
   return {
     type,
-    async read(at, { name }) {
-      const { object, player } = await at.replayed(type, name);
+    async read(source, { name }) {
+      const { object, player } = await source.replayed(type, name);
       const failure = player.failure();
       if (failure !== undefined) throw failure;
       return format.lines(object);
     },
-    async inspect(at, { name }) {
-      const { object, player } = await at.replayed(type, name);
+    async inspect(snapshot, { name }) {
+      const { object, player } = await snapshot.replayed(type, name);
       let bytes = 0;
       for (const piece of player.freeze().pieces) bytes += piece.length;
       return { count: (format.count ?? countElements)?.(object), bytes };

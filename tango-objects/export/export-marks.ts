@@ -44,11 +44,11 @@ export function isMark(fields: Fields): boolean {
 
 /** Collects the marks of an imported file, to check that no lines are missing. */
 export class ExportMarks {
-  #begun = 0;
-  #ended = 0;
+  #firstLineCount = 0;
+  #lastLineCount = 0;
   #hasOldFormat = false;
   /** The number of lines that the last lines declare in total. */
-  #lines = 0;
+  #declaredLines = 0;
   /** True if tangolog wrote the export, which is assumed if the first line has all the sizes. */
   isFromTangolog = false;
 
@@ -62,8 +62,8 @@ export class ExportMarks {
     if ('end' in fields) {
       checkFields(fields, ['end', 'lines']);
       if (fields.end !== true) throw new LineError('"end" must be true');
-      this.#ended++;
-      this.#lines += countOf(fields, 'lines');
+      this.#lastLineCount++;
+      this.#declaredLines += countOf(fields, 'lines');
       return {};
     }
     checkFields(fields, [], ['logBytes', ...SIZES, 'hasLimit']);
@@ -71,7 +71,7 @@ export class ExportMarks {
     if (hasLimit !== undefined && hasLimit !== true) throw new LineError('"hasLimit" must be true');
     this.isFromTangolog = SIZES.every((name) => name in fields);
     if (Number(format) <= FORMAT_WITHOUT_LAST_LINE) this.#hasOldFormat = true;
-    else this.#begun++;
+    else this.#firstLineCount++;
     const isOldDefault = this.isFromTangolog && logBytes === NOMINAL_LOG_BYTES && !hasLimit;
     return (isOldDefault ? sizes : { ...sizes, logBytes }) as OpenOptions;
   }
@@ -82,7 +82,7 @@ export class ExportMarks {
    */
   check(lines: number, isPartial: boolean): string[] {
     const notes: string[] = [];
-    if (this.#begun > this.#ended) {
+    if (this.#firstLineCount > this.#lastLineCount) {
       const text = 'the end of the export is missing: it was cut, or not completed';
       if (!isPartial) {
         throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; --partial imports what is there`);
@@ -92,9 +92,11 @@ export class ExportMarks {
     if (this.#hasOldFormat) {
       notes.push('this export is from an earlier version, so a missing end cannot be detected');
     }
-    if (lines < this.#lines) {
-      const [all, here] = [this.#lines, lines].map((count) => count.toLocaleString('en-US'));
-      notes.push(`the file has only ${here} of the export's ${all} lines`);
+    if (lines < this.#declaredLines) {
+      const [declared, found] = [this.#declaredLines, lines].map((count) =>
+        count.toLocaleString('en-US'),
+      );
+      notes.push(`the file has only ${found} of the export's ${declared} lines`);
     }
     return notes;
   }

@@ -1,8 +1,10 @@
 /** Reads ISO 8601 times strictly. `new Date(text)` guesses, and turns 30 February into March. */
 
 const DAY = /(?<day>(?:\d{4}|[+-]\d{6})-\d\d-\d\d)/.source;
-const CLOCK = /(?:[Tt ](?<minute>\d\d:\d\d)(?::(?<second>\d\d)(?:\.(?<fraction>\d+))?)?)?/.source;
-const ZONE = / ?(?:Z|(?<sign>[+-])(?<hours>[01]\d|2[0-3])(?::?(?<minutes>[0-5]\d))?)/.source;
+const CLOCK = /(?:[Tt ](?<hourAndMinute>\d\d:\d\d)(?::(?<second>\d\d)(?:\.(?<fraction>\d+))?)?)?/
+  .source;
+const ZONE = / ?(?:Z|(?<sign>[+-])(?<offsetHours>[01]\d|2[0-3])(?::?(?<offsetMinutes>[0-5]\d))?)/
+  .source;
 const TIME = new RegExp(`^${DAY}${CLOCK}${ZONE}$`);
 
 /** Returns the date, or a phrase that says what was expected instead of `text`. */
@@ -11,15 +13,15 @@ export function parseIsoTime(text: string): Date | string {
   if (parts === undefined) {
     return 'a time as in 2026-01-31T12:00:00.000Z, with Z or an offset, or null for none';
   }
-  const { day, minute = '00:00', second = '00', fraction = '' } = parts;
+  const { day, hourAndMinute = '00:00', second = '00', fraction = '' } = parts;
   if (/[1-9]/.test(fraction.slice(3))) return 'in whole milliseconds';
-  const rest = `T${minute}:${second}.${fraction.slice(0, 3).padEnd(3, '0')}Z`;
-  const local = new Date(day + rest);
-  const { sign = '+', hours = 0, minutes = 0 } = parts;
-  const offsetMs = Number(`${sign}60000`) * (60 * Number(hours) + Number(minutes));
+  const clock = `T${hourAndMinute}:${second}.${fraction.slice(0, 3).padEnd(3, '0')}Z`;
+  const local = new Date(day + clock);
+  const { sign = '+', offsetHours = 0, offsetMinutes = 0 } = parts;
+  const offsetMs = Number(`${sign}60000`) * (60 * Number(offsetHours) + Number(offsetMinutes));
   const date = new Date(local.getTime() - offsetMs);
   // Date rolls a nonexistent day or hour over, so check that it formats back to the same text.
   const exists =
-    !Number.isNaN(date.getTime()) && local.toISOString().endsWith(day.slice(-6) + rest);
+    !Number.isNaN(date.getTime()) && local.toISOString().endsWith(day.slice(-6) + clock);
   return exists ? date : 'a date and time that exist';
 }

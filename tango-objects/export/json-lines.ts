@@ -31,7 +31,7 @@ export function parseLine(text: string): Fields {
   }
   checkLossless(text);
   return Object.fromEntries(
-    Object.entries(json).map(([name, one]) => [name, decodeField(name, one)]),
+    Object.entries(json).map(([name, value]) => [name, decodeField(name, value)]),
   );
 }
 

@@ -54,7 +54,7 @@ function checkNumber(token: string): void {
   if (token.length <= SAFE_DIGITS && !/e/i.test(token)) return;
   const number = Number(token);
   const isInteger = !/[.e]/i.test(token);
-  if (Number.isFinite(number) && isSameNumber(token, number, isInteger)) return;
+  if (Number.isFinite(number) && isLosslessNumber(token, number, isInteger)) return;
   const shown = token.length > 60 ? `${token.slice(0, 60)}…` : token;
   const remedy = isInteger ? `{"$bigint":"${shown}"}` : `it as a string, or round it to ${number}`;
   throw new LineError(`a number cannot hold ${shown}: write ${remedy}`);
@@ -65,7 +65,7 @@ function checkNumber(token: string): void {
  * digits that identify it. Other languages print more, such as 0.10000000000000001 for 0.1, which loses
  * nothing as long as the digits are the double's own.
  */
-function isSameNumber(token: string, number: number, isInteger: boolean): boolean {
+function isLosslessNumber(token: string, number: number, isInteger: boolean): boolean {
   const digits = significantDigits(token);
   if (digits === significantDigits(String(number))) return true;
   if (isInteger) return BigInt(token) === BigInt(number);

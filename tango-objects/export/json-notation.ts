@@ -61,7 +61,7 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
   },
   Map: {
     write: (value: Map<unknown, unknown>, writer) =>
-      Array.from(value, ([key, one]) => [writer.write(key), writer.write(one)]),
+      Array.from(value, ([key, item]) => [writer.write(key), writer.write(item)]),
     read(json, reader, onCreated) {
       const map = onCreated(new Map<unknown, unknown>());
       for (const pair of arrayOf(json, 'Map')) {
@@ -75,11 +75,11 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
     },
   },
   Set: {
-    write: (value: Set<unknown>, writer) => Array.from(value, (one) => writer.write(one)),
+    write: (value: Set<unknown>, writer) => Array.from(value, (item) => writer.write(item)),
     read(json, reader, onCreated) {
       const set = onCreated(new Set());
-      for (const one of arrayOf(json, 'Set')) {
-        const value = reader.read(one);
+      for (const item of arrayOf(json, 'Set')) {
+        const value = reader.read(item);
         if (set.has(value)) throw new NotationError(`$Set has the value ${show(value)} twice`);
         set.add(value);
       }
@@ -93,8 +93,8 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
   RegExp: {
     write: ({ source, flags }: RegExp) => [source, flags],
     read(json, _reader, onCreated) {
-      const [source, flags = '', ...more] = arrayOf(json, 'RegExp');
-      if (typeof source !== 'string' || typeof flags !== 'string' || more.length > 0) {
+      const [source, flags = '', ...surplus] = arrayOf(json, 'RegExp');
+      if (typeof source !== 'string' || typeof flags !== 'string' || surplus.length > 0) {
         throw invalidPayload('RegExp', 'two strings, the source and the flags');
       }
       try {
@@ -118,11 +118,11 @@ class Writer {
   write(value: unknown): Json {
     if (typeof value === 'object') return value === null ? null : this.#object(value);
     const isPlain = typeof value === 'number' && Number.isFinite(value) && !Object.is(value, -0);
-    return isPlain ? value : this.#special(typeof value, value);
+    return isPlain ? value : this.#tagged(typeof value, value);
   }
 
   /** Writes a value with its `$` tag. Strings and booleans have no tag and are returned unchanged. */
-  #special(name: string, value: unknown): Json {
+  #tagged(name: string, value: unknown): Json {
     const notation = NOTATIONS[name];
     if (notation === undefined) return value as Json;
     return { [TAG_PREFIX + name]: notation.write(value as never, this) };
@@ -139,21 +139,21 @@ class Writer {
   }
 
   #content(value: object): Json {
-    const found = classOf(value) as string;
-    if (found === 'Array') return this.#array(value as unknown[]);
-    if (found === 'Object') return this.#plain(value);
-    if (!BYTES.has(found)) return this.#special(found, value);
+    const className = classOf(value) as string;
+    if (className === 'Array') return this.#array(value as unknown[]);
+    if (className === 'Object') return this.#plain(value);
+    if (!BYTES.has(className)) return this.#tagged(className, value);
     const bytes = ArrayBuffer.isView(value)
       ? Buffer.from(value.buffer, value.byteOffset, value.byteLength)
       : Buffer.from(value as ArrayBuffer);
-    return { [TAG_PREFIX + found]: bytes.toString('base64') };
+    return { [TAG_PREFIX + className]: bytes.toString('base64') };
   }
 
   #plain(value: object): Json {
     // Without a prototype, `__proto__` is an ordinary property name.
     const json: { [name: string]: Json } = Object.create(null);
-    for (const [name, one] of Object.entries(value)) {
-      json[name.startsWith(TAG_PREFIX) ? TAG_PREFIX + name : name] = this.write(one);
+    for (const [name, item] of Object.entries(value)) {
+      json[name.startsWith(TAG_PREFIX) ? TAG_PREFIX + name : name] = this.write(item);
     }
     return json;
   }
@@ -177,12 +177,12 @@ class Reader {
     if (typeof json !== 'object' || json === null) return json;
     if (Array.isArray(json)) return this.#array(json, onCreated);
     const names = Object.keys(json);
-    const sign = names.find(
+    const tag = names.find(
       (name) => name.startsWith(TAG_PREFIX) && !name.startsWith(TAG_PREFIX + TAG_PREFIX),
     );
-    if (sign === undefined) return this.#plain(json, names, onCreated);
-    if (names.length === 1) return this.#special(sign, json[sign], onCreated);
-    const text = `a property that begins with $ is written with $$: ${JSON.stringify(sign)}`;
+    if (tag === undefined) return this.#plain(json, names, onCreated);
+    if (names.length === 1) return this.#tagged(tag, json[tag], onCreated);
+    const text = `a property that begins with $ is written with $$: ${JSON.stringify(tag)}`;
     throw new NotationError(text);
   }
 
@@ -190,27 +190,27 @@ class Reader {
     const object = onCreated({});
     const attributes = { writable: true, enumerable: true, configurable: true };
     for (const name of names) {
-      const own = name.startsWith(TAG_PREFIX) ? name.slice(1) : name;
+      const unescaped = name.startsWith(TAG_PREFIX) ? name.slice(1) : name;
       // Assigning to `__proto__` would change the object's prototype.
-      Object.defineProperty(object, own, { ...attributes, value: this.read(json[name]) });
+      Object.defineProperty(object, unescaped, { ...attributes, value: this.read(json[name]) });
     }
     return object;
   }
 
   #array(json: readonly Json[], onCreated: OnCreated): unknown[] {
     const array = onCreated<unknown[]>([]);
-    for (const one of json) {
-      const holes = holesOf(one);
+    for (const item of json) {
+      const holes = holesOf(item);
       if (holes > 0) array.length += holes;
-      else array.push(this.read(one));
+      else array.push(this.read(item));
     }
     return array;
   }
 
-  #special(sign: string, json: Json, onCreated: OnCreated): unknown {
-    const name = sign.slice(1);
-    if (sign === SHARED) return this.#sharedOf(json);
-    if (sign === SAME) {
+  #tagged(tag: string, json: Json, onCreated: OnCreated): unknown {
+    const name = tag.slice(1);
+    if (tag === SHARED) return this.#readShared(json);
+    if (tag === SAME) {
       const known = this.#shared.get(json as number);
       if (known === undefined) throw invalidPayload(name, 'the number of a $shared before it');
       return known;
@@ -221,10 +221,10 @@ class Reader {
       : notation.read(json, this, onCreated);
   }
 
-  #sharedOf(json: Json): unknown {
-    const [number, content, ...more] = arrayOf(json, 'shared');
+  #readShared(json: Json): unknown {
+    const [number, content, ...surplus] = arrayOf(json, 'shared');
     const isNew = typeof number === 'number' && !this.#shared.has(number);
-    if (!isNew || content === undefined || more.length > 0) {
+    if (!isNew || content === undefined || surplus.length > 0) {
       throw invalidPayload('shared', 'a new number, and an object');
     }
     return this.read(content, (object) => {

@@ -21,7 +21,10 @@ export async function* exportOpenLog(
   names: ReadonlySet<string> | undefined,
 ): AsyncGenerator<string> {
   await context.sync();
-  const copies = new Copies(context, { typeOf: (one) => classOfObject(one).type, hasValues: true });
+  const copies = new Copies(context, {
+    typeOf: (object) => classOfObject(object).type,
+    hasValues: true,
+  });
   const objects = await copies.follow((all) => selectObjects(all, names));
   // Only a full or failed disk lets the export contain changes that are not durable.
   await context.run(untilDurableOrRejected(context.client, context.playback.position));
@@ -37,7 +40,7 @@ function selectObjects(
   all: ListedObject[],
   names: ReadonlySet<string> | undefined,
 ): ListedObject[] {
-  const objects = all.filter((one) => !isLockTable(one) && (names?.has(one.name) ?? true));
+  const objects = all.filter((object) => !isLockTable(object) && (names?.has(object.name) ?? true));
   const found = new Set(objects.map(({ name }) => name));
   for (const name of names ?? []) {
     if (!found.has(name)) throw invalid('objects', name, 'names of objects that exist');

@@ -50,14 +50,14 @@ abstract class OpaqueObject extends ReplicatedObject {
 /** Returns the line format for objects of a class that only the application knows. */
 export function unknownClass(typeName: string): ClassLines {
   return {
-    async inspect(at, { name }) {
-      return { count: undefined, bytes: (await at.recorded(name)).length };
+    async inspect(snapshot, { name }) {
+      return { count: undefined, bytes: (await snapshot.recorded(name)).length };
     },
-    async read(at, object) {
+    async read(source, object) {
       checkExportable(object);
-      return piecesOf(await at.recorded(object.name));
+      return piecesOf(await source.recorded(object.name));
     },
-    beginImport: (tango, name) => begin(tango, typeName, name),
+    beginImport: (tango, name) => beginOpaqueImport(tango, typeName, name),
   };
 }
 
@@ -78,7 +78,11 @@ function* piecesOf(state: Uint8Array): Iterable<Fields> {
   }
 }
 
-async function begin(tango: Tango, typeName: string, name: string): Promise<ObjectImporter> {
+async function beginOpaqueImport(
+  tango: Tango,
+  typeName: string,
+  name: string,
+): Promise<ObjectImporter> {
   const Type = class extends OpaqueObject {
     static readonly typeName = typeName;
   } as ObjectType<OpaqueObject>;

@@ -31,46 +31,46 @@ export const ledgerLines: ViewLines<TangoLedgers> = {
   createImporter: (ledgers) => importerOf(ledgers as ImportedLedgers),
 };
 
-async function* lines(all: TangoLedgers): AsyncGenerator<Fields> {
-  const ledgers = all.list();
-  yield { created: all.created, ledgers };
+async function* lines(collection: TangoLedgers): AsyncGenerator<Fields> {
+  const ledgers = collection.list();
+  yield { created: collection.created, ledgers };
   for (const ledger of ledgers) {
-    for await (const entry of all.entries(ledger)) yield { ledger, entry };
-    if (all.isSealed(ledger)) yield { ledger, sealed: true };
+    for await (const entry of collection.entries(ledger)) yield { ledger, entry };
+    if (collection.isSealed(ledger)) yield { ledger, sealed: true };
   }
 }
 
-function importerOf(all: ImportedLedgers): ObjectImporter {
-  let isBegun = false;
+function importerOf(collection: ImportedLedgers): ObjectImporter {
+  let hasBegun = false;
   return {
     importLine(fields) {
       if ('created' in fields) {
-        if (isBegun) throw new LineError('the line with "created" comes once, and first');
-        isBegun = true;
-        return begin(all, fields);
+        if (hasBegun) throw new LineError('the line with "created" comes once, and first');
+        hasBegun = true;
+        return begin(collection, fields);
       }
-      if (!isBegun) throw new LineError('a line with "created" and "ledgers" comes first');
+      if (!hasBegun) throw new LineError('a line with "created" and "ledgers" comes first');
       const ledger = countOf(fields, 'ledger');
       if (!('sealed' in fields)) {
         checkFields(fields, ['ledger', 'entry']);
-        return all.append(ledger, fields.entry as Uint8Array);
+        return collection.append(ledger, fields.entry as Uint8Array);
       }
       checkFields(fields, ['ledger', 'sealed']);
       if (fields.sealed !== true) throw new LineError('"sealed" must be true');
-      return all.seal(ledger);
+      return collection.seal(ledger);
     },
   };
 }
 
-function begin(all: ImportedLedgers, fields: Fields): void {
+function begin(collection: ImportedLedgers, fields: Fields): void {
   checkFields(fields, ['created', 'ledgers']);
   const created = countOf(fields, 'created');
   const ledgers = fields.ledgers as readonly number[];
   const isOrdered =
     Array.isArray(ledgers) &&
-    ledgers.every((one, i) => Number.isSafeInteger(one) && one > (ledgers[i - 1] ?? -1));
+    ledgers.every((ledger, i) => Number.isSafeInteger(ledger) && ledger > (ledgers[i - 1] ?? -1));
   if (!isOrdered || (ledgers.at(-1) ?? -1) >= created) {
     throw new LineError('"ledgers" must be numbers below "created", in ascending order');
   }
-  all.begin(created, ledgers);
+  collection.begin(created, ledgers);
 }

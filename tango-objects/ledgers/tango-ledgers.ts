@@ -77,12 +77,12 @@ interface Ledger {
   readonly writer: number | undefined;
   /** The location of each entry in the log. */
   readonly entries: CountedTree<ApplyContext>;
-  /** `entries` may be modified in place only while this equals the view's #epoch. */
-  readonly epoch: number;
+  /** `entries` may be modified in place only while this equals the view's #generation. */
+  readonly generation: number;
 }
 
 /** All empty ledgers share this tree. Its epoch matches no view, so it is never modified. */
-const EMPTY = { entries: new CountedTree<ApplyContext>(), epoch: -1 };
+const EMPTY = { entries: new CountedTree<ApplyContext>(), generation: -1 };
 
 /** A checkpoint element: a ledger, or the location of one of its entries. The entries follow their ledger. */
 type SavedElement =
@@ -99,7 +99,7 @@ interface EntryLocation extends ApplyContext {
 }
 
 /** The conflict key for the list of ledgers. The conflict key of a ledger is its number. */
-const LIST = 'ledgers';
+const LIST_KEY = 'ledgers';
 const ENTRIES_MAX = 2 ** 32 - 1;
 const NO_WRITER = 0;
 
@@ -144,25 +144,25 @@ export class TangoLedgers extends SlicedObject<Operation> {
   /** The number of entries in all ledgers. */
   #entryCount = 0;
   /** Copy-on-write generation. Ledgers of an earlier epoch are shared with a checkpoint or a rollback. */
-  #epoch = 0;
+  #generation = 0;
 
   /**
    * Returns all ledger numbers, ascending. In a transaction, it conflicts only with `create` and `delete`.
    */
   list(): number[] {
-    this.ready(LIST);
-    return Array.from(this.#all(), ([ledger]) => ledger);
+    this.ready(LIST_KEY);
+    return Array.from(this.#snapshotLedgers(), ([ledger]) => ledger);
   }
 
   /** @internal The number of existing ledgers. */
   get [LEDGER_COUNT](): number {
-    this.ready(LIST);
+    this.ready(LIST_KEY);
     return this.#ledgers.size;
   }
 
   /** @internal The number of ledgers ever created, which is also the number of the next ledger. */
   get created(): number {
-    this.ready(LIST);
+    this.ready(LIST_KEY);
     return this.#created;
   }
 
@@ -219,12 +219,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Creates a ledger with this thread as its writer, and resolves to its number. Numbers start at 0. */
   create(): Promise<number> {
-    return this.change<number>([CREATE, this.writer], [LIST]);
+    return this.change<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
   /** Creates a ledger, blocks until that is in the log, and returns its number. See {@link create}. */
   createSync(): number {
-    return this.changeSync<number>([CREATE, this.writer], [LIST]);
+    return this.changeSync<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
   /**
@@ -235,13 +235,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
    */
   append(ledger: number, bytes: Uint8Array): Promise<number> {
     const appended = this.change<EntryNumber>([APPEND, ledger, this.writer, bytes], [ledger]);
-    return appended.then((entry) => this.#numberOf(ledger, entry));
+    return appended.then((entry) => this.#entryOrThrow(ledger, entry));
   }
 
   /** Appends an entry, blocks until it is in the log, and returns its number. See {@link append}. */
   appendSync(ledger: number, bytes: Uint8Array): number {
     const operation = [APPEND, ledger, this.writer, bytes] as const;
-    return this.#numberOf(ledger, this.changeSync<EntryNumber>(operation, [ledger]));
+    return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>(operation, [ledger]));
   }
 
   /**
@@ -250,13 +250,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
    */
   seal(ledger: number): Promise<number> {
     return this.change<EntryNumber>([SEAL, ledger], [ledger]).then((last) =>
-      this.#numberOf(ledger, last),
+      this.#entryOrThrow(ledger, last),
     );
   }
 
   /** Seals a ledger, blocks until that is in the log, and returns its last entry number. See {@link seal}. */
   sealSync(ledger: number): number {
-    return this.#numberOf(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
+    return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
   }
 
   /**
@@ -264,12 +264,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * concurrent call deleted it first.
    */
   delete(ledger: number): Promise<boolean> {
-    return this.change<boolean>([DELETE, ledger], [ledger, LIST]);
+    return this.change<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
   /** Deletes a ledger and blocks until the change is in the log. See {@link delete}. */
   deleteSync(ledger: number): boolean {
-    return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST]);
+    return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
   protected override check(operation: Operation): void {
@@ -341,9 +341,9 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   protected freeze(): FrozenState {
-    this.#epoch++;
-    const { slices } = frozenState([this.#created], savedElementsOf(this.#all()));
-    return { slices, references: locationsOf(this.#all()) };
+    this.#generation++;
+    const { slices } = frozenState([this.#created], savedElementsOf(this.#snapshotLedgers()));
+    return { slices, references: locationsOf(this.#snapshotLedgers()) };
   }
 
   protected restoring(): Restoring {
@@ -367,7 +367,8 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   protected override *references(): Iterable<EntryLocation> {
-    for (const location of locationsOf(this.#all())) if (location !== undefined) yield location;
+    for (const location of locationsOf(this.#snapshotLedgers()))
+      if (location !== undefined) yield location;
   }
 
   protected override relocation(operation: Operation, at: ApplyContext): Operation | undefined {
@@ -381,18 +382,18 @@ export class TangoLedgers extends SlicedObject<Operation> {
     const created = this.#created;
     const entryCount = this.#entryCount;
     const undo = this.#ledgers.tryOut();
-    this.#epoch++;
+    this.#generation++;
     return nestable(() => {
       undo();
       this.#entryCount = entryCount;
       this.#created = created;
       // The speculative trees share nodes with the restored trees, so start a new epoch.
-      this.#epoch++;
+      this.#generation++;
     }, undo.keep);
   }
 
   /** Iterates over a snapshot of the ledgers. */
-  #all(): Iterable<[number, Ledger]> {
+  #snapshotLedgers(): Iterable<[number, Ledger]> {
     return mapCursor(this.#ledgers.cursor(), ({ key, value }) => [key, value]);
   }
 
@@ -404,13 +405,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Returns a version of the ledger that may be modified in place. Forks its tree if that is shared. */
   #writable(number: number, ledger: Ledger, ledgers = this.#ledgers): Ledger {
-    if (ledger.epoch === this.#epoch) return ledger;
-    const copy = { ...ledger, entries: ledger.entries.fork(), epoch: this.#epoch };
+    if (ledger.generation === this.#generation) return ledger;
+    const copy = { ...ledger, entries: ledger.entries.fork(), generation: this.#generation };
     ledgers.set(number, copy);
     return copy;
   }
 
-  #numberOf(ledger: number, entry: EntryNumber): number {
+  #entryOrThrow(ledger: number, entry: EntryNumber): number {
     if (entry !== undefined) return entry;
     this.#getLedger(ledger);
     throw sealedError(this.name, ledger);
@@ -422,8 +423,8 @@ export class TangoLedgers extends SlicedObject<Operation> {
     this.ready(ledger);
     const known = this.#ledgers.get(ledger);
     if (known !== undefined) return known;
-    // Also depend on LIST, because creating a ledger does not change the ledger's own key.
-    this.ready(LIST);
+    // Also depend on LIST_KEY, because creating a ledger does not change the ledger's own key.
+    this.ready(LIST_KEY);
     if (ledger >= this.#created) throw invalid('ledger', ledger, 'the number of a ledger');
     const text = `the ledger is deleted: ledger=${ledger}`;
     throw new TangoError('ERR_TRIMMED', text, { object: this.name, key: ledger });

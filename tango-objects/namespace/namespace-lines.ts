@@ -38,8 +38,8 @@ export const namespaceLines: ViewLines<TangoNamespace> = {
 };
 
 function* lines(namespace: TangoNamespace): Iterable<Fields> {
-  const waiting = [ROOT];
-  for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
+  const stack = [ROOT];
+  for (let path = stack.pop(); path !== undefined; path = stack.pop()) {
     const { data, stat } = namespace.get(path);
     if (stat.ephemeralOwner !== PERSISTENT) continue;
     const { version, ctime, mtime, cversion, numChildren } = stat;
@@ -52,7 +52,7 @@ function* lines(namespace: TangoNamespace): Iterable<Fields> {
       ctime,
       mtime,
     };
-    for (const name of namespace.children(path).reverse()) waiting.push(childOf(path, name));
+    for (const name of namespace.children(path).reverse()) stack.push(childOf(path, name));
   }
 }
 

@@ -23,7 +23,7 @@ import { isNumbered, parentOf } from './node-path.ts';
  * A key that nothing reads, for operations that write nothing. An empty list would mean the whole
  * namespace.
  */
-const NOTHING = ['nothing'];
+const UNREAD_KEYS = ['nothing'];
 
 export function nodeKey(path: string): string {
   return `node ${path}`;
@@ -46,7 +46,7 @@ export function writtenKeys(operation: Operation): string[] {
   const operations = nodeOperationsOf(operation);
   if (operations === undefined) return [];
   const touched = new Set(operations.flatMap(writtenKeysOfChange));
-  return touched.size === 0 ? NOTHING : [...touched];
+  return touched.size === 0 ? UNREAD_KEYS : [...touched];
 }
 
 function writtenKeysOfChange(operation: NodeOperation): string[] {
@@ -66,17 +66,17 @@ export function* readKeys(
   operation: Operation,
   nodeExists: (path: string) => boolean,
 ): Generator<string> {
-  for (const one of nodeOperationsOf(operation) ?? []) {
-    const [kind, path] = one;
+  for (const change of nodeOperationsOf(operation) ?? []) {
+    const [kind, path] = change;
     if (kind === CREATE) {
       yield* existenceKeys(parentOf(path), nodeExists);
-      if (one[4]) yield namesKey(parentOf(path));
+      if (change[4]) yield namesKey(parentOf(path));
       else yield* existenceKeys(path, nodeExists);
       continue;
     }
     yield* existenceKeys(path, nodeExists);
     // The result of set() includes the version.
-    if (kind === SET || one[2] !== ANY_VERSION) yield nodeKey(path);
+    if (kind === SET || change[2] !== ANY_VERSION) yield nodeKey(path);
     if (kind === DELETE) yield namesKey(path);
   }
 }

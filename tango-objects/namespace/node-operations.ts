@@ -15,10 +15,10 @@ export const CHECK = 3;
 export const MULTI = 4;
 export const END_SESSION = 5;
 
-const NODE_LENGTHS = { [CREATE]: 6, [SET]: 5, [DELETE]: 3, [CHECK]: 3 };
-const IN_MULTI = new OperationTable('namespace', NODE_LENGTHS);
+const NODE_OPERATION_LENGTHS = { [CREATE]: 6, [SET]: 5, [DELETE]: 3, [CHECK]: 3 };
+const OPERATIONS_IN_MULTI = new OperationTable('namespace', NODE_OPERATION_LENGTHS);
 const OPERATIONS = new OperationTable('namespace', {
-  ...NODE_LENGTHS,
+  ...NODE_OPERATION_LENGTHS,
   [MULTI]: 2,
   [END_SESSION]: 3,
 });
@@ -115,36 +115,38 @@ export interface NodeContext {
  * described as requested, whether or not they changed anything.
  */
 export function describeOperation(operation: unknown): unknown {
-  const one = operation as Operation;
-  checkOperation(one);
+  const stored = operation as Operation;
+  checkOperation(stored);
   const versionOf = (version: number) => (version === ANY_VERSION ? {} : { version });
-  switch (one[0]) {
+  switch (stored[0]) {
     case MULTI:
-      return { multi: one[1].map(describeOperation) };
+      return { multi: stored[1].map(describeOperation) };
     case END_SESSION:
-      return { endSession: one[1] };
+      return { endSession: stored[1] };
     case CREATE: {
-      const [, create, data, owner, sequential] = one;
+      const [, create, data, owner, sequential] = stored;
       const ephemeral = owner === PERSISTENT ? {} : { ephemeralOwner: owner };
       return { create, data, ...ephemeral, ...(sequential && { sequential }) };
     }
     case SET:
-      return { set: one[1], data: one[2], ...versionOf(one[3]) };
+      return { set: stored[1], data: stored[2], ...versionOf(stored[3]) };
     default:
-      return { [one[0] === DELETE ? 'delete' : 'check']: one[1], ...versionOf(one[2]) };
+      return { [stored[0] === DELETE ? 'delete' : 'check']: stored[1], ...versionOf(stored[2]) };
   }
 }
 
 /** Throws ERR_UNSUPPORTED for an operation that this version does not know, also within a multi. */
 export function checkOperation(operation: Operation): void {
   OPERATIONS.check(operation);
-  if (operation[0] === MULTI) for (const one of operation[1]) IN_MULTI.check(one);
+  if (operation[0] === MULTI) for (const change of operation[1]) OPERATIONS_IN_MULTI.check(change);
 }
 
 /** Returns the operation's first create of an ephemeral node, if there is one. */
 export function ephemeralOf(operation: Operation): CreateOperation | undefined {
-  const all = operation[0] === MULTI ? operation[1] : [operation as NodeOperation];
-  return all.find((one): one is CreateOperation => one[0] === CREATE && one[3] !== PERSISTENT);
+  const changes = operation[0] === MULTI ? operation[1] : [operation as NodeOperation];
+  return changes.find(
+    (change): change is CreateOperation => change[0] === CREATE && change[3] !== PERSISTENT,
+  );
 }
 
 /**
@@ -154,12 +156,12 @@ export function ephemeralOf(operation: Operation): CreateOperation | undefined {
  */
 export function hasEffect(operation: Operation, context: NodeContext): boolean {
   if (operation[0] === END_SESSION) return true;
-  if (operation[0] !== MULTI) return isEffect(operation, rejectionOf(operation, context));
+  if (operation[0] !== MULTI) return mustAppend(operation, rejectionOf(operation, context));
   const rejection = firstRejection(operation[1], context);
-  return operation[1].some((one) => isEffect(one, rejection));
+  return operation[1].some((change) => mustAppend(change, rejection));
 }
 
-function isEffect([kind]: NodeOperation, result: unknown): boolean {
+function mustAppend([kind]: NodeOperation, result: unknown): boolean {
   return result instanceof NodeRejection ? result.code === 'ERR_SESSION_EXPIRED' : kind !== CHECK;
 }
 
@@ -169,7 +171,7 @@ export function changeNodes(
   context: NodeContext,
 ): NodeResult[] | NodeRejection {
   const rejection = firstRejection(operations, context);
-  return rejection ?? operations.map((one) => changeNode(one, context) as NodeResult);
+  return rejection ?? operations.map((change) => changeNode(change, context) as NodeResult);
 }
 
 /**
@@ -230,8 +232,8 @@ export function rejectionOf(
   if (version !== ANY_VERSION && version !== node.version) {
     return new NodeRejection('ERR_BAD_VERSION', path);
   }
-  const isParent = kind === DELETE && tree.childCount(path) > 0;
-  return isParent ? new NodeRejection('ERR_NOT_EMPTY', path) : undefined;
+  const hasChildren = kind === DELETE && tree.childCount(path) > 0;
+  return hasChildren ? new NodeRejection('ERR_NOT_EMPTY', path) : undefined;
 }
 
 /** Deletes the session's ephemeral nodes, which never have children. */

@@ -37,10 +37,10 @@ export interface Stat {
   readonly numChildren: number;
 }
 
-type Stored = 'czxid' | 'mzxid' | 'pzxid' | 'ctime' | 'mtime' | 'version';
+type StoredStatField = 'czxid' | 'mzxid' | 'pzxid' | 'ctime' | 'mtime' | 'version';
 
 /** A stored node. Nodes are replaced, never mutated. */
-export interface TreeNode extends Pick<Stat, Stored> {
+export interface TreeNode extends Pick<Stat, StoredStatField> {
   readonly path: string;
   readonly data: unknown;
   readonly owner: SessionId;
@@ -75,7 +75,7 @@ export class NodeTree {
   /**
    * The undo log for `#names` and `#ephemeralPaths`: the nodes that were speculatively created or deleted.
    */
-  readonly #undoLog: (readonly [path: string, wasThere: boolean, owner: SessionId])[] = [];
+  readonly #undoLog: (readonly [path: string, existed: boolean, owner: SessionId])[] = [];
   #speculationDepth = 0;
 
   constructor() {
@@ -125,7 +125,7 @@ export class NodeTree {
     if ((before === undefined) === (node === undefined)) return;
     const owner = (before ?? (node as TreeNode)).owner;
     if (this.#speculationDepth > 0) this.#undoLog.push([path, before !== undefined, owner]);
-    this.#link(path, owner, node !== undefined);
+    this.#updateIndexes(path, owner, node !== undefined);
   }
 
   /**
@@ -133,17 +133,17 @@ export class NodeTree {
    * reverse order.
    */
   tryOut(): Undo {
-    const nodes = this.#nodes.tryOut();
+    const undoNodes = this.#nodes.tryOut();
     const first = this.#undoLog.length;
     this.#speculationDepth++;
     const undo = (): void => {
-      nodes();
+      undoNodes();
       this.#speculationDepth--;
       const changed = this.#undoLog.splice(first).reverse();
-      for (const [path, existed, owner] of changed) this.#link(path, owner, existed);
+      for (const [path, existed, owner] of changed) this.#updateIndexes(path, owner, existed);
     };
     return nestable(undo, () => {
-      nodes.keep?.();
+      undoNodes.keep?.();
       this.#speculationDepth--;
     });
   }
@@ -186,9 +186,9 @@ export class NodeTree {
     };
   }
 
-  #link(path: string, owner: SessionId, exists: boolean): void {
-    if (path !== ROOT) put(this.#names, parentOf(path), nameOf(path), exists);
-    if (owner !== PERSISTENT) put(this.#ephemeralPaths, owner, path, exists);
+  #updateIndexes(path: string, owner: SessionId, exists: boolean): void {
+    if (path !== ROOT) setMembership(this.#names, parentOf(path), nameOf(path), exists);
+    if (owner !== PERSISTENT) setMembership(this.#ephemeralPaths, owner, path, exists);
   }
 }
 
@@ -217,10 +217,10 @@ function lengthOf(node: TreeNode): number {
 const LENGTHS = new WeakMap<TreeNode, number>();
 
 /** Adds the name to the set under `key` if `exists` is true, and removes it otherwise. */
-function put<K>(all: GrowingMap<K, Names>, key: K, name: string, exists: boolean): void {
-  const names = all.get(key) ?? new GrowingMap();
+function setMembership<K>(sets: GrowingMap<K, Names>, key: K, name: string, exists: boolean): void {
+  const names = sets.get(key) ?? new GrowingMap();
   if (exists) names.set(name, true);
   else names.delete(name);
-  if (names.size === 0) all.delete(key);
-  else if (names.size === 1) all.set(key, names);
+  if (names.size === 0) sets.delete(key);
+  else if (names.size === 1) sets.set(key, names);
 }

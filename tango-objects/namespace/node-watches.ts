@@ -56,15 +56,15 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-type Durable = Pick<ObjectBinding, 'told' | 'withDurability'>;
+type DurabilityBinding = Pick<ObjectBinding, 'told' | 'withDurability'>;
 
 /** The active watches of one namespace view. Plays the log while any of them is awaited. */
 export class NodeWatches extends PlaybackWaiters {
-  readonly #binding: Durable;
+  readonly #binding: DurabilityBinding;
   readonly #all = new Set<NodeWatch>();
   readonly #byPath = new Map<string, Set<NodeWatch>>();
 
-  constructor(playUntil: PlayUntil, binding: Durable) {
+  constructor(playUntil: PlayUntil, binding: DurabilityBinding) {
     super(playUntil);
     this.#binding = binding;
   }
@@ -235,13 +235,13 @@ export function diffEvents(before: NodeTree, after: NodeTree): NodeEvent[] {
   }
   const nodes = [...after.all()];
   for (const { path, czxid, mzxid } of nodes) {
-    const was = before.get(path);
-    if (was?.czxid !== czxid) events.push({ type: 'created', path, position: czxid });
-    else if (was.mzxid !== mzxid) events.push({ type: 'changed', path, position: mzxid });
+    const previous = before.get(path);
+    if (previous?.czxid !== czxid) events.push({ type: 'created', path, position: czxid });
+    else if (previous.mzxid !== mzxid) events.push({ type: 'changed', path, position: mzxid });
   }
   for (const { path, czxid, pzxid } of nodes) {
-    const was = before.get(path);
-    if (was?.czxid !== czxid || was.pzxid === pzxid) continue;
+    const previous = before.get(path);
+    if (previous?.czxid !== czxid || previous.pzxid === pzxid) continue;
     events.push({ type: 'children', path, position: pzxid });
   }
   return events.sort((one, other) => one.position - other.position);

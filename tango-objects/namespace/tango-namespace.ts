@@ -107,7 +107,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   readonly #ended: EndedSessions;
   readonly #watches: NodeWatches;
   /** Returns the session that will own a new ephemeral node, and marks that session as holding something. */
-  readonly #ownSession = (): SessionId | undefined => {
+  readonly #holdSession = (): SessionId | undefined => {
     const session = this.#sessions?.take();
     if (session !== undefined) this.#sessions?.own.hold(session);
     return session;
@@ -160,7 +160,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    */
   children(path: string): string[] {
     checkPath(path);
-    for (const key of existenceKeys(path, (one) => this.#tree.has(one))) this.ready(key);
+    for (const key of existenceKeys(path, (node) => this.#tree.has(node))) this.ready(key);
     this.ready(namesKey(path));
     if (!this.#tree.has(path)) throw new NodeRejection('ERR_NO_NODE', path).error(this.name);
     return [...this.#tree.names(path)].sort();
@@ -184,12 +184,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * ```
    */
   create(path: string, data?: T, options: CreateOptions = {}): Promise<string> {
-    return this.#change(() => createOperation(path, data, options, this.#ownSession));
+    return this.#change(() => createOperation(path, data, options, this.#holdSession));
   }
 
   /** Creates a node, blocks until the change is in the log, and returns the path. See {@link create}. */
   createSync(path: string, data?: T, options: CreateOptions = {}): string {
-    return this.#changeBlocking(createOperation(path, data, options, this.#ownSession));
+    return this.#changeBlocking(createOperation(path, data, options, this.#holdSession));
   }
 
   /**
@@ -251,12 +251,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * ```
    */
   multi(changes: readonly NodeChange<T>[]): Promise<NodeResult[]> {
-    return this.#change(() => multiOperation(changes, this.#ownSession));
+    return this.#change(() => multiOperation(changes, this.#holdSession));
   }
 
   /** Applies several changes atomically and blocks until they are in the log. See {@link multi}. */
   multiSync(changes: readonly NodeChange<T>[]): NodeResult[] {
-    return this.#changeBlocking(multiOperation(changes, this.#ownSession));
+    return this.#changeBlocking(multiOperation(changes, this.#holdSession));
   }
 
   /**
@@ -444,13 +444,13 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     };
   }
 
-  #change<R>(plan: () => Operation): Promise<R> {
-    if (this.#binding.isInBody()) return Promise.resolve(this.#changeBlocking<R>(plan()));
-    return timeSliced(this.#changeAsync(plan));
+  #change<R>(build: () => Operation): Promise<R> {
+    if (this.#binding.isInBody()) return Promise.resolve(this.#changeBlocking<R>(build()));
+    return timeSliced(this.#changeAsync(build));
   }
 
-  async #changeAsync<R>(plan: () => Operation): Promise<R> {
-    const operation = plan();
+  async #changeAsync<R>(build: () => Operation): Promise<R> {
+    const operation = build();
     return this.#resultOf<R>(await this.change(operation, writtenKeys(operation)), operation);
   }
 
@@ -468,14 +468,14 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   #changeInTransaction<R>(operation: Operation): R {
     for (const key of readKeys(operation, (path) => this.#tree.has(path))) this.ready(key);
     const result = this.#tree.dryRun(() => this.#applyOperation(operation, this.#context()));
-    const made = this.#resultOf<R>(result, operation);
+    const checked = this.#resultOf<R>(result, operation);
     this.writeSync(operation, writtenKeys(operation));
-    return made;
+    return checked;
   }
 
   #resultOf<R>(result: unknown, operation: Operation): R {
     const rejection =
-      result instanceof NodeRejection ? result : this.#expiredSessionRefusal(operation);
+      result instanceof NodeRejection ? result : this.#expiredSessionRejection(operation);
     if (rejection === undefined) return result as R;
     if (rejection.code === 'ERR_SESSION_EXPIRED') this.#sessions?.own.hear();
     throw rejection.error(this.name);
@@ -485,7 +485,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * Returns a Refusal if the operation created an ephemeral node under a session that expired while this
    * thread was blocked. Other threads delete such a node as soon as they see it.
    */
-  #expiredSessionRefusal(operation: Operation): NodeRejection | undefined {
+  #expiredSessionRejection(operation: Operation): NodeRejection | undefined {
     const own = this.#sessions?.own;
     const created = ephemeralOf(operation);
     if (created === undefined || own === undefined || own.isLive(created[3])) return undefined;

@@ -14,8 +14,8 @@ import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 export const POOL_THREADS_MAX = 1024;
 const IDLE_MS_DEFAULT = 10_000;
 const IDLE_MS_MAX = 3_600_000;
-const WAITING_DEFAULT = 65_536;
-const WAITING_MAX = 1_048_576;
+const QUEUE_DEFAULT = 65_536;
+const QUEUE_MAX = 1_048_576;
 export const CLOSE_MS_MAX = 3_600_000;
 
 /** The options of `tango.pool()`. */
@@ -97,7 +97,7 @@ export interface PoolCloseOptions {
 type Env = NonNullable<PoolOptions['env']>;
 export type CheckedPool = Readonly<ReturnType<typeof checkPoolOptions>>;
 
-const KEYS = [
+const POOL_OPTION_NAMES = [
   'module',
   'minThreads',
   'maxThreads',
@@ -114,12 +114,12 @@ const KEYS = [
  * @param freeSlots How many more threads may attach. It limits the default of `maxThreads`.
  */
 export function checkPoolOptions(options: PoolOptions, freeSlots: number) {
-  checkKeys('pool', options, KEYS);
-  const cores = Math.max(1, Math.min(availableParallelism(), freeSlots));
+  checkKeys('pool', options, POOL_OPTION_NAMES);
+  const threadsDefault = Math.max(1, Math.min(availableParallelism(), freeSlots));
   const {
-    maxThreads = Math.max(cores, options.minThreads ?? 0),
+    maxThreads = Math.max(threadsDefault, options.minThreads ?? 0),
     minThreads = 1,
-    maxQueue = WAITING_DEFAULT,
+    maxQueue = QUEUE_DEFAULT,
     idleTimeoutMs = IDLE_MS_DEFAULT,
     resourceLimits = {},
     execArgv,
@@ -130,7 +130,7 @@ export function checkPoolOptions(options: PoolOptions, freeSlots: number) {
   if (minThreads > maxThreads) {
     throw invalid('minThreads', minThreads, `at most maxThreads (${maxThreads})`);
   }
-  checkInteger('maxQueue', maxQueue, 0, WAITING_MAX);
+  checkInteger('maxQueue', maxQueue, 0, QUEUE_MAX);
   checkInteger('idleTimeoutMs', idleTimeoutMs, 0, IDLE_MS_MAX);
   checkLimits(resourceLimits);
   const worker: { resourceLimits: ResourceLimits; execArgv?: string[]; env?: Env } = {
@@ -170,7 +170,7 @@ function workerOptionsError(options: WorkerOptions): string | undefined {
   return undefined;
 }
 
-const LIMITS = [
+const RESOURCE_LIMIT_NAMES = [
   'maxYoungGenerationSizeMb',
   'maxOldGenerationSizeMb',
   'codeRangeSizeMb',
@@ -178,7 +178,7 @@ const LIMITS = [
 ];
 
 function checkLimits(limits: ResourceLimits): void {
-  checkKeys('resourceLimits', limits, LIMITS);
+  checkKeys('resourceLimits', limits, RESOURCE_LIMIT_NAMES);
   for (const [name, value] of Object.entries(limits)) {
     if (value === undefined) continue;
     if (typeof value !== 'number' || !(value > 0)) throw invalid(name, value, 'above 0');

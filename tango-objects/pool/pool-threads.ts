@@ -14,7 +14,7 @@ import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './tas
 /** How long to wait for a thread to load before terminating it anyway. A module may never finish loading. */
 const LOAD_MS_MAX = 10_000;
 /** How long tasks get to return after their jobs were aborted. */
-const ABORT_MS_MAX = 1000;
+const JOB_GRACE_MS = 1000;
 
 /** Connects a pool with the jobs that its threads run. */
 export interface PoolJobs {
@@ -110,7 +110,7 @@ export class PoolThreads {
       const outcome = (await inRootContext(() => this.#piscina.run(task, options))) as TaskOutcome;
       if (!signal?.aborted) return outcome;
     } catch (cause) {
-      throw await this.#failure(call, stop.signal, cause);
+      throw await this.#taskError(call, stop.signal, cause);
     } finally {
       this.#tasks.delete(stop);
       this.#conditions.check();
@@ -120,10 +120,10 @@ export class PoolThreads {
     throw abortedError(signal);
   }
 
-  async #failure(call: TaskCall, stop: AbortSignal, cause: unknown): Promise<unknown> {
+  async #taskError(call: TaskCall, stop: AbortSignal, cause: unknown): Promise<unknown> {
     if (isPostMessageError(cause)) return invalidInput(call, cause);
     await Promise.all(this.#pendingExits);
-    if (isStop(cause, stop)) return stop.reason;
+    if (isCausedByAbort(cause, stop)) return stop.reason;
     if (this.#ended !== undefined) return closedError();
     this.exits++;
     const text = `the thread exited in the middle of a task: task=${call.task}`;
@@ -144,7 +144,7 @@ export class PoolThreads {
       if (thread === undefined) stop.abort(closedError());
     }
     if (await this.stopJobs())
-      await this.#conditions.once(() => this.#tasks.size === 0, ABORT_MS_MAX);
+      await this.#conditions.once(() => this.#tasks.size === 0, JOB_GRACE_MS);
     // Loop, because piscina replaces a thread that an abort has terminated, even after it was destroyed.
     do {
       let hasTimedOut = false;
@@ -230,7 +230,7 @@ export function closedError(): TangoError {
 /**
  * Whether piscina rejected because `signal` was aborted, and not because of an earlier failure in the thread.
  */
-function isStop(error: unknown, signal: AbortSignal): boolean {
+function isCausedByAbort(error: unknown, signal: AbortSignal): boolean {
   return signal.aborted && error instanceof Error && error.cause === signal.reason;
 }
 

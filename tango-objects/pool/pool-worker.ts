@@ -73,13 +73,13 @@ async function load(): Promise<Exports> {
 }
 
 async function attachWithRetry(): Promise<Tango> {
-  const end = performance.now() + ATTACH_MS_MAX;
+  const deadline = performance.now() + ATTACH_MS_MAX;
   for (;;) {
     try {
       return await (await attachAs(TaskTango, handle)).join();
     } catch (error) {
-      const full = error instanceof TangoError && error.code === 'ERR_TOO_MANY_THREADS';
-      if (!full || performance.now() > end) throw error;
+      const isFull = error instanceof TangoError && error.code === 'ERR_TOO_MANY_THREADS';
+      if (!isFull || performance.now() > deadline) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, ATTACH_PAUSE_MS));
   }
@@ -90,7 +90,7 @@ type Task = (tango: Tango, input: unknown) => unknown;
 function taskOf(exports: Exports, name: string): Task {
   const found = Object.hasOwn(exports, name) ? exports[name] : undefined;
   if (typeof found === 'function') return found as Task;
-  const known = Object.keys(exports).filter((one) => typeof exports[one] === 'function');
+  const known = Object.keys(exports).filter((key) => typeof exports[key] === 'function');
   const nearest = nearestWord(name, known);
   const hint = nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
   const text = `task must be a function that the module exports (${known.join(', ')})`;

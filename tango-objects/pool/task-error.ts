@@ -22,11 +22,11 @@ export type PlainError =
   | { readonly kind: 'value'; readonly value: unknown };
 
 /** The depth limit for causes, which may form a cycle. */
-const CAUSES_MAX = 8;
+const CAUSE_DEPTH_MAX = 8;
 
 /** Converts any thrown value to data that can be cloned. */
 export function plainError(thrown: unknown, depth = 0): PlainError {
-  if (!(thrown instanceof Error) || depth > CAUSES_MAX) {
+  if (!(thrown instanceof Error) || depth > CAUSE_DEPTH_MAX) {
     return { kind: 'value', value: toCloneable(thrown) };
   }
   const cause = thrown.cause === undefined ? {} : { cause: plainError(thrown.cause, depth + 1) };
@@ -44,10 +44,16 @@ export function plainError(thrown: unknown, depth = 0): PlainError {
   return { kind: 'error', name, message, stack, ...cause, ...aggregated, fields: fieldsOf(thrown) };
 }
 
-const OWN_FIELDS: ReadonlySet<string> = new Set(['name', 'message', 'stack', 'cause', 'errors']);
+const STANDARD_FIELDS: ReadonlySet<string> = new Set([
+  'name',
+  'message',
+  'stack',
+  'cause',
+  'errors',
+]);
 
 function fieldsOf(error: Error): Record<string, unknown> {
-  const fields = Object.entries(error).filter(([name]) => !OWN_FIELDS.has(name));
+  const fields = Object.entries(error).filter(([name]) => !STANDARD_FIELDS.has(name));
   return Object.fromEntries(fields.map(([name, value]) => [name, toCloneable(value)]));
 }
 
@@ -69,7 +75,7 @@ export function whyNotCloneable(value: unknown): unknown {
   }
 }
 
-const CLASSES = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
+const BUILT_IN_ERRORS = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
 
 /** Rebuilds what was thrown in the other thread. */
 export function errorFrom(plain: PlainError): unknown {
@@ -77,7 +83,7 @@ export function errorFrom(plain: PlainError): unknown {
   const options = plain.cause === undefined ? {} : { cause: errorFrom(plain.cause) };
   if (plain.kind === 'tango') return TangoError.from({ ...plain.plain, ...options });
   const { name, message, stack, errors, fields } = plain;
-  const Class = CLASSES.find((one) => one.name === name) ?? Error;
+  const Class = BUILT_IN_ERRORS.find((builtIn) => builtIn.name === name) ?? Error;
   const error =
     errors === undefined
       ? new Class(message, options)
