@@ -3,14 +3,15 @@
  * setting, inserting and deleting by index are O(log n). A fork shares all nodes and copies them on write.
  */
 
+/** The default maximum number of items in a node: elements in a leaf, or children in a branch. */
 const WIDTH = 64;
 
 type Node<T> = Leaf<T> | Branch<T>;
 
 class Leaf<T> {
   /**
-   * Identifies the tree that may modify the node in place. A token is used, because a reference to the tree
-   * would keep its old nodes alive.
+   * The token of the tree that may modify the node in place. Any other tree copies the node first. It is
+   * not the tree itself, because a shared node would then prevent garbage collection of that whole tree.
    */
   readonly owner: object;
   readonly items: T[];
@@ -149,7 +150,8 @@ export class CountedTree<T> {
   }
 
   /**
-   * Splits an overfull node's items in half. After an append it splits at the end, so that nodes stay full.
+   * Removes and returns the items for the new sibling of an overfull node: the upper half, or only the last
+   * item if that was just added. Appending therefore leaves the nodes full.
    */
   #splitOff<I>(items: I[], isAtEnd: boolean): I[] {
     return items.splice(isAtEnd ? this.#width : this.#width >> 1);
@@ -197,6 +199,7 @@ export class CountedTree<T> {
   }
 }
 
+/** Appends the elements in [from, to) of a subtree to `into`. The bounds may lie outside the subtree. */
 function collect<T>(node: Node<T>, from: number, to: number, into: T[]): void {
   if (from >= to) return;
   if (node instanceof Leaf) {

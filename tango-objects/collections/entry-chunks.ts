@@ -1,7 +1,10 @@
 /**
- * The entries of a HashTable, addressed by number and stored in copy-on-write chunks. A cursor refers to
- * the chunks as they were when it was created. Cursors are not tracked and need not be closed: an abandoned
- * cursor only causes one copy of each chunk that is modified later.
+ * The entries of a HashTable, addressed by number and stored in copy-on-write chunks of CHUNK_SIZE entries.
+ * A deleted entry remains as a hole. (These chunks and holes are unrelated to those of the log.)
+ * map/versioned-entries.ts defines "version", "deadline" and "due".
+ *
+ * A cursor refers to the chunks as they were when it was created. Cursors are not tracked and need not be
+ * closed: an abandoned cursor only causes one copy of each chunk that is modified later.
  */
 import { type Cursor, countConsecutiveDue, NEVER } from '../map/versioned-entries.ts';
 
@@ -14,18 +17,23 @@ const SLOTS_PER_ENTRY = 3;
 export const HOLE: unknown = Symbol('hole');
 
 export class EntryChunks<K, V> {
+  /** For each chunk, the keys, values and versions of its entries, interleaved. */
   #items: unknown[][] = [];
-  /** Stored separately so that a deadline is an unboxed 8-byte double. Undefined if a chunk never had one. */
+  /**
+   * For each chunk, its deadlines, or undefined if none of its entries ever had a deadline. They are
+   * separate from #items so that V8 stores them as unboxed 8-byte doubles.
+   */
   #deadlines: (number[] | undefined)[] = [];
   /** For each chunk, a lower bound for its deadlines. */
   readonly #earliest: number[] = [];
   /** For each chunk, an upper bound for its deadlines. After that time, a cursor skips the whole chunk. */
   #latest: number[] = [];
-  /** The number of live entries in each chunk, for skipping the empty chunks that a sweep leaves behind. */
+  /** For each chunk, the number of entries that are not holes. Scans use it to skip empty chunks. */
   #sizes: number[] = [];
   /**
-   * Copy-on-write generations. #generation counts the cursors created. #listsGeneration and #chunkGenerations hold its value
-   * when the lists of chunks, and each chunk, were last copied. An older value means "shared".
+   * The copy-on-write generation, which each new cursor increments. #listsGeneration is its value when the
+   * ChunkLists were last copied, and #chunkGenerations has its value when each chunk was last copied.
+   * Anything from an older generation may be shared with a cursor, and must be copied before a write.
    */
   #generation = 0;
   #listsGeneration = 0;
@@ -55,6 +63,7 @@ export class EntryChunks<K, V> {
   /** Returns the first entry in [from, end) that is not a hole, or `end` if there is none. */
   firstFrom(from: number, end: number): number {
     for (let entry = from; entry < end; entry++) {
+      // `entry |= OFFSET_MASK` moves to the chunk's last entry, so the loop continues with the next chunk.
       if (this.#sizes[entry >> CHUNK_BITS] === 0) entry |= OFFSET_MASK;
       else if (this.key(entry) !== HOLE) return entry;
     }
@@ -79,6 +88,7 @@ export class EntryChunks<K, V> {
     if (becomesFull) this.#items[chunk] = items.slice();
   }
 
+  /** Replaces an entry's value, version and deadline, but not its key. */
   overwrite(entry: number, value: V, version: number, deadline: number): void {
     const chunk = entry >> CHUNK_BITS;
     if (this.#chunkGenerations[chunk] !== this.#generation) this.#makeWritable(chunk);
@@ -87,6 +97,7 @@ export class EntryChunks<K, V> {
     items[at + 1] = value;
     items[at + 2] = version;
     if (deadline === NEVER && this.#deadlines[chunk] === undefined) return;
+    // The bound starts as NEVER. It can be made exact while the chunk has only this entry.
     if (items.length === SLOTS_PER_ENTRY) this.#latest[chunk] = deadline;
     else if (deadline > this.#latest[chunk] && items[at] !== HOLE) this.#latest[chunk] = deadline;
     (this.#deadlines[chunk] ??= new Array<number>(CHUNK_SIZE).fill(NEVER))[entry & OFFSET_MASK] =
@@ -99,7 +110,7 @@ export class EntryChunks<K, V> {
     this.put(entry, HOLE as K, undefined as V, 0, NEVER);
   }
 
-  /** Frees the chunks beyond `end`. There must be only holes from `end` on. */
+  /** Frees the chunks that start at or after `end`. There must be only holes from `end` on. */
   truncate(end: number): void {
     this.#makeListsWritable();
     const chunks = (end + OFFSET_MASK) >> CHUNK_BITS;

@@ -1,5 +1,6 @@
 /**
- * A map of any size, for indexes. Unlike KeyedMap, it has no rollback or cursors, and is small when empty.
+ * A map for the internal indexes of a view. Unlike KeyedMap, it has no rollback or cursors, and it uses
+ * little memory when it is small.
  */
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
@@ -7,8 +8,9 @@ import { HashTable, MAP_MAX } from './hash-table.ts';
 const SHRINK_FACTOR = 8;
 
 /**
- * A map that grows without pauses. (A native Map of a million entries takes 80 ms to double.) The first
- * `mapMax` entries are in a native Map, which is fastest to read, and later entries are in a HashTable.
+ * A map that grows without long pauses. (A native Map of a million entries takes 80 ms to double.) The
+ * first `mapMax` entries are in a native Map, which is fastest to read, and later entries are in a
+ * HashTable.
  *
  * Keys must be primitives. Iteration is in insertion order, and the map must not change during it.
  */

@@ -3,12 +3,15 @@
 import { type Cursor, NEVER } from '../map/versioned-entries.ts';
 import { EntryChunks, HOLE } from './entry-chunks.ts';
 
-/** The most keys in one native Map. A larger Map would have to grow to 2^18 slots, which takes 10 ms. */
+/**
+ * The most keys to store in one native Map. V8 rehashes a growing Map in a single pause, which takes about
+ * 10 ms when the Map reaches 2^18 keys.
+ */
 export const MAP_MAX = 190_000;
 /**
- * Replaces MAP_MAX once a key is added with a deadline. Expiring keys come and go, which makes V8 rehash
- * #first and #firstValues repeatedly, in a single pause. A small #firstValues also saves about as much
- * memory as a million deadlines need.
+ * The limit for a HashTable's #first once a key is added with a deadline. Expiring keys are added and
+ * deleted continually, so V8 rehashes #first and #firstValues repeatedly, and each rehash is a pause that
+ * grows with their size. A small #firstValues also offsets the memory that the deadlines need.
  */
 const EXPIRING_MAP_MAX = 16_000;
 /** A Map of a million keys takes 80 ms to double. Spread over this many Maps, each takes under 1 ms. */
@@ -19,12 +22,14 @@ const HOLES_MAX = 64;
 const COMPACTION_STEP = 4;
 
 /**
- * Keys are primitives, compared as in a Map, and iterate in insertion order.
+ * Keys are primitives, compared as in a Map, and iterate in insertion order. Up to `firstMax` keys are in
+ * one native Map, #first. Further keys are hashed to SHARDS smaller Maps, which grow separately.
  *
- *   first, shards   key ─▶ entry number
- *   entries         key · value · version · deadline, in insertion order
+ *   #first, #shards   key ─▶ entry number
+ *   #entries          entry number ─▶ key · value · version · deadline, in insertion order
  *
- * Deleting an entry leaves a hole. Incremental compaction starts when holes outnumber entries.
+ * Deleting an entry leaves a hole in #entries. Incremental compaction starts when holes outnumber entries.
+ * VersionedEntries in map/versioned-entries.ts documents `earliest`, deadline() and due().
  */
 export class HashTable<K, V> implements Iterable<[key: K, value: V, version: number]> {
   /** While this list is set, each change appends its undo step, and compaction is paused. */
@@ -44,8 +49,8 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   #end = 0;
   #size = 0;
   /**
-   * Compaction progress: the entries below #compactFrom have moved below #compactTo. Undefined if it is not
-   * running.
+   * Compaction progress: the entries that were below #compactFrom are now packed below #compactTo.
+   * #compactFrom is undefined while no compaction is in progress.
    */
   #compactFrom: number | undefined;
   #compactTo = 0;
@@ -59,12 +64,12 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     return this.#size;
   }
 
-  /** The number of slots in use, including holes. */
+  /** The number of entries, including holes. Tests use it to check compaction. */
   get entriesAndHoles(): number {
     return this.#end;
   }
 
-  /** A lower bound for all deadlines. VersionedEntries describes it, deadline() and due(). */
+  /** A lower bound for all deadlines. */
   get earliest(): number {
     return this.#size === 0 ? NEVER : this.#entries.earliest;
   }
@@ -144,11 +149,12 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   #register(key: K, entry: number, value: V): void {
     const map = this.#first.size < this.#firstMax ? this.#first : this.#ensureShard(key);
     map.set(key, entry);
-    // Do not store undefined, so that a set uses no memory for values.
+    // Do not store undefined, so that a TangoSet, which has only keys, leaves #firstValues empty.
     if (map === this.#first && value !== undefined) this.#firstValues.set(key, value);
     this.#size++;
   }
 
+  /** Returns the key's shard, and creates the shards if there are none. */
   #ensureShard(key: K): Map<K, number> {
     this.#shards ??= Array.from({ length: SHARDS }, () => new Map());
     return this.#shards[shardOf(key)];
@@ -159,7 +165,8 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     else this.#ensureShard(key).delete(key);
     this.#entries.erase(entry);
     this.#size--;
-    // Free the shards only well below the limit, so that the next key does not recreate them.
+    // Free the shards once they are empty, but only if #first has ample capacity. Otherwise the next keys
+    // would recreate them.
     if (this.#size === this.#first.size && this.#size < this.#firstMax / 2)
       this.#shards = undefined;
   }
@@ -215,13 +222,13 @@ const FNV_PRIME = 0x01000193;
 const GOLDEN_RATIO = 0.6180339887498949;
 /**
  * Numeric keys are reduced modulo this prime first. Otherwise a large key, such as a time in microseconds,
- * would leave the product with no fractional part.
+ * would have no fractional part when multiplied by GOLDEN_RATIO.
  */
 const NUMBER_MODULUS = 1_048_583;
 
 /** Returns the index of a key's shard. An uneven distribution only makes growth pauses longer. */
 export function shardOf(key: unknown): number {
-  // Fibonacci hashing. It gives 0 for -0, NaN and the infinities.
+  // Fibonacci hashing. It gives shard 0 for -0, NaN and the infinities.
   if (typeof key === 'number')
     return (Math.abs(((key % NUMBER_MODULUS) * GOLDEN_RATIO) % 1) * SHARDS) | 0;
   const text = typeof key === 'string' ? key : String(key);

@@ -1,6 +1,7 @@
 /**
- * A total order over the keys of a sorted map, the same in every thread: by type first, then by value, as
- * in IndexedDB and lmdb. Keys that compare equal have the same encoding, so they conflict with each other.
+ * A total order over the keys of a sorted map, the same in every thread: by type first, then by value. Keys
+ * that compare equal have the same encoding once they are normalized, so transactions treat them as one
+ * conflict key.
  */
 import { types } from 'node:util';
 import { invalid } from '../../common/arguments.ts';
@@ -18,7 +19,8 @@ const ARRAY = 7;
 
 /**
  * Normalizes a key, so that equal keys have the same form: -0 becomes 0, a Buffer becomes a Uint8Array, and
- * objects are copied. Throws ERR_INVALID_ARGUMENT if the key's type cannot be ordered.
+ * objects are copied. Throws ERR_INVALID_ARGUMENT if the key's type cannot be ordered, or an array is too
+ * deep or too long.
  */
 export function normalizeKey<K>(key: K): K {
   // Most keys are strings.

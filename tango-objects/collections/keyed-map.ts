@@ -1,4 +1,7 @@
-/** The storage behind maps and sets. Object keys are compared by content, and changes can be rolled back. */
+/**
+ * The storage behind unsorted maps, sets and other keyed state. Object keys are compared by content, and
+ * changes can be rolled back. VersionedEntries in map/versioned-entries.ts documents the methods.
+ */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { decodeKey, encodeKey } from '../../runtime/objects/values/object-key.ts';
 import type { Cursor, VersionedEntries } from '../map/versioned-entries.ts';
@@ -21,8 +24,8 @@ function isEncoded(id: KeyId): boolean {
 }
 
 /**
- * A map in which object keys are equal if their encodings are equal. Every operation is O(1), apart from
- * encoding such a key. Iteration is in insertion order.
+ * A map in which object keys are equal if their encodings are equal. Reading, setting and deleting a key
+ * are O(1), apart from encoding an object key. Iteration is in insertion order.
  */
 export class KeyedMap<K, V> implements VersionedEntries<K, V> {
   readonly #mapMax: number;

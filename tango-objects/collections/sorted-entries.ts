@@ -1,4 +1,8 @@
-/** The entries of a sorted map or a sorted index, in a copy-on-write B+ tree with subtree counts. */
+/**
+ * The entries of a sorted map or a sorted index, in a copy-on-write B+ tree with subtree counts. An entry's
+ * rank is the number of entries before it. sorted-node.ts describes the rows of a node, and
+ * VersionedEntries in map/versioned-entries.ts documents the methods that KeyedMap has too.
+ */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { FULL_RANGE } from '../map/key-range.ts';
 import { RangeCursor } from '../map/range-cursor.ts';
@@ -6,12 +10,16 @@ import { NEVER, type VersionedEntries } from '../map/versioned-entries.ts';
 import { compareKeys } from './key-order.ts';
 import { SortedNode } from './sorted-node.ts';
 
+/** The default maximum number of rows in a node. */
 const WIDTH = 48;
 
 export class SortedEntries<K, V> implements VersionedEntries<K, V> {
   readonly #compare: (one: K, other: K) => number;
   readonly #width: number;
-  /** Marks the nodes that may be modified in place. Other nodes are shared with a cursor or a rollback. */
+  /**
+   * The token of the nodes that may be modified in place. Other nodes may be shared with a snapshot or with
+   * the root that tryOut() saved, and are copied first.
+   */
   #owner = {};
   #root = new SortedNode<K>(this.#owner, true);
   /** The number of snapshot() calls so far. tryOut() uses it to detect new snapshots. */
@@ -124,8 +132,8 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     this.#owner = {};
     return nestable(() => {
       this.#root = root;
-      // A cursor created during speculation shares nodes with the old root too, so those must stay
-      // immutable.
+      // Make the old nodes writable again, unless a snapshot was taken during speculation: that snapshot
+      // shares nodes with the old root.
       if (this.#snapshotCount === snapshotCount) this.#owner = owner;
     });
   }
@@ -189,7 +197,8 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     node.numbers[row]++;
     const width = this.#width;
     if (child.keys.length <= width) return true;
-    // Split at the end if keys arrive in order, as from a checkpoint, so that nodes stay full.
+    // If the new key is the last key under this node, split off only that row. Nodes then stay full when
+    // keys arrive in order, as from a checkpoint.
     const isLast = row === node.keys.length - 1 && child.keys[width] === key;
     node.split(row, isLast ? width : width >> 1);
     return true;

@@ -4,8 +4,10 @@
  *
  *              keys                      values   numbers                 deadlines
  *   leaf       key                       value    version                 deadline
- *   branch     separator from the        child    number of entries in    lower bound for the
- *              previous child                     the child's subtree     subtree's deadlines
+ *   branch     lower bound for the       child    number of entries in    lower bound for the
+ *              child's keys                       the child's subtree     subtree's deadlines
+ *
+ * The key of a branch's first row is not maintained, and searches ignore it.
  */
 import { BEFORE_ALL_DEADLINES, NEVER } from '../map/versioned-entries.ts';
 
@@ -16,7 +18,7 @@ export class SortedNode<K> {
   keys: K[] = [];
   values: unknown[] = [];
   numbers: number[] = [];
-  /** Undefined if the deadline of every row is NEVER. */
+  /** May be undefined, which means that the deadline of every row is NEVER. */
   deadlines: number[] | undefined;
   /** An upper bound for the deadlines in this subtree. After that time, a cursor skips the whole subtree. */
   latest = BEFORE_ALL_DEADLINES;
@@ -107,7 +109,10 @@ export class SortedNode<K> {
     return copy;
   }
 
-  /** Splits a child before its row `at`. Both halves are copies, so their arrays have no spare capacity. */
+  /**
+   * Splits the child in `row` into its rows [0, at) and the rest. Both parts are copies, so their arrays
+   * have no spare capacity.
+   */
   split(row: number, at: number): void {
     const child = this.child(row);
     this.values[row] = child.copy(this.owner, 0, at);
@@ -120,8 +125,8 @@ export class SortedNode<K> {
     const left = this.writableChild(row);
     const right = this.child(row + 1);
     for (let i = 0; i < right.keys.length; i++) {
-      // A branch's first key is not a valid separator, because lower keys may have been inserted since. Use
-      // the parent's separator instead.
+      // A branch's first key is not a valid lower bound, because lower keys may have been inserted since.
+      // Use the parent's key for the branch instead.
       const key = i === 0 && !right.isLeaf ? this.keys[row + 1] : right.keys[i];
       left.insert(left.keys.length, key, right.values[i], right.numbers[i], right.deadline(i));
     }
@@ -143,9 +148,9 @@ export class SortedNode<K> {
   }
 
   /**
-   * Calls `visit` for each due entry with a rank in [from, to). Stops and returns false when `visit`
-   * returns false. It also corrects the deadline bounds of the branches in place, which is safe because the
-   * corrected bounds hold for every tree that shares these nodes.
+   * Calls `visit` for each due entry whose index in this subtree is in [from, to). Stops and returns false
+   * when `visit` returns false. It also corrects the deadline bounds of the branches in place, which is
+   * safe because the corrected bounds hold for every tree that shares these nodes.
    */
   visitDue(
     now: number,

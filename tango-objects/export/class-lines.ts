@@ -1,6 +1,7 @@
 /**
- * The interfaces through which each object type is exported as lines and imported again
- * (docs/operations/store-tools.md).
+ * The interfaces through which each object type is exported as lines of JSON and imported again
+ * (docs/operations/store-tools.md). In this folder, "class" means an object type, as in the `class` field
+ * of a line.
  */
 import { nearestWord } from '../../common/arguments.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
@@ -13,14 +14,14 @@ export type Fields = Readonly<Record<string, unknown>>;
 
 export type LineSource = Iterable<Fields> | AsyncIterable<Fields>;
 
-/** Returned for an entry that is left out because its deadline has passed. */
+/** The result of importLine() for an element that is not imported because its deadline has passed. */
 export const EXPIRED = Symbol('expired');
 
 /** Receives the lines of one object during an import. */
 export interface ObjectImporter {
   /**
-   * Imports one line. The result settles once the change is in the log, or is EXPIRED. Throws or rejects if
-   * the line is invalid.
+   * Imports one line. Returns a promise that resolves once the change is in the log, or EXPIRED, or
+   * undefined if the importer only records the line in memory. Throws or rejects if the line is invalid.
    *
    * @param nowMs The current time in milliseconds since 1970.
    */
@@ -43,7 +44,7 @@ export interface ClassLines {
     snapshot: Snapshot,
     object: NamedObject,
   ): Promise<Record<'count' | 'bytes', number | undefined>>;
-  /** Returns the object's lines. An empty object has no lines. */
+  /** Returns the fields of the object's lines. An empty collection may have none. */
   read(source: ObjectSource, object: NamedObject): Promise<LineSource>;
   /** Creates an object, and returns the receiver of its lines. */
   beginImport(tango: Tango, name: string): Promise<ObjectImporter>;
@@ -58,7 +59,7 @@ export interface ViewLines<O> {
   readonly options?: unknown;
   /** The fields that hold milliseconds since 1970. An import checks them for a wrong unit. */
   readonly timeFields: readonly string[];
-  /** Counts the exported elements. The default is the count that `tango.objects()` reports. */
+  /** Counts the exported elements for `tangolog inspect`. The default is the descriptor's countElements. */
   count?(object: O): number;
   lines(object: O): LineSource;
   createImporter(object: O, tango: Tango): ObjectImporter;
@@ -95,8 +96,8 @@ export function countOf(fields: Fields, name: string, fallback?: number): number
 }
 
 /**
- * Returns a time field, or `fallback` if it is absent. The time may be fractional, because delays may be.
- * Throws LineError.
+ * Returns a time field, or `fallback` if it is absent. The time may be fractional, because a job's delay
+ * may be fractional. Throws LineError.
  */
 export function timeOf(fields: Fields, name: string, fallback?: number): number {
   const time = fields[name] ?? fallback;

@@ -1,4 +1,4 @@
-/** The line formats of the built-in types that have exportable state, by type name. */
+/** Finds the line format for an object's type: a built-in format, or the format of unknown-class.ts. */
 import { nearestWord, show } from '../../common/arguments.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { TypeDescriptor } from '../base/type-descriptor.ts';
@@ -6,6 +6,7 @@ import { BUILT_IN_TYPES } from '../built-in-types.ts';
 import { type ClassLines, type Fields, LineError, type ViewLines } from './class-lines.ts';
 import { unknownClass } from './unknown-class.ts';
 
+/** The line formats of the built-in types, by type name. Locks are never exported and have none. */
 const CLASSES: Record<string, ClassLines> = {};
 for (const descriptor of BUILT_IN_TYPES) {
   const { type, lines } = descriptor;
@@ -23,7 +24,7 @@ export function classOfObject({ type }: NamedObject): ClassLines {
 
 /**
  * Returns the line format for importing an object, given its first line. Throws LineError for an unknown
- * class, unless the line has a raw `state`.
+ * class, unless the line has a `state` field, as the lines of an application's own class do.
  */
 export function classOfLine(name: string, fields: Fields): ClassLines {
   if (isKnownClass(name)) return CLASSES[name];

@@ -12,13 +12,16 @@ export interface ExportPlan {
   /** The store's sizes, which are written to the first line. */
   readonly sizes: ExportedSizes;
   /**
-   * Called for each object that cannot be exported and is skipped. If omitted, such an object fails the
-   * export.
+   * Called for each object that is skipped because reading it fails with ERR_UNSUPPORTED. If omitted, such
+   * an object fails the export.
    */
   readonly onSkipped?: (object: NamedObject, why: TangoError) => void;
 }
 
-/** Yields the header, the lines of each object, and the trailer. Each line ends with a line break. */
+/**
+ * Yields the first line, the lines of each object, and the last line (see export-marks.ts). Each line ends
+ * with a line break. An empty object gets one line with only its name and class.
+ */
 export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
   yield formatLine(firstLine(plan.sizes));
   let count = 0;

@@ -1,7 +1,7 @@
 /**
- * The marks of an export: the first line records the store's sizes, and the last line shows that the export
- * is complete. Users truncate, concatenate, filter and sort exports, so a file may have any number of
- * either.
+ * The first and the last line of an export, which are called its marks. The first line records the sizes
+ * that the log was opened with, and the last line shows that the export is complete. Users truncate,
+ * concatenate, filter and sort exports, so a file may contain any number of marks, in any order.
  */
 import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -12,15 +12,16 @@ import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 const FORMAT = 2;
 /** The old format whose exports have no last line. */
 const FORMAT_WITHOUT_LAST_LINE = 1;
-/** The sizes that every first line written by tangolog has. */
+/** The options of open() that are in every first line that tangolog writes. */
 const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as const;
 
 /** `logBytes` is Infinity for a log without a limit. */
 export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]>;
 
 /**
- * Returns the first line. Earlier versions wrote their default of 256 MiB as `logBytes`, so `hasLimit`
- * marks an explicit limit of 256 MiB.
+ * Returns the first line. Earlier versions wrote their default of 256 MiB (NOMINAL_LOG_BYTES) as
+ * `logBytes`, so an import treats that value as no limit. `hasLimit` marks a real limit of exactly that
+ * size.
  */
 export function firstLine(sizes: ExportedSizes): Fields {
   const { logBytes } = sizes;
@@ -52,7 +53,10 @@ export class ExportMarks {
   /** True if tangolog wrote the export, which is assumed if the first line has all the sizes. */
   isFromTangolog = false;
 
-  /** Reads a mark. Returns the store's sizes as options, if the line has them. Throws LineError. */
+  /**
+   * Records a mark. Returns the sizes of a first line as options for open(), and no options for a last
+   * line. Throws LineError if the mark is invalid.
+   */
   read({ tangolog: format, ...fields }: Fields): OpenOptions {
     if (!Number.isSafeInteger(format)) throw new LineError('"tangolog" must be a number');
     if (Number(format) > FORMAT) {
@@ -77,8 +81,8 @@ export class ExportMarks {
   }
 
   /**
-   * Returns warnings about lines that may be missing. Throws if the end is missing, unless `isPartial` is
-   * true.
+   * Returns warnings about lines that may be missing. Throws if a last line is missing, unless `isPartial`
+   * is true. `lines` is the number of lines in the file, without the marks.
    */
   check(lines: number, isPartial: boolean): string[] {
     const notes: string[] = [];

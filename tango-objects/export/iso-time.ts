@@ -1,4 +1,7 @@
-/** Reads ISO 8601 times strictly. `new Date(text)` guesses, and turns 30 February into March. */
+/**
+ * Parses ISO 8601 times strictly, and requires a time zone. `new Date(text)` would guess the zone, and turn
+ * 30 February into a day in March.
+ */
 
 const DAY = /(?<day>(?:\d{4}|[+-]\d{6})-\d\d-\d\d)/.source;
 const CLOCK = /(?:[Tt ](?<hourAndMinute>\d\d:\d\d)(?::(?<second>\d\d)(?:\.(?<fraction>\d+))?)?)?/

@@ -3,11 +3,14 @@ import { show } from '../../common/arguments.ts';
 import { DEPTH_MAX } from '../../runtime/objects/values/value-limits.ts';
 import { LineError } from './class-lines.ts';
 
-/** One level of a value needs up to five levels of JSON: `{"$shared":[1,{"$Map":[[…`. */
+/**
+ * The nesting limit of a line. One level of a value needs up to five levels of JSON:
+ * `{"$shared":[1,{"$Map":[[…`.
+ */
 const JSON_DEPTH_MAX = 5 * DEPTH_MAX + 10;
 /** A double holds every decimal number that has this many significant digits. */
 const SAFE_DIGITS = 15;
-/** The limit of `toExponential`. */
+/** The most significant digits that `toExponential` can produce. */
 const DIGITS_MAX = 101;
 
 /**
@@ -61,9 +64,10 @@ function checkNumber(token: string): void {
 }
 
 /**
- * Returns true if `number` represents `token` exactly enough. JavaScript prints a double with the fewest
- * digits that identify it. Other languages print more, such as 0.10000000000000001 for 0.1, which loses
- * nothing as long as the digits are the double's own.
+ * Returns true if parsing `token` as `number` loses nothing. That is so if the token has the digits that
+ * JavaScript prints for the number, or is the double's exact value rounded to the token's length. Other
+ * languages print such longer forms, for example 0.10000000000000001 for 0.1. An integer token in a longer
+ * form must equal the number exactly.
  */
 function isLosslessNumber(token: string, number: number, isInteger: boolean): boolean {
   const digits = significantDigits(token);

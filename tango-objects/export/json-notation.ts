@@ -1,7 +1,11 @@
 /**
  * Converts values to JSON and back (docs/operations/store-tools.md). Plain data is written unchanged. A
  * value that JSON cannot express becomes an object with a single `$` tag, such as `{"$bigint":"1"}`. A
- * property name that begins with `$` is escaped with a second `$`.
+ * property name that begins with `$` is escaped with a second `$`. Three tags describe structure:
+ *
+ *   {"$shared":[n, object]}   the first occurrence of an object that the value refers to more than once
+ *   {"$same":n}               a later reference to that object
+ *   {"$hole":n}               n consecutive holes in a sparse array
  */
 import { show } from '../../common/arguments.ts';
 import { classOf, type ValueClass } from '../../runtime/objects/values/value-class.ts';
@@ -243,7 +247,10 @@ function arrayOf(json: Json, tag: string): readonly Json[] {
   throw invalidPayload(tag, 'an array');
 }
 
-/** The longest run of array holes. The log would reject a longer run anyway, but only after allocating it. */
+/**
+ * The longest run of array holes. The value encoder has the same limit, but this check comes before the
+ * array is allocated.
+ */
 const HOLES_MAX = 1 << 20;
 
 /** Returns the number of array holes that `json` denotes, or 0 if it is an ordinary element. */

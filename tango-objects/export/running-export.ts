@@ -26,7 +26,7 @@ export async function* exportOpenLog(
     hasValues: true,
   });
   const objects = await copies.follow((all) => selectObjects(all, names));
-  // Only a full or failed disk lets the export contain changes that are not durable.
+  // Wait until the copied changes are durable. If the disk is full or has failed, export them anyway.
   await context.run(untilDurableOrRejected(context.client, context.playback.position));
   const { memory } = context.client;
   const sizes = { ...memory.sizes, logBytes: memory.usage.limit() };
@@ -49,7 +49,10 @@ function selectObjects(
   return objects;
 }
 
-/** Serves each copied view once and then drops it, so that its memory is freed once its lines are written. */
+/**
+ * Returns a source that hands out each copied view only once, so that the view can be garbage-collected
+ * after its lines are written.
+ */
 function sourceOf(copies: Copies, objects: readonly ListedObject[]): ObjectSource {
   const ids = new Map(objects.map(({ name, id }) => [name, id]));
   return {

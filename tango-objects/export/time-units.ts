@@ -5,7 +5,10 @@ import type { Fields } from './class-lines.ts';
 /** The fields, of any class, that are milliseconds since 1970. */
 const TIME_FIELDS = BUILT_IN_TYPES.flatMap(({ lines }) => lines?.timeFields ?? []);
 
-/** From 2001 on, in each unit. As milliseconds, these ranges lie before 1980 or after the year 33,000. */
+/**
+ * The range of plausible times in each unit, starting in 2001. Read as milliseconds, these numbers would be
+ * before 1980 or after the year 33,000.
+ */
 const OTHER_UNITS = [
   { unit: 'seconds', from: 1e9, to: 3e11, remedy: 'multiply it by 1000' },
   { unit: 'microseconds', from: 1e15, to: 4e15, remedy: 'divide it by 1000' },
@@ -22,7 +25,7 @@ export function findWrongUnit(fields: Fields): string | undefined {
     const expected = `"${name}" must be in milliseconds since 1970`;
     return `${expected}, but ${time} looks like ${other.unit}: ${other.remedy}`;
   }
-  // The successor of a job.
+  // A job's line may hold its successor in `next`, with a due time of its own.
   const { next } = fields;
   const isNested = typeof next === 'object' && next !== null && 'dueAt' in next;
   return isNested ? findWrongUnit({ dueAt: next.dueAt }) : undefined;

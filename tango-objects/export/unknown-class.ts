@@ -1,6 +1,8 @@
 /**
  * The export format for an application's own classes: the object's state as a checkpoint stores it, split
- * into base64 pieces. Any changes recorded in that state are applied when the application opens the object.
+ * into base64 pieces. Without the class, changes cannot be applied, so the state may consist of an earlier
+ * state and a list of changes (HISTORY in runtime/objects/base/object-state.ts). They are applied when the
+ * application opens the imported object.
  */
 
 import { show } from '../../common/arguments.ts';
@@ -97,7 +99,8 @@ async function beginOpaqueImport(
     },
     end() {
       const state = Buffer.concat(pieces);
-      // Validates the state. Throws ERR_CORRUPT if a piece is missing or damaged.
+      // Decode the state only to validate it. This throws if the bytes are truncated or malformed, but
+      // there is no checksum that would detect every kind of damage.
       restoreState(state, {
         reset: () => {},
         restoring: () => ({ take: () => {}, end: () => {} }),

@@ -1,7 +1,10 @@
 /**
- * The export format of ledgers. The first line lists the ledgers, and their entries and seals follow.
+ * The export format of ledgers. The first line has the number of ledgers ever created, and lists the
+ * ledgers that still exist. Their entries and seals follow.
  *
- *     {"created":9,"ledgers":[0,3]}   {"ledger":3,"entry":{"$Uint8Array":"…"}}   {"ledger":3,"sealed":true}
+ *     {"created":9,"ledgers":[0,3]}
+ *     {"ledger":3,"entry":{"$Uint8Array":"…"}}
+ *     {"ledger":3,"sealed":true}
  */
 
 import {
@@ -18,7 +21,10 @@ import { TangoLedgers } from './tango-ledgers.ts';
  * The target of an import. It preserves ledger numbers, so the number of a deleted ledger is never reused.
  */
 class ImportedLedgers extends TangoLedgers {
-  /** Creates empty ledgers with this thread as writer. Only the next checkpoint records them, not the log. */
+  /**
+   * Creates empty ledgers with this thread as their writer. It changes the view without appending an
+   * operation, so the ledgers are stored only by the next checkpoint.
+   */
   begin(created: number, ledgers: readonly number[]): void {
     this.restore([created, ledgers.map((ledger) => [ledger, this.writer])]);
   }

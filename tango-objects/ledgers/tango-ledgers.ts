@@ -1,4 +1,8 @@
-/** Single-writer ledgers, as in BookKeeper (TangoBK; Tango, section 6). */
+/**
+ * Single-writer ledgers, as in BookKeeper (TangoBK; Tango, section 6). In this file, "entry" means an entry
+ * of a ledger, not of the log. The view stores only each entry's location in the log. Before that location
+ * is trimmed, a RELOCATE operation appends the entry's bytes again.
+ */
 
 import { types } from 'node:util';
 import {
@@ -38,6 +42,7 @@ const APPEND = 1;
 const SEAL = 2;
 const DELETE = 3;
 const RELOCATE = 4;
+/** The array length of each operation. */
 const OPERATIONS = new OperationTable('ledgers', {
   [CREATE]: 2,
   [APPEND]: 4,
@@ -47,7 +52,7 @@ const OPERATIONS = new OperationTable('ledgers', {
 });
 /** @internal The key of the ledger count. It is a symbol to keep the count out of the public API. */
 export const LEDGER_COUNT: unique symbol = Symbol('ledger count');
-/** The maximum length of a Saved array. */
+/** The maximum length of a SavedElement. */
 export const SAVED_LEDGER_LENGTH = 5;
 
 type Operation =
@@ -73,7 +78,10 @@ export interface LedgerEntriesOptions {
 }
 
 interface Ledger {
-  /** The thread that may append, or undefined if the ledger is sealed. */
+  /**
+   * The client ID (ReplicatedObject.writer) of the thread that may append, or undefined if the ledger is
+   * sealed.
+   */
   readonly writer: number | undefined;
   /** The location of each entry in the log. */
   readonly entries: CountedTree<ApplyContext>;
@@ -81,7 +89,7 @@ interface Ledger {
   readonly generation: number;
 }
 
-/** All empty ledgers share this tree. Its epoch matches no view, so it is never modified. */
+/** All empty ledgers share this tree. Its generation matches no view, so it is never modified. */
 const EMPTY = { entries: new CountedTree<ApplyContext>(), generation: -1 };
 
 /** A checkpoint element: a ledger, or the location of one of its entries. The entries follow their ledger. */
@@ -89,7 +97,10 @@ type SavedElement =
   | readonly [ledger: number, writer: number | undefined]
   | readonly [ledger: number, position: number, index: number, update: number, from: number];
 
-/** The number of an entry, or undefined if the ledger is sealed, deleted or written by another thread. */
+/**
+ * The result of APPEND or SEAL: the number of the ledger's last entry. Undefined if the ledger is deleted,
+ * or if APPEND finds it sealed or written by another thread.
+ */
 type EntryNumber = number | undefined;
 
 /** An entry's location in the log, with the ledger and entry numbers that relocation() needs. */
@@ -101,18 +112,20 @@ interface EntryLocation extends ApplyContext {
 /** The conflict key for the list of ledgers. The conflict key of a ledger is its number. */
 const LIST_KEY = 'ledgers';
 const ENTRIES_MAX = 2 ** 32 - 1;
+/** The client ID of a read-only view, such as a view in a snapshot. */
 const NO_WRITER = 0;
 
 /**
  * A collection of ledgers, as in BookKeeper. Open it with {@link Tango.ledgers}.
  *
  * A ledger is a sequence of byte entries, numbered from 0 without gaps. It has one writer: the thread that
- * created it. Any thread may read or seal it. After the seal nothing can be appended, not even by a writer
- * that was wrongly presumed dead. To take over from a writer, seal its ledgers, read them to the end, and
- * create new ledgers.
+ * created it. Once that thread has closed the log, no thread can append to the ledger. Any thread may read
+ * or seal it. After the seal nothing can be appended, not even by a writer that was wrongly presumed dead.
+ * To take over from a writer, seal its ledgers, read them to the end, and create new ledgers.
  *
- * The bytes are stored only in the log, until the ledger is deleted, and should fill at most about a third
- * of the log. Calls on different ledgers do not conflict. {@link TangoObject} lists the errors that every
+ * The bytes are stored only in the log, and count toward its data limit (docs/operations/memory.md) until
+ * the ledger is deleted. In transactions, calls on different ledgers do not conflict, except that `create`
+ * and `delete` conflict with each other and with `list`. {@link TangoObject} lists the errors that every
  * object can throw. In addition, every call that takes a ledger number can throw these:
  *
  * @throws `ERR_INVALID_ARGUMENT` if no ledger with that number was ever created.
@@ -143,7 +156,10 @@ export class TangoLedgers extends SlicedObject<Operation> {
   #created = 0;
   /** The number of entries in all ledgers. */
   #entryCount = 0;
-  /** Copy-on-write generation. Ledgers of an earlier epoch are shared with a checkpoint or a rollback. */
+  /**
+   * Copy-on-write generation. Ledgers of an earlier generation may be shared with a checkpoint or a
+   * rollback.
+   */
   #generation = 0;
 
   /**
@@ -276,7 +292,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
     if (operation[0] === CREATE || operation[0] === RELOCATE) return;
     const { writer } = this.#getLedger(operation[1]);
     if (operation[0] !== APPEND) return;
-    // A read-only view has no writer. It rejects the change later, with ERR_UNSUPPORTED.
+    // Skip this check in a read-only view, which rejects the change later with ERR_UNSUPPORTED.
     if (this.writer !== NO_WRITER && writer !== this.writer)
       throw sealedError(this.name, operation[1]);
     const bytes = operation[3];
@@ -387,7 +403,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
       undo();
       this.#entryCount = entryCount;
       this.#created = created;
-      // The speculative trees share nodes with the restored trees, so start a new epoch.
+      // The speculative trees share nodes with the restored trees, so start a new generation.
       this.#generation++;
     }, undo.keep);
   }
@@ -411,6 +427,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
     return copy;
   }
 
+  /** Returns the entry number. If it is undefined, throws ERR_TRIMMED (deleted) or ERR_SEALED. */
   #entryOrThrow(ledger: number, entry: EntryNumber): number {
     if (entry !== undefined) return entry;
     this.#getLedger(ledger);
@@ -449,7 +466,10 @@ function* savedElementsOf(ledgers: Iterable<[number, Ledger]>): Iterable<SavedEl
   }
 }
 
-/** Yields the location of every entry, and undefined after each ledger. */
+/**
+ * Yields the location of every entry. It also yields undefined after each ledger, so that the caller can
+ * pause during a long run of empty ledgers (see FrozenState.references).
+ */
 function* locationsOf(ledgers: Iterable<[number, Ledger]>): Iterable<EntryLocation | undefined> {
   for (const [ledger, { entries }] of ledgers) {
     let entry = 0;

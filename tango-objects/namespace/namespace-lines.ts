@@ -1,4 +1,7 @@
-/** The export format of namespaces: one line per node, parents first. Ephemeral nodes are not exported. */
+/**
+ * The export format of namespaces: one line per node, parents first. Ephemeral nodes are not exported. The
+ * field `created` is the number of children ever created under the node, which numbers sequential nodes.
+ */
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import {
@@ -16,8 +19,8 @@ import { TangoNamespace } from './tango-namespace.ts';
 
 class ImportedNamespace extends TangoNamespace {
   /**
-   * Replaces the view's nodes without a log entry, so only the next checkpoint stores them. No operation
-   * could create a node with an arbitrary version.
+   * Replaces the view's nodes without a log entry, so only the next checkpoint stores them. An import
+   * cannot use operations, because they cannot set a version or the counter of children.
    */
   replaceNodes(nodes: Iterable<TreeNode>): void {
     this.restore([[], [...nodes]]);

@@ -22,8 +22,9 @@ export interface CreateOptions {
    */
   readonly ephemeral?: boolean | undefined;
   /**
-   * If true, a ten-digit number is appended to the path, which may then end in `/`. The number counts all
-   * children ever created under the parent.
+   * If true, a ten-digit number is appended to the path, which may then end in `/`. The number is the count
+   * of children that were created under the parent before, including deleted children and children that are
+   * not sequential.
    * @default `false`
    */
   readonly sequential?: boolean | undefined;

@@ -23,8 +23,8 @@ import {
 import { newNode, type TreeNode } from './node-tree.ts';
 
 /**
- * Returns the growth in bytes. `context` must not deliver events: its tree is changed speculatively, and
- * restored before this returns.
+ * Returns the estimated growth of the encoded state in bytes. The operation is applied to `context.tree`
+ * and then undone, so `context` must not deliver events to watches.
  */
 export function namespaceGrowth(operation: Operation, context: NodeContext): number {
   checkOperation(operation);
@@ -36,6 +36,7 @@ export function namespaceGrowth(operation: Operation, context: NodeContext): num
   // Each change of a multi sees the changes before it, as in hasEffect().
   const growth = context.tree.dryRun(() => applyAndMeasure(changes, context));
   if (growth !== undefined) return growth;
+  // The operation would be rejected in this view. If it only deletes, it must still pass the size limit.
   const kinds = changes.map(([kind]) => kind).filter((kind) => kind !== CHECK);
   return kinds.length > 0 && kinds.every((kind) => kind === DELETE) ? ALWAYS_ALLOWED : 0;
 }

@@ -1,11 +1,15 @@
 /**
  * The conflict keys of namespace operations: the keys that an operation writes, and the keys that it reads.
+ * For a path p:
  *
- *    node n      written when n is created, deleted or set
- *    exists n    written when n is created or deleted
- *    names n     written when a child of n is created or deleted
- *    numbers n   written when a sequential child of n is created. The child's name is known only once
- *                the operation is in the log, so a read that finds no node at a numbered path reads this key
+ *    node p      written when p is created, deleted or set
+ *    exists p    written when p is created or deleted
+ *    names p     written when a child of p is created or deleted
+ *    numbers p   written when a sequential child of p is created
+ *
+ * The path of a sequential node is known only once the operation is in the log, so its creation cannot
+ * write `node` or `exists`. A read that finds no node at a path that ends in ten digits therefore also
+ * reads the parent's `numbers` key.
  */
 import {
   ANY_VERSION,
@@ -41,7 +45,7 @@ function existsKey(path: string): string {
   return `exists ${path}`;
 }
 
-/** Returns the keys that the operation writes. An empty list means the whole namespace. */
+/** Returns the keys that the operation writes. For END_SESSION the list is empty: the whole namespace. */
 export function writtenKeys(operation: Operation): string[] {
   const operations = nodeOperationsOf(operation);
   if (operations === undefined) return [];
@@ -75,7 +79,7 @@ export function* readKeys(
       continue;
     }
     yield* existenceKeys(path, nodeExists);
-    // The result of set() includes the version.
+    // set() returns the new Stat, and a version check reads the version, so both depend on the node.
     if (kind === SET || change[2] !== ANY_VERSION) yield nodeKey(path);
     if (kind === DELETE) yield namesKey(path);
   }

@@ -8,6 +8,7 @@ import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { numbered, parentOf } from './node-path.ts';
 import { type NodeTree, newNode, PERSISTENT, type Stat, type TreeNode } from './node-tree.ts';
 
+/** Operation codes, as stored in the log. */
 export const CREATE = 0;
 export const SET = 1;
 export const DELETE = 2;
@@ -15,6 +16,7 @@ export const CHECK = 3;
 export const MULTI = 4;
 export const END_SESSION = 5;
 
+/** The array length of each operation on a single node. */
 const NODE_OPERATION_LENGTHS = { [CREATE]: 6, [SET]: 5, [DELETE]: 3, [CHECK]: 3 };
 const OPERATIONS_IN_MULTI = new OperationTable('namespace', NODE_OPERATION_LENGTHS);
 const OPERATIONS = new OperationTable('namespace', {
@@ -110,9 +112,14 @@ export interface NodeContext {
 }
 
 /**
- * For change feeds: `{ create, data, ephemeralOwner?, sequential? }`, `{ set, data, version? }`, `{ delete,
- * version? }`, `{ multi }`, which may also contain `{ check, version? }`, and `{ endSession }`. Changes are
- * described as requested, whether or not they changed anything.
+ * Converts a stored operation into the form that change feeds report. It describes the change as it was
+ * requested, even if the change was rejected.
+ *
+ *   { create, data, ephemeralOwner?, sequential? }
+ *   { set, data, version? }
+ *   { delete, version? }
+ *   { multi }        a list of the forms above and of { check, version? }
+ *   { endSession }
  */
 export function describeOperation(operation: unknown): unknown {
   const stored = operation as Operation;
@@ -151,8 +158,8 @@ export function ephemeralOf(operation: Operation): CreateOperation | undefined {
 
 /**
  * Returns false if the operation would be rejected or only checks versions, so that it need not be
- * appended. An operation of an expired session is appended anyway, because that is how its thread learns of
- * the expiry.
+ * appended. An operation that would fail with ERR_SESSION_EXPIRED is appended anyway, because that is how
+ * its thread learns of the expiry.
  */
 export function hasEffect(operation: Operation, context: NodeContext): boolean {
   if (operation[0] === END_SESSION) return true;
@@ -165,7 +172,7 @@ function mustAppend([kind]: NodeOperation, result: unknown): boolean {
   return result instanceof NodeRejection ? result.code === 'ERR_SESSION_EXPIRED' : kind !== CHECK;
 }
 
-/** Applies all changes or none. Returns one result per change, or the first Refusal. */
+/** Applies all changes or none. Returns one result per change, or the first rejection. */
 export function changeNodes(
   operations: readonly NodeOperation[],
   context: NodeContext,
@@ -175,8 +182,8 @@ export function changeNodes(
 }
 
 /**
- * Returns the Refusal of the first change that would fail. Applies the changes speculatively, because each
- * change sees the changes before it. Throws for data that cannot be encoded.
+ * Returns the rejection of the first change that would fail. Applies the changes speculatively, because
+ * each change sees the changes before it. Throws for data that cannot be encoded.
  */
 function firstRejection(
   operations: readonly NodeOperation[],
@@ -193,6 +200,7 @@ function firstRejection(
   });
 }
 
+/** Applies one change and returns its result. If a precondition fails, returns the rejection instead. */
 export function changeNode(
   operation: NodeOperation,
   context: NodeContext,

@@ -9,9 +9,10 @@ const PATH_LENGTH_MAX = 65_000;
 const ENDS_IN_NUMBER = new RegExp(`\\d{${DIGITS}}$`);
 
 /**
- * Checks a path: absolute, with `/` between names, and no `/` at the end. A name is neither empty nor `.`
- * nor `..`. Forbidden characters: U+0000 – U+001F, U+007F – U+009F, U+D800 – U+F8FF (so everything beyond
- * U+FFFF) and U+FFF0 – U+FFFF. At most PATH_LENGTH_MAX characters. Throws ERR_INVALID_ARGUMENT.
+ * Returns the path, or throws ERR_INVALID_ARGUMENT. A valid path is absolute, has `/` between its names and
+ * no trailing `/`, and has at most PATH_LENGTH_MAX characters. A name must not be empty, `.` or `..`. The
+ * forbidden UTF-16 code units are U+0000 – U+001F, U+007F – U+009F, U+D800 – U+F8FF and U+FFF0 – U+FFFF.
+ * They include the surrogates, so no character beyond U+FFFF is allowed.
  */
 export function checkPath(path: unknown): string {
   if (typeof path !== 'string' || !path.startsWith(ROOT)) {

@@ -10,7 +10,11 @@ import { nameOf, parentOf, ROOT } from './node-path.ts';
 /** The ephemeralOwner of a node that belongs to no session. */
 export const PERSISTENT: SessionId = 0;
 
-/** The metadata of a node: ZooKeeper's `Stat` without the field for ACLs. */
+/**
+ * The metadata of a node: ZooKeeper's `Stat` without the field for ACLs. Unlike ZooKeeper's zxids, log
+ * positions are not unique: changes that are appended together share a position. In a transaction, the
+ * position of the transaction's own changes is `Number.MAX_SAFE_INTEGER`.
+ */
 export interface Stat {
   /** The log position of the change that created the node. */
   readonly czxid: number;
@@ -20,7 +24,10 @@ export interface Stat {
   readonly pzxid: number;
   /** The creation time in milliseconds since 1970, by the creating thread's clock. It is 0 for the root. */
   readonly ctime: number;
-  /** The time at which the data was last set, in milliseconds since 1970, by the writing thread's clock. */
+  /**
+   * The time at which the data was last set, or the node was created, in milliseconds since 1970 by the
+   * writing thread's clock.
+   */
   readonly mtime: number;
   /** How many times the node's data has been set since the node was created. */
   readonly version: number;
@@ -62,10 +69,13 @@ export const NODE_FIELDS = [
   'creates',
 ];
 
-/** A set of paths or names, in no particular order. */
+/** A set of paths or names. */
 type Names = GrowingMap<string, true>;
 
-/** Every operation except all() is O(1). Undoing speculative changes costs as much as making them. */
+/**
+ * Reading or storing a node is O(1), but the first stat() of a node encodes its data to measure it. Undoing
+ * speculative changes costs as much as making them.
+ */
 export class NodeTree {
   readonly #nodes = new KeyedMap<string, TreeNode>();
   /** Names of children, by parent. */
@@ -186,6 +196,7 @@ export class NodeTree {
     };
   }
 
+  /** Adds the node to #names and #ephemeralPaths, or removes it if `exists` is false. */
   #updateIndexes(path: string, owner: SessionId, exists: boolean): void {
     if (path !== ROOT) setMembership(this.#names, parentOf(path), nameOf(path), exists);
     if (owner !== PERSISTENT) setMembership(this.#ephemeralPaths, owner, path, exists);

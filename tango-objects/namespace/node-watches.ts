@@ -1,4 +1,7 @@
-/** The watches of one thread. apply() notifies them in log order, BEFORE any read shows the change. */
+/**
+ * The watches of one thread. The namespace's apply() passes them events in log order, BEFORE any read can
+ * show the change. In a store on disk, delivery to the application then waits for the flush.
+ */
 
 import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
@@ -34,7 +37,7 @@ export const ONE_TIME_EVENT_TYPES = {
  */
 export type WatchKind = keyof typeof ONE_TIME_EVENT_TYPES;
 
-/** The event types of a persistent watch. A recursive watch uses ONCE.exists instead. */
+/** The event types of watch(). With `recursive`, it uses ONE_TIME_EVENT_TYPES.exists instead. */
 export const ALL_EVENT_TYPES: readonly NodeEventType[] = [
   ...ONE_TIME_EVENT_TYPES.exists,
   'children',
@@ -156,7 +159,8 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
 
   /**
    * Resolves to the next event, and keeps the thread alive meanwhile. Several calls may be pending at once.
-   * Closing the log ends the iteration normally. Any error of a read rejects the call and ends the watch.
+   * Closing the log ends the iteration normally. If reading the log fails, the call rejects with that error
+   * and the watch ends.
    *
    * @throws `ERR_ABORTED` if the watch's signal is aborted.
    */
@@ -223,8 +227,9 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
 
 /**
  * Derives events by comparing two states of a namespace, when the log between them is unavailable. Returns
- * at most one event of each type per node, in log order, at the position of the last change of that type. A
- * node that was created and deleted in between has no events. Costs O(n log n).
+ * at most one event of each type per node, in log order, at the position of the last change of that type.
+ * The position of a deletion is an upper bound. A new node has only a `created` event, and a node that was
+ * created and deleted in between has no events. Costs O(n log n).
  */
 export function diffEvents(before: NodeTree, after: NodeTree): NodeEvent[] {
   const events: NodeEvent[] = [];
@@ -248,8 +253,9 @@ export function diffEvents(before: NodeTree, after: NodeTree): NodeEvent[] {
 }
 
 /**
- * Returns the latest position at which the node can have been deleted: when its nearest surviving ancestor
- * last had a child created or deleted, or when that ancestor was recreated.
+ * Returns the latest position at which the node can have been deleted. It finds the nearest path that
+ * exists in `after`, starting with the node's own path and moving up. If the node there is new, the result
+ * is its creation. Otherwise it is the last creation or deletion of one of that node's children.
  */
 function deletedAt(path: string, before: NodeTree, after: NodeTree): number {
   for (let at = path; ; at = parentOf(at)) {

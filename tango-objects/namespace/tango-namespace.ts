@@ -85,8 +85,9 @@ export interface NodeState<T = unknown> {
  * allowed. Every call throws `ERR_INVALID_ARGUMENT` for an invalid path.
  *
  * An error about a node has the node's path as its `key`. In a transaction, a change that fails throws at
- * once and is left out of the transaction. Reads are linearizable. Reads and changes cost O(1), or O(depth)
- * while there are watches.
+ * once and is left out of the transaction. A read sees every completed change; with etcd, call
+ * `tango.sync()` first to see the changes of other processes. Reading or changing one node costs O(1).
+ * While there are watches, a change costs O(depth).
  *
  * See docs/guides/namespace.md for conflicts and the differences from ZooKeeper, and {@link TangoObject}
  * for the errors that every object can throw.
@@ -106,7 +107,10 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   readonly #sessions: Sessions | undefined;
   readonly #ended: EndedSessions;
   readonly #watches: NodeWatches;
-  /** Returns the session that will own a new ephemeral node, and marks that session as holding something. */
+  /**
+   * Returns the session for a new ephemeral node. Counts the node as held, so that the loss of the session
+   * is reported to the application.
+   */
   readonly #holdSession = (): SessionId | undefined => {
     const session = this.#sessions?.take();
     if (session !== undefined) this.#sessions?.own.hold(session);
@@ -147,7 +151,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   exists(path: string): Stat | undefined {
     checkPath(path);
     this.ready(nodeKey(path));
-    // A sequential create may produce this path, but cannot name it in its conflict keys.
+    // A sequential create may produce this path without writing its node key: see node-keys.ts.
     if (!this.#tree.has(path) && isNumbered(path)) this.ready(numbersKey(parentOf(path)));
     return this.#stat(path);
   }
@@ -236,7 +240,8 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @returns One result per change: the path for `create`, the new `Stat` for `set`, and otherwise
    *   undefined.
    * @throws `ERR_NO_NODE` or `ERR_BAD_VERSION` if a `check` fails. Other changes fail as the single calls
-   *   do.
+   *   do. After `ERR_SESSION_EXPIRED` without an `index`, the changes may have been applied, and only the
+   *   ephemeral nodes are then deleted.
    * @throws `ERR_INVALID_ARGUMENT` if `changes` is not an array of valid changes.
    * @example
    * ```js
@@ -262,15 +267,18 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   /**
    * Moves a node and its descendants to another namespace or another path, and resolves to the new path.
    * The move is a transaction, so every reader finds the node in exactly one place. The nodes at the target
-   * have the same data but are new, with version 0 and new times.
+   * have the same data but are new, with version 0 and new times. The counter for sequential children
+   * restarts at the number of children.
    *
    * @param other The target namespace, opened from the same `Tango`. It may be this namespace.
    * @param toPath The target path. The default is `path`.
    * @throws `ERR_NO_NODE` if the node or the target's parent does not exist.
-   * @throws `ERR_NODE_EXISTS` if the target already exists.
+   * @throws `ERR_NODE_EXISTS` if the target already exists and is not one of the moved nodes.
+   * @throws `ERR_NO_CHILDREN_FOR_EPHEMERALS` if the target's parent is ephemeral.
    * @throws `ERR_UNSUPPORTED` if the node or a descendant is ephemeral.
    * @throws `ERR_CONFLICT` if the transaction runs out of retries.
-   * @throws `ERR_INVALID_ARGUMENT` if `other` is not a namespace that was opened from the same `Tango`.
+   * @throws `ERR_INVALID_ARGUMENT` if `path` is the root, or `other` is not a namespace that was opened
+   *   from the same `Tango`.
    * @example
    * ```js
    * const namespace = await tango.namespace('files');
@@ -291,9 +299,10 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * Returns an async iterator over a node's events from now on, each once and in log order. The node need
    * not exist. The watch ends when its loop is left or the log is closed.
    *
-   * Changes that completed before this call, in any thread, are not reported. To miss nothing, call `watch`
-   * first and then read the node. Events are buffered until they are consumed. If this thread falls so far
-   * behind that it restarts from a checkpoint, the watch reports only the net differences.
+   * Changes that completed before this call, in any thread of this process, are not reported. To miss
+   * nothing, call `watch` first and then read the node. Events are buffered until they are consumed. If
+   * this thread falls so far behind that changes are trimmed before it applies them, the watch reports only
+   * each node's last change of each type.
    *
    * @throws `ERR_ABORTED` from the iterator if `signal` is aborted.
    * @throws `ERR_UNSUPPORTED` in a snapshot or a transaction.
@@ -319,7 +328,8 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
 
   /**
    * Resolves to a node's next event, like a one-time watch in ZooKeeper. Keeps the thread alive meanwhile.
-   * To miss no change, read the node first and call `watchOnce` in the same event-loop tick.
+   * The watch starts from the state that this thread last saw. To miss no change, read the node and then
+   * call `watchOnce` at once, with no `await` or other call on the log in between.
    *
    * @param kind Selects the events. See {@link WatchKind}.
    * @throws `ERR_NO_NODE` if the node does not exist, unless `kind` is `'exists'`.
@@ -364,6 +374,8 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   /** @internal */
   async endSession(session: SessionId, isDead: boolean): Promise<void> {
     const isHolding = [...this.#tree.owners()].includes(session);
+    // A session without nodes needs an operation only to add it to #ended (its thread is alive) or to
+    // remove it from #ended (its thread is dead).
     if (!isHolding && this.#ended.has(session) !== isDead) return;
     await this.change([END_SESSION, session, isDead], [], ANY_GENERATION);
   }
@@ -419,6 +431,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
 
   /** @internal */
   protected override framesOf([kind]: Operation): number {
+    // In a multi, data is nested in three arrays: [MULTI, [[CREATE, path, data, …]]].
     return kind === MULTI ? 3 : 1;
   }
 
@@ -477,13 +490,15 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     const rejection =
       result instanceof NodeRejection ? result : this.#expiredSessionRejection(operation);
     if (rejection === undefined) return result as R;
+    // This error reports the loss of the session, so later changes may be accepted again.
     if (rejection.code === 'ERR_SESSION_EXPIRED') this.#sessions?.own.hear();
     throw rejection.error(this.name);
   }
 
   /**
-   * Returns a Refusal if the operation created an ephemeral node under a session that expired while this
-   * thread was blocked. Other threads delete such a node as soon as they see it.
+   * Returns a rejection if the operation created an ephemeral node under a session that has expired, but
+   * whose end was not yet in the log. The operation was applied, and the node is deleted when a thread
+   * appends that end.
    */
   #expiredSessionRejection(operation: Operation): NodeRejection | undefined {
     const own = this.#sessions?.own;
@@ -544,6 +559,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
       throw invalid('kind', kind, Object.keys(ONE_TIME_EVENT_TYPES).join(' or '));
     checkKeys('watchOnce', options, ['signal']);
     // The watch must start from the caller's last read, so update the view only if the node seems missing.
+    // get() throws ERR_NO_NODE if it is still missing.
     if (kind !== 'exists' && !this.#tree.has(path)) this.get(path);
     const types = ONE_TIME_EVENT_TYPES[kind];
     const watch = this.#watch({ path, types, isRecursive: false, isOnce: true }, options.signal);

@@ -32,7 +32,8 @@ export interface PoolOptions {
    */
   readonly minThreads?: number | undefined;
   /**
-   * The maximum number of threads, from 1 to 1,024. Each thread counts toward the log's `attachMax`.
+   * The maximum number of threads, from 1 to 1,024. Each thread counts toward the log's `attachMax`, and
+   * `tango.pool()` throws `ERR_TOO_MANY_THREADS` if that many threads could not attach.
    * @default One per core, as far as `attachMax` allows, and at least `minThreads`.
    */
   readonly maxThreads?: number | undefined;
@@ -67,9 +68,9 @@ export interface PoolOptions {
 /** The options of {@link TangoPool.run}. */
 export interface TaskOptions {
   /**
-   * Aborts the task, and `run` rejects with `ERR_ABORTED`. A waiting task never runs. A running task is
-   * terminated together with its thread, and `run` rejects once that thread has exited. A thread that is
-   * still starting is terminated once it has loaded.
+   * Aborting this signal cancels the task, and `run` rejects with `ERR_ABORTED`. A waiting task never runs.
+   * A running task is terminated together with its thread, and `run` rejects once that thread has exited. A
+   * thread that is still starting is terminated once it has loaded.
    */
   readonly signal?: AbortSignal | undefined;
   /**

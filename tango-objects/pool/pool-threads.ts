@@ -13,14 +13,14 @@ import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './tas
 
 /** How long to wait for a thread to load before terminating it anyway. A module may never finish loading. */
 const LOAD_MS_MAX = 10_000;
-/** How long tasks get to return after their jobs were aborted. */
+/** How long running tasks get to return when the pool closes, after their jobs were aborted. */
 const JOB_GRACE_MS = 1000;
 
-/** Connects a pool with the jobs that its threads run. */
+/** Lets a closing pool release the jobs (see jobs/) that its tasks are running through work(). */
 export interface PoolJobs {
-  /** The membership tables in which each thread of the pool registers. */
+  /** The membership tables of this pool and its enclosing pools. Each thread registers in all of them. */
   readonly pools: PoolThreadData['pools'];
-  /** Releases the jobs of the pool's members. Resolves to whether one of them may be running a job. */
+  /** Releases the jobs of the pool's threads. Resolves to true if a thread may still be running a job. */
   stop(): Promise<boolean>;
 }
 
@@ -34,11 +34,12 @@ interface Placement {
 
 export class PoolThreads {
   readonly #piscina: Piscina;
-  /** The key under which piscina passes a task's Placed to the balancer. Symbol keys are not posted. */
+  /** The key under which a task carries its Placement to the balancer. postMessage omits symbol keys. */
   readonly #placementSymbol: symbol;
-  /** The ids of the threads that have finished loading. */
+  /** The ids of the threads that have finished loading the task module, successfully or not. */
   readonly #loaded = new Set<number>();
   readonly stopJobs: PoolJobs['stop'];
+  /** Checked whenever a task ends, or a thread finishes loading or is removed. */
   readonly #conditions = new Conditions();
   /** One promise for each thread that is being terminated. It resolves when the thread exits. */
   readonly #pendingExits = new Set<Promise<void>>();
@@ -48,6 +49,7 @@ export class PoolThreads {
   exits = 0;
   /** The error of the last thread that died before it was ready. */
   #lastError: unknown;
+  /** Set by the first call of end(). Resolves once all threads have exited. */
   #ended: Promise<void> | undefined;
 
   constructor(handle: TangoHandle, options: CheckedPool, { pools, stop }: PoolJobs) {
@@ -85,9 +87,9 @@ export class PoolThreads {
   }
 
   /**
-   * Runs a task. Rejects with ERR_ABORTED, ERR_ACTOR_EXITED if its thread died, ERR_CLOSED after end(), or
-   * ERR_INVALID_ARGUMENT if the input cannot be posted. It rejects only once the task can have no more
-   * effects.
+   * Runs a task. Rejects with ERR_ABORTED if `signal` is aborted, ERR_ACTOR_EXITED if the thread died,
+   * ERR_CLOSED after end(), or ERR_INVALID_ARGUMENT if the input cannot be posted. It rejects only once the
+   * task can have no more effects.
    */
   async run(
     call: TaskCall,
@@ -120,6 +122,7 @@ export class PoolThreads {
     throw abortedError(signal);
   }
 
+  /** Converts piscina's rejection into the error of run(). Waits for terminated threads to exit first. */
   async #taskError(call: TaskCall, stop: AbortSignal, cause: unknown): Promise<unknown> {
     if (isPostMessageError(cause)) return invalidInput(call, cause);
     await Promise.all(this.#pendingExits);
@@ -145,7 +148,8 @@ export class PoolThreads {
     }
     if (await this.stopJobs())
       await this.#conditions.once(() => this.#tasks.size === 0, JOB_GRACE_MS);
-    // Loop, because piscina replaces a thread that an abort has terminated, even after it was destroyed.
+    // Loop, because piscina replaces a thread that an abort has terminated, even after destroy(). Each
+    // round first waits for loading threads: see #onceLoaded().
     do {
       let hasTimedOut = false;
       while (
@@ -167,7 +171,7 @@ export class PoolThreads {
     this.#conditions.check();
   }
 
-  /** Tracks the exit of a thread that piscina is removing but still lists. `id` is -1 if it has exited. */
+  /** Tracks the exit of a thread that piscina is removing. `id` is -1 if the thread has already exited. */
   #onThreadDestroyed(id: number): void {
     const worker = this.#piscina.threads.find(({ threadId }) => threadId === id);
     if (worker !== undefined && id >= 0) {
@@ -183,7 +187,7 @@ export class PoolThreads {
     });
   }
 
-  /** Assigns a task to the first idle thread, and records the thread in the task's Placed. */
+  /** Assigns a task to the first idle thread, and records the thread in the task's Placement. */
   readonly #balancer: NonNullable<Balancer> = (task, workers) => {
     const free = workers.find(({ currentUsage }) => currentUsage === 0);
     if (free === undefined) return null;

@@ -22,8 +22,8 @@ const { handle, module, pools } = workerData as PoolThreadData;
 /** The Tango that tasks receive. All tasks of a thread share it, so a task must not close it. */
 class TaskTango extends Tango {
   /**
-   * Registers this thread in its pools, before the first task. If a pool is closing, the thread takes no
-   * jobs.
+   * Registers this thread in its pool and the enclosing pools, before the first task. If one of these pools
+   * is already closing, records in the log that the thread must not start any job.
    */
   async join(): Promise<this> {
     const { link, client } = this.world;
@@ -37,8 +37,10 @@ class TaskTango extends Tango {
     return pools;
   }
 
+  /** Rejects while the log is open. Once the log is closed, it releases this thread's resources as usual. */
   override async close(): Promise<void> {
     try {
+      // Called only because it throws if the log is closed.
       this.log.tailSync();
     } catch {
       // The owner has closed the log.
@@ -98,8 +100,8 @@ function taskOf(exports: Exports, name: string): Task {
 }
 
 /**
- * Runs a task, then waits until all its calls, awaited or not, are in the log. After that the thread can be
- * terminated safely.
+ * Runs a task, then waits until all its changes, awaited or not, are in the log or have failed. After that
+ * the thread can be terminated without losing a change.
  */
 async function runAndSettle(tango: Tango, run: () => unknown): Promise<unknown> {
   try {
@@ -131,7 +133,8 @@ export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
 }
 
 /**
- * Attaches and loads the module before the first task. Errors are ignored here, and reported by each task.
+ * Starts attaching, loads the task module, and sends the LoadedMessage. Errors are ignored here, because
+ * runTask() repeats both steps and reports the error as the task's outcome.
  */
 export async function loadTasks(): Promise<void> {
   attach().catch(() => {});

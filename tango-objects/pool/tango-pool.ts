@@ -46,17 +46,21 @@ export interface TaskTimes {
 export interface PoolStats {
   /** The number of threads, including threads that are starting. */
   readonly threads: number;
-  /** The number of running tasks. */
+  /** The number of running tasks, including tasks whose thread is still starting. */
   readonly running: number;
   /** The number of tasks that are waiting for a thread. */
   readonly waiting: number;
   /** The number of tasks that have returned. */
   readonly completed: number;
   /**
-   * The number of tasks that threw, were aborted, were rejected by a full queue, or died with their thread.
+   * The number of tasks that threw, were aborted, were rejected by a full queue, were ended by `close()`,
+   * or died with their thread.
    */
   readonly failed: number;
-  /** The number of threads that died, either during a task or from an uncaught error. */
+  /**
+   * The number of threads that died during a task or from an uncaught error. Threads that an abort or
+   * `close()` terminated are not counted.
+   */
   readonly exits: number;
   /** How long tasks ran in their threads. Covers the tasks that returned or threw. */
   readonly runMs: TaskTimes;
@@ -74,10 +78,13 @@ export interface PoolStats {
  */
 export class TangoPool<M = TaskModule> implements AsyncDisposable {
   readonly #threads: PoolThreads;
-  /** The task queue. piscina's own queue does not count tasks that have a signal, and may reorder tasks. */
+  /**
+   * The task queue, with one slot per thread. piscina's own queue is not used, because it does not count
+   * tasks that have a signal, and may reorder tasks.
+   */
   readonly #queue: WaitQueue;
   readonly #maxQueue: number;
-  /** The waits of onceBelow() and drained(). Checked whenever a task starts, ends or leaves the queue. */
+  /** The waits of onceBelow() and drained(). Checked whenever a task ends or is rejected. */
   readonly #conditions = new Conditions();
   readonly #runTimes = newHistogram();
   readonly #waitTimes = newHistogram();
@@ -106,12 +113,13 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * result are copied as by `postMessage`. The input is copied when the task starts.
    *
    * If the task throws, the call rejects with that error: a `TangoError` retains its code and fields, and
-   * any other error retains its name, message, stack, cause and properties.
+   * any other error retains its name, message, stack, cause and enumerable properties, but not a custom
+   * class. A property that cannot be cloned becomes a string.
    *
-   * All changes that the task made, awaited or not, are in the log when the call settles. If a change fails
-   * and the task does not catch the error, the unhandled rejection kills the thread. If a task is
-   * terminated, its earlier changes remain, and a change in progress is in the log either completely or not
-   * at all.
+   * If the task returns or throws, all changes that it made, awaited or not, are in the log when the call
+   * settles. If a change fails and the task does not catch the error, the unhandled rejection kills the
+   * thread. If a task is terminated, its earlier changes remain, and a change in progress is in the log
+   * either completely or not at all.
    *
    * @param task The name of a function that the module exports.
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, the module does not load or has no such task,
@@ -132,7 +140,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
 
   /**
    * Resolves once fewer than `waiting` tasks are waiting for a thread. Await it before each `run` for
-   * back-pressure: if `waiting` is at most `maxQueue`, a single producer never gets `ERR_QUEUE_FULL`.
+   * backpressure: if `waiting` is at most `maxQueue`, a single producer never gets `ERR_QUEUE_FULL`.
    *
    * @throws `ERR_INVALID_ARGUMENT` if `waiting` is not a positive integer.
    */
@@ -168,8 +176,9 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * Closes the pool, and resolves once its threads have exited. New tasks are rejected with `ERR_CLOSED`.
    *
    * By default the call waits for the running and waiting tasks. With `drain: false`, or after `timeoutMs`,
-   * the remaining tasks are terminated and reject with `ERR_CLOSED`. Tasks that are running jobs first get
-   * one more second to return. A second call with a shorter limit also shortens the first call's wait.
+   * the remaining tasks are terminated and reject with `ERR_CLOSED`. If a thread of the pool may be running
+   * a job (docs/guides/jobs.md), the job is aborted, and running tasks get up to one more second to return.
+   * A second `close()` with a shorter limit also shortens the first call's wait.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    */

@@ -12,7 +12,7 @@ export interface PoolThreadData {
   readonly pools: readonly PoolMembers[];
 }
 
-/** Sent by a thread once it has finished loading. */
+/** Sent by a thread once loading the task module has succeeded or failed. It may then be terminated. */
 export interface LoadedMessage {
   /** The thread's id. */
   readonly loaded: number;

@@ -1,6 +1,7 @@
 /**
  * Converts errors to plain data and back, so that they can cross threads. Structured clone retains only an
- * error's message, its stack and one of six names, and loses custom classes, codes and other properties.
+ * error's message, stack, cause and built-in class, such as TypeError, and loses custom classes, codes and
+ * other properties.
  */
 
 import { show } from '../../common/arguments.ts';
@@ -44,6 +45,7 @@ export function plainError(thrown: unknown, depth = 0): PlainError {
   return { kind: 'error', name, message, stack, ...cause, ...aggregated, fields: fieldsOf(thrown) };
 }
 
+/** The properties that PlainError stores separately from `fields`. */
 const STANDARD_FIELDS: ReadonlySet<string> = new Set([
   'name',
   'message',

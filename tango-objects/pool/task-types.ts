@@ -5,8 +5,9 @@ import type { Tango } from '../../runtime/tango.ts';
 type Task = Bivariant<[tango: Tango, input: never]>;
 
 /**
- * A function type whose parameters are bivariant, like a method's. Tasks declare the public Tango class,
- * but this file can import only its base class.
+ * A function type whose parameters are bivariant, like a method's. A task declares its first parameter as
+ * the public Tango class. This file can import only the base class of that class without an import cycle,
+ * and strict parameter checks would then reject the task.
  */
 type Bivariant<Parameters extends unknown[]> = { call(...parameters: Parameters): unknown }['call'];
 
