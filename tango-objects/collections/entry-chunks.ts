@@ -1,7 +1,10 @@
 /**
- * The entries of a HashTable, addressed by number and stored in copy-on-write chunks. A cursor refers to
- * the chunks as they were when it was created. Cursors are not tracked and need not be closed: an abandoned
- * cursor only causes one copy of each chunk that is modified later.
+ * The entries of a HashTable, addressed by number and stored in copy-on-write chunks of CHUNK_SIZE entries.
+ * A deleted entry remains as a hole. (These chunks and holes are unrelated to those of the log.)
+ * map/versioned-entries.ts defines "version", "deadline" and "due".
+ *
+ * A cursor refers to the chunks as they were when it was created. Cursors are not tracked and need not be
+ * closed: an abandoned cursor only causes one copy of each chunk that is modified later.
  */
 import { type Cursor, countConsecutiveDue, NEVER } from '../map/versioned-entries.ts';
 
@@ -14,22 +17,27 @@ const SLOTS_PER_ENTRY = 3;
 export const HOLE: unknown = Symbol('hole');
 
 export class EntryChunks<K, V> {
+  /** For each chunk, the keys, values and versions of its entries, interleaved. */
   #items: unknown[][] = [];
-  /** Stored separately so that a deadline is an unboxed 8-byte double. Undefined if a chunk never had one. */
+  /**
+   * For each chunk, its deadlines, or undefined if none of its entries ever had a deadline. They are
+   * separate from #items so that V8 stores them as unboxed 8-byte doubles.
+   */
   #deadlines: (number[] | undefined)[] = [];
   /** For each chunk, a lower bound for its deadlines. */
   readonly #earliest: number[] = [];
   /** For each chunk, an upper bound for its deadlines. After that time, a cursor skips the whole chunk. */
   #latest: number[] = [];
-  /** The number of live entries in each chunk, for skipping the empty chunks that a sweep leaves behind. */
+  /** For each chunk, the number of entries that are not holes. Scans use it to skip empty chunks. */
   #sizes: number[] = [];
   /**
-   * Copy-on-write generations. #cursors counts the cursors created. #listsCopied and #copied hold its value
-   * when the lists of chunks, and each chunk, were last copied. An older value means "shared".
+   * The copy-on-write generation, which each new cursor increments. #listsGeneration is its value when the
+   * ChunkLists were last copied, and #chunkGenerations has its value when each chunk was last copied.
+   * Anything from an older generation may be shared with a cursor, and must be copied before a write.
    */
-  #cursors = 0;
-  #listsCopied = 0;
-  readonly #copied: number[] = [];
+  #generation = 0;
+  #listsGeneration = 0;
+  readonly #chunkGenerations: number[] = [];
 
   get earliest(): number {
     return this.#earliest.reduce((one, other) => Math.min(one, other), NEVER);
@@ -55,6 +63,7 @@ export class EntryChunks<K, V> {
   /** Returns the first entry in [from, end) that is not a hole, or `end` if there is none. */
   firstFrom(from: number, end: number): number {
     for (let entry = from; entry < end; entry++) {
+      // `entry |= OFFSET_MASK` moves to the chunk's last entry, so the loop continues with the next chunk.
       if (this.#sizes[entry >> CHUNK_BITS] === 0) entry |= OFFSET_MASK;
       else if (this.key(entry) !== HOLE) return entry;
     }
@@ -66,7 +75,7 @@ export class EntryChunks<K, V> {
    */
   put(entry: number, key: K, value: V, version: number, deadline: number): void {
     const chunk = entry >> CHUNK_BITS;
-    if (this.#copied[chunk] !== this.#cursors) this.#copy(chunk);
+    if (this.#chunkGenerations[chunk] !== this.#generation) this.#makeWritable(chunk);
     const items = this.#items[chunk];
     const becomesFull =
       items.length === SLOTS_PER_ENTRY * OFFSET_MASK && (entry & OFFSET_MASK) === OFFSET_MASK;
@@ -74,19 +83,21 @@ export class EntryChunks<K, V> {
     if (key === HOLE) this.#sizes[chunk]--;
     else if (at === items.length || items[at] === HOLE) this.#sizes[chunk]++;
     items[at] = key;
-    this.change(entry, value, version, deadline);
+    this.overwrite(entry, value, version, deadline);
     // Copy a chunk that has just become full, to drop the spare capacity that the array gained as it grew.
     if (becomesFull) this.#items[chunk] = items.slice();
   }
 
-  change(entry: number, value: V, version: number, deadline: number): void {
+  /** Replaces an entry's value, version and deadline, but not its key. */
+  overwrite(entry: number, value: V, version: number, deadline: number): void {
     const chunk = entry >> CHUNK_BITS;
-    if (this.#copied[chunk] !== this.#cursors) this.#copy(chunk);
+    if (this.#chunkGenerations[chunk] !== this.#generation) this.#makeWritable(chunk);
     const items = this.#items[chunk];
     const at = SLOTS_PER_ENTRY * (entry & OFFSET_MASK);
     items[at + 1] = value;
     items[at + 2] = version;
     if (deadline === NEVER && this.#deadlines[chunk] === undefined) return;
+    // The bound starts as NEVER. It can be made exact while the chunk has only this entry.
     if (items.length === SLOTS_PER_ENTRY) this.#latest[chunk] = deadline;
     else if (deadline > this.#latest[chunk] && items[at] !== HOLE) this.#latest[chunk] = deadline;
     (this.#deadlines[chunk] ??= new Array<number>(CHUNK_SIZE).fill(NEVER))[entry & OFFSET_MASK] =
@@ -99,11 +110,17 @@ export class EntryChunks<K, V> {
     this.put(entry, HOLE as K, undefined as V, 0, NEVER);
   }
 
-  /** Frees the chunks beyond `end`. There must be only holes from `end` on. */
+  /** Frees the chunks that start at or after `end`. There must be only holes from `end` on. */
   truncate(end: number): void {
-    this.#copyLists();
+    this.#makeListsWritable();
     const chunks = (end + OFFSET_MASK) >> CHUNK_BITS;
-    for (const list of [this.#items, this.#deadlines, this.#earliest, this.#latest, this.#copied]) {
+    for (const list of [
+      this.#items,
+      this.#deadlines,
+      this.#earliest,
+      this.#latest,
+      this.#chunkGenerations,
+    ]) {
       list.length = chunks;
     }
     this.#sizes.length = chunks;
@@ -127,7 +144,7 @@ export class EntryChunks<K, V> {
 
   /** Returns a cursor over a snapshot of the entries in [start, end). */
   cursor<T>(start: number, end: number, keyOf: (key: K) => T): Cursor<T, V> {
-    this.#cursors++;
+    this.#generation++;
     return new ChunkCursor(
       { items: this.#items, deadlines: this.#deadlines, latest: this.#latest, sizes: this.#sizes },
       start,
@@ -137,19 +154,19 @@ export class EntryChunks<K, V> {
   }
 
   /** Makes a chunk writable by copying it, or by creating it if it is new, so that no cursor shares it. */
-  #copy(chunk: number): void {
-    this.#copyLists();
+  #makeWritable(chunk: number): void {
+    this.#makeListsWritable();
     this.#items[chunk] = this.#items[chunk]?.slice() ?? [];
     this.#deadlines[chunk] = this.#deadlines[chunk]?.slice();
     this.#earliest[chunk] ??= NEVER;
     this.#latest[chunk] ??= NEVER;
     this.#sizes[chunk] ??= 0;
-    this.#copied[chunk] = this.#cursors;
+    this.#chunkGenerations[chunk] = this.#generation;
   }
 
-  #copyLists(): void {
-    if (this.#listsCopied === this.#cursors) return;
-    this.#listsCopied = this.#cursors;
+  #makeListsWritable(): void {
+    if (this.#listsGeneration === this.#generation) return;
+    this.#listsGeneration = this.#generation;
     this.#items = this.#items.slice();
     this.#deadlines = this.#deadlines.slice();
     this.#latest = this.#latest.slice();

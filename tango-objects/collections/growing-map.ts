@@ -1,5 +1,6 @@
 /**
- * A map of any size, for indexes. Unlike KeyedMap, it has no rollback or cursors, and is small when empty.
+ * A map for the internal indexes of a view. Unlike KeyedMap, it has no rollback or cursors, and it uses
+ * little memory when it is small.
  */
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
@@ -7,8 +8,9 @@ import { HashTable, MAP_MAX } from './hash-table.ts';
 const SHRINK_FACTOR = 8;
 
 /**
- * A map that grows without pauses. (A native Map of a million entries takes 80 ms to double.) The first
- * `mapMax` entries are in a native Map, which is fastest to read, and later entries are in a HashTable.
+ * A map that grows without long pauses. (A native Map of a million entries takes 80 ms to double.) The
+ * first `mapMax` entries are in a native Map, which is fastest to read, and later entries are in a
+ * HashTable.
  *
  * Keys must be primitives. Iteration is in insertion order, and the map must not change during it.
  */
@@ -31,8 +33,8 @@ export class GrowingMap<K, V> implements Iterable<[K, V]> {
   }
 
   get(key: K): V | undefined {
-    const later = this.#table?.get(key);
-    return later === undefined ? this.#map.get(key) : later;
+    const inTable = this.#table?.get(key);
+    return inTable === undefined ? this.#map.get(key) : inTable;
   }
 
   set(key: K, value: V): void {
@@ -44,21 +46,23 @@ export class GrowingMap<K, V> implements Iterable<[K, V]> {
   delete(key: K): boolean {
     const isDeleted = this.#map.delete(key) || this.#table?.delete(key) === true;
     if (this.#table !== undefined && this.size * SHRINK_FACTOR < this.#mapMax) {
-      for (const [one, value] of this.#table) this.#map.set(one, value);
+      for (const [movedKey, value] of this.#table) this.#map.set(movedKey, value);
       this.#table = undefined;
     }
     return isDeleted;
   }
 
   [Symbol.iterator](): IterableIterator<[K, V]> {
-    return this.#table === undefined ? this.#map[Symbol.iterator]() : this.#both(this.#table);
+    return this.#table === undefined
+      ? this.#map[Symbol.iterator]()
+      : this.#mapThenTable(this.#table);
   }
 
   *keys(): IterableIterator<K> {
     for (const [key] of this) yield key;
   }
 
-  *#both(table: HashTable<K, V>): IterableIterator<[K, V]> {
+  *#mapThenTable(table: HashTable<K, V>): IterableIterator<[K, V]> {
     yield* this.#map;
     for (const [key, value] of table) yield [key, value];
   }

@@ -1,6 +1,7 @@
 /**
- * A total order over the keys of a sorted map, the same in every thread: by type first, then by value, as
- * in IndexedDB and lmdb. Keys that compare equal have the same encoding, so they conflict with each other.
+ * A total order over the keys of a sorted map, the same in every thread: by type first, then by value. Keys
+ * that compare equal have the same encoding once they are normalized, so transactions treat them as one
+ * conflict key.
  */
 import { types } from 'node:util';
 import { invalid } from '../../common/arguments.ts';
@@ -18,7 +19,8 @@ const ARRAY = 7;
 
 /**
  * Normalizes a key, so that equal keys have the same form: -0 becomes 0, a Buffer becomes a Uint8Array, and
- * objects are copied. Throws ERR_INVALID_ARGUMENT if the key's type cannot be ordered.
+ * objects are copied. Throws ERR_INVALID_ARGUMENT if the key's type cannot be ordered, or an array is too
+ * deep or too long.
  */
 export function normalizeKey<K>(key: K): K {
   // Most keys are strings.
@@ -46,7 +48,7 @@ function normalize(key: unknown, traversal: Traversal): unknown {
       if (types.isUint8Array(key)) return Uint8Array.from(key);
       if (Array.isArray(key)) return normalizeArray(key, traversal);
   }
-  throw invalid('key', key, EXPECTED);
+  throw invalid('key', key, KEY_TYPES_TEXT);
 }
 
 function normalizeArray(key: readonly unknown[], traversal: Traversal): unknown[] {
@@ -56,12 +58,13 @@ function normalizeArray(key: readonly unknown[], traversal: Traversal): unknown[
   if (traversal.elements > KEY_BYTES_MAX) {
     throw invalid('key', key, `of at most ${KEY_BYTES_MAX} bytes`);
   }
-  const all = Array.from(key, (one) => normalize(one, traversal));
+  const normalized = Array.from(key, (element) => normalize(element, traversal));
   traversal.depth--;
-  return all;
+  return normalized;
 }
 
-const EXPECTED = 'null, a boolean, number, bigint, string, Uint8Array, Date or an array of these';
+const KEY_TYPES_TEXT =
+  'null, a boolean, number, bigint, string, Uint8Array, Date or an array of these';
 
 /**
  * Compares two keys that normalizeKey() has normalized. Returns a negative number, 0 or a positive number.
@@ -112,8 +115,8 @@ function compare(one: number, other: number): number {
 
 /** Compares arrays by the first element that differs. A prefix sorts before a longer array. */
 function compareArrays(one: readonly unknown[], other: readonly unknown[]): number {
-  const both = Math.min(one.length, other.length);
-  for (let i = 0; i < both; i++) {
+  const commonLength = Math.min(one.length, other.length);
+  for (let i = 0; i < commonLength; i++) {
     const order = compareKeys(one[i], other[i]);
     if (order !== 0) return order;
   }

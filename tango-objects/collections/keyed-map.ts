@@ -1,28 +1,31 @@
-/** The storage behind maps and sets. Object keys are compared by content, and changes can be rolled back. */
+/**
+ * The storage behind unsorted maps, sets and other keyed state. Object keys are compared by content, and
+ * changes can be rolled back. VersionedEntries in map/versioned-entries.ts documents the methods.
+ */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { decodeKey, encodeKey } from '../../runtime/objects/values/object-key.ts';
 import type { Cursor, VersionedEntries } from '../map/versioned-entries.ts';
 import { GrowingMap } from './growing-map.ts';
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
-/** A primitive that is equal for equal keys: the key itself, or its encoding prefixed with ENCODED. */
+/** A primitive that is equal for equal keys: the key itself, or its encoding prefixed with ENCODED_PREFIX. */
 export type KeyId = unknown;
 
-const ENCODED = '\0';
+const ENCODED_PREFIX = '\0';
 
 /** Returns the KeyId of a key. Objects, and strings that start with the prefix, are encoded. */
 export function keyIdOf(key: unknown): KeyId {
   const needsEncoding = typeof key === 'string' ? key.charCodeAt(0) === 0 : typeof key === 'object';
-  return needsEncoding && key !== null ? ENCODED + encodeKey(key) : key;
+  return needsEncoding && key !== null ? ENCODED_PREFIX + encodeKey(key) : key;
 }
 
 function isEncoded(id: KeyId): boolean {
-  return typeof id === 'string' && id.charCodeAt(0) === ENCODED.charCodeAt(0);
+  return typeof id === 'string' && id.charCodeAt(0) === ENCODED_PREFIX.charCodeAt(0);
 }
 
 /**
- * A map in which object keys are equal if their encodings are equal. Every operation is O(1), apart from
- * encoding such a key. Iteration is in insertion order.
+ * A map in which object keys are equal if their encodings are equal. Reading, setting and deleting a key
+ * are O(1), apart from encoding an object key. Iteration is in insertion order.
  */
 export class KeyedMap<K, V> implements VersionedEntries<K, V> {
   readonly #mapMax: number;
@@ -133,6 +136,6 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
   /** Returns the key for an ID. Falls back to decoding, because a cursor may reach a key that was deleted. */
   #keyOf(id: KeyId): K {
     if (!isEncoded(id)) return id as K;
-    return this.#keys?.get(id) ?? (decodeKey((id as string).slice(ENCODED.length)) as K);
+    return this.#keys?.get(id) ?? (decodeKey((id as string).slice(ENCODED_PREFIX.length)) as K);
   }
 }

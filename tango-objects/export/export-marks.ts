@@ -1,7 +1,7 @@
 /**
- * The marks of an export: the first line records the store's sizes, and the last line shows that the export
- * is complete. Users truncate, concatenate, filter and sort exports, so a file may have any number of
- * either.
+ * The first and the last line of an export, which are called its marks. The first line records the sizes
+ * that the log was opened with, and the last line shows that the export is complete. Users truncate,
+ * concatenate, filter and sort exports, so a file may contain any number of marks, in any order.
  */
 import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -12,15 +12,16 @@ import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 const FORMAT = 2;
 /** The old format whose exports have no last line. */
 const FORMAT_WITHOUT_LAST_LINE = 1;
-/** The sizes that every first line written by tangolog has. */
+/** The options of open() that are in every first line that tangolog writes. */
 const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as const;
 
 /** `logBytes` is Infinity for a log without a limit. */
 export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]>;
 
 /**
- * Returns the first line. Earlier versions wrote their default of 256 MiB as `logBytes`, so `hasLimit`
- * marks an explicit limit of 256 MiB.
+ * Returns the first line. Earlier versions wrote their default of 256 MiB (NOMINAL_LOG_BYTES) as
+ * `logBytes`, so an import treats that value as no limit. `hasLimit` marks a real limit of exactly that
+ * size.
  */
 export function firstLine(sizes: ExportedSizes): Fields {
   const { logBytes } = sizes;
@@ -44,15 +45,18 @@ export function isMark(fields: Fields): boolean {
 
 /** Collects the marks of an imported file, to check that no lines are missing. */
 export class ExportMarks {
-  #begun = 0;
-  #ended = 0;
+  #firstLineCount = 0;
+  #lastLineCount = 0;
   #hasOldFormat = false;
   /** The number of lines that the last lines declare in total. */
-  #lines = 0;
+  #declaredLines = 0;
   /** True if tangolog wrote the export, which is assumed if the first line has all the sizes. */
   isFromTangolog = false;
 
-  /** Reads a mark. Returns the store's sizes as options, if the line has them. Throws LineError. */
+  /**
+   * Records a mark. Returns the sizes of a first line as options for open(), and no options for a last
+   * line. Throws LineError if the mark is invalid.
+   */
   read({ tangolog: format, ...fields }: Fields): OpenOptions {
     if (!Number.isSafeInteger(format)) throw new LineError('"tangolog" must be a number');
     if (Number(format) > FORMAT) {
@@ -62,8 +66,8 @@ export class ExportMarks {
     if ('end' in fields) {
       checkFields(fields, ['end', 'lines']);
       if (fields.end !== true) throw new LineError('"end" must be true');
-      this.#ended++;
-      this.#lines += countOf(fields, 'lines');
+      this.#lastLineCount++;
+      this.#declaredLines += countOf(fields, 'lines');
       return {};
     }
     checkFields(fields, [], ['logBytes', ...SIZES, 'hasLimit']);
@@ -71,18 +75,18 @@ export class ExportMarks {
     if (hasLimit !== undefined && hasLimit !== true) throw new LineError('"hasLimit" must be true');
     this.isFromTangolog = SIZES.every((name) => name in fields);
     if (Number(format) <= FORMAT_WITHOUT_LAST_LINE) this.#hasOldFormat = true;
-    else this.#begun++;
+    else this.#firstLineCount++;
     const isOldDefault = this.isFromTangolog && logBytes === NOMINAL_LOG_BYTES && !hasLimit;
     return (isOldDefault ? sizes : { ...sizes, logBytes }) as OpenOptions;
   }
 
   /**
-   * Returns warnings about lines that may be missing. Throws if the end is missing, unless `isPartial` is
-   * true.
+   * Returns warnings about lines that may be missing. Throws if a last line is missing, unless `isPartial`
+   * is true. `lines` is the number of lines in the file, without the marks.
    */
   check(lines: number, isPartial: boolean): string[] {
     const notes: string[] = [];
-    if (this.#begun > this.#ended) {
+    if (this.#firstLineCount > this.#lastLineCount) {
       const text = 'the end of the export is missing: it was cut, or not completed';
       if (!isPartial) {
         throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; --partial imports what is there`);
@@ -92,9 +96,11 @@ export class ExportMarks {
     if (this.#hasOldFormat) {
       notes.push('this export is from an earlier version, so a missing end cannot be detected');
     }
-    if (lines < this.#lines) {
-      const [all, here] = [this.#lines, lines].map((count) => count.toLocaleString('en-US'));
-      notes.push(`the file has only ${here} of the export's ${all} lines`);
+    if (lines < this.#declaredLines) {
+      const [declared, found] = [this.#declaredLines, lines].map((count) =>
+        count.toLocaleString('en-US'),
+      );
+      notes.push(`the file has only ${found} of the export's ${declared} lines`);
     }
     return notes;
   }

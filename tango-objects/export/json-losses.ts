@@ -3,11 +3,14 @@ import { show } from '../../common/arguments.ts';
 import { DEPTH_MAX } from '../../runtime/objects/values/value-limits.ts';
 import { LineError } from './class-lines.ts';
 
-/** One level of a value needs up to five levels of JSON: `{"$shared":[1,{"$Map":[[…`. */
+/**
+ * The nesting limit of a line. One level of a value needs up to five levels of JSON:
+ * `{"$shared":[1,{"$Map":[[…`.
+ */
 const JSON_DEPTH_MAX = 5 * DEPTH_MAX + 10;
 /** A double holds every decimal number that has this many significant digits. */
 const SAFE_DIGITS = 15;
-/** The limit of `toExponential`. */
+/** The most significant digits that `toExponential` can produce. */
 const DIGITS_MAX = 101;
 
 /**
@@ -54,18 +57,19 @@ function checkNumber(token: string): void {
   if (token.length <= SAFE_DIGITS && !/e/i.test(token)) return;
   const number = Number(token);
   const isInteger = !/[.e]/i.test(token);
-  if (Number.isFinite(number) && isSameNumber(token, number, isInteger)) return;
+  if (Number.isFinite(number) && isLosslessNumber(token, number, isInteger)) return;
   const shown = token.length > 60 ? `${token.slice(0, 60)}…` : token;
   const remedy = isInteger ? `{"$bigint":"${shown}"}` : `it as a string, or round it to ${number}`;
   throw new LineError(`a number cannot hold ${shown}: write ${remedy}`);
 }
 
 /**
- * Returns true if `number` represents `token` exactly enough. JavaScript prints a double with the fewest
- * digits that identify it. Other languages print more, such as 0.10000000000000001 for 0.1, which loses
- * nothing as long as the digits are the double's own.
+ * Returns true if parsing `token` as `number` loses nothing. That is so if the token has the digits that
+ * JavaScript prints for the number, or is the double's exact value rounded to the token's length. Other
+ * languages print such longer forms, for example 0.10000000000000001 for 0.1. An integer token in a longer
+ * form must equal the number exactly.
  */
-function isSameNumber(token: string, number: number, isInteger: boolean): boolean {
+function isLosslessNumber(token: string, number: number, isInteger: boolean): boolean {
   const digits = significantDigits(token);
   if (digits === significantDigits(String(number))) return true;
   if (isInteger) return BigInt(token) === BigInt(number);

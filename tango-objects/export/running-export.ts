@@ -21,9 +21,12 @@ export async function* exportOpenLog(
   names: ReadonlySet<string> | undefined,
 ): AsyncGenerator<string> {
   await context.sync();
-  const copies = new Copies(context, { typeOf: (one) => classOfObject(one).type, hasValues: true });
+  const copies = new Copies(context, {
+    typeOf: (object) => classOfObject(object).type,
+    hasValues: true,
+  });
   const objects = await copies.follow((all) => selectObjects(all, names));
-  // Only a full or failed disk lets the export contain changes that are not durable.
+  // Wait until the copied changes are durable. If the disk is full or has failed, export them anyway.
   await context.run(untilDurableOrRejected(context.client, context.playback.position));
   const { memory } = context.client;
   const sizes = { ...memory.sizes, logBytes: memory.usage.limit() };
@@ -37,7 +40,7 @@ function selectObjects(
   all: ListedObject[],
   names: ReadonlySet<string> | undefined,
 ): ListedObject[] {
-  const objects = all.filter((one) => !isLockTable(one) && (names?.has(one.name) ?? true));
+  const objects = all.filter((object) => !isLockTable(object) && (names?.has(object.name) ?? true));
   const found = new Set(objects.map(({ name }) => name));
   for (const name of names ?? []) {
     if (!found.has(name)) throw invalid('objects', name, 'names of objects that exist');
@@ -46,7 +49,10 @@ function selectObjects(
   return objects;
 }
 
-/** Serves each copied view once and then drops it, so that its memory is freed once its lines are written. */
+/**
+ * Returns a source that hands out each copied view only once, so that the view can be garbage-collected
+ * after its lines are written.
+ */
 function sourceOf(copies: Copies, objects: readonly ListedObject[]): ObjectSource {
   const ids = new Map(objects.map(({ name, id }) => [name, id]));
   return {

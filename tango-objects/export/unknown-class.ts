@@ -1,6 +1,8 @@
 /**
  * The export format for an application's own classes: the object's state as a checkpoint stores it, split
- * into base64 pieces. Any changes recorded in that state are applied when the application opens the object.
+ * into base64 pieces. Without the class, changes cannot be applied, so the state may consist of an earlier
+ * state and a list of changes (HISTORY in runtime/objects/base/object-state.ts). They are applied when the
+ * application opens the imported object.
  */
 
 import { show } from '../../common/arguments.ts';
@@ -50,14 +52,14 @@ abstract class OpaqueObject extends ReplicatedObject {
 /** Returns the line format for objects of a class that only the application knows. */
 export function unknownClass(typeName: string): ClassLines {
   return {
-    async inspect(at, { name }) {
-      return { count: undefined, bytes: (await at.recorded(name)).length };
+    async inspect(snapshot, { name }) {
+      return { count: undefined, bytes: (await snapshot.recorded(name)).length };
     },
-    async read(at, object) {
+    async read(source, object) {
       checkExportable(object);
-      return piecesOf(await at.recorded(object.name));
+      return piecesOf(await source.recorded(object.name));
     },
-    beginImport: (tango, name) => begin(tango, typeName, name),
+    beginImport: (tango, name) => beginOpaqueImport(tango, typeName, name),
   };
 }
 
@@ -78,7 +80,11 @@ function* piecesOf(state: Uint8Array): Iterable<Fields> {
   }
 }
 
-async function begin(tango: Tango, typeName: string, name: string): Promise<ObjectImporter> {
+async function beginOpaqueImport(
+  tango: Tango,
+  typeName: string,
+  name: string,
+): Promise<ObjectImporter> {
   const Type = class extends OpaqueObject {
     static readonly typeName = typeName;
   } as ObjectType<OpaqueObject>;
@@ -93,7 +99,8 @@ async function begin(tango: Tango, typeName: string, name: string): Promise<Obje
     },
     end() {
       const state = Buffer.concat(pieces);
-      // Validates the state. Throws ERR_CORRUPT if a piece is missing or damaged.
+      // Decode the state only to validate it. This throws if the bytes are truncated or malformed, but
+      // there is no checksum that would detect every kind of damage.
       restoreState(state, {
         reset: () => {},
         restoring: () => ({ take: () => {}, end: () => {} }),

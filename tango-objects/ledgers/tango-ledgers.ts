@@ -1,4 +1,8 @@
-/** Single-writer ledgers, as in BookKeeper (TangoBK; Tango, section 6). */
+/**
+ * Single-writer ledgers, as in BookKeeper (TangoBK; Tango, section 6). In this file, "entry" means an entry
+ * of a ledger, not of the log. The view stores only each entry's location in the log. Before that location
+ * is trimmed, a RELOCATE operation appends the entry's bytes again.
+ */
 
 import { types } from 'node:util';
 import {
@@ -38,6 +42,7 @@ const APPEND = 1;
 const SEAL = 2;
 const DELETE = 3;
 const RELOCATE = 4;
+/** The array length of each operation. */
 const OPERATIONS = new OperationTable('ledgers', {
   [CREATE]: 2,
   [APPEND]: 4,
@@ -47,7 +52,7 @@ const OPERATIONS = new OperationTable('ledgers', {
 });
 /** @internal The key of the ledger count. It is a symbol to keep the count out of the public API. */
 export const LEDGER_COUNT: unique symbol = Symbol('ledger count');
-/** The maximum length of a Saved array. */
+/** The maximum length of a SavedElement. */
 export const SAVED_LEDGER_LENGTH = 5;
 
 type Operation =
@@ -73,23 +78,29 @@ export interface LedgerEntriesOptions {
 }
 
 interface Ledger {
-  /** The thread that may append, or undefined if the ledger is sealed. */
+  /**
+   * The client ID (ReplicatedObject.writer) of the thread that may append, or undefined if the ledger is
+   * sealed.
+   */
   readonly writer: number | undefined;
   /** The location of each entry in the log. */
   readonly entries: CountedTree<ApplyContext>;
-  /** `entries` may be modified in place only while this equals the view's #epoch. */
-  readonly epoch: number;
+  /** `entries` may be modified in place only while this equals the view's #generation. */
+  readonly generation: number;
 }
 
-/** All empty ledgers share this tree. Its epoch matches no view, so it is never modified. */
-const EMPTY = { entries: new CountedTree<ApplyContext>(), epoch: -1 };
+/** All empty ledgers share this tree. Its generation matches no view, so it is never modified. */
+const EMPTY = { entries: new CountedTree<ApplyContext>(), generation: -1 };
 
 /** A checkpoint element: a ledger, or the location of one of its entries. The entries follow their ledger. */
 type SavedElement =
   | readonly [ledger: number, writer: number | undefined]
   | readonly [ledger: number, position: number, index: number, update: number, from: number];
 
-/** The number of an entry, or undefined if the ledger is sealed, deleted or written by another thread. */
+/**
+ * The result of APPEND or SEAL: the number of the ledger's last entry. Undefined if the ledger is deleted,
+ * or if APPEND finds it sealed or written by another thread.
+ */
 type EntryNumber = number | undefined;
 
 /** An entry's location in the log, with the ledger and entry numbers that relocation() needs. */
@@ -99,20 +110,22 @@ interface EntryLocation extends ApplyContext {
 }
 
 /** The conflict key for the list of ledgers. The conflict key of a ledger is its number. */
-const LIST = 'ledgers';
+const LIST_KEY = 'ledgers';
 const ENTRIES_MAX = 2 ** 32 - 1;
+/** The client ID of a read-only view, such as a view in a snapshot. */
 const NO_WRITER = 0;
 
 /**
  * A collection of ledgers, as in BookKeeper. Open it with {@link Tango.ledgers}.
  *
  * A ledger is a sequence of byte entries, numbered from 0 without gaps. It has one writer: the thread that
- * created it. Any thread may read or seal it. After the seal nothing can be appended, not even by a writer
- * that was wrongly presumed dead. To take over from a writer, seal its ledgers, read them to the end, and
- * create new ledgers.
+ * created it. Once that thread has closed the log, no thread can append to the ledger. Any thread may read
+ * or seal it. After the seal nothing can be appended, not even by a writer that was wrongly presumed dead.
+ * To take over from a writer, seal its ledgers, read them to the end, and create new ledgers.
  *
- * The bytes are stored only in the log, until the ledger is deleted, and should fill at most about a third
- * of the log. Calls on different ledgers do not conflict. {@link TangoObject} lists the errors that every
+ * The bytes are stored only in the log, and count toward its data limit (docs/operations/memory.md) until
+ * the ledger is deleted. In transactions, calls on different ledgers do not conflict, except that `create`
+ * and `delete` conflict with each other and with `list`. {@link TangoObject} lists the errors that every
  * object can throw. In addition, every call that takes a ledger number can throw these:
  *
  * @throws `ERR_INVALID_ARGUMENT` if no ledger with that number was ever created.
@@ -143,26 +156,29 @@ export class TangoLedgers extends SlicedObject<Operation> {
   #created = 0;
   /** The number of entries in all ledgers. */
   #entryCount = 0;
-  /** Copy-on-write generation. Ledgers of an earlier epoch are shared with a checkpoint or a rollback. */
-  #epoch = 0;
+  /**
+   * Copy-on-write generation. Ledgers of an earlier generation may be shared with a checkpoint or a
+   * rollback.
+   */
+  #generation = 0;
 
   /**
    * Returns all ledger numbers, ascending. In a transaction, it conflicts only with `create` and `delete`.
    */
   list(): number[] {
-    this.ready(LIST);
-    return Array.from(this.#all(), ([ledger]) => ledger);
+    this.ready(LIST_KEY);
+    return Array.from(this.#snapshotLedgers(), ([ledger]) => ledger);
   }
 
   /** @internal The number of existing ledgers. */
   get [LEDGER_COUNT](): number {
-    this.ready(LIST);
+    this.ready(LIST_KEY);
     return this.#ledgers.size;
   }
 
   /** @internal The number of ledgers ever created, which is also the number of the next ledger. */
   get created(): number {
-    this.ready(LIST);
+    this.ready(LIST_KEY);
     return this.#created;
   }
 
@@ -219,12 +235,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Creates a ledger with this thread as its writer, and resolves to its number. Numbers start at 0. */
   create(): Promise<number> {
-    return this.change<number>([CREATE, this.writer], [LIST]);
+    return this.change<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
   /** Creates a ledger, blocks until that is in the log, and returns its number. See {@link create}. */
   createSync(): number {
-    return this.changeSync<number>([CREATE, this.writer], [LIST]);
+    return this.changeSync<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
   /**
@@ -235,13 +251,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
    */
   append(ledger: number, bytes: Uint8Array): Promise<number> {
     const appended = this.change<EntryNumber>([APPEND, ledger, this.writer, bytes], [ledger]);
-    return appended.then((entry) => this.#numberOf(ledger, entry));
+    return appended.then((entry) => this.#entryOrThrow(ledger, entry));
   }
 
   /** Appends an entry, blocks until it is in the log, and returns its number. See {@link append}. */
   appendSync(ledger: number, bytes: Uint8Array): number {
     const operation = [APPEND, ledger, this.writer, bytes] as const;
-    return this.#numberOf(ledger, this.changeSync<EntryNumber>(operation, [ledger]));
+    return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>(operation, [ledger]));
   }
 
   /**
@@ -250,13 +266,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
    */
   seal(ledger: number): Promise<number> {
     return this.change<EntryNumber>([SEAL, ledger], [ledger]).then((last) =>
-      this.#numberOf(ledger, last),
+      this.#entryOrThrow(ledger, last),
     );
   }
 
   /** Seals a ledger, blocks until that is in the log, and returns its last entry number. See {@link seal}. */
   sealSync(ledger: number): number {
-    return this.#numberOf(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
+    return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
   }
 
   /**
@@ -264,19 +280,19 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * concurrent call deleted it first.
    */
   delete(ledger: number): Promise<boolean> {
-    return this.change<boolean>([DELETE, ledger], [ledger, LIST]);
+    return this.change<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
   /** Deletes a ledger and blocks until the change is in the log. See {@link delete}. */
   deleteSync(ledger: number): boolean {
-    return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST]);
+    return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
   protected override check(operation: Operation): void {
     if (operation[0] === CREATE || operation[0] === RELOCATE) return;
     const { writer } = this.#getLedger(operation[1]);
     if (operation[0] !== APPEND) return;
-    // A read-only view has no writer. It rejects the change later, with ERR_UNSUPPORTED.
+    // Skip this check in a read-only view, which rejects the change later with ERR_UNSUPPORTED.
     if (this.writer !== NO_WRITER && writer !== this.writer)
       throw sealedError(this.name, operation[1]);
     const bytes = operation[3];
@@ -341,9 +357,9 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   protected freeze(): FrozenState {
-    this.#epoch++;
-    const { slices } = frozenState([this.#created], savedElementsOf(this.#all()));
-    return { slices, references: locationsOf(this.#all()) };
+    this.#generation++;
+    const { slices } = frozenState([this.#created], savedElementsOf(this.#snapshotLedgers()));
+    return { slices, references: locationsOf(this.#snapshotLedgers()) };
   }
 
   protected restoring(): Restoring {
@@ -367,7 +383,8 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   protected override *references(): Iterable<EntryLocation> {
-    for (const location of locationsOf(this.#all())) if (location !== undefined) yield location;
+    for (const location of locationsOf(this.#snapshotLedgers()))
+      if (location !== undefined) yield location;
   }
 
   protected override relocation(operation: Operation, at: ApplyContext): Operation | undefined {
@@ -381,18 +398,18 @@ export class TangoLedgers extends SlicedObject<Operation> {
     const created = this.#created;
     const entryCount = this.#entryCount;
     const undo = this.#ledgers.tryOut();
-    this.#epoch++;
+    this.#generation++;
     return nestable(() => {
       undo();
       this.#entryCount = entryCount;
       this.#created = created;
-      // The speculative trees share nodes with the restored trees, so start a new epoch.
-      this.#epoch++;
+      // The speculative trees share nodes with the restored trees, so start a new generation.
+      this.#generation++;
     }, undo.keep);
   }
 
   /** Iterates over a snapshot of the ledgers. */
-  #all(): Iterable<[number, Ledger]> {
+  #snapshotLedgers(): Iterable<[number, Ledger]> {
     return mapCursor(this.#ledgers.cursor(), ({ key, value }) => [key, value]);
   }
 
@@ -404,13 +421,14 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Returns a version of the ledger that may be modified in place. Forks its tree if that is shared. */
   #writable(number: number, ledger: Ledger, ledgers = this.#ledgers): Ledger {
-    if (ledger.epoch === this.#epoch) return ledger;
-    const copy = { ...ledger, entries: ledger.entries.fork(), epoch: this.#epoch };
+    if (ledger.generation === this.#generation) return ledger;
+    const copy = { ...ledger, entries: ledger.entries.fork(), generation: this.#generation };
     ledgers.set(number, copy);
     return copy;
   }
 
-  #numberOf(ledger: number, entry: EntryNumber): number {
+  /** Returns the entry number. If it is undefined, throws ERR_TRIMMED (deleted) or ERR_SEALED. */
+  #entryOrThrow(ledger: number, entry: EntryNumber): number {
     if (entry !== undefined) return entry;
     this.#getLedger(ledger);
     throw sealedError(this.name, ledger);
@@ -422,8 +440,8 @@ export class TangoLedgers extends SlicedObject<Operation> {
     this.ready(ledger);
     const known = this.#ledgers.get(ledger);
     if (known !== undefined) return known;
-    // Also depend on LIST, because creating a ledger does not change the ledger's own key.
-    this.ready(LIST);
+    // Also depend on LIST_KEY, because creating a ledger does not change the ledger's own key.
+    this.ready(LIST_KEY);
     if (ledger >= this.#created) throw invalid('ledger', ledger, 'the number of a ledger');
     const text = `the ledger is deleted: ledger=${ledger}`;
     throw new TangoError('ERR_TRIMMED', text, { object: this.name, key: ledger });
@@ -448,7 +466,10 @@ function* savedElementsOf(ledgers: Iterable<[number, Ledger]>): Iterable<SavedEl
   }
 }
 
-/** Yields the location of every entry, and undefined after each ledger. */
+/**
+ * Yields the location of every entry. It also yields undefined after each ledger, so that the caller can
+ * pause during a long run of empty ledgers (see FrozenState.references).
+ */
 function* locationsOf(ledgers: Iterable<[number, Ledger]>): Iterable<EntryLocation | undefined> {
   for (const [ledger, { entries }] of ledgers) {
     let entry = 0;

@@ -1,11 +1,15 @@
 /**
  * The conflict keys of namespace operations: the keys that an operation writes, and the keys that it reads.
+ * For a path p:
  *
- *    node n      written when n is created, deleted or set
- *    exists n    written when n is created or deleted
- *    names n     written when a child of n is created or deleted
- *    numbers n   written when a sequential child of n is created. The child's name is known only once
- *                the operation is in the log, so a read that finds no node at a numbered path reads this key
+ *    node p      written when p is created, deleted or set
+ *    exists p    written when p is created or deleted
+ *    names p     written when a child of p is created or deleted
+ *    numbers p   written when a sequential child of p is created
+ *
+ * The path of a sequential node is known only once the operation is in the log, so its creation cannot
+ * write `node` or `exists`. A read that finds no node at a path that ends in ten digits therefore also
+ * reads the parent's `numbers` key.
  */
 import {
   ANY_VERSION,
@@ -23,7 +27,7 @@ import { isNumbered, parentOf } from './node-path.ts';
  * A key that nothing reads, for operations that write nothing. An empty list would mean the whole
  * namespace.
  */
-const NOTHING = ['nothing'];
+const UNREAD_KEYS = ['nothing'];
 
 export function nodeKey(path: string): string {
   return `node ${path}`;
@@ -41,12 +45,12 @@ function existsKey(path: string): string {
   return `exists ${path}`;
 }
 
-/** Returns the keys that the operation writes. An empty list means the whole namespace. */
+/** Returns the keys that the operation writes. For END_SESSION the list is empty: the whole namespace. */
 export function writtenKeys(operation: Operation): string[] {
   const operations = nodeOperationsOf(operation);
   if (operations === undefined) return [];
   const touched = new Set(operations.flatMap(writtenKeysOfChange));
-  return touched.size === 0 ? NOTHING : [...touched];
+  return touched.size === 0 ? UNREAD_KEYS : [...touched];
 }
 
 function writtenKeysOfChange(operation: NodeOperation): string[] {
@@ -66,17 +70,17 @@ export function* readKeys(
   operation: Operation,
   nodeExists: (path: string) => boolean,
 ): Generator<string> {
-  for (const one of nodeOperationsOf(operation) ?? []) {
-    const [kind, path] = one;
+  for (const change of nodeOperationsOf(operation) ?? []) {
+    const [kind, path] = change;
     if (kind === CREATE) {
       yield* existenceKeys(parentOf(path), nodeExists);
-      if (one[4]) yield namesKey(parentOf(path));
+      if (change[4]) yield namesKey(parentOf(path));
       else yield* existenceKeys(path, nodeExists);
       continue;
     }
     yield* existenceKeys(path, nodeExists);
-    // The result of set() includes the version.
-    if (kind === SET || one[2] !== ANY_VERSION) yield nodeKey(path);
+    // set() returns the new Stat, and a version check reads the version, so both depend on the node.
+    if (kind === SET || change[2] !== ANY_VERSION) yield nodeKey(path);
     if (kind === DELETE) yield namesKey(path);
   }
 }

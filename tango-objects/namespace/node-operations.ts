@@ -8,6 +8,7 @@ import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { numbered, parentOf } from './node-path.ts';
 import { type NodeTree, newNode, PERSISTENT, type Stat, type TreeNode } from './node-tree.ts';
 
+/** Operation codes, as stored in the log. */
 export const CREATE = 0;
 export const SET = 1;
 export const DELETE = 2;
@@ -15,10 +16,11 @@ export const CHECK = 3;
 export const MULTI = 4;
 export const END_SESSION = 5;
 
-const NODE_LENGTHS = { [CREATE]: 6, [SET]: 5, [DELETE]: 3, [CHECK]: 3 };
-const IN_MULTI = new OperationTable('namespace', NODE_LENGTHS);
+/** The array length of each operation on a single node. */
+const NODE_OPERATION_LENGTHS = { [CREATE]: 6, [SET]: 5, [DELETE]: 3, [CHECK]: 3 };
+const OPERATIONS_IN_MULTI = new OperationTable('namespace', NODE_OPERATION_LENGTHS);
 const OPERATIONS = new OperationTable('namespace', {
-  ...NODE_LENGTHS,
+  ...NODE_OPERATION_LENGTHS,
   [MULTI]: 2,
   [END_SESSION]: 3,
 });
@@ -110,71 +112,78 @@ export interface NodeContext {
 }
 
 /**
- * For change feeds: `{ create, data, ephemeralOwner?, sequential? }`, `{ set, data, version? }`, `{ delete,
- * version? }`, `{ multi }`, which may also contain `{ check, version? }`, and `{ endSession }`. Changes are
- * described as requested, whether or not they changed anything.
+ * Converts a stored operation into the form that change feeds report. It describes the change as it was
+ * requested, even if the change was rejected.
+ *
+ *   { create, data, ephemeralOwner?, sequential? }
+ *   { set, data, version? }
+ *   { delete, version? }
+ *   { multi }        a list of the forms above and of { check, version? }
+ *   { endSession }
  */
 export function describeOperation(operation: unknown): unknown {
-  const one = operation as Operation;
-  checkOperation(one);
+  const stored = operation as Operation;
+  checkOperation(stored);
   const versionOf = (version: number) => (version === ANY_VERSION ? {} : { version });
-  switch (one[0]) {
+  switch (stored[0]) {
     case MULTI:
-      return { multi: one[1].map(describeOperation) };
+      return { multi: stored[1].map(describeOperation) };
     case END_SESSION:
-      return { endSession: one[1] };
+      return { endSession: stored[1] };
     case CREATE: {
-      const [, create, data, owner, sequential] = one;
+      const [, create, data, owner, sequential] = stored;
       const ephemeral = owner === PERSISTENT ? {} : { ephemeralOwner: owner };
       return { create, data, ...ephemeral, ...(sequential && { sequential }) };
     }
     case SET:
-      return { set: one[1], data: one[2], ...versionOf(one[3]) };
+      return { set: stored[1], data: stored[2], ...versionOf(stored[3]) };
     default:
-      return { [one[0] === DELETE ? 'delete' : 'check']: one[1], ...versionOf(one[2]) };
+      return { [stored[0] === DELETE ? 'delete' : 'check']: stored[1], ...versionOf(stored[2]) };
   }
 }
 
 /** Throws ERR_UNSUPPORTED for an operation that this version does not know, also within a multi. */
 export function checkOperation(operation: Operation): void {
   OPERATIONS.check(operation);
-  if (operation[0] === MULTI) for (const one of operation[1]) IN_MULTI.check(one);
+  if (operation[0] === MULTI) for (const change of operation[1]) OPERATIONS_IN_MULTI.check(change);
 }
 
 /** Returns the operation's first create of an ephemeral node, if there is one. */
 export function ephemeralOf(operation: Operation): CreateOperation | undefined {
-  const all = operation[0] === MULTI ? operation[1] : [operation as NodeOperation];
-  return all.find((one): one is CreateOperation => one[0] === CREATE && one[3] !== PERSISTENT);
+  const changes = operation[0] === MULTI ? operation[1] : [operation as NodeOperation];
+  return changes.find(
+    (change): change is CreateOperation => change[0] === CREATE && change[3] !== PERSISTENT,
+  );
 }
 
 /**
  * Returns false if the operation would be rejected or only checks versions, so that it need not be
- * appended. An operation of an expired session is appended anyway, because that is how its thread learns of
- * the expiry.
+ * appended. An operation that would fail with ERR_SESSION_EXPIRED is appended anyway, because that is how
+ * its thread learns of the expiry.
  */
 export function hasEffect(operation: Operation, context: NodeContext): boolean {
   if (operation[0] === END_SESSION) return true;
-  if (operation[0] !== MULTI) return isEffect(operation, rejectionOf(operation, context));
+  if (operation[0] !== MULTI) return mustAppend(operation, rejectionOf(operation, context));
   const rejection = firstRejection(operation[1], context);
-  return operation[1].some((one) => isEffect(one, rejection));
+  return operation[1].some((change) => mustAppend(change, rejection));
 }
 
-function isEffect([kind]: NodeOperation, result: unknown): boolean {
+function mustAppend([kind]: NodeOperation, result: unknown): boolean {
   return result instanceof NodeRejection ? result.code === 'ERR_SESSION_EXPIRED' : kind !== CHECK;
 }
 
-/** Applies all changes or none. Returns one result per change, or the first Refusal. */
+/** Applies all changes or none. Returns one result per change, or the first rejection. */
 export function changeNodes(
   operations: readonly NodeOperation[],
   context: NodeContext,
 ): NodeResult[] | NodeRejection {
   const rejection = firstRejection(operations, context);
-  return rejection ?? operations.map((one) => changeNode(one, context) as NodeResult);
+  return rejection ?? operations.map((change) => changeNode(change, context) as NodeResult);
 }
 
 /**
- * Returns the Refusal of the first change that would fail. Applies the changes speculatively, because each
- * change sees the changes before it. Throws for data that cannot be encoded.
+ * Returns the rejection of the first change that would fail. Applies the changes speculatively, because
+ * each change sees the changes before it. Throws for data that cannot be encoded.
  */
 function firstRejection(
   operations: readonly NodeOperation[],
@@ -191,6 +200,7 @@ function firstRejection(
   });
 }
 
+/** Applies one change and returns its result. If a precondition fails, returns the rejection instead. */
 export function changeNode(
   operation: NodeOperation,
   context: NodeContext,
@@ -230,8 +240,8 @@ export function rejectionOf(
   if (version !== ANY_VERSION && version !== node.version) {
     return new NodeRejection('ERR_BAD_VERSION', path);
   }
-  const isParent = kind === DELETE && tree.childCount(path) > 0;
-  return isParent ? new NodeRejection('ERR_NOT_EMPTY', path) : undefined;
+  const hasChildren = kind === DELETE && tree.childCount(path) > 0;
+  return hasChildren ? new NodeRejection('ERR_NOT_EMPTY', path) : undefined;
 }
 
 /** Deletes the session's ephemeral nodes, which never have children. */

@@ -10,7 +10,11 @@ import { nameOf, parentOf, ROOT } from './node-path.ts';
 /** The ephemeralOwner of a node that belongs to no session. */
 export const PERSISTENT: SessionId = 0;
 
-/** The metadata of a node: ZooKeeper's `Stat` without the field for ACLs. */
+/**
+ * The metadata of a node: ZooKeeper's `Stat` without the field for ACLs. Unlike ZooKeeper's zxids, log
+ * positions are not unique: changes that are appended together share a position. In a transaction, the
+ * position of the transaction's own changes is `Number.MAX_SAFE_INTEGER`.
+ */
 export interface Stat {
   /** The log position of the change that created the node. */
   readonly czxid: number;
@@ -20,7 +24,10 @@ export interface Stat {
   readonly pzxid: number;
   /** The creation time in milliseconds since 1970, by the creating thread's clock. It is 0 for the root. */
   readonly ctime: number;
-  /** The time at which the data was last set, in milliseconds since 1970, by the writing thread's clock. */
+  /**
+   * The time at which the data was last set, or the node was created, in milliseconds since 1970 by the
+   * writing thread's clock.
+   */
   readonly mtime: number;
   /** How many times the node's data has been set since the node was created. */
   readonly version: number;
@@ -37,10 +44,10 @@ export interface Stat {
   readonly numChildren: number;
 }
 
-type Stored = 'czxid' | 'mzxid' | 'pzxid' | 'ctime' | 'mtime' | 'version';
+type StoredStatField = 'czxid' | 'mzxid' | 'pzxid' | 'ctime' | 'mtime' | 'version';
 
 /** A stored node. Nodes are replaced, never mutated. */
-export interface TreeNode extends Pick<Stat, Stored> {
+export interface TreeNode extends Pick<Stat, StoredStatField> {
   readonly path: string;
   readonly data: unknown;
   readonly owner: SessionId;
@@ -62,10 +69,13 @@ export const NODE_FIELDS = [
   'creates',
 ];
 
-/** A set of paths or names, in no particular order. */
+/** A set of paths or names. */
 type Names = GrowingMap<string, true>;
 
-/** Every operation except all() is O(1). Undoing speculative changes costs as much as making them. */
+/**
+ * Reading or storing a node is O(1), but the first stat() of a node encodes its data to measure it. Undoing
+ * speculative changes costs as much as making them.
+ */
 export class NodeTree {
   readonly #nodes = new KeyedMap<string, TreeNode>();
   /** Names of children, by parent. */
@@ -75,7 +85,7 @@ export class NodeTree {
   /**
    * The undo log for `#names` and `#ephemeralPaths`: the nodes that were speculatively created or deleted.
    */
-  readonly #undoLog: (readonly [path: string, wasThere: boolean, owner: SessionId])[] = [];
+  readonly #undoLog: (readonly [path: string, existed: boolean, owner: SessionId])[] = [];
   #speculationDepth = 0;
 
   constructor() {
@@ -125,7 +135,7 @@ export class NodeTree {
     if ((before === undefined) === (node === undefined)) return;
     const owner = (before ?? (node as TreeNode)).owner;
     if (this.#speculationDepth > 0) this.#undoLog.push([path, before !== undefined, owner]);
-    this.#link(path, owner, node !== undefined);
+    this.#updateIndexes(path, owner, node !== undefined);
   }
 
   /**
@@ -133,17 +143,17 @@ export class NodeTree {
    * reverse order.
    */
   tryOut(): Undo {
-    const nodes = this.#nodes.tryOut();
+    const undoNodes = this.#nodes.tryOut();
     const first = this.#undoLog.length;
     this.#speculationDepth++;
     const undo = (): void => {
-      nodes();
+      undoNodes();
       this.#speculationDepth--;
       const changed = this.#undoLog.splice(first).reverse();
-      for (const [path, existed, owner] of changed) this.#link(path, owner, existed);
+      for (const [path, existed, owner] of changed) this.#updateIndexes(path, owner, existed);
     };
     return nestable(undo, () => {
-      nodes.keep?.();
+      undoNodes.keep?.();
       this.#speculationDepth--;
     });
   }
@@ -186,9 +196,10 @@ export class NodeTree {
     };
   }
 
-  #link(path: string, owner: SessionId, exists: boolean): void {
-    if (path !== ROOT) put(this.#names, parentOf(path), nameOf(path), exists);
-    if (owner !== PERSISTENT) put(this.#ephemeralPaths, owner, path, exists);
+  /** Adds the node to #names and #ephemeralPaths, or removes it if `exists` is false. */
+  #updateIndexes(path: string, owner: SessionId, exists: boolean): void {
+    if (path !== ROOT) setMembership(this.#names, parentOf(path), nameOf(path), exists);
+    if (owner !== PERSISTENT) setMembership(this.#ephemeralPaths, owner, path, exists);
   }
 }
 
@@ -217,10 +228,10 @@ function lengthOf(node: TreeNode): number {
 const LENGTHS = new WeakMap<TreeNode, number>();
 
 /** Adds the name to the set under `key` if `exists` is true, and removes it otherwise. */
-function put<K>(all: GrowingMap<K, Names>, key: K, name: string, exists: boolean): void {
-  const names = all.get(key) ?? new GrowingMap();
+function setMembership<K>(sets: GrowingMap<K, Names>, key: K, name: string, exists: boolean): void {
+  const names = sets.get(key) ?? new GrowingMap();
   if (exists) names.set(name, true);
   else names.delete(name);
-  if (names.size === 0) all.delete(key);
-  else if (names.size === 1) all.set(key, names);
+  if (names.size === 0) sets.delete(key);
+  else if (names.size === 1) sets.set(key, names);
 }

@@ -22,8 +22,8 @@ const { handle, module, pools } = workerData as PoolThreadData;
 /** The Tango that tasks receive. All tasks of a thread share it, so a task must not close it. */
 class TaskTango extends Tango {
   /**
-   * Registers this thread in its pools, before the first task. If a pool is closing, the thread takes no
-   * jobs.
+   * Registers this thread in its pool and the enclosing pools, before the first task. If one of these pools
+   * is already closing, records in the log that the thread must not start any job.
    */
   async join(): Promise<this> {
     const { link, client } = this.world;
@@ -37,8 +37,10 @@ class TaskTango extends Tango {
     return pools;
   }
 
+  /** Rejects while the log is open. Once the log is closed, it releases this thread's resources as usual. */
   override async close(): Promise<void> {
     try {
+      // Called only because it throws if the log is closed.
       this.log.tailSync();
     } catch {
       // The owner has closed the log.
@@ -73,13 +75,13 @@ async function load(): Promise<Exports> {
 }
 
 async function attachWithRetry(): Promise<Tango> {
-  const end = performance.now() + ATTACH_MS_MAX;
+  const deadline = performance.now() + ATTACH_MS_MAX;
   for (;;) {
     try {
       return await (await attachAs(TaskTango, handle)).join();
     } catch (error) {
-      const full = error instanceof TangoError && error.code === 'ERR_TOO_MANY_THREADS';
-      if (!full || performance.now() > end) throw error;
+      const isFull = error instanceof TangoError && error.code === 'ERR_TOO_MANY_THREADS';
+      if (!isFull || performance.now() > deadline) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, ATTACH_PAUSE_MS));
   }
@@ -90,7 +92,7 @@ type Task = (tango: Tango, input: unknown) => unknown;
 function taskOf(exports: Exports, name: string): Task {
   const found = Object.hasOwn(exports, name) ? exports[name] : undefined;
   if (typeof found === 'function') return found as Task;
-  const known = Object.keys(exports).filter((one) => typeof exports[one] === 'function');
+  const known = Object.keys(exports).filter((key) => typeof exports[key] === 'function');
   const nearest = nearestWord(name, known);
   const hint = nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
   const text = `task must be a function that the module exports (${known.join(', ')})`;
@@ -98,8 +100,8 @@ function taskOf(exports: Exports, name: string): Task {
 }
 
 /**
- * Runs a task, then waits until all its calls, awaited or not, are in the log. After that the thread can be
- * terminated safely.
+ * Runs a task, then waits until all its changes, awaited or not, are in the log or have failed. After that
+ * the thread can be terminated without losing a change.
  */
 async function runAndSettle(tango: Tango, run: () => unknown): Promise<unknown> {
   try {
@@ -131,7 +133,8 @@ export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
 }
 
 /**
- * Attaches and loads the module before the first task. Errors are ignored here, and reported by each task.
+ * Starts attaching, loads the task module, and sends the LoadedMessage. Errors are ignored here, because
+ * runTask() repeats both steps and reports the error as the task's outcome.
  */
 export async function loadTasks(): Promise<void> {
   attach().catch(() => {});
