@@ -41,14 +41,14 @@ function onBrokenOutput(error: NodeJS.ErrnoException): void {
 
 /** Runs the command line and resolves to the exit code. Never rejects. */
 export function tangolog(args: readonly string[]): Promise<number> {
-  const more: CommandFactory = async (_args, onExit) => [
+  const benchmarkCommands: CommandFactory = async (_args, onExit) => [
     await benchCommandFor(args, onExit),
     await loadCommandIfNamed(args, 'compare', 'compare two sweeps', async () => {
       const { compareCommand } = await import('./compare/compare-command.ts');
       return compareCommand();
     }),
   ];
-  return runCommands(args, more);
+  return runCommands(args, benchmarkCommands);
 }
 
 /**
@@ -82,13 +82,9 @@ async function runExperiments(given: readonly string[], options: BenchOptions): 
   // Imported lazily, so that `tangolog run` does not load their packages.
   const { benchCommand } = await import('./experiments/bench-command.ts');
   const { findExperiment, experiments } = await import('./experiments/experiments.ts');
-  const {
-    listSweeps,
-    normalizeSweepName: sweepNamed,
-    sweepNames,
-  } = await import('./sweep/sweep-command.ts');
+  const { listSweeps, normalizeSweepName, sweepNames } = await import('./sweep/sweep-command.ts');
   const sweeps = await sweepNames();
-  const names = given.map(sweepNamed);
+  const names = given.map(normalizeSweepName);
   // `--list` prints the same list for any valid names.
   const chosen = options.list ? names.filter((name) => !sweeps.includes(name)) : names;
   const unknown = chosen.find((name) => findExperiment(name) === undefined);

@@ -63,7 +63,7 @@ function explainNoCommonPoint(a: RunFile, b: RunFile): string {
  * Throws a UsageError if the runs differ in duration or rate or, unless `anyMachine` is set, in the
  * machine.
  */
-export function checkSameLoad(a: RunFile, b: RunFile, anyMachine: boolean): void {
+export function checkComparable(a: RunFile, b: RunFile, anyMachine: boolean): void {
   if (a.seconds !== b.seconds) {
     throw new UsageError(
       `the trials lasted ${a.seconds} s in A and ${b.seconds} s in B: use the same --seconds`,

@@ -68,7 +68,7 @@ compare('sorts significant differences first and those with too few repeats last
   const [a, b] = [1, 1.05].map((factor) => changed(A, (trial) => figures(trial, factor)));
   const found = comparePoints(commonPoints(a, b)).filter(({ point }) => point.knobs.clients === 1);
   assert.equal(
-    found.map(({ figure }) => figure),
+    found.map(({ metric }) => metric),
     ['latency_p99_us', 'latency_p50_us', 'rate_per_s', 'latency_p999_us'],
   );
 });

@@ -14,11 +14,11 @@ import { textTable } from '../../cli/text/table.ts';
 import { isCoreToCore } from '../sweep/core-to-core.ts';
 import { varyingKnobs } from '../sweep/points.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
-import { figureName, showFigure } from '../sweep/sweep-table.ts';
+import { metricName, showMetric } from '../sweep/sweep-table.ts';
 import type { Point } from '../sweep/trial.ts';
 import {
   type CommonPoint,
-  checkSameLoad,
+  checkComparable,
   commonPoints,
   machineDifferences,
   unique,
@@ -39,7 +39,7 @@ export interface CompareOptions {
 }
 
 export interface Comparison extends Ratio {
-  readonly figure: string;
+  readonly metric: string;
   readonly point: Point;
 }
 
@@ -63,7 +63,7 @@ export async function compareFolders(
   { anyway = false }: CompareOptions = {},
 ): Promise<void> {
   const runs = [await readRun(a), await readRun(b)] as const;
-  checkSameLoad(...runs, anyway);
+  checkComparable(...runs, anyway);
   const points = commonPoints(...runs);
   const comparisons = comparePoints(points);
   if (comparisons.length === 0) {
@@ -72,7 +72,7 @@ export async function compareFolders(
     );
   }
   for (const line of [...describeRuns([a, b], runs), ...warnings(...runs, points), '']) print(line);
-  for (const line of describe(comparisons, points)) print(line);
+  for (const line of comparisonLines(comparisons, points)) print(line);
 }
 
 /**
@@ -81,9 +81,9 @@ export async function compareFolders(
  */
 export function comparePoints(points: readonly CommonPoint[]): Comparison[] {
   const comparisons = points.flatMap(({ point, a, b }) =>
-    figuresOf([...a, ...b]).flatMap((figure) => {
-      const [ofA, ofB] = [a, b].map((trials) => valuesOf(trials, figure));
-      return ofA.length === 0 || ofB.length === 0 ? [] : [{ figure, point, ...ratioOf(ofA, ofB) }];
+    comparedMetrics([...a, ...b]).flatMap((metric) => {
+      const [ofA, ofB] = [a, b].map((trials) => valuesOf(trials, metric));
+      return ofA.length === 0 || ofB.length === 0 ? [] : [{ metric, point, ...ratioOf(ofA, ofB) }];
     }),
   );
   const rank = (one: Comparison): number =>
@@ -100,14 +100,14 @@ export function isInsignificant({ interval }: Ratio): boolean {
 /** Matches rates, time percentiles and gaps after a failure: `rate_per_s`, `latency_p99_us`, `gap_max_ms`. */
 const COMPARED = /(^|_)per_s$|(^|_)p\d+(_\d+)?_(ns|us|ms|s)$|^gap_(median|max)_ms$/;
 
-function figuresOf(trials: readonly RunTrial[]): string[] {
+function comparedMetrics(trials: readonly RunTrial[]): string[] {
   const names = trials.flatMap(({ figures }) => Object.keys(figures));
   return unique(names).filter((name) => COMPARED.test(name));
 }
 
 /** Returns only positive values, because a ratio to zero is undefined. */
-function valuesOf(trials: readonly RunTrial[], figure: string): number[] {
-  return trials.map(({ figures }) => figures[figure]).filter((value) => value > 0);
+function valuesOf(trials: readonly RunTrial[], metric: string): number[] {
+  return trials.map(({ figures }) => figures[metric]).filter((value) => value > 0);
 }
 
 function describeRuns(folders: readonly string[], runs: readonly RunFile[]): string[] {
@@ -124,17 +124,23 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
   const found: string[] = [];
   const machines = machineDifferences(a, b);
   if (machines.length > 0) found.push(`The machines differ: ${machines.join(', ')}.`);
-  const apart = b.coreToCoreNs / a.coreToCoreNs;
+  const factor = b.coreToCoreNs / a.coreToCoreNs;
   const isKnown = isCoreToCore(a.coreToCoreNs) && isCoreToCore(b.coreToCoreNs);
-  if (isKnown && Math.max(apart, 1 / apart) > CORE_TO_CORE_FACTOR) {
+  if (isKnown && Math.max(factor, 1 / factor) > CORE_TO_CORE_FACTOR) {
     const message =
       'The core-to-core latency was more than twice as long in one run as in the other';
     found.push(`${message}, which alone changes multi-threaded results.`);
   }
   const ofA = points.flatMap((point) => point.a);
   const ofB = points.flatMap((point) => point.b);
-  found.push(...trialWarnings('A', ofA, ofB), ...missing('A', points, (point) => point.a));
-  found.push(...trialWarnings('B', ofB, ofA), ...missing('B', points, (point) => point.b));
+  found.push(
+    ...trialWarnings('A', ofA, ofB),
+    ...missingMetricWarnings('A', points, (point) => point.a),
+  );
+  found.push(
+    ...trialWarnings('B', ofB, ofA),
+    ...missingMetricWarnings('B', points, (point) => point.b),
+  );
   if ([...ofA, ...ofB].some(isDisturbed)) {
     found.push(
       'Load from other processes during only one of the runs also shows up as a difference.',
@@ -158,79 +164,84 @@ function trialWarnings(
   const notes = trials.flatMap(({ notes = [] }) => notes.find((one) => !common.has(one)) ?? []);
   const found: string[] = [];
   if (disturbed.length > 0) {
-    found.push(`In ${some(disturbed, run)}, other processes used over 10 % of the CPU.`);
+    found.push(`In ${countTrials(disturbed, run)}, other processes used over 10 % of the CPU.`);
   }
   if (notes.length > 0)
-    found.push(`There are notes in ${some(notes, run)}, for example: ${notes[0]}`);
+    found.push(`There are notes in ${countTrials(notes, run)}, for example: ${notes[0]}`);
   return found;
 }
 
 /** Warns of metrics that some trials lack. A high percentile exists only if a trial had enough operations. */
-function missing(
+function missingMetricWarnings(
   run: string,
   points: readonly CommonPoint[],
   trialsOf: (point: CommonPoint) => readonly RunTrial[],
 ): string[] {
   const first = points.flatMap((point) => {
-    const names = figuresOf([...point.a, ...point.b]);
+    const names = comparedMetrics([...point.a, ...point.b]);
     return trialsOf(point).flatMap(
       ({ figures }) => names.find((name) => !(figures[name] > 0)) ?? [],
     );
   });
   if (first.length === 0) return [];
   return [
-    `In ${some(first, run)}, a metric such as ${figureName(first[0])} is 0 or missing and was skipped.`,
+    `In ${countTrials(first, run)}, a metric such as ${metricName(first[0])} is 0 or missing and was skipped.`,
   ];
 }
 
-function some(which: readonly unknown[], run: string): string {
-  return `${count(which.length, 'trial')} of ${run}`;
+function countTrials(trials: readonly unknown[], run: string): string {
+  return `${count(trials.length, 'trial')} of ${run}`;
 }
 
-function describe(comparisons: readonly Comparison[], points: readonly CommonPoint[]): string[] {
+function comparisonLines(
+  comparisons: readonly Comparison[],
+  points: readonly CommonPoint[],
+): string[] {
   const varying = varyingKnobs(points.map(({ point }) => point));
   if (unique(points.map(({ point }) => point.workload)).length > 1) varying.push('workload');
   const rows = comparisons.map((one) => [
-    figureName(one.figure),
-    showFigure(one.a, one.figure),
-    showFigure(one.b, one.figure),
+    metricName(one.metric),
+    showMetric(one.a, one.metric),
+    showMetric(one.b, one.metric),
     showRatio(one),
     showKnobs(one.point, (name) => varying.includes(name)),
   ]);
-  const seen = comparisons.filter(
+  const significant = comparisons.filter(
     (one) => one.interval !== undefined && !isInsignificant(one),
   ).length;
-  const known = comparisons.filter(({ interval }) => interval !== undefined).length;
+  const withInterval = comparisons.filter(({ interval }) => interval !== undefined).length;
   const summary = [
-    `${known} metrics compared, ${seen} differ. By chance, 1 in 20 equal metrics appears to differ.`,
+    `${withInterval} metrics compared, ${significant} differ. By chance, 1 in 20 equal metrics appears to differ.`,
   ];
-  if (known < comparisons.length) {
-    const few = comparisons.length - known;
-    summary.push(`${few} have fewer than ${REPEATS_MIN} repeats, so their ratios may be noise.`);
+  if (withInterval < comparisons.length) {
+    const withoutInterval = comparisons.length - withInterval;
+    summary.push(
+      `${withoutInterval} have fewer than ${REPEATS_MIN} repeats, so their ratios may be noise.`,
+    );
   }
-  const everywhere = showKnobs(points[0].point, (name) => !varying.includes(name));
-  const head = linesOf(`all points: ${everywhere}`, WIDTH);
-  return [...(everywhere === '' ? [] : [...head, '']), ...tableLines(rows), '', ...summary];
+  const fixedKnobs = showKnobs(points[0].point, (name) => !varying.includes(name));
+  const head = linesOf(`all points: ${fixedKnobs}`, WIDTH);
+  return [...(fixedKnobs === '' ? [] : [...head, '']), ...tableLines(rows), '', ...summary];
 }
 
 /** Formats the table. The last column is wrapped to the remaining width. */
 function tableLines(rows: readonly (readonly string[])[]): string[] {
-  const isUsed = rows.some((row) => row[4] !== '');
-  const heads = isUsed ? HEADS : HEADS.slice(0, 4);
-  const used = [0, 1, 2, 3].reduce((sum, column) => {
+  const hasPointColumn = rows.some((row) => row[4] !== '');
+  const heads = hasPointColumn ? HEADS : HEADS.slice(0, 4);
+  const usedWidth = [0, 1, 2, 3].reduce((sum, column) => {
     const cells = [HEADS, ...rows].map((row) => row[column].length);
     return sum + Math.max(...cells) + GAP;
   }, 0);
   const lines = rows.flatMap((row) =>
-    linesOf(row[4], WIDTH - used).map((part, i) => [
-      ...(i === 0 ? row.slice(0, 4) : NOTHING),
+    linesOf(row[4], WIDTH - usedWidth).map((part, i) => [
+      ...(i === 0 ? row.slice(0, 4) : EMPTY_CELLS),
       part,
     ]),
   );
   return textTable(heads, lines).split('\n');
 }
 
-const NOTHING = ['', '', '', ''];
+const EMPTY_CELLS = ['', '', '', ''];
 
 function linesOf(text: string, width: number): string[] {
   return wrap(text, 0, width).split('\n');
@@ -244,13 +255,15 @@ function showKnobs({ workload, knobs }: Point, isShown: (name: string) => boolea
 
 function showRatio(one: Ratio): string {
   const { ratio, interval } = one;
-  if (interval === undefined) return `${twoDigits(ratio)}, too few repeats`;
-  const range = `${twoDigits(interval.low)}–${twoDigits(interval.high)}`;
-  return isInsignificant(one) ? `no difference seen (${range})` : `${twoDigits(ratio)} (${range})`;
+  if (interval === undefined) return `${formatRatio(ratio)}, too few repeats`;
+  const range = `${formatRatio(interval.low)}–${formatRatio(interval.high)}`;
+  return isInsignificant(one)
+    ? `no difference seen (${range})`
+    : `${formatRatio(ratio)} (${range})`;
 }
 
 /** Formats a ratio with two decimals, or with more where it would otherwise round to 0 or 1.00. */
-function twoDigits(ratio: number): string {
+function formatRatio(ratio: number): string {
   if (ratio >= 100) return ratio.toFixed(0);
   if (ratio >= 10) return ratio.toFixed(1);
   const isNear = Math.abs(ratio - 1) < 0.02;

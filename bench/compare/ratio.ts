@@ -11,7 +11,7 @@ export const REPEATS_MIN = 3;
 /** The 97.5 % quantile of the standard normal distribution. */
 const NORMAL = 1.959964;
 /** The minimum spread. Values have three digits, so identical repeats may still differ by up to this much. */
-const SPREAD_MIN = 0.001;
+const DEVIATION_MIN = 0.001;
 
 export interface Ratio {
   /** `a` and `b` are geometric means. */
@@ -32,9 +32,13 @@ export function ratioOf(a: readonly number[], b: readonly number[]): Ratio {
   const errorA = varianceOf(ofA, meanA) / a.length;
   const errorB = varianceOf(ofB, meanB) / b.length;
   const error = errorA + errorB;
-  const freedom = error ** 2 / (errorA ** 2 / (a.length - 1) + errorB ** 2 / (b.length - 1));
-  const half = studentT(freedom) * Math.sqrt(error);
-  const interval = { low: Math.exp(difference - half), high: Math.exp(difference + half) };
+  const degreesOfFreedom =
+    error ** 2 / (errorA ** 2 / (a.length - 1) + errorB ** 2 / (b.length - 1));
+  const halfWidth = studentT(degreesOfFreedom) * Math.sqrt(error);
+  const interval = {
+    low: Math.exp(difference - halfWidth),
+    high: Math.exp(difference + halfWidth),
+  };
   return { ...means, interval };
 }
 
@@ -44,14 +48,14 @@ function meanOf(values: readonly number[]): number {
 
 function varianceOf(values: readonly number[], mean: number): number {
   const squares = values.reduce((sum, value) => sum + (value - mean) ** 2, 0);
-  return Math.max(squares / (values.length - 1), SPREAD_MIN ** 2);
+  return Math.max(squares / (values.length - 1), DEVIATION_MIN ** 2);
 }
 
 /**
  * Returns the 97.5 % quantile of Student's t-distribution. Uses the Cornish-Fisher expansion (Abramowitz
  * and Stegun, 26.7.5), which is accurate to 1 % for two or more degrees of freedom.
  */
-export function studentT(freedom: number): number {
+export function studentT(degreesOfFreedom: number): number {
   const z = NORMAL;
   const terms = [
     z,
@@ -60,5 +64,5 @@ export function studentT(freedom: number): number {
     (3 * z ** 7 + 19 * z ** 5 + 17 * z ** 3 - 15 * z) / 384,
     (79 * z ** 9 + 776 * z ** 7 + 1482 * z ** 5 - 1920 * z ** 3 - 945 * z) / 92_160,
   ];
-  return terms.reduce((sum, term, power) => sum + term / freedom ** power, 0);
+  return terms.reduce((sum, term, power) => sum + term / degreesOfFreedom ** power, 0);
 }

@@ -19,7 +19,7 @@
 import { humanise } from '../../cli/text/table.ts';
 import type { Result } from '../harness/experiment.ts';
 
-const FIGURE = /\{([^{}[\]]+?)(?: \[([^\]]*)\](?: ([^{}]+))?)?\}/g;
+const PLACEHOLDER = /\{([^{}[\]]+?)(?: \[([^\]]*)\](?: ([^{}]+))?)?\}/g;
 /** Matches the first unit in `26.6 M/s / 13.9 M/s`, which is dropped because the second unit is the same. */
 const SAME_UNIT = /([\d.]+) (\S+)(?= \/ [\d.]+ \2(?: |$|[,;]))/g;
 const COMMENT_START = '<!-- bench ';
@@ -91,7 +91,7 @@ function cellsOf(row: string): string[] {
 /** Returns undefined if a result is missing, for example because a peer is not installed. */
 function fill(pattern: string, results: readonly Result[]): string | undefined {
   let isComplete = true;
-  const text = pattern.replace(FIGURE, (_found, name, parameters = '', selector = '') => {
+  const text = pattern.replace(PLACEHOLDER, (_found, name, parameters = '', selector = '') => {
     const shown = alternativesOf(parameters).map((one) => show(results, name, one, selector));
     if (shown.includes(undefined)) isComplete = false;
     return shown.join(' / ');

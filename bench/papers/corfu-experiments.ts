@@ -8,7 +8,7 @@ const LINKS = ['direct', 'mailbox'] as const;
 /** The axes of the CORFU-Store results, which vary the number of keys per call. */
 const BY_KEYS = { x: 'keys', y: 'rate_per_s', parameter: 'keysPerCall' };
 
-const oneByOne: readonly Knobs[] = LINKS.flatMap((link) => [
+const singleOperations: readonly Knobs[] = LINKS.flatMap((link) => [
   { workload: 'append', knobs: { ...ENTRY, window: 1, link } },
   { workload: 'read', knobs: { ...ENTRY, entries: 10_000, link } },
   { workload: 'fill', knobs: { replicas: 2, link } },
@@ -20,7 +20,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     title: 'Latency of reads, appends and fills',
     paper: 'Servers over TCP and UDP, with flash and with RAM, and an FPGA with its own flash.',
     here: 'One thread reads, appends and fills through shared memory. The model covers the two TCP servers.',
-    sweep: oneByOne,
+    sweep: singleOperations,
     model: models.latencies,
   },
   {
@@ -29,7 +29,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     paper:
       'Histograms of reads, appends and fills on a server and on an FPGA. All of them are narrow.',
     here: 'Histograms of the reads, appends and fills of one thread through shared memory.',
-    sweep: oneByOne,
+    sweep: singleOperations,
   },
   {
     name: 'C3',
@@ -117,6 +117,6 @@ export const corfuExperiments: readonly PaperExperiment[] = [
       { names: ['multi-get', 'multi-put'], ...BY_KEYS },
       { names: ['gap in appends'], x: 'drives', y: 'latency_us' },
     ],
-    model: models.ofTheText,
+    model: models.statedInText,
   },
 ];

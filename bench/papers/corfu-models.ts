@@ -7,12 +7,12 @@ import type { Model } from './paper-experiment.ts';
 
 /** The number of client processes in the paper. */
 const CLIENTS = 44;
-const ALL = { units: 32, clients: CLIENTS };
+const FULL_CLUSTER = { units: 32, clients: CLIENTS };
 /** The second configuration of C1, a server that stores entries in RAM. */
 const RAM = { ...CORFU, flashReadUs: 0, flashWriteUs: 0 };
 
 const IDLE_LOG_NOTE = 'One operation on an otherwise idle log.';
-const FULL =
+const FULL_LOAD_NOTE =
   `${CLIENTS} client processes have ${IN_FLIGHT} operations in flight each. Reads are spread at ` +
   'random.';
 
@@ -34,7 +34,7 @@ export const latencies: Model = {
 
 export const throughput: Model = {
   parameters: CORFU,
-  load: FULL,
+  load: FULL_LOAD_NOTE,
   series: [
     { series: 'read', at: (units) => multiGetRate({ units, clients: CLIENTS }, 1, CORFU) },
     { series: 'append', at: (units) => appendRate({ units, clients: CLIENTS }, CORFU) },
@@ -43,18 +43,18 @@ export const throughput: Model = {
 
 export const multiGets: Model = {
   parameters: CORFU,
-  load: FULL,
-  series: [{ series: 'multi-get', at: (keys) => multiGetRate(ALL, keys, CORFU) }],
+  load: FULL_LOAD_NOTE,
+  series: [{ series: 'multi-get', at: (keys) => multiGetRate(FULL_CLUSTER, keys, CORFU) }],
 };
 
 export const multiPuts: Model = {
   parameters: CORFU,
-  load: FULL,
-  series: [{ series: 'multi-put', at: (keys) => multiPutRate(ALL, keys, CORFU) }],
+  load: FULL_LOAD_NOTE,
+  series: [{ series: 'multi-put', at: (keys) => multiPutRate(FULL_CLUSTER, keys, CORFU) }],
 };
 
 const commands = (replicas: number): number =>
-  commandRate({ units: ALL.units, replicas, proposedPerS: 7_000, perEntry: 7 }, CORFU);
+  commandRate({ units: FULL_CLUSTER.units, replicas, proposedPerS: 7_000, perEntry: 7 }, CORFU);
 
 export const replicas: Model = {
   parameters: CORFU,
@@ -65,13 +65,13 @@ export const replicas: Model = {
   ],
 };
 
-export const ofTheText: Model = {
+export const statedInText: Model = {
   parameters: CORFU,
-  load: `${FULL} A hole is filled on an otherwise idle log.`,
+  load: `${FULL_LOAD_NOTE} A hole is filled on an otherwise idle log.`,
   series: [
     { series: 'tokens, 2012', at: () => tokenRate(CLIENTS, CORFU) },
-    { series: 'multi-get', at: (keys) => multiGetRate(ALL, keys, CORFU) },
-    { series: 'multi-put', at: (keys) => multiPutRate(ALL, keys, CORFU) },
+    { series: 'multi-get', at: (keys) => multiGetRate(FULL_CLUSTER, keys, CORFU) },
+    { series: 'multi-put', at: (keys) => multiPutRate(FULL_CLUSTER, keys, CORFU) },
     { series: 'recovery from a hole, less than', at: () => latencyOf('fill', CORFU) },
   ],
 };

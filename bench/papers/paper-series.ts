@@ -19,19 +19,27 @@ export interface PaperSeries {
 }
 
 /** The description of a series, without its values. */
-export type SeriesOf = Omit<PaperSeries, 'points' | 'isReadOff'>;
+export type SeriesDescription = Omit<PaperSeries, 'points' | 'isReadOff'>;
 
 /** Creates a series from values that were read from a plot. */
-export function readOff(of: SeriesOf, xs: readonly number[], ys: readonly number[]): PaperSeries {
-  return { ...of, isReadOff: true, points: pair(xs, ys) };
+export function readOff(
+  description: SeriesDescription,
+  xs: readonly number[],
+  ys: readonly number[],
+): PaperSeries {
+  return { ...description, isReadOff: true, points: zip(xs, ys) };
 }
 
 /** Creates a series from values that the paper's text states. */
-export function stated(of: SeriesOf, xs: readonly number[], ys: readonly number[]): PaperSeries {
-  return { ...of, isReadOff: false, points: pair(xs, ys) };
+export function stated(
+  description: SeriesDescription,
+  xs: readonly number[],
+  ys: readonly number[],
+): PaperSeries {
+  return { ...description, isReadOff: false, points: zip(xs, ys) };
 }
 
-function pair(xs: readonly number[], ys: readonly number[]): (readonly [number, number])[] {
+function zip(xs: readonly number[], ys: readonly number[]): (readonly [number, number])[] {
   if (xs.length !== ys.length) {
     throw new RangeError(`xs and ys differ in length: xs=${xs.length}, ys=${ys.length}`);
   }

@@ -7,7 +7,7 @@ import { UsageError } from '../../cli/text/option-values.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { findExperiment } from '../experiments/experiments.ts';
-import { describeFit, type ModelFigure, modelCsv, modelTable, planModel } from './model-figures.ts';
+import { describeFit, type ModelResult, modelCsv, modelTable, planModel } from './model-results.ts';
 import { paperExperiment, paperExperiments } from './paper-experiments.ts';
 import { paperValues } from './paper-values.ts';
 import { pointsOf, runPaper } from './run-paper.ts';
@@ -149,7 +149,7 @@ papers('rejects trial options for an experiment without a sweep', async () => {
 });
 
 papers('summarizes deviations of the model in both directions', () => {
-  const figure = (x: number, model: number): ModelFigure => {
+  const figure = (x: number, model: number): ModelResult => {
     const isGiven = false;
     return { series: 'a, b', xName: 'clients', x, yName: 'rate_per_s', paper: 100, isGiven, model };
   };

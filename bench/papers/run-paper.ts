@@ -23,13 +23,13 @@ import { pointOf } from '../workloads/workload.ts';
 import {
   computeModel,
   describeFit,
-  endsOf,
-  type ModelFigure,
+  firstAndLast,
+  type ModelResult,
   modelCsv,
   modelTable,
   parameterTable,
   planModel,
-} from './model-figures.ts';
+} from './model-results.ts';
 import type { Constant, Knobs, Model, PaperExperiment } from './paper-experiment.ts';
 import { paperExperiment } from './paper-experiments.ts';
 
@@ -121,8 +121,8 @@ async function runExperiments(
 /** Throws a UsageError if a point cannot run here, or if a trial option is given without a sweep. */
 async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptions) {
   const { quick, seconds, repeats, seed, command = ['bench', name] } = options;
-  const ofTrials = { seconds, repeat: repeats, seed };
-  const [given] = Object.entries(ofTrials).filter(([, value]) => value !== undefined);
+  const trialOptions = { seconds, repeat: repeats, seed };
+  const [given] = Object.entries(trialOptions).filter(([, value]) => value !== undefined);
   if (sweep.length === 0 && given !== undefined) {
     const [flag, value] = given;
     throw new UsageError(`--${flag} applies to a sweep, and ${name} has none: --${flag}=${value}`);
@@ -132,7 +132,7 @@ async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptio
   return {
     paper: name,
     command,
-    points: quick ? endsOf(points) : points,
+    points: quick ? firstAndLast(points) : points,
     seconds: seconds ?? defaults.seconds,
     repeats: repeats ?? defaults.repeats,
     ...(seed === undefined ? {} : { seed }),
@@ -167,22 +167,22 @@ async function showModel(
   model: Model,
   { quick = false }: PaperOptions,
   print: (text: string) => void,
-): Promise<ModelFigure[]> {
+): Promise<ModelResult[]> {
   const planned = planModel(experiment, model, quick);
   using progress = new SweepProgress(process.stderr, planned.length, undefined, 'modelled point');
-  const figures = await computeModel(planned, (label) => progress.begin(label));
+  const results = await computeModel(planned, (label) => progress.begin(label));
   progress[Symbol.dispose]();
   print(
     [
       "\nModelled: the log's protocol runs in virtual time on machines like the paper's. Not measured.",
       model.load,
       '',
-      modelTable(figures),
+      modelTable(results),
       '',
-      describeFit(figures),
+      describeFit(results),
       '',
       parameterTable(model.parameters),
     ].join('\n'),
   );
-  return figures;
+  return results;
 }

@@ -11,7 +11,7 @@ import * as models from './tango-models.ts';
 const BACKPOINTERS = 4;
 const MILLION = 1 << 20;
 const WINDOWS = [8, 16, 32, 64, 128, 256];
-const PERCENT = [0, 1, 2, 4, 8, 16, 32, 64, 100];
+const SHARE_PERCENTS = [0, 1, 2, 4, 8, 16, 32, 64, 100];
 
 const transactions = (knobs: Readonly<Record<string, KnobValue>>): Knobs => ({
   workload: 'transactions',
@@ -94,7 +94,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     paper:
       "18 clients have a map each. 0 to 100 % of the transactions also write another client's map.",
     here: 'Both protocols are only modelled, because threads share memory and need no remote locks.',
-    model: models.beside2pl,
+    model: models.versusLocking,
   },
   {
     name: 'T8',
@@ -102,7 +102,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     paper:
       '4 clients have a map each and one common map, which 0 to 100 % of the transactions use.',
     here: 'Two threads.',
-    sweep: PERCENT.map((sharePercent) =>
+    sweep: SHARE_PERCENTS.map((sharePercent) =>
       transactions({ clients: 2, keys: 100_000, objects: 'own', sharePercent }),
     ),
     model: models.common,

@@ -1,7 +1,7 @@
 /** The modelled curves of the Tango experiments. */
 import {
   appendRate,
-  IN_FLIGHT as REQUESTS,
+  IN_FLIGHT as REQUESTS_IN_FLIGHT,
   scanLatency,
   sealLatency,
   tailLatency,
@@ -18,7 +18,7 @@ import {
 import { commonMap, crossing, moves, ownMaps, replicatedMap } from './model/transaction-loads.ts';
 import {
   lockingRates,
-  IN_FLIGHT as TRANSACTIONS,
+  IN_FLIGHT as TRANSACTIONS_IN_FLIGHT,
   type TransactionLoad,
   transactionRates,
 } from './model/transaction-rates.ts';
@@ -27,20 +27,20 @@ import type { Model, ModelSeries } from './paper-experiment.ts';
 const SERVERS = 18;
 const CLIENTS = 18;
 /** The number of clients for the parts of T5 in which the paper's plot does not distinguish client counts. */
-const SOME_CLIENTS = 4;
+const T5_CLIENTS = 4;
 
-const ENDED = `Each client has ${TRANSACTIONS} transactions in flight, four per entry.`;
+const IN_FLIGHT_NOTE = `Each client has ${TRANSACTIONS_IN_FLIGHT} transactions in flight, four per entry.`;
 
-const ended = (load: TransactionLoad): number => transactionRates(load, TANGO).ended;
+const throughputOf = (load: TransactionLoad): number => transactionRates(load, TANGO).completed;
 const goodput = (load: TransactionLoad): number => transactionRates(load, TANGO).tookEffect;
 const goodputPercent = (load: TransactionLoad): number => {
   const rates = transactionRates(load, TANGO);
-  return (100 * rates.tookEffect) / rates.ended;
+  return (100 * rates.tookEffect) / rates.completed;
 };
 
 export const tokens: Model = {
   parameters: TANGO,
-  load: `Each client has ${REQUESTS} requests in flight, for one token each.`,
+  load: `Each client has ${REQUESTS_IN_FLIGHT} requests in flight, for one token each.`,
   series: [{ series: 'tokens', at: (clients) => tokenRate(clients, TANGO) }],
 };
 
@@ -99,64 +99,64 @@ const zipfByClients = [2, 3, 8].map((clients) => ({
 export const replicated: Model = {
   parameters: TANGO,
   load:
-    `${ENDED} Keys are uniform, or zipf with YCSB's exponent 0.99. Throughput includes aborts and uses ` +
+    `${IN_FLIGHT_NOTE} Keys are uniform, or zipf with YCSB's exponent 0.99. Throughput includes aborts and uses ` +
     '100,000 uniform keys. The other series are goodput, which counts only commits, ' +
-    `with ${SOME_CLIENTS} clients unless stated otherwise.`,
+    `with ${T5_CLIENTS} clients unless stated otherwise.`,
   series: [
     {
       series: 'throughput',
-      at: (clients) => ended(replicatedMap(clients, 100_000, 'uniform')),
+      at: (clients) => throughputOf(replicatedMap(clients, 100_000, 'uniform')),
     },
-    { series: 'uniform', at: (keys) => goodput(replicatedMap(SOME_CLIENTS, keys, 'uniform')) },
-    { series: 'zipf', at: (keys) => goodput(replicatedMap(SOME_CLIENTS, keys, 'zipf')) },
+    { series: 'uniform', at: (keys) => goodput(replicatedMap(T5_CLIENTS, keys, 'uniform')) },
+    { series: 'zipf', at: (keys) => goodput(replicatedMap(T5_CLIENTS, keys, 'zipf')) },
     ...zipfByClients,
     {
       series: 'uniform, of throughput',
-      at: (keys) => goodputPercent(replicatedMap(SOME_CLIENTS, keys, 'uniform')),
+      at: (keys) => goodputPercent(replicatedMap(T5_CLIENTS, keys, 'uniform')),
     },
     {
       series: 'zipf, of throughput',
-      at: (keys) => goodputPercent(replicatedMap(SOME_CLIENTS, keys, 'zipf')),
+      at: (keys) => goodputPercent(replicatedMap(T5_CLIENTS, keys, 'zipf')),
     },
   ],
 };
 
-const together: ModelSeries = {
+const colocated: ModelSeries = {
   series: '18 servers, clients on the same machines',
   xs: [2, 9, 18],
   own: { x: 'clients', y: 'rate_per_s' },
-  at: (clients) => ended({ ...ownMaps(clients, SERVERS), isTogether: true }),
+  at: (clients) => throughputOf({ ...ownMaps(clients, SERVERS), isColocated: true }),
 };
 
 export const partitioned: Model = {
   parameters: TANGO,
   load:
-    `${ENDED} Each has 100,000 uniform keys. Clients on the machines of the storage units share their ` +
+    `${IN_FLIGHT_NOTE} Each has 100,000 uniform keys. Clients on the machines of the storage units share their ` +
     'links, but have their own processors.',
   series: [
     ...[18, 6].map((servers) => ({
       series: `${servers} servers`,
-      at: (clients: number) => ended(ownMaps(clients, servers)),
+      at: (clients: number) => throughputOf(ownMaps(clients, servers)),
     })),
-    together,
+    colocated,
   ],
 };
 
-export const beside2pl: Model = {
+export const versusLocking: Model = {
   parameters: TANGO,
   load:
-    `${ENDED} Each has 100,000 uniform keys. Lock requests cost as much as other messages. A waiting ` +
+    `${IN_FLIGHT_NOTE} Each has 100,000 uniform keys. Lock requests cost as much as other messages. A waiting ` +
     'node continues with other transactions, except in the variant "one by one".',
   series: [
-    { series: 'Tango', at: (percent) => ended(crossing(percent)) },
+    { series: 'Tango', at: (percent) => throughputOf(crossing(percent)) },
     {
       series: 'two-phase locking',
-      at: (percent) => lockingRates(crossing(percent), TANGO).ended,
+      at: (percent) => lockingRates(crossing(percent), TANGO).completed,
     },
     {
       series: 'two-phase locking',
       variant: 'one by one',
-      at: (percent) => lockingRates(crossing(percent), TANGO, true).ended,
+      at: (percent) => lockingRates(crossing(percent), TANGO, true).completed,
     },
     { series: 'goodput of both', at: (percent) => goodputPercent(crossing(percent)) },
   ],
@@ -164,9 +164,9 @@ export const beside2pl: Model = {
 
 export const common: Model = {
   parameters: TANGO,
-  load: `${ENDED} Each map has 100,000 uniform keys.`,
+  load: `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys.`,
   series: [
-    { series: 'Tango', at: (percent) => ended(commonMap(percent)) },
+    { series: 'Tango', at: (percent) => throughputOf(commonMap(percent)) },
     { series: 'goodput', at: (percent) => goodputPercent(commonMap(percent)) },
   ],
 };
@@ -174,17 +174,20 @@ export const common: Model = {
 export const namespaces: Model = {
   parameters: TANGO,
   load:
-    `${ENDED} Within a namespace, the load is as in T6. A move reads and deletes a node and creates it in ` +
+    `${IN_FLIGHT_NOTE} Within a namespace, the load is as in T6. A move reads and deletes a node and creates it in ` +
     "another client's namespace.",
   series: [
-    { series: 'namespaces by themselves', at: (clients) => ended(ownMaps(clients, SERVERS)) },
-    { series: 'moves between namespaces', at: (clients) => ended(moves(clients)) },
+    {
+      series: 'namespaces by themselves',
+      at: (clients) => throughputOf(ownMaps(clients, SERVERS)),
+    },
+    { series: 'moves between namespaces', at: (clients) => throughputOf(moves(clients)) },
   ],
 };
 
 export const ledgers: Model = {
   parameters: TANGO,
-  load: `${CLIENTS} clients have ${REQUESTS} writes in flight each, one per entry.`,
+  load: `${CLIENTS} clients have ${REQUESTS_IN_FLIGHT} writes in flight each, one per entry.`,
   series: [
     {
       series: 'ledger writes, more than',
@@ -197,7 +200,7 @@ export const failover: Model = {
   parameters: TANGO,
   load:
     'All units are sealed at once, and their replies yield the tail. Then a new sequencer scans the log ' +
-    `to rebuild the streams, with ${REQUESTS} reads in flight. A failover takes the sum of both times.`,
+    `to rebuild the streams, with ${REQUESTS_IN_FLIGHT} reads in flight. A failover takes the sum of both times.`,
   series: [
     {
       series: 'units sealed',
@@ -257,6 +260,6 @@ export const claims: Model = {
   load: 'The loads of T4 and T7.',
   series: [
     { series: 'reads beside 10K writes/s', at: manyReaders(SERVERS) },
-    { series: 'transactions, more than', at: (percent) => ended(crossing(percent)) },
+    { series: 'transactions, more than', at: (percent) => throughputOf(crossing(percent)) },
   ],
 };

@@ -26,7 +26,7 @@ type Styles = 'styles' | 'one style';
 
 /** The points of one curve, with the curve's name and style. */
 export interface Combination {
-  readonly look: Pick<Curve, 'name' | 'colour' | 'style' | 'values'>;
+  readonly appearance: Pick<Curve, 'name' | 'colour' | 'style' | 'values'>;
   /** Sorted by the knob that varies along the curve. */
   readonly points: readonly MeasuredPoint[];
 }
@@ -46,13 +46,15 @@ export function combine(
     else group.push(measured);
   }
   const appearances = appearancesOf(others, styles);
-  const isMany = areMany(others, styles);
+  const isFiltered = needsFilters(others, styles);
   return [...groups.values()]
     .map((points) => ({
-      look: isMany ? { ...FILTERED, values: indexes(points[0], others) } : appearances(points[0]),
+      appearance: isFiltered
+        ? { ...FILTERED, values: valueIndexesOf(points[0], others) }
+        : appearances(points[0]),
       points: along === undefined ? points : sortAlong(points, along),
     }))
-    .sort((a, b) => order(a.points[0], b.points[0], others));
+    .sort((a, b) => comparePoints(a.points[0], b.points[0], others));
 }
 
 /** A placeholder style. The page names and colours filtered curves when it draws them. */
@@ -69,24 +71,25 @@ export function filtersOf(
   styles: Styles = 'styles',
 ): { filters?: Filter[] } {
   const others = run.varying.filter((knob) => knob !== along);
-  if (!areMany(others, styles)) return {};
-  const open = others.find(({ name }) => name === 'clients') ?? others[0];
-  const chosen = best === undefined ? others.map(() => 0) : indexes(best, others);
+  if (!needsFilters(others, styles)) return {};
+  const unfiltered = others.find(({ name }) => name === 'clients') ?? others[0];
+  const chosen = best === undefined ? others.map(() => 0) : valueIndexesOf(best, others);
   const filters = others.map((knob, index) => ({
     label: capitalize(wordsOf(knob.name)),
     values: knob.values.map((value) => showKnob(knob.name, value)),
     names: knob.values.map((value) => nameValue(knob.name, value)),
-    chosen: knob === open ? knob.values.map((_value, place) => place) : [chosen[index]],
+    chosen:
+      knob === unfiltered ? knob.values.map((_value, valueIndex) => valueIndex) : [chosen[index]],
   }));
   return { filters };
 }
 
 /** Returns the index of the point's value for each knob, or -1 if its workload lacks that knob. */
-function indexes({ point }: MeasuredPoint, knobs: readonly Knob[]): number[] {
+function valueIndexesOf({ point }: MeasuredPoint, knobs: readonly Knob[]): number[] {
   return knobs.map(({ name, values }) => values.indexOf(knobValue(point, name) as KnobValue));
 }
 
-function areMany(knobs: readonly Knob[], styles: Styles): boolean {
+function needsFilters(knobs: readonly Knob[], styles: Styles): boolean {
   const count = (some: readonly Knob[]) => some.reduce((all, { values }) => all * values.length, 1);
   const { coloured } = splitByAppearance(knobs, styles);
   return count(knobs) > CURVES_MAX || count(coloured) > COLOURS;
@@ -108,15 +111,15 @@ function splitByAppearance(
 function appearancesOf(
   knobs: readonly Knob[],
   styles: Styles,
-): (measured: MeasuredPoint) => Combination['look'] {
+): (measured: MeasuredPoint) => Combination['appearance'] {
   const { coloured, styled } = splitByAppearance(knobs, styles);
   return (measured) => {
-    const valueIndexes = indexes(measured, coloured);
+    const valueIndexes = valueIndexesOf(measured, coloured);
     const colour = coloured.reduce(
       (sum, { values }, i) => sum * values.length + valueIndexes[i],
       0,
     );
-    const [style = 0] = indexes(measured, styled);
+    const [style = 0] = valueIndexesOf(measured, styled);
     return {
       name: knobs.map(({ name }) => nameValue(name, knobValue(measured.point, name))).join(', '),
       colour: Math.max(colour, 0),
@@ -126,12 +129,12 @@ function appearancesOf(
 }
 
 function sortAlong(points: readonly MeasuredPoint[], along: Knob): MeasuredPoint[] {
-  return [...points].sort((a, b) => order(a, b, [along]));
+  return [...points].sort((a, b) => comparePoints(a, b, [along]));
 }
 
-function order(a: MeasuredPoint, b: MeasuredPoint, knobs: readonly Knob[]): number {
-  const [first, second] = [indexes(a, knobs), indexes(b, knobs)];
-  return first.map((place, index) => place - second[index]).find((one) => one !== 0) ?? 0;
+function comparePoints(a: MeasuredPoint, b: MeasuredPoint, knobs: readonly Knob[]): number {
+  const [first, second] = [valueIndexesOf(a, knobs), valueIndexesOf(b, knobs)];
+  return first.map((valueIndex, index) => valueIndex - second[index]).find((one) => one !== 0) ?? 0;
 }
 
 /** Formats a knob value for a legend, without an article: `window of 16`. */

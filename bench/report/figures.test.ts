@@ -1,8 +1,14 @@
 /** Unit tests of the calculations and formats behind a report. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type MeasuredRun, measureRun } from './measured-run.ts';
-import { labelAt, positionOnAxis, ticksAcross, ticksBetween, ticksUp } from './page/axes.ts';
+import { type MeasuredRun, summarizeRun } from './measured-run.ts';
+import {
+  horizontalTicks,
+  labelAt,
+  positionOnAxis,
+  ticksBetween,
+  verticalTicks,
+} from './page/axes.ts';
 import { showValue } from './page/numbers.ts';
 import { parsePercentiles, valueAt } from './percentile-table.ts';
 import type { Axis } from './plot.ts';
@@ -54,10 +60,10 @@ figures('labels axes with round values', () => {
   const log: Axis = { label: '', unit: 'us', scale: 'log' };
   assert.equal(labels(log, 0.9, 3.1, 200), ['10\u00a0µs', '100\u00a0µs', '1\u00a0ms']);
   // 174 pixels is the height of a printed plot.
-  const onPaper = ticksUp(log, 0.9, 4.6, 174).map((place) => labelAt(log, place));
+  const onPaper = verticalTicks(log, 0.9, 4.6, 174).map((place) => labelAt(log, place));
   assert.equal(onPaper, ['10\u00a0µs', '100\u00a0µs', '1\u00a0ms', '10\u00a0ms']);
   const keys: Axis = { label: '', unit: '', scale: 'log', ticks: [10, 100, 1e3, 1e4, 1e5, 1e6] };
-  const narrow = ticksAcross(keys, 0.8, 6.2, 300).map((place) => labelAt(keys, place));
+  const narrow = horizontalTicks(keys, 0.8, 6.2, 300).map((place) => labelAt(keys, place));
   assert.equal(narrow, ['10', '1,000', '100,000'], 'labels do not overlap');
   const nines: Axis = { label: '', unit: 'percent', scale: 'percentile' };
   assert.ok(Math.abs(positionOnAxis(nines, 99) - 2) < 1e-9);
@@ -79,7 +85,10 @@ figures('formats values with three significant digits', () => {
 
 function measured(): MeasuredRun {
   const knobs = { clients: [1, 2, 4], store: ['a,"b"'] };
-  return measureRun('', syntheticRun({ workload: 'append', knobs, repeats: 4, paper: 'T0' }).file);
+  return summarizeRun(
+    '',
+    syntheticRun({ workload: 'append', knobs, repeats: 4, paper: 'T0' }).file,
+  );
 }
 
 figures('writes the points as valid CSV', () => {

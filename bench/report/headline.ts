@@ -13,8 +13,8 @@ import { showValue } from './page/numbers.ts';
 import { outagesOf } from './timeline-figure.ts';
 import {
   capitalize,
-  describeFigure,
   describeKnob,
+  describeMetric,
   latencySubject,
   listWords,
   operationsOf,
@@ -33,14 +33,16 @@ export function headlineOf(run: MeasuredRun): string | undefined {
 
 /** Describes how long no operation completed after a failure. Returns undefined if nothing failed. */
 function describeOutage(run: MeasuredRun): string | undefined {
-  const hit = run.points.filter(({ trials }) => trials.some(({ timeline }) => eventOf(timeline)));
-  if (hit.length === 0) return undefined;
+  const withFailure = run.points.filter(({ trials }) =>
+    trials.some(({ timeline }) => eventOf(timeline)),
+  );
+  if (withFailure.length === 0) return undefined;
   const operations = operationsOf(run.points[0].point.workload);
   const events = new Set(
-    hit.flatMap(({ trials }) => trials.flatMap((one) => eventOf(one.timeline) ?? [])),
+    withFailure.flatMap(({ trials }) => trials.flatMap((one) => eventOf(one.timeline) ?? [])),
   );
   const event = events.size === 1 ? capitalize([...events][0]) : 'After a failure';
-  const lengths = hit.map((point) => gapOf(point));
+  const lengths = withFailure.map((point) => gapOf(point));
   const [least, most] = [Math.min(...lengths), Math.max(...lengths)].map((ms) =>
     showValue(ms, 'ms'),
   );
@@ -68,8 +70,9 @@ function describePacedRun(run: MeasuredRun, rate: number, best: MeasuredPoint): 
   }
   const latencies = latenciesOf(run);
   const tail = latencies.find((name) => name.includes('_p99_')) ?? latencies[0];
-  const order = (point: MeasuredPoint) => point.figures[tail]?.median ?? Number.POSITIVE_INFINITY;
-  const [lowest] = reached.toSorted((a, b) => order(a) - order(b));
+  const tailLatencyOf = (point: MeasuredPoint) =>
+    point.figures[tail]?.median ?? Number.POSITIVE_INFINITY;
+  const [lowest] = reached.toSorted((a, b) => tailLatencyOf(a) - tailLatencyOf(b));
   return `${target} was reached${withKnobs(run, lowest)}${showLatency(lowest, tail)}.`;
 }
 
@@ -90,7 +93,7 @@ function withKnobs({ varying }: MeasuredRun, { point }: MeasuredPoint): string {
 /** For example `; the median latency is 120 µs`. Empty if the point lacks that metric. */
 function showLatency({ point, figures }: MeasuredPoint, name: string | undefined): string {
   if (name === undefined || figures[name] === undefined) return '';
-  const { phrase, unit } = describeFigure(name);
+  const { phrase, unit } = describeMetric(name);
   const timed = latencySubject(point.workload);
   const subject = timed === operationsOf(point.workload) ? '' : ` of ${timed}`;
   return `; the ${phrase}${subject} is ${showValue(figures[name].median, unit)}`;

@@ -9,7 +9,7 @@ import {
   type MeasuredRun,
 } from './measured-run.ts';
 import type { Axis, Curve, Figure, View } from './plot.ts';
-import { capitalize, describeFigure, operationsIn, wordsOf } from './words.ts';
+import { capitalize, describeMetric, operationsIn, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
 /** The main metric of a workload that kills threads. */
@@ -18,9 +18,9 @@ const GAP = 'gap_median_ms';
 const GUIDE_STEPS = 24;
 
 export function knobFigure(run: MeasuredRun): Figure | undefined {
-  const figure = mainFigure(run);
+  const metric = mainMetric(run);
   const main = mainKnob(run);
-  if (figure === undefined || run.varying.length === 0) return undefined;
+  if (metric === undefined || run.varying.length === 0) return undefined;
   const rank = (knob: Knob) =>
     knob.name === 'clients' ? 0 : knob.isNumeric && knob !== main ? 1 : knob === main ? 2 : 3;
   const knobs = [...run.varying].sort((a, b) => rank(a) - rank(b));
@@ -29,7 +29,7 @@ export function knobFigure(run: MeasuredRun): Figure | undefined {
     title: 'Effect of each knob',
     choice: 'By',
     first: 0,
-    views: knobs.map((knob) => knobView(run, figure, knob)),
+    views: knobs.map((knob) => knobView(run, metric, knob)),
   };
 }
 
@@ -37,7 +37,7 @@ export function knobFigure(run: MeasuredRun): Figure | undefined {
  * Chooses the metric to plot: the tail latency if the run had a target rate, otherwise the gap after a
  * failure or the rate.
  */
-function mainFigure(run: MeasuredRun): string | undefined {
+function mainMetric(run: MeasuredRun): string | undefined {
   const names = Object.keys(run.points[0]?.figures ?? {});
   const latencies = latenciesOf(run);
   if (run.file.rate !== undefined && latencies.length > 0) {
@@ -46,12 +46,12 @@ function mainFigure(run: MeasuredRun): string | undefined {
   return [GAP, RATE].find((name) => names.includes(name)) ?? names[0];
 }
 
-function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
-  const curves = curvesOf(combine(run, knob), figure, (point) => axisPositionOf(point, knob));
-  const guide = figure === RATE && knob.name === 'clients' ? linearGrowth(curves) : [];
-  const { label, unit } = describeFigure(figure);
+function knobView(run: MeasuredRun, metric: string, knob: Knob): View {
+  const curves = curvesOf(combine(run, knob), metric, (point) => axisPositionOf(point, knob));
+  const guide = metric === RATE && knob.name === 'clients' ? linearGrowth(curves) : [];
+  const { label, unit } = describeMetric(metric);
   const heights = curves.flatMap(({ line }) => line.map(({ y }) => y));
-  const what = figure === RATE ? operationsIn(run.points) : label;
+  const yLabel = metric === RATE ? operationsIn(run.points) : label;
   const points =
     run.file.repeats === 1
       ? 'Each point was measured once.'
@@ -61,7 +61,7 @@ function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
     panels: [
       {
         x: knobAxis(knob),
-        y: { label: capitalize(what), unit, scale: scaleFor(heights) },
+        y: { label: capitalize(yLabel), unit, scale: scaleFor(heights) },
         curves: [...curves, ...guide],
       },
     ],
@@ -76,16 +76,16 @@ function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
 /** Builds curves from the medians and spreads of a metric. `place` returns the x value of a point. */
 export function curvesOf(
   combinations: readonly Combination[],
-  figure: string,
-  place: (point: MeasuredPoint) => number,
+  metric: string,
+  xOf: (point: MeasuredPoint) => number,
 ): Curve[] {
-  return combinations.map(({ look, points }) => ({
-    ...look,
+  return combinations.map(({ appearance, points }) => ({
+    ...appearance,
     line: points
-      .filter((point) => figure in point.figures && Number.isFinite(place(point)))
+      .filter((point) => metric in point.figures && Number.isFinite(xOf(point)))
       .map((point) => {
-        const { median, min, max } = point.figures[figure];
-        return { x: place(point), y: median, spread: [min, max] };
+        const { median, min, max } = point.figures[metric];
+        return { x: xOf(point), y: median, spread: [min, max] };
       }),
   }));
 }

@@ -5,7 +5,7 @@
 import { combine, filtersOf, mainKnob } from './combinations.ts';
 import { highest, type Knob, knobValue, type MeasuredRun } from './measured-run.ts';
 import type { Axis, Curve, Figure, View } from './plot.ts';
-import { capitalize, describeFigure, operationsIn, showKnob, wordsOf } from './words.ts';
+import { capitalize, describeMetric, operationsIn, showKnob, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
 
@@ -29,10 +29,10 @@ export function latenciesOf({ points }: MeasuredRun): string[] {
   const names = new Set(points.flatMap(({ figures }) => Object.keys(figures)));
   return [...names]
     .filter((name) => /^latency_p\d+_us$/.test(name))
-    .sort((a, b) => share(a) - share(b));
+    .sort((a, b) => quantileOf(a) - quantileOf(b));
 }
 
-function share(name: string): number {
+function quantileOf(name: string): number {
   return Number(`0.${/_p(\d+)_/.exec(name)?.[1]}`);
 }
 
@@ -44,11 +44,11 @@ export function scaleFor(values: readonly number[]): Axis['scale'] {
 
 function loadView(run: MeasuredRun, latency: string, along: Knob | undefined): View {
   const operations = operationsIn(run.points);
-  const { label, unit } = describeFigure(latency);
-  const curves = combine(run, along).map(({ look, points }): Curve => {
+  const { label, unit } = describeMetric(latency);
+  const curves = combine(run, along).map(({ appearance, points }): Curve => {
     const measured = points.filter(({ figures }) => RATE in figures && latency in figures);
     return {
-      ...look,
+      ...appearance,
       line: measured.map(({ point, figures }) => ({
         x: figures[RATE].median,
         y: figures[latency].median,

@@ -36,7 +36,7 @@ export interface Knob {
   readonly isNumeric: boolean;
 }
 
-export function measureRun(folder: string, file: RunFile): MeasuredRun {
+export function summarizeRun(folder: string, file: RunFile): MeasuredRun {
   const points = file.points
     .map((point, index) => measuredPoint(point, trialsOf(file, index)))
     .filter(({ trials }) => trials.length > 0);
@@ -51,13 +51,13 @@ export function reachesRate({ file }: MeasuredRun, { figures }: MeasuredPoint): 
   return (figures.rate_per_s?.median ?? 0) >= (file.rate ?? 0) * REACHED;
 }
 
-export function hasFigures({ figures }: RunTrial): boolean {
+export function hasMetrics({ figures }: RunTrial): boolean {
   return Object.values(figures).some(Number.isFinite);
 }
 
 function trialsOf({ trials }: RunFile, index: number): RunTrial[] {
   return trials
-    .filter((trial) => trial.point === index && hasFigures(trial))
+    .filter((trial) => trial.point === index && hasMetrics(trial))
     .sort((a, b) => a.repeat - b.repeat);
 }
 
@@ -91,12 +91,12 @@ export function varyingKnobs(points: readonly Point[]): Knob[] {
 /** Returns the point with the highest median of a metric, or undefined if no point has that metric. */
 export function highest(
   points: readonly MeasuredPoint[],
-  figure: string,
+  metric: string,
 ): MeasuredPoint | undefined {
   let best: MeasuredPoint | undefined;
   for (const point of points) {
-    const median = point.figures[figure]?.median ?? Number.NEGATIVE_INFINITY;
-    if (median > (best?.figures[figure].median ?? Number.NEGATIVE_INFINITY)) best = point;
+    const median = point.figures[metric]?.median ?? Number.NEGATIVE_INFINITY;
+    if (median > (best?.figures[metric].median ?? Number.NEGATIVE_INFINITY)) best = point;
   }
   return best;
 }

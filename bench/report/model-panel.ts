@@ -3,7 +3,7 @@
  * data.
  */
 import { spreadOf } from '../harness/measure.ts';
-import { type ModelFigure, ratiosOf } from '../papers/model-figures.ts';
+import { type ModelResult, ratiosOf } from '../papers/model-results.ts';
 import type { PaperSeries } from '../papers/paper-series.ts';
 import type { Curve } from './plot.ts';
 
@@ -13,25 +13,25 @@ export const MODEL_NOTE =
 
 /** Gives each curve the colour of the paper's curve with the same name. */
 export function modelCurves(
-  figures: readonly ModelFigure[],
+  results: readonly ModelResult[],
   series: readonly PaperSeries[],
 ): Curve[] {
-  const names = new Set([...series, ...figures].map((one) => one.series));
+  const names = new Set([...series, ...results].map((one) => one.series));
   return [...names].flatMap((name, colour): Curve[] => {
-    const own = figures.filter((one) => one.series === name);
+    const own = results.filter((one) => one.series === name);
     const line = own.map(({ x, model }) => ({ x, y: model }));
     return line.length === 0 ? [] : [{ name, colour, style: 'solid', line }];
   });
 }
 
 /** Describes how well the model fits the paper. Returns an empty array if there is nothing to compare. */
-export function modelFindings(figures: readonly ModelFigure[]): string[] {
-  const ratios = ratiosOf(figures);
+export function modelFindings(results: readonly ModelResult[]): string[] {
+  const ratios = ratiosOf(results);
   if (ratios.length === 0) return [];
   const { median, min, max } = spreadOf(ratios);
   const [least, middle, most] = [min, median, max].map((ratio) => ratio.toFixed(2));
   const range = least === most ? '' : ` (range ${least} to ${most})`;
-  const given = figures.some(({ isGiven }) => isGiven)
+  const given = results.some(({ isGiven }) => isGiven)
     ? '; points used to calibrate the model are excluded'
     : '';
   return [`The median ratio of model to paper is ${middle}${range}${given}.`];

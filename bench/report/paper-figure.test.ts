@@ -1,13 +1,13 @@
 /** Tests the plots that compare a run with a paper: their curves, axes and captions. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type ModelFigure, planModel } from '../papers/model-figures.ts';
+import { type ModelResult, planModel } from '../papers/model-results.ts';
 import type { PaperExperiment } from '../papers/paper-experiment.ts';
 import { paperExperiment, paperExperiments } from '../papers/paper-experiments.ts';
 import type { PaperSeries } from '../papers/paper-series.ts';
 import { paperValues } from '../papers/paper-values.ts';
 import { pointsOf } from '../papers/run-paper.ts';
-import { type MeasuredRun, measureRun } from './measured-run.ts';
+import { type MeasuredRun, summarizeRun } from './measured-run.ts';
 import { type PaperParts, paperFigure } from './paper-figure.ts';
 import { syntheticRun } from './testing/synthetic-runs.ts';
 
@@ -15,7 +15,10 @@ const paper = suite('figures of a paper');
 
 function measured(): MeasuredRun {
   const knobs = { clients: [1, 2, 4], store: ['a,"b"'] };
-  return measureRun('', syntheticRun({ workload: 'append', knobs, repeats: 4, paper: 'T0' }).file);
+  return summarizeRun(
+    '',
+    syntheticRun({ workload: 'append', knobs, repeats: 4, paper: 'T0' }).file,
+  );
 }
 
 const PAPER: PaperSeries = {
@@ -45,7 +48,7 @@ paper('plots the values of a paper next to the results of the run', () => {
   assert.is(paperFigure(measured(), [{ ...PAPER, experiment: 'T9' }]), undefined);
 });
 
-const computed: readonly ModelFigure[] = [
+const computed: readonly ModelResult[] = [
   { series: 'appends', x: 1, model: 12, paper: 10 },
   { series: 'appends', x: 2, model: 18, paper: 20 },
   { series: 'appends, "as\r\nused"', x: 2, model: 0.5, paper: undefined },
@@ -99,7 +102,7 @@ async function partsOf(experiment: PaperExperiment): Promise<[MeasuredRun, Paper
   const planned = model === undefined ? [] : planModel(experiment, model, true);
   const run = { name: 'made-up', title: '', quick: true, parameters: {}, notes: [], seconds: 1 };
   return [
-    measureRun('', { ...file, points, trials }),
+    summarizeRun('', { ...file, points, trials }),
     {
       model: planned.map(({ compute: _compute, ...figure }) => ({ ...figure, model: 5 })),
       experiments: results.length === 0 ? [] : [{ ...run, results }],

@@ -2,21 +2,21 @@
  * Plots a paper's values, the model's results and this run's results side by side. This run has its own y
  * axis: the machines differ by orders of magnitude, so only the shapes of the curves are comparable.
  */
-import type { ModelFigure } from '../papers/model-figures.ts';
+import type { ModelResult } from '../papers/model-results.ts';
 import type { ComparedResults } from '../papers/paper-experiment.ts';
 import type { PaperSeries } from '../papers/paper-series.ts';
 import { type ExperimentResults, pointsOfResults } from './experiment-points.ts';
 import { scaleFor } from './load-figure.ts';
 import type { MeasuredRun, Points } from './measured-run.ts';
 import { MODEL_HEADING, MODEL_NOTE, modelCurves, modelFindings } from './model-panel.ts';
-import { axisFor, figureAxis, type OwnSide, ownSide } from './own-side.ts';
 import type { Axis, Curve, Figure, Panel, View } from './plot.ts';
+import { axisFor, metricAxis, type RunPanel, runPanel } from './run-panel.ts';
 import { timelineFigure } from './timeline-figure.ts';
 import { capitalize, listWords } from './words.ts';
 
 /** The results of a paper's experiment other than its sweep. */
 export interface PaperParts {
-  readonly model?: readonly ModelFigure[];
+  readonly model?: readonly ModelResult[];
   readonly experiments?: readonly ExperimentResults[];
   /** The results of `experiments` that have a counterpart in the paper. */
   readonly compared?: readonly ComparedResults[];
@@ -45,13 +45,13 @@ export function paperFigure(
   // Initially show the view with the most panels.
   const most = Math.max(...views.map(({ panels }) => panels.length));
   const first = views.findIndex(({ panels }) => panels.length === most);
-  const sides = views[first].panels.map(({ heading }) => WHERE[heading ?? '']);
+  const sides = views[first].panels.map(({ heading }) => TITLE_PHRASES[heading ?? '']);
   return { id: 'paper', title: `${paper} ${listWords(sides)}`, choice: 'Show', first, views };
 }
 
 const PAPER_HEADING = 'The paper';
 const RUN_HEADING = 'This run';
-const WHERE: Readonly<Record<string, string>> = {
+const TITLE_PHRASES: Readonly<Record<string, string>> = {
   [PAPER_HEADING]: 'in the paper',
   [MODEL_HEADING]: 'in the model',
   [RUN_HEADING]: 'here',
@@ -63,11 +63,11 @@ interface PaperPlot {
   readonly x: string;
   readonly y: string;
   readonly series: readonly PaperSeries[];
-  readonly modelled: readonly ModelFigure[];
+  readonly modelled: readonly ModelResult[];
 }
 
 /** Returns the paper's plots, followed by the plots that only the model has. */
-function plotsOf(values: readonly PaperSeries[], model: readonly ModelFigure[]): PaperPlot[] {
+function plotsOf(values: readonly PaperSeries[], model: readonly ModelResult[]): PaperPlot[] {
   const axes = [...values, ...model.map(({ xName: x, yName: y }) => ({ x, y }))];
   const unique = new Map(axes.map(({ x, y }) => [`${y} ${x}`, { x, y }]));
   return Array.from(unique.values(), ({ x, y }) => ({
@@ -118,7 +118,7 @@ function paperView(
   run: MeasuredRun,
 ): View | undefined {
   const [found] = measured.flatMap(({ points, experiment }) => {
-    const own = ownSide(points, x, y);
+    const own = runPanel(points, x, y);
     return own?.curves.some(({ line }) => line.length > 0) ? [{ own, experiment }] : [];
   });
   if (found === undefined && modelled.length === 0) return undefined;
@@ -126,24 +126,24 @@ function paperView(
   const publishedCurves = paperCurves(series);
   const computed = modelCurves(modelled, series);
   // The model simulates the paper's machines, so it shares the paper's axes.
-  const large = [...publishedCurves, ...computed];
-  const across = paperAxis(x, large, own);
+  const paperAndModel = [...publishedCurves, ...computed];
+  const xAxis = paperAxis(x, paperAndModel, own);
   const plot = (curves: readonly Curve[]): Panel => ({
-    x: across,
-    y: axisFor(figureAxis(y), large, 'y'),
+    x: xAxis,
+    y: axisFor(metricAxis(y), paperAndModel, 'y'),
     curves,
   });
   const sides: Sides = {
     paper: publishedCurves.length === 0 ? undefined : plot(publishedCurves),
     model: computed.length === 0 ? undefined : plot(computed),
     run: own && {
-      x: own.common ? across : own.x,
+      x: own.sharedKnob ? xAxis : own.x,
       y: axisFor(own.y, own.curves, 'y'),
       curves: own.curves,
     },
   };
   return {
-    name: `${own?.y.label ?? figureAxis(y).label} by ${across.label.replace(/ \(.*/, '')}`.toLowerCase(),
+    name: `${own?.y.label ?? metricAxis(y).label} by ${xAxis.label.replace(/ \(.*/, '')}`.toLowerCase(),
     panels: sideBySide(run, series, sides, found?.experiment),
     findings: modelFindings(modelled),
     key: keyOf(series, sides),
@@ -153,13 +153,14 @@ function paperView(
 /**
  * Builds the paper's x axis. If this run varies the same knob, the axis includes its values and is shared.
  */
-function paperAxis(name: string, large: readonly Curve[], own: OwnSide | undefined): Axis {
-  const { label, unit } = figureAxis(name);
-  if (unit === 'per_s' && own?.common === undefined) return axisFor(figureAxis(name), large, 'x');
-  const all = own?.common ? [...large, ...own.curves] : large;
+function paperAxis(name: string, paperAndModel: readonly Curve[], own: RunPanel | undefined): Axis {
+  const { label, unit } = metricAxis(name);
+  if (unit === 'per_s' && own?.sharedKnob === undefined)
+    return axisFor(metricAxis(name), paperAndModel, 'x');
+  const all = own?.sharedKnob ? [...paperAndModel, ...own.curves] : paperAndModel;
   const values = new Set(all.flatMap(({ line }) => line.map((point) => point.x)));
   const ticks = [...values].sort((a, b) => a - b);
-  const axisLabel = own?.common ? own.x : { label: capitalize(label), unit: '' };
+  const axisLabel = own?.sharedKnob ? own.x : { label: capitalize(label), unit: '' };
   return {
     label: axisLabel.label,
     unit: axisLabel.unit,
@@ -191,8 +192,8 @@ function sideBySide(
   experiment?: string,
 ): Panel[] {
   const { processor, cores } = file.machine;
-  const means = experiment === undefined ? '' : `; measured by the experiment ${experiment}`;
-  const note = `${processor}, ${cores} cores, one process${means}`;
+  const source = experiment === undefined ? '' : `; measured by the experiment ${experiment}`;
+  const note = `${processor}, ${cores} cores, one process${source}`;
   return [
     ...(paper === undefined ? [] : [{ ...paper, heading: PAPER_HEADING, note: series[0].setup }]),
     ...(model === undefined ? [] : [{ ...model, heading: MODEL_HEADING, note: MODEL_NOTE }]),

@@ -69,16 +69,16 @@ function percentileView(
     along ? points.filter(({ point }) => knobValue(point, along.name) === value) : points;
   const styles = hasRate || !along ? 'one style' : 'styles';
   const combinations = combine(run, along, styles);
-  const curves = combinations.flatMap(({ look, points }): Curve[] => {
+  const curves = combinations.flatMap(({ appearance, points }): Curve[] => {
     const [point] = chosen(points);
     const found = point && tables.get(point);
     if (!found) return [];
     const steps = run.points.length > FEW_POINTS ? STEPS.many : STEPS.few;
-    const latency: Curve = { ...look, line: lineOf(found.latency, steps) };
+    const latency: Curve = { ...appearance, line: lineOf(found.latency, steps) };
     if (!hasRate || !found.service) return [latency];
     const line = lineOf(found.service, steps);
-    const name = (what: string) => (look.name === '' ? what : `${look.name}, ${what}`);
-    const service = { ...look, name: name('service time'), style: 'dashed' as const, line };
+    const name = (what: string) => (appearance.name === '' ? what : `${appearance.name}, ${what}`);
+    const service = { ...appearance, name: name('service time'), style: 'dashed' as const, line };
     return [{ ...latency, name: name('latency') }, service];
   });
   const operations = operationsIn(run.points);
@@ -107,10 +107,10 @@ function percentileView(
 function lineOf(tables: readonly PercentileTable[], steps: number): CurvePoint[] {
   const line: CurvePoint[] = [];
   for (let step = 0; step <= NINES_MAX * steps; step++) {
-    const share = 1 - 10 ** (-step / steps);
-    const value = medianAt(tables, share);
+    const quantile = 1 - 10 ** (-step / steps);
+    const value = medianAt(tables, quantile);
     if (value === undefined) break;
-    if (value > 0) line.push({ x: Number((share * 100).toFixed(7)), y: value });
+    if (value > 0) line.push({ x: Number((quantile * 100).toFixed(7)), y: value });
   }
   return line;
 }
@@ -118,8 +118,8 @@ function lineOf(tables: readonly PercentileTable[], steps: number): CurvePoint[]
 /**
  * Returns undefined unless every repeat has enough values, because a curve would jump if it lost a repeat.
  */
-function medianAt(tables: readonly PercentileTable[], share: number): number | undefined {
-  const values = tables.map((table) => valueAt(table, share));
+function medianAt(tables: readonly PercentileTable[], quantile: number): number | undefined {
+  const values = tables.map((table) => valueAt(table, quantile));
   const known = values.filter((value) => value !== undefined);
   return known.length < values.length ? undefined : spreadOf(known).median;
 }

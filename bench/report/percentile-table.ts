@@ -36,11 +36,11 @@ export function parsePercentiles(text: string): PercentileTable | undefined {
  * Returns the value at a percentile (0 to 1), interpolated linearly between rows. Returns undefined if too
  * few values lie above that percentile.
  */
-export function valueAt({ rows, count }: PercentileTable, share: number): number | undefined {
+export function valueAt({ rows, count }: PercentileTable, quantile: number): number | undefined {
   // Allow for rounding: in floating point, (1 - 0.9999) * 100,000 is slightly less than 10.
-  if ((1 - share) * count < VALUES_ABOVE_MIN * (1 - 1e-6)) return undefined;
-  const next = rows.findIndex(([percentile]) => percentile >= share - 1e-9);
+  if ((1 - quantile) * count < VALUES_ABOVE_MIN * (1 - 1e-6)) return undefined;
+  const next = rows.findIndex(([percentile]) => percentile >= quantile - 1e-9);
   if (next < 1) return rows[next]?.[1];
   const [[below, low], [above, high]] = [rows[next - 1], rows[next]];
-  return above === below ? high : low + ((high - low) * (share - below)) / (above - below);
+  return above === below ? high : low + ((high - low) * (quantile - below)) / (above - below);
 }

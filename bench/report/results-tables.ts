@@ -15,14 +15,14 @@ export function resultsSection({ name, title, results, notes }: ExperimentResult
   const heads = ['Result', 'With', 'Value', ...(hasLimit ? ['Limit'] : [])];
   const rows = results.map((result) => {
     const { parameters, value, unit, limit } = result;
-    const more = besides(result);
-    const small = more === '' ? '' : `<small>${escapeHtml(more)}</small>`;
-    const most = limit === undefined ? '–' : humanise(limit, unit);
+    const details = describeDetails(result);
+    const small = details === '' ? '' : `<small>${escapeHtml(details)}</small>`;
+    const shownLimit = limit === undefined ? '–' : humanise(limit, unit);
     return [
       escapeHtml(result.name),
       escapeHtml(listParameters(parameters)),
       `${escapeHtml(humanise(value, unit))}${small}`,
-      ...(hasLimit ? [escapeHtml(most)] : []),
+      ...(hasLimit ? [escapeHtml(shownLimit)] : []),
     ];
   });
   const sentences = notes.map((note) => `<li>${escapeHtml(note)}</li>`);
@@ -31,7 +31,7 @@ export function resultsSection({ name, title, results, notes }: ExperimentResult
 }
 
 /** Lists a result's details (minimum and maximum, or percentiles), followed by the values of its peers. */
-function besides({ details = {}, detailsUnit, unit, peers = {} }: Result): string {
+function describeDetails({ details = {}, detailsUnit, unit, peers = {} }: Result): string {
   const own = Object.entries(details).map(
     ([name, value]) => `${name} ${humanise(value, name === 'count' ? '' : (detailsUnit ?? unit))}`,
   );

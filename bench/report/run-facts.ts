@@ -7,7 +7,7 @@ import { paperExperiments } from '../papers/paper-experiments.ts';
 import { isCoreToCore } from '../sweep/core-to-core.ts';
 import { mergeNotes } from '../sweep/trial-notes.ts';
 import type { ExperimentResults } from './experiment-points.ts';
-import { hasFigures, type MeasuredRun, reachesRate } from './measured-run.ts';
+import { hasMetrics, type MeasuredRun, reachesRate } from './measured-run.ts';
 import { showValue, threeDigits } from './page/numbers.ts';
 import { capitalize, listWords, operationsOf, showKnob, wordsOf } from './words.ts';
 
@@ -73,10 +73,10 @@ export function describeRun({ file, varying }: MeasuredRun, experiments: Experim
 
 export function factsOf({ file }: MeasuredRun, experiments: Experiments = []): Fact[] {
   const { machine, versions, commit, coreToCoreNs, repeats } = file;
-  const others = file.trials.map(({ otherLoad }) => otherLoad).filter(Number.isFinite);
+  const otherLoads = file.trials.map(({ otherLoad }) => otherLoad).filter(Number.isFinite);
   const seed = seedOf(file.command);
   const software = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
-  const always = [
+  const commonFacts = [
     ...paperFacts(file),
     {
       name: 'Command',
@@ -98,9 +98,9 @@ export function factsOf({ file }: MeasuredRun, experiments: Experiments = []): F
   ];
   const hasSweep = file.points.length > 0;
   // The model's results do not depend on the machine.
-  if (!hasSweep && experiments.length === 0) return always;
+  if (!hasSweep && experiments.length === 0) return commonFacts;
   return [
-    ...always,
+    ...commonFacts,
     {
       name: 'Core-to-core latency',
       value: isCoreToCore(coreToCoreNs) ? showValue(coreToCoreNs, 'ns') : 'unknown',
@@ -108,7 +108,7 @@ export function factsOf({ file }: MeasuredRun, experiments: Experiments = []): F
         ? 'the time for a write to reach another core, which a thread pays whenever it waits for another'
         : 'the machine was too busy to measure it',
     },
-    ...(others.length > 0 ? [otherLoadFact(others)] : []),
+    ...(otherLoads.length > 0 ? [otherLoadFact(otherLoads)] : []),
     ...(hasSweep ? [repeatsFact(repeats, seed)] : []),
   ];
 }
@@ -128,8 +128,8 @@ function repeatsFact(repeats: number, seed: string | undefined): Fact {
   return { name: 'Repeats', value: String(repeats), meaning };
 }
 
-function otherLoadFact(others: readonly number[]): Fact {
-  const { median, max } = spreadOf(others);
+function otherLoadFact(otherLoads: readonly number[]): Fact {
+  const { median, max } = spreadOf(otherLoads);
   const meaning = `of the CPU time, and at most ${percent(max)} during a trial`;
   return { name: 'Other load', value: percent(median), meaning };
 }
@@ -149,7 +149,7 @@ function seedOf(command: readonly string[]): string | undefined {
 export function warningsOf(run: MeasuredRun, experiments: Experiments = []): string[] {
   const { file } = run;
   const planned = file.points.length * file.repeats;
-  const done = file.trials.filter(hasFigures);
+  const done = file.trials.filter(hasMetrics);
   const failed = file.trials.length - done.length;
   const missing = planned - file.trials.length;
   const warnings = experimentWarnings(file, experiments);

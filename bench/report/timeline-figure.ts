@@ -34,7 +34,7 @@ function timelineView(
   const events = rows.flatMap((row, index) =>
     row.event === undefined ? [] : [{ x: startOf(rows, index), text: row.event }],
   );
-  const step = showValue(typicalMs(rows), 'ms');
+  const step = showValue(medianIntervalMs(rows), 'ms');
   return {
     name: [...knobs, `repeat ${repeat}`].join(', '),
     panels: [
@@ -55,7 +55,7 @@ function startOf(rows: readonly TimelineRow[], index: number): number {
   return index === 0 ? 0 : rows[index - 1].ms;
 }
 
-function typicalMs(rows: readonly TimelineRow[]): number {
+function medianIntervalMs(rows: readonly TimelineRow[]): number {
   const lengths = rows.map(({ ms }, index) => ms - startOf(rows, index)).sort((a, b) => a - b);
   return lengths[lengths.length >> 1];
 }
@@ -93,16 +93,16 @@ export function outagesOf(rows: readonly TimelineRow[]): Outage[] {
 }
 
 /** Returns one sentence per kind of event. */
-function describeOutages(silences: readonly Outage[], operations: string): string[] {
-  return [...new Set(silences.map(({ event }) => event))].map((event) => {
-    const same = silences.filter((one) => one.event === event);
-    const first = `at ${showValue(same[0].atMs, 'ms')}`;
-    const when = same.length === 1 ? first : `${same.length} times, first ${first}`;
+function describeOutages(outages: readonly Outage[], operations: string): string[] {
+  return [...new Set(outages.map(({ event }) => event))].map((event) => {
+    const ofEvent = outages.filter((one) => one.event === event);
+    const first = `at ${showValue(ofEvent[0].atMs, 'ms')}`;
+    const when = ofEvent.length === 1 ? first : `${ofEvent.length} times, first ${first}`;
     const what = `${capitalize(event)} ${when}`;
-    const lengths = same.map(({ ms }) => ms);
+    const lengths = ofEvent.map(({ ms }) => ms);
     const [least, most] = [Math.min(...lengths), Math.max(...lengths)];
     if (most === 0) return `${what}: ${operations} completed in every interval.`;
-    const end = same.some(({ isToTheEnd }) => isToTheEnd) ? ', until the end of the trial' : '';
+    const end = ofEvent.some(({ isToTheEnd }) => isToTheEnd) ? ', until the end of the trial' : '';
     const length = showValue(least, 'ms');
     const range = least === most ? `at least ${length}` : `${length} to ${showValue(most, 'ms')}`;
     return `${what}: no ${operations} for ${range}${end}.`;

@@ -110,7 +110,7 @@ export function capitalize(text: string): string {
 
 const UNITS = ['per_s', 'percent', 'bytes', 'ns', 'us', 'ms', 's'] as const;
 
-export interface FigureWords {
+export interface MetricWords {
   /** The label for an axis or column, such as `latency, 99 %`. */
   readonly label: string;
   /** The name within a sentence, after `the`, such as `p99 latency` or `median gap`. */
@@ -120,7 +120,7 @@ export interface FigureWords {
 }
 
 /** Describes a metric, given its name, such as `latency_p99_us`. */
-export function describeFigure(name: string): FigureWords {
+export function describeMetric(name: string): MetricWords {
   const unit = UNITS.find((one) => name.endsWith(`_${one}`)) ?? '';
   const bare = unit === '' ? name : name.slice(0, -unit.length - 1);
   const [, whole, part] = /^(.*)_(median|mean|max)$/.exec(bare) ?? [];

@@ -11,7 +11,7 @@ import { paperValues } from '../papers/paper-values.ts';
 import type { RunFile } from '../sweep/run-file.ts';
 import { knobFigure } from './knob-figure.ts';
 import { loadFigure } from './load-figure.ts';
-import { measureRun } from './measured-run.ts';
+import { summarizeRun } from './measured-run.ts';
 import { type PaperParts, paperFigure } from './paper-figure.ts';
 import { percentileFigure } from './percentile-figure.ts';
 import { reportPage } from './report-page.ts';
@@ -28,7 +28,7 @@ export async function writeReport(
   file: RunFile,
   parts: ReportParts = {},
 ): Promise<void> {
-  const run = measureRun(folder, file);
+  const run = summarizeRun(folder, file);
   const { compared = [] } = paperExperiments.find(({ name }) => name === file.paper) ?? {};
   const ofSweep =
     run.points.length === 0

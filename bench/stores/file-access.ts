@@ -70,7 +70,7 @@ interface Lmdb {
 /** The size of the memory map. It only reserves address space until it is used. */
 const MAP_BYTES = 2 ** 33;
 /** The key that stores the next key to push. lmdb 3.5 cannot iterate backwards over integer keys. */
-const NEXT = 2 ** 32 - 1;
+const PUSH_COUNTER_KEY = 2 ** 32 - 1;
 
 function openLmdb({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
   // By default, lmdb acknowledges a write before it is durable. `overlappingSync: false` prevents that.
@@ -89,20 +89,20 @@ function openLmdb({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
       isInTransaction = false;
     }
   };
-  const newest = <T>(read: () => T): T => {
+  const readLatest = <T>(read: () => T): T => {
     if (!isInTransaction) database.resetReadTxn();
     return read();
   };
   const firstPushed = (): Entry | undefined => {
     for (const entry of database.getRange({ limit: 1 }))
-      return entry.key < NEXT ? entry : undefined;
+      return entry.key < PUSH_COUNTER_KEY ? entry : undefined;
     return undefined;
   };
   const addOne = (key: number) => () => database.putSync(key, (database.get(key) ?? 0) + 1);
   const push = (value: number) => () => {
-    const key = database.get(NEXT) ?? 0;
+    const key = database.get(PUSH_COUNTER_KEY) ?? 0;
     database.putSync(key, value);
-    database.putSync(NEXT, key + 1);
+    database.putSync(PUSH_COUNTER_KEY, key + 1);
   };
   const shift = (): number | undefined => {
     const first = firstPushed();
@@ -110,10 +110,10 @@ function openLmdb({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
     return first?.value;
   };
   // Check before opening a write transaction, because the queue is usually empty.
-  const isEmpty = (): boolean => newest(firstPushed) === undefined;
+  const isEmpty = (): boolean => readLatest(firstPushed) === undefined;
   const reads = {
-    get: (key: number) => newest(() => database.get(key)),
-    range: (key: number) => newest(() => [...database.getRange({ start: key, limit: RANGE })]),
+    get: (key: number) => readLatest(() => database.get(key)),
+    range: (key: number) => readLatest(() => [...database.getRange({ start: key, limit: RANGE })]),
   };
   return {
     blocking: {

@@ -33,7 +33,7 @@ export const RANGE = 10;
 export interface ObjectCalls {
   read(key: number): unknown;
   /** @param number The sequence number of the write, which is also the written value. */
-  write(key: number, number: number): unknown;
+  write(key: number, sequence: number): unknown;
 }
 
 /** The call styles that a store supports. At least one of `blocking` and `awaited` is present. */
@@ -62,7 +62,7 @@ export interface KeyedCalls {
   release?(): unknown;
 }
 
-const ONLY = 0;
+const SINGLE_KEY = 0;
 
 export function objectOf(kind: ObjectKind, calls: KeyedCalls): ObjectCalls {
   const { push, shift, range, acquire, release } = calls;
@@ -70,34 +70,37 @@ export function objectOf(kind: ObjectKind, calls: KeyedCalls): ObjectCalls {
     case 'map':
       return {
         read: (key) => calls.get(key),
-        write: (key, number) => calls.put(key, number),
+        write: (key, sequence) => calls.put(key, sequence),
       };
     case 'set':
       return {
         read: (key) => calls.get(key),
-        write: (key, number) => (isAdding(number) ? calls.put(key, 0) : calls.remove(key)),
+        write: (key, sequence) => (isAdding(sequence) ? calls.put(key, 0) : calls.remove(key)),
       };
     case 'counter':
-      return { read: () => calls.get(ONLY), write: () => calls.addOne(ONLY) };
+      return { read: () => calls.get(SINGLE_KEY), write: () => calls.addOne(SINGLE_KEY) };
     case 'register':
-      return { read: () => calls.get(ONLY), write: (_key, number) => calls.put(ONLY, number) };
+      return {
+        read: () => calls.get(SINGLE_KEY),
+        write: (_key, sequence) => calls.put(SINGLE_KEY, sequence),
+      };
     case 'list':
-      return { read: (key) => calls.get(key), write: (_key, number) => push?.(number) };
+      return { read: (key) => calls.get(key), write: (_key, sequence) => push?.(sequence) };
     case 'queue':
-      return { read: () => shift?.(), write: (_key, number) => push?.(number) };
+      return { read: () => shift?.(), write: (_key, sequence) => push?.(sequence) };
     case 'sorted-map':
-      return { read: (key) => range?.(key), write: (key, number) => calls.put(key, number) };
+      return { read: (key) => range?.(key), write: (key, sequence) => calls.put(key, sequence) };
     case 'lock': {
-      const once = async (): Promise<void> => {
+      const acquireAndRelease = async (): Promise<void> => {
         await acquire?.();
         await release?.();
       };
-      return { read: once, write: once };
+      return { read: acquireAndRelease, write: acquireAndRelease };
     }
   }
 }
 
 /** Returns true if a write to a set adds its key. Every second write deletes its key instead. */
-export function isAdding(number: number): boolean {
-  return number % 2 === 0;
+export function isAdding(sequence: number): boolean {
+  return sequence % 2 === 0;
 }

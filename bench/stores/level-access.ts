@@ -45,14 +45,14 @@ export async function openLevelAccess(
 
 function callsOf(database: Database, sync: boolean): KeyedCalls {
   let operations: Operation[] = [];
-  const written = coalesce(() => {
+  const writeBatch = coalesce(() => {
     const batch = operations;
     operations = [];
     return database.batch(batch, { sync });
   });
   const write = (operation: Operation): Promise<void> => {
     operations.push(operation);
-    return written();
+    return writeBatch();
   };
   return {
     get: (key) => {

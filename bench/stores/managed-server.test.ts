@@ -24,7 +24,7 @@ function start(command: (socket: string) => readonly string[]): {
 } {
   const folder = mkdtempSync(join(tmpdir(), 'tangolog-kept-'));
   const path = join(folder, 'socket');
-  const plan = { name: 'echo', folder, address: { path }, question: 'PING', answer: 'PING' };
+  const plan = { name: 'echo', folder, address: { path }, probe: 'PING', readyReply: 'PING' };
   const started = ManagedServer.start({ ...plan, command: command(path) });
   return { folder, started: within(TEST_MS_MAX, 'the start of a server', started) };
 }

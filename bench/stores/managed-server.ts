@@ -23,7 +23,7 @@ const SUPERVISOR = `
   rm -rf "$folder"`;
 const START_MS_MAX = 30_000;
 /** The timeout of one readiness probe. A connection that is made too early may never be answered. */
-const ANSWER_MS_MAX = 1000;
+const PROBE_MS_MAX = 1000;
 const POLL_MS = 20;
 /** The number of trailing characters of the server's output that are retained for error messages. */
 const OUTPUT_CHARS_MAX = 1000;
@@ -36,8 +36,8 @@ export interface ServerPlan {
   /** The address on which the server listens. */
   readonly address: NetConnectOpts;
   /** The readiness probe: a request, and the prefix of the reply that a ready server sends. */
-  readonly question: string;
-  readonly answer: string;
+  readonly probe: string;
+  readonly readyReply: string;
 }
 
 export class ManagedServer implements AsyncDisposable {
@@ -50,8 +50,8 @@ export class ManagedServer implements AsyncDisposable {
     const supervisor = spawn('sh', ['-c', SUPERVISOR, 'sh', folder, ...command], {
       stdio: ['pipe', 'ignore', 'pipe'],
     });
-    supervisor.stderr.setEncoding('utf8').on('data', (words: string) => {
-      this.#output = (this.#output + words).slice(-OUTPUT_CHARS_MAX);
+    supervisor.stderr.setEncoding('utf8').on('data', (chunk: string) => {
+      this.#output = (this.#output + chunk).slice(-OUTPUT_CHARS_MAX);
     });
     supervisor.stderr.once('end', () => {
       this.#hasExited = true;
@@ -82,7 +82,7 @@ export class ManagedServer implements AsyncDisposable {
     const endMs = performance.now() + START_MS_MAX;
     while (performance.now() < endMs) {
       if (this.#hasExited) throw new Error(`${name} exited: ${this.#lastOutput()}`);
-      if (await answers(plan)) return;
+      if (await isReady(plan)) return;
       await setTimeout(POLL_MS);
     }
     const where = JSON.stringify(address);
@@ -96,12 +96,12 @@ export class ManagedServer implements AsyncDisposable {
   }
 }
 
-async function answers({ address, question, answer }: ServerPlan): Promise<boolean> {
+async function isReady({ address, probe, readyReply }: ServerPlan): Promise<boolean> {
   const socket = connect(address);
   try {
-    socket.write(question);
-    const [found] = await once(socket, 'data', { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
-    return String(found).startsWith(answer);
+    socket.write(probe);
+    const [reply] = await once(socket, 'data', { signal: AbortSignal.timeout(PROBE_MS_MAX) });
+    return String(reply).startsWith(readyReply);
   } catch {
     return false;
   } finally {

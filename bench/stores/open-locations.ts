@@ -32,8 +32,8 @@ const PACKAGES: Partial<Record<Store, string>> = {
 const CHANGES_BEHIND_MAX = 2 ** 20;
 
 /** The searches are memoized, because each starts a program. */
-const zooKeeper = once(findZooKeeper);
-const redis = once(findRedis);
+const zooKeeper = memoize(findZooKeeper);
+const redis = memoize(findRedis);
 
 /** Throws a UsageError with installation instructions if the store is not installed. */
 export function checkInstalled(store: Store): void {
@@ -78,19 +78,19 @@ export async function openLocations(
       return locationsOf(owner, () => ({ store, port: owner.port() }));
     }
     case 'zookeeper': {
-      const server = await ZooKeeperServer.start(present(zooKeeper()).jars);
+      const server = await ZooKeeperServer.start(requireFound(zooKeeper()).jars);
       return locationsOf(server, () => ({ store, serverPort: server.port }));
     }
     case 'redis': {
-      const server = await RedisServer.start(present(redis()).program, isOnDisk);
+      const server = await RedisServer.start(requireFound(redis()).program, isOnDisk);
       const retainedChanges = numberOf(point, 'keys') + CHANGES_BEHIND_MAX;
       return locationsOf(server, () => ({ store, socket: server.socket, retainedChanges }));
     }
     default: {
       const folder = new TrialFolder(isOnDisk ? tmpdir() : memoryFolder());
       const path = join(folder.path, 'pairs');
-      const removed = { [Symbol.asyncDispose]: async () => folder[Symbol.dispose]() };
-      return locationsOf(removed, () => ({ store, path, isOnDisk }));
+      const folderCleanup = { [Symbol.asyncDispose]: async () => folder[Symbol.dispose]() };
+      return locationsOf(folderCleanup, () => ({ store, path, isOnDisk }));
     }
   }
 }
@@ -104,12 +104,12 @@ function locationsOf(resource: AsyncDisposable, next: StoreLocations['next']): S
   };
 }
 
-function once<T>(find: () => T): () => T {
+function memoize<T>(find: () => T): () => T {
   let found: T | undefined;
   return () => (found ??= find());
 }
 
-function present<T extends object>(found: T | { readonly missing: string }): T {
+function requireFound<T extends object>(found: T | { readonly missing: string }): T {
   if ('missing' in found) throw new Error(`the store is not installed: ${found.missing}`);
   return found;
 }

@@ -18,7 +18,7 @@ export type OwnerRequest = readonly [
   key: number,
   value: number,
 ];
-export type Answer = readonly [id: number, value: unknown];
+export type OwnerReply = readonly [id: number, value: unknown];
 
 const WORKER = new URL(`./owner-worker${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
 
@@ -49,7 +49,7 @@ export function openOwnerAccess({ port }: OwnerLocation, kind: ObjectKind): Obje
     port.postMessage([id, call, key, value] satisfies OwnerRequest);
     return new Promise((resolve) => waiting.set(id, resolve));
   };
-  port.on('message', ([id, value]: Answer) => {
+  port.on('message', ([id, value]: OwnerReply) => {
     waiting.get(id)?.(value);
     waiting.delete(id);
   });

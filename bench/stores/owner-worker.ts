@@ -2,7 +2,7 @@
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import sortedBTree from 'sorted-btree';
 import { type KeyedCalls, type ObjectKind, RANGE } from './keyed-calls.ts';
-import type { Answer, OwnerRequest } from './owner-access.ts';
+import type { OwnerReply, OwnerRequest } from './owner-access.ts';
 
 /** The package is CommonJS, so its default export is a property of the imported module object. */
 const BTree = sortedBTree.default;
@@ -28,8 +28,8 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
     range: (key) => {
       const found: [number, number][] = [];
       // Copy each entry, because the iterator reuses one array.
-      for (const [one, value] of sorted.entries(key)) {
-        if (found.push([one, value]) === RANGE) break;
+      for (const [entryKey, value] of sorted.entries(key)) {
+        if (found.push([entryKey, value]) === RANGE) break;
       }
       return found;
     },
@@ -51,9 +51,9 @@ function run(port: MessagePort, kind: ObjectKind): void {
   port.on('message', (clientPort: MessagePort) => {
     clientPort.on('message', ([id, call, key, value]: OwnerRequest) => {
       const result = calls[call](key, value);
-      const answer = (found: unknown) => clientPort.postMessage([id, found] satisfies Answer);
-      if (result instanceof Promise) void result.then(answer);
-      else answer(result);
+      const reply = (found: unknown) => clientPort.postMessage([id, found] satisfies OwnerReply);
+      if (result instanceof Promise) void result.then(reply);
+      else reply(result);
     });
   });
 }

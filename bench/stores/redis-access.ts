@@ -44,7 +44,7 @@ interface Package {
 const STREAM = 'changes';
 /** Makes Redis number the entries 0-1, 0-2 and so on. These numbers serve as positions. */
 const NEXT_ID = '0-*';
-const READ_AT_ONCE = 1000;
+const READ_ENTRIES_MAX = 1000;
 /** Special changes. Any other change is the key's new value in decimal. */
 const REMOVE = '-';
 const ADD_ONE = '+';
@@ -54,19 +54,22 @@ export async function openRedisAccess(
   kind: ObjectKind,
 ): Promise<ObjectAccess> {
   // Use two connections, because a connection that blocks on the next change cannot send other commands.
-  const [asking, following] = [connectionTo(location.socket), connectionTo(location.socket)];
-  await Promise.all([asking.connect(), following.connect()]);
+  const [commandClient, streamClient] = [
+    connectionTo(location.socket),
+    connectionTo(location.socket),
+  ];
+  await Promise.all([commandClient.connect(), streamClient.connect()]);
   const copy = new Copy();
   let isClosing = false;
-  copy.follow(following).catch((error) => {
+  copy.follow(streamClient).catch((error) => {
     if (!isClosing) throw error;
   });
   return {
-    awaited: objectOf(kind, callsOf(asking, copy, location.retainedChanges)),
+    awaited: objectOf(kind, callsOf(commandClient, copy, location.retainedChanges)),
     async [Symbol.asyncDispose]() {
       isClosing = true;
-      following.destroy();
-      await asking.close();
+      streamClient.destroy();
+      await commandClient.close();
     },
   };
 }
@@ -84,13 +87,13 @@ function callsOf(client: Client, copy: Copy, retainedChanges: number): KeyedCall
   };
   const add = (key: number, change: string): Promise<unknown> =>
     client.xAdd(STREAM, NEXT_ID, { [key]: change }, options);
-  const upToDate = coalesce(async () => {
+  const catchUp = coalesce(async () => {
     const [last] = await client.xRevRange(STREAM, '+', '-', { COUNT: 1 });
-    if (last !== undefined) await copy.reaches(positionOf(last));
+    if (last !== undefined) await copy.waitForPosition(positionOf(last));
   });
   return {
     get: async (key) => {
-      await upToDate();
+      await catchUp();
       return copy.pairs.get(key);
     },
     put: (key, value) => add(key, String(value)),
@@ -106,7 +109,7 @@ class Copy {
   /** The waiting reads in ascending order. Each waits for the end of the stream at the time of its call. */
   #waiting: { readonly position: number; readonly resolve: () => void }[] = [];
 
-  async reaches(position: number): Promise<void> {
+  async waitForPosition(position: number): Promise<void> {
     if (position <= this.#position) return;
     await new Promise<void>((resolve) => this.#waiting.push({ position, resolve }));
   }
@@ -115,7 +118,7 @@ class Copy {
   async follow(client: Client): Promise<never> {
     for (;;) {
       const from = { key: STREAM, id: `0-${this.#position}` };
-      const [found] = (await client.xRead(from, { BLOCK: 0, COUNT: READ_AT_ONCE })) ?? [];
+      const [found] = (await client.xRead(from, { BLOCK: 0, COUNT: READ_ENTRIES_MAX })) ?? [];
       for (const entry of found?.messages ?? []) this.#apply(entry);
       while (this.#waiting.length > 0 && this.#waiting[0].position <= this.#position) {
         this.#waiting.shift()?.resolve();

@@ -14,7 +14,7 @@ export const REDIS_CLIENT = 'redis';
 
 /** The first Redis version that can number stream entries without gaps. */
 const VERSION_MIN = 7;
-const ANSWER_MS_MAX = 10_000;
+const VERSION_CHECK_MS_MAX = 10_000;
 
 /** Returns the server program, or a clause that says what is missing and how to install it. */
 export function findRedis(
@@ -22,7 +22,7 @@ export function findRedis(
 ): { readonly program: string } | { readonly missing: string } {
   const configuredPath = process.env.TANGOLOG_REDIS;
   const program = configuredPath ?? 'redis-server';
-  const options = { encoding: 'utf8', timeout: ANSWER_MS_MAX } as const;
+  const options = { encoding: 'utf8', timeout: VERSION_CHECK_MS_MAX } as const;
   const version = /\bv=(\d+)/.exec(spawnSync(program, ['--version'], options).stdout ?? '')?.[1];
   if (version === undefined) {
     if (configuredPath !== undefined)
@@ -59,8 +59,8 @@ export class RedisServer implements AsyncDisposable {
       folder,
       command,
       address: { path },
-      question: 'PING\r\n',
-      answer: '+PONG',
+      probe: 'PING\r\n',
+      readyReply: '+PONG',
     });
     return new RedisServer(path, server);
   }
@@ -71,8 +71,8 @@ export class RedisServer implements AsyncDisposable {
 }
 
 function settingsOf(folder: string, socket: string, isOnDisk: boolean): string[] {
-  const file = isOnDisk
+  const persistence = isOnDisk
     ? ['--appendonly', 'yes', '--appendfsync', 'always']
     : ['--appendonly', 'no'];
-  return ['--port', '0', '--unixsocket', socket, '--dir', folder, '--save', '', ...file];
+  return ['--port', '0', '--unixsocket', socket, '--dir', folder, '--save', '', ...persistence];
 }

@@ -41,16 +41,16 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
       const map = sorted ?? (await tango.map<number, number>(NAME));
       return callStylesOf(
         sorted ? (key) => [...sorted.range({ gte: key, limit: RANGE })] : (key) => map.get(key),
-        (key, number) => map.setSync(key, number),
-        (key, number) => map.set(key, number),
+        (key, sequence) => map.setSync(key, sequence),
+        (key, sequence) => map.set(key, sequence),
       );
     }
     case 'set': {
       const set = await tango.set<number>(NAME);
       return callStylesOf(
         (key) => set.has(key),
-        (key, number) => (isAdding(number) ? set.addSync(key) : set.deleteSync(key)),
-        (key, number) => (isAdding(number) ? set.add(key) : set.delete(key)),
+        (key, sequence) => (isAdding(sequence) ? set.addSync(key) : set.deleteSync(key)),
+        (key, sequence) => (isAdding(sequence) ? set.add(key) : set.delete(key)),
       );
     }
     case 'counter': {
@@ -65,16 +65,16 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
       const register = await tango.register<number>(NAME);
       return callStylesOf(
         () => register.get(),
-        (_key, number) => register.setSync(number),
-        (_key, number) => register.set(number),
+        (_key, sequence) => register.setSync(sequence),
+        (_key, sequence) => register.set(sequence),
       );
     }
     case 'list': {
       const list = await tango.list<number>(NAME);
       return callStylesOf(
         (key) => list.at(key),
-        (_key, number) => list.appendSync(number),
-        (_key, number) => list.append(number),
+        (_key, sequence) => list.appendSync(sequence),
+        (_key, sequence) => list.append(sequence),
       );
     }
     case 'queue': {
@@ -84,11 +84,11 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
       return {
         blocking: {
           read: () => (isEmpty() ? undefined : queue.shiftSync()),
-          write: (_key, number) => queue.pushSync(number),
+          write: (_key, sequence) => queue.pushSync(sequence),
         },
         awaited: {
           read: () => (isEmpty() ? undefined : queue.shift()),
-          write: (_key, number) => queue.push(number),
+          write: (_key, sequence) => queue.push(sequence),
         },
       };
     }

@@ -51,11 +51,11 @@ function callsOf(client: ZooKeeperClient): KeyedCalls {
     addOne: async (key) => {
       for (;;) {
         const found = await read(key);
-        const made =
+        const reply =
           found === undefined
             ? await create(key, 1)
             : await write(key, Number(found.result) + 1, found.stat.version);
-        if (made !== undefined) return;
+        if (reply !== undefined) return;
       }
     },
   };

@@ -46,10 +46,10 @@ export function findZooKeeper(): { readonly jars: string } | { readonly missing:
     '/usr/share/java',
   ];
   const folders = configuredPath === undefined ? defaultFolders : [configuredPath];
-  const jars = folders.find((folder) => existsSync(join(folder, JAR)));
-  if (jars === undefined) return { missing: `there is no ${JAR} in ${folders.join(' or ')}` };
+  const jarFolder = folders.find((folder) => existsSync(join(folder, JAR)));
+  if (jarFolder === undefined) return { missing: `there is no ${JAR} in ${folders.join(' or ')}` };
   if (spawnSync('java', ['-version']).status !== 0) return { missing: 'java is not installed' };
-  if (isPeerInstalled(ZOOKEEPER_CLIENT)) return { jars };
+  if (isPeerInstalled(ZOOKEEPER_CLIENT)) return { jars: jarFolder };
   return { missing: `${ZOOKEEPER_CLIENT} is not installed` };
 }
 
@@ -63,20 +63,20 @@ export class ZooKeeperServer implements AsyncDisposable {
   }
 
   /** Resolves when the server is ready. */
-  static async start(jars: string): Promise<ZooKeeperServer> {
+  static async start(jarFolder: string): Promise<ZooKeeperServer> {
     const port = await freePort();
     const folder = mkdtempSync(join(memoryFolder(), 'tangolog-zookeeper-'));
     const settings = join(folder, 'zoo.cfg');
     writeFileSync(settings, settingsOf(folder, port));
-    const classes = JARS.map((jar) => join(jars, jar)).join(':');
-    const command = ['java', HEAP, '-cp', classes, MAIN, settings];
+    const classPath = JARS.map((jar) => join(jarFolder, jar)).join(':');
+    const command = ['java', HEAP, '-cp', classPath, MAIN, settings];
     const server = await ManagedServer.start({
       name: 'ZooKeeper',
       folder,
       command,
       address: { host: ADDRESS, port },
-      question: 'srvr',
-      answer: 'Zookeeper version',
+      probe: 'srvr',
+      readyReply: 'Zookeeper version',
     });
     return new ZooKeeperServer(port, server);
   }

@@ -13,10 +13,10 @@ export type RunPlan = Pick<
   'command' | 'paper' | 'seconds' | 'repeats' | 'rate' | 'points'
 >;
 
-/** @param measureWord Measures the core-to-core latency in nanoseconds. */
+/** @param measureCoreToCoreNs Measures the core-to-core latency in nanoseconds. */
 export async function beginRun(
   { command, paper, seconds, repeats, rate, points }: RunPlan,
-  measureWord: () => Promise<number> = measureCoreToCore,
+  measureCoreToCoreNs: () => Promise<number> = measureCoreToCore,
 ): Promise<GrowingRun> {
   const { version } = createRequire(import.meta.url)('tangolog/package.json') as {
     version: string;
@@ -27,7 +27,7 @@ export async function beginRun(
     versions: { tangolog: version, node: process.versions.node, v8: process.versions.v8 },
     ...(await commitOfSource()),
     machine: readMachine(),
-    coreToCoreNs: Math.round((await measureWord()) * 10) / 10,
+    coreToCoreNs: Math.round((await measureCoreToCoreNs()) * 10) / 10,
     ...(paper === undefined ? {} : { paper }),
     seconds,
     repeats,

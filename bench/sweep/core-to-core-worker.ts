@@ -7,5 +7,5 @@ import { Turn } from './core-to-core.ts';
 if (parentPort !== null) {
   const baton = new Baton(workerData as Int32Array, 0);
   parentPort.postMessage('ready');
-  for (;;) if (baton.isTurnOf(Turn.ECHO)) baton.passWithoutNotify(Turn.ASKER);
+  for (;;) if (baton.isTurnOf(Turn.WORKER)) baton.passWithoutNotify(Turn.MAIN);
 }

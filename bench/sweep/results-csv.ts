@@ -10,15 +10,15 @@ type Cell = string | number | undefined;
 /** The metric cells of a failed trial are empty. */
 export function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): string {
   const knobs = namesOf(points.map((point) => point.knobs));
-  const figures = namesOf(trials.map((trial) => trial.figures));
-  const heads = ['workload', ...knobs.map(columnOf), 'point', 'repeat', ...figures, 'other_load'];
+  const metrics = namesOf(trials.map((trial) => trial.figures));
+  const heads = ['workload', ...knobs.map(columnOf), 'point', 'repeat', ...metrics, 'other_load'];
   return csv([
     heads,
-    ...trials.map(({ point, repeat, figures: found, otherLoad }) => [
+    ...trials.map(({ point, repeat, figures, otherLoad }) => [
       ...knobCells(points[point], knobs),
       point,
       repeat,
-      ...figures.map((name) => found[name]),
+      ...metrics.map((name) => figures[name]),
       otherLoad,
     ]),
   ]);

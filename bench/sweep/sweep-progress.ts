@@ -9,7 +9,7 @@ import { Progress, type ProgressStream } from '../../cli/run/progress.ts';
 export class SweepProgress implements Disposable {
   readonly #stream: ProgressStream;
   readonly #trials: number;
-  readonly #what: string;
+  readonly #itemName: string;
   readonly #clock: () => number;
   readonly #startMs: number;
   #begun = 0;
@@ -21,12 +21,12 @@ export class SweepProgress implements Disposable {
     stream: ProgressStream,
     trials: number,
     clock: () => number = () => performance.now(),
-    what = 'trial',
+    itemName = 'trial',
   ) {
     this.#stream = stream;
     this.#trials = trials;
     this.#clock = clock;
-    this.#what = what;
+    this.#itemName = itemName;
     this.#startMs = clock();
   }
 
@@ -51,13 +51,13 @@ export class SweepProgress implements Disposable {
   }
 
   #line(): string {
-    return `${this.#what} ${this.#begun} of ${this.#trials}${this.#left()}: ${this.#label}`;
+    return `${this.#itemName} ${this.#begun} of ${this.#trials}${this.#timeLeft()}: ${this.#label}`;
   }
 
   /**
    * Estimates the remaining time from the finished trials. Returns an empty string during the first trial.
    */
-  #left(): string {
+  #timeLeft(): string {
     const done = this.#begun - 1;
     if (done === 0) return '';
     const msPerTrial = (this.#trialStartMs - this.#startMs) / done;

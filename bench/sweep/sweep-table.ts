@@ -14,7 +14,7 @@ import type { Point } from './trial.ts';
 /**
  * For each suffix of a metric's name: the unit that `humanise` accepts, and the factor that converts to it.
  */
-const UNITS: readonly (readonly [end: string, unit: string, factor: number])[] = [
+const UNITS: readonly (readonly [suffix: string, unit: string, factor: number])[] = [
   ['_per_s', '/s', 1],
   ['_ns', 'ns', 1],
   ['_us', 'ns', 1e3],
@@ -42,27 +42,27 @@ export function sweepTable(
   const workloads = new Set(points.map(({ workload }) => workload));
   const names = { head: 'workload', cells: points.map(({ workload }) => workload) };
   const fixed = workloads.size > 1 || knobs.length === 0 ? [names, ...knobs] : knobs;
-  const figures = namesOf(trials.map((trial) => trial.figures));
-  const columns = figures.map((name) => figureColumn(name, points, trials));
+  const metrics = namesOf(trials.map((trial) => trial.figures));
+  const columns = metrics.map((name) => metricColumn(name, points, trials));
   return blocksOf(fixed, columns, width).join('\n\n');
 }
 
 /** Formats a metric's name without its unit: `latency_p99_us` becomes `latency p99`. */
-export function figureName(figure: string): string {
-  return figure.slice(0, figure.length - unitOf(figure)[0].length).replaceAll('_', ' ');
+export function metricName(metric: string): string {
+  return metric.slice(0, metric.length - unitOf(metric)[0].length).replaceAll('_', ' ');
 }
 
-export function showFigure(value: number, figure: string): string {
-  const [, unit, factor] = unitOf(figure);
+export function showMetric(value: number, metric: string): string {
+  const [, unit, factor] = unitOf(metric);
   return humanise(value * factor, unit);
 }
 
-function unitOf(figure: string): (typeof UNITS)[number] {
-  return UNITS.find(([end]) => figure.endsWith(end)) ?? ['', '', 1];
+function unitOf(metric: string): (typeof UNITS)[number] {
+  return UNITS.find(([suffix]) => metric.endsWith(suffix)) ?? ['', '', 1];
 }
 
-function figureColumn(name: string, points: readonly Point[], trials: readonly RunTrial[]): Column {
-  const show = (value: number): string => showFigure(value, name);
+function metricColumn(name: string, points: readonly Point[], trials: readonly RunTrial[]): Column {
+  const show = (value: number): string => showMetric(value, name);
   const cells = points.map((_point, index) => {
     const values = trials
       .filter(({ point }) => point === index)
@@ -72,7 +72,7 @@ function figureColumn(name: string, points: readonly Point[], trials: readonly R
     const { median, min, max } = spreadOf(values);
     return min === max ? show(median) : `${show(median)} (${show(min)}–${show(max)})`;
   });
-  return { head: figureName(name), cells };
+  return { head: metricName(name), cells };
 }
 
 /** Splits the columns into tables. Each table has the fixed columns and at least one other column. */

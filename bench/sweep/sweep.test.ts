@@ -56,7 +56,7 @@ async function run(plan: Plan, context: SweepContext = {}): Promise<Ended> {
   const sweep = { ...plan, folder: await ResultsFolder.create(out) };
   const done = runSweep(sweep, {
     workloads: WORKLOADS,
-    measureWord: async () => 50,
+    measureCoreToCoreNs: async () => 50,
     print: (line) => (said.text += `${line}\n`),
     progress: { write: (line) => (said.progress += line) },
     ...context,
@@ -165,7 +165,7 @@ sweeps('leaves no process behind if the sweep itself is killed', async () => {
   const text = `
     import { runSweep } from ${JSON.stringify(module)};
     const workloads = new URL(${JSON.stringify(WORKLOADS.href)});
-    await runSweep(${sweep}, { workloads, measureWord: async () => 50 });`;
+    await runSweep(${sweep}, { workloads, measureCoreToCoreNs: async () => 50 });`;
   writeFileSync(program, text);
   const parent = spawn(process.execPath, [program], {
     stdio: 'ignore',

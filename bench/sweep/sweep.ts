@@ -40,7 +40,7 @@ export interface SweepContext {
   /** The time after which a trial is killed. */
   readonly deadlineMs?: number;
   /** Measures the core-to-core latency in nanoseconds. */
-  readonly measureWord?: () => Promise<number>;
+  readonly measureCoreToCoreNs?: () => Promise<number>;
   readonly print?: (text: string) => void;
   readonly progress?: ProgressStream;
 }
@@ -57,12 +57,12 @@ export async function runSweep(sweep: Sweep, context: SweepContext = {}): Promis
     // Record a command line that reproduces the order of the trials.
     const { command: given } = sweep;
     const command = sweep.seed === undefined ? [...given, '--seed', String(seed)] : given;
-    const run = await beginRun({ ...sweep, command }, context.measureWord);
+    const run = await beginRun({ ...sweep, command }, context.measureCoreToCoreNs);
     print(introduceSweep(run, seed));
     await folder?.write(run);
     const order = orderTrials(sweep.points.length, sweep.repeats, seed);
     using progress = new SweepProgress(stream, order.length);
-    const failures = await runTrials({ run, order, folder, progress, place: context, stop });
+    const failures = await runTrials({ run, order, folder, progress, context, stop });
     progress[Symbol.dispose]();
     print(concludeSweep(run, process.stdout.columns || DEFAULT_COLUMNS));
     const isReported = folder === undefined || (await report(sweep, folder, run, progress));
@@ -94,12 +94,12 @@ interface Trials {
   readonly order: readonly PlannedTrial[];
   readonly folder: ResultsFolder | undefined;
   readonly progress: SweepProgress;
-  readonly place: SweepContext;
+  readonly context: SweepContext;
   readonly stop: AbortSignal;
 }
 
 /** Resolves to the number of failed trials. */
-async function runTrials({ run, order, folder, progress, place, stop }: Trials): Promise<number> {
+async function runTrials({ run, order, folder, progress, context, stop }: Trials): Promise<number> {
   const varying = varyingKnobs(run.points);
   let failures = 0;
   for (const planned of order) {
@@ -110,7 +110,7 @@ async function runTrials({ run, order, folder, progress, place, stop }: Trials):
     progress.begin(label);
     const startedAt = new Date().toISOString();
     const trial = { point, repeat, seconds, ...(rate === undefined ? {} : { rate }) };
-    const { workloads, deadlineMs } = place;
+    const { workloads, deadlineMs } = context;
     const outcome = await runTrial(trial, { stop, workloads, deadlineMs });
     if (outcome === 'interrupted') break;
     if ('failure' in outcome) {

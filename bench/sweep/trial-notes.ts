@@ -24,15 +24,15 @@ function rangesOf(notes: readonly string[]): string {
   const numbers = notes.map((note) => note.match(NUMBERS) ?? []);
   let numberIndex = 0;
   return notes[0].replace(NUMBERS, () => {
-    const same = numbers.map((found) => found[numberIndex]);
+    const values = numbers.map((found) => found[numberIndex]);
     numberIndex++;
-    const sorted = same.sort((a, b) => sizeOf(a) - sizeOf(b));
+    const sorted = values.sort((a, b) => parseNumber(a) - parseNumber(b));
     const [least, most] = [sorted[0], sorted[sorted.length - 1]];
     return least === most ? least : `${least} to ${most}`;
   });
 }
 
 /** Parses a number such as `9,850.5`. */
-function sizeOf(number: string): number {
+function parseNumber(number: string): number {
   return Number(number.replaceAll(',', ''));
 }

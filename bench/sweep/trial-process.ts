@@ -8,7 +8,7 @@ import { loadWorkloads } from './load-workloads.ts';
 import type { WatchdogData } from './orphan-worker.ts';
 import type { Trial, TrialResult } from './trial.ts';
 
-export interface TrialOrder {
+export interface TrialRequest {
   readonly trial: Trial;
   /** The process id of the parent. */
   readonly parent: number;
@@ -18,7 +18,7 @@ export interface TrialOrder {
   readonly workloads?: string | undefined;
 }
 
-export type TrialAnswer =
+export type TrialReply =
   | { readonly result: TrialResult /** Includes all threads. */; readonly cpuMs: number }
   | { readonly error: string };
 
@@ -32,25 +32,25 @@ if (process.send !== undefined) {
     // A disconnect during the trial means that the parent died. The watchdog then cleans up.
     if (!isMeasuring) process.exit();
   });
-  process.once('message', (order) => void serve(order as TrialOrder));
+  process.once('message', (request) => void serve(request as TrialRequest));
 }
 
-async function serve(order: TrialOrder): Promise<void> {
+async function serve(request: TrialRequest): Promise<void> {
   isMeasuring = true;
-  const { parent, folders } = order;
+  const { parent, folders } = request;
   // The watchdog needs its own thread, because a workload may block this thread.
-  const guard = new Worker(ORPHAN_WORKER, {
+  const watchdog = new Worker(ORPHAN_WORKER, {
     workerData: { parent, folders } satisfies WatchdogData,
   });
-  await new Promise((resolve) => guard.once('online', resolve));
-  guard.unref();
-  const found = await answer(order);
+  await new Promise((resolve) => watchdog.once('online', resolve));
+  watchdog.unref();
+  const reply = await measure(request);
   isMeasuring = false;
-  if (process.connected) process.send?.(found);
+  if (process.connected) process.send?.(reply);
   else process.exit();
 }
 
-async function answer({ trial, workloads }: TrialOrder): Promise<TrialAnswer> {
+async function measure({ trial, workloads }: TrialRequest): Promise<TrialReply> {
   try {
     const name = trial.point.workload;
     const workload = (await loadWorkloads(workloads)).find((one) => one.name === name);

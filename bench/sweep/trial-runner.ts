@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { OtherLoad } from '../../cli/run/other-load.ts';
 import { ScratchFolders } from './scratch-folders.ts';
 import type { Trial, TrialResult } from './trial.ts';
-import type { TrialAnswer, TrialOrder } from './trial-process.ts';
+import type { TrialReply, TrialRequest } from './trial-process.ts';
 
 const PROCESS = fileURLToPath(
   new URL(`./trial-process${extname(import.meta.url)}`, import.meta.url),
@@ -56,41 +56,41 @@ export async function runTrial(trial: Trial, options: TrialOptions): Promise<Tri
     serialization: 'advanced',
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });
-  const errorText = collect(child);
+  const errorText = collectStderr(child);
   const exited = exitOf(child);
-  let answer: TrialAnswer | undefined;
+  let reply: TrialReply | undefined;
   let otherLoad = 0;
-  let isLate = false;
+  let hasTimedOut = false;
   child.once('message', (message) => {
-    answer = message as TrialAnswer;
-    otherLoad = others.share('cpuMs' in answer ? answer.cpuMs : 0);
+    reply = message as TrialReply;
+    otherLoad = others.share('cpuMs' in reply ? reply.cpuMs : 0);
     // The child exits when it is disconnected.
     child.disconnect();
   });
   const kill = (): unknown => child.kill('SIGKILL');
   const timer = setTimeout(() => {
-    isLate = true;
+    hasTimedOut = true;
     kill();
   }, deadlineMs);
   stop.addEventListener('abort', kill);
-  const order: TrialOrder = {
+  const request: TrialRequest = {
     trial,
     parent: process.pid,
     folders: scratch.paths,
     workloads: options.workloads?.href,
   };
   // Ignore a send error: if the child has died, its exit reports that.
-  child.send(order, () => {});
-  const end = await exited;
+  child.send(request, () => {});
+  const exitReason = await exited;
   clearTimeout(timer);
   stop.removeEventListener('abort', kill);
   await endGroup(child.pid);
   if (stop.aborted) return 'interrupted';
-  if (isLate)
+  if (hasTimedOut)
     return { failure: `timed out after ${deadlineMs / 1000} s and was killed`, otherLoad };
-  if (answer === undefined) return { failure: `${end}${lastError(errorText())}`, otherLoad };
-  if ('error' in answer) return { failure: `failed: ${answer.error}`, otherLoad };
-  return { result: answer.result, otherLoad };
+  if (reply === undefined) return { failure: `${exitReason}${lastError(errorText())}`, otherLoad };
+  if ('error' in reply) return { failure: `failed: ${reply.error}`, otherLoad };
+  return { result: reply.result, otherLoad };
 }
 
 /** Resolves to a description of how the process exited. Never rejects. */
@@ -105,10 +105,10 @@ function exitOf(child: ChildProcess): Promise<string> {
   });
 }
 
-function collect({ stderr }: ChildProcess): () => string {
+function collectStderr({ stderr }: ChildProcess): () => string {
   let text = '';
-  stderr?.setEncoding('utf8').on('data', (more: string) => {
-    text = (text + more).slice(-ERROR_TEXT_MAX);
+  stderr?.setEncoding('utf8').on('data', (chunk: string) => {
+    text = (text + chunk).slice(-ERROR_TEXT_MAX);
   });
   return () => text;
 }
@@ -125,10 +125,10 @@ async function endGroup(leader: number | undefined): Promise<void> {
   const startMs = performance.now();
   let isKilled = false;
   while (signalGroup(leader, 0)) {
-    const forMs = performance.now() - startMs;
-    if (forMs > CLEAN_UP_MS_MAX && !isKilled) isKilled = signalGroup(leader, 'SIGKILL');
+    const elapsedMs = performance.now() - startMs;
+    if (elapsedMs > CLEAN_UP_MS_MAX && !isKilled) isKilled = signalGroup(leader, 'SIGKILL');
     // Stop waiting eventually, because a zombie remains in the process table.
-    if (forMs > CLEAN_UP_MS_MAX + KILL_MS_MAX) return;
+    if (elapsedMs > CLEAN_UP_MS_MAX + KILL_MS_MAX) return;
     await sleep(POLL_MS);
   }
 }

@@ -2,15 +2,12 @@
 import type { ModelClient, ModelLog } from './model-log.ts';
 
 /** Starts an operation. `ended` receives, for each part of the operation, whether it took effect. */
-export type Operation<Client> = (
-  client: Client,
-  ended: (outcomes: readonly boolean[]) => void,
-) => void;
+export type Call<Client> = (client: Client, done: (outcomes: readonly boolean[]) => void) => void;
 
 /** Operations per second, summed over all clients. */
 export interface Rates {
   /** All completed operations, including those that aborted. */
-  readonly ended: number;
+  readonly completed: number;
   readonly tookEffect: number;
 }
 
@@ -20,51 +17,54 @@ const WARM_UP_MS = 40;
 const MEASURED_MS = 60;
 const MEASURED_OPERATIONS = 4000;
 const MEASURED_MS_MAX = 1000;
-const CLOCKED_MS = 100;
+const PACED_MS = 100;
 
 /** Runs `inFlight` concurrent operations per client and returns their rates. */
 export function closedLoop<Client = ModelClient>(
   { time }: ModelLog,
   clients: readonly Client[],
   inFlight: number,
-  operation: Operation<Client>,
+  call: Call<Client>,
 ): Rates {
-  let ended = 0;
+  let completed = 0;
   let tookEffect = 0;
-  const next = (client: Client): void =>
-    operation(client, (outcomes) => {
-      ended += outcomes.length;
+  const startCall = (client: Client): void =>
+    call(client, (outcomes) => {
+      completed += outcomes.length;
       for (const outcome of outcomes) if (outcome) tookEffect++;
-      next(client);
+      startCall(client);
     });
-  for (const client of clients) for (let i = 0; i < inFlight; i++) next(client);
+  for (const client of clients) for (let i = 0; i < inFlight; i++) startCall(client);
   time.run(time.now() + WARM_UP_MS);
-  const before = { ended, tookEffect };
+  const before = { completed, tookEffect };
   const beganMs = time.now();
   do time.run(time.now() + MEASURED_MS);
-  while (ended - before.ended < MEASURED_OPERATIONS && time.now() - beganMs < MEASURED_MS_MAX);
+  while (
+    completed - before.completed < MEASURED_OPERATIONS &&
+    time.now() - beganMs < MEASURED_MS_MAX
+  );
   const perSecond = (count: number): number => (count / (time.now() - beganMs)) * 1000;
   return {
-    ended: perSecond(ended - before.ended),
+    completed: perSecond(completed - before.completed),
     tookEffect: perSecond(tookEffect - before.tookEffect),
   };
 }
 
 /** The outcome of an operation that has one part and cannot fail. */
-export const DONE: readonly boolean[] = [true];
+export const SUCCEEDED: readonly boolean[] = [true];
 
 /** Returns the growth per second of a counter that self-paced clients increment. */
-export function perSecond({ time }: ModelLog, count: () => number): number {
+export function pacedRate({ time }: ModelLog, count: () => number): number {
   time.run(time.now() + WARM_UP_MS);
   const before = count();
-  time.run(time.now() + CLOCKED_MS);
-  return ((count() - before) / CLOCKED_MS) * 1000;
+  time.run(time.now() + PACED_MS);
+  return ((count() - before) / PACED_MS) * 1000;
 }
 
 /** Returns a function that calls `then` on its `count`th call. */
-export function afterAll(count: number, then: () => void): () => void {
-  let left = count;
+export function countDown(count: number, then: () => void): () => void {
+  let remaining = count;
   return () => {
-    if (--left === 0) then();
+    if (--remaining === 0) then();
   };
 }

@@ -3,7 +3,7 @@
  * the whole log, so they find new entries by reading the tail.
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
-import { perSecond } from './closed-loop.ts';
+import { pacedRate } from './closed-loop.ts';
 import { tailOf } from './log-loads.ts';
 import { type ModelClient, ModelLog } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
@@ -27,8 +27,8 @@ export function commandRate(load: CommandLoad, parameters: ModelParameters): num
     replica.propose((1000 * perEntry) / proposedPerS);
     replica.play();
   }
-  const all = (): number => replicas.reduce((sum, { executed }) => sum + executed, 0);
-  return perSecond(log, all) / clients;
+  const totalExecuted = (): number => replicas.reduce((sum, { executed }) => sum + executed, 0);
+  return pacedRate(log, totalExecuted) / clients;
 }
 
 class Replica {

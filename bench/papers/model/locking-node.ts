@@ -8,7 +8,7 @@
  * aborts. The paper does not say whether a node runs other transactions while it waits for another node, so
  * the model supports both.
  */
-import { token } from './log-loads.ts';
+import { acquireToken } from './log-loads.ts';
 import type { ModelClient } from './model-log.ts';
 import type { KeyLocation } from './played-views.ts';
 
@@ -23,7 +23,7 @@ export class LockingNode {
   readonly #locked = new Set<number>();
   /** If true, no transaction starts while this node waits for another node. */
   readonly #isOneByOne: boolean;
-  #isAsking = false;
+  #isPaused = false;
   readonly #waiting: (() => void)[] = [];
 
   constructor(client: ModelClient, nodes: readonly LockingNode[], isOneByOne: boolean) {
@@ -38,15 +38,15 @@ export class LockingNode {
     writes: readonly KeyLocation[],
     done: (takesEffect: boolean) => void,
   ): void {
-    if (this.#isAsking) {
+    if (this.#isPaused) {
       this.#waiting.push(() => this.transact(reads, writes, done));
       return;
     }
-    this.#isAsking = this.#isOneByOne && writes.some(({ object }) => !this.#isHere(object));
-    if (!this.#isAsking) return this.#begin(reads, writes, done);
+    this.#isPaused = this.#isOneByOne && writes.some(({ object }) => !this.#isLocal(object));
+    if (!this.#isPaused) return this.#begin(reads, writes, done);
     this.#begin(reads, writes, (takesEffect) => {
-      this.#isAsking = false;
-      while (!this.#isAsking && this.#waiting.length > 0) this.#waiting.shift()?.();
+      this.#isPaused = false;
+      while (!this.#isPaused && this.#waiting.length > 0) this.#waiting.shift()?.();
       done(takesEffect);
     });
   }
@@ -58,15 +58,15 @@ export class LockingNode {
   ): void {
     const { operationUs } = this.client.model.parameters;
     this.client.work(reads.length * operationUs, () => {
-      const seen = reads.map(({ key }) => this.#versionOf(key));
-      this.client.run(token(this.client), (number) => {
-        const own = [...reads, ...writes.filter(({ object }) => this.#isHere(object))];
-        const isUnchanged = reads.every(({ key }, i) => this.#versionOf(key) === seen[i]);
-        if (!isUnchanged || !this.#lock(own, number)) return done(false);
-        const others = writes.filter(({ object }) => !this.#isHere(object));
+      const readVersions = reads.map(({ key }) => this.#versionOf(key));
+      this.client.run(acquireToken(this.client), (timestamp) => {
+        const own = [...reads, ...writes.filter(({ object }) => this.#isLocal(object))];
+        const isUnchanged = reads.every(({ key }, i) => this.#versionOf(key) === readVersions[i]);
+        if (!isUnchanged || !this.#lock(own, timestamp)) return done(false);
+        const others = writes.filter(({ object }) => !this.#isLocal(object));
         this.client.work(own.length * operationUs, () =>
-          this.#lockOthers(others, number, (isLocked) => {
-            this.#end(own, isLocked ? writes : [], number, () => done(isLocked));
+          this.#lockOthers(others, timestamp, (isLocked) => {
+            this.#writeAndUnlock(own, isLocked ? writes : [], timestamp, () => done(isLocked));
           }),
         );
       });
@@ -75,7 +75,7 @@ export class LockingNode {
 
   #lockOthers(
     locations: readonly KeyLocation[],
-    number: number,
+    timestamp: number,
     done: (isLocked: boolean) => void,
   ): void {
     if (locations.length === 0) return done(true);
@@ -84,46 +84,46 @@ export class LockingNode {
     for (const location of locations) {
       const owner = this.#nodes[location.object];
       this.#send(owner, () => {
-        const isLocked = owner.#lock([location], number);
-        const answered = (): void => {
+        const isLocked = owner.#lock([location], timestamp);
+        const onReply = (): void => {
           if (isLocked) granted.push(location);
           if (--left > 0) return;
           const areLocked = granted.length === locations.length;
-          for (const one of granted) this.#endAtOwner(one, areLocked, number);
+          for (const held of granted) this.#finishAtOwner(held, areLocked, timestamp);
           done(areLocked);
         };
         const { operationUs } = owner.client.model.parameters;
-        owner.client.work(operationUs, () => owner.#send(this, answered));
+        owner.client.work(operationUs, () => owner.#send(this, onReply));
       });
     }
   }
 
-  #endAtOwner(location: KeyLocation, takesEffect: boolean, number: number): void {
+  #finishAtOwner(location: KeyLocation, takesEffect: boolean, timestamp: number): void {
     const owner = this.#nodes[location.object];
     this.#send(owner, () =>
-      owner.#end([location], takesEffect ? [location] : [], number, () => {}),
+      owner.#writeAndUnlock([location], takesEffect ? [location] : [], timestamp, () => {}),
     );
   }
 
   /** Applies the local part of `writes`, and then releases the locks. */
-  #end(
+  #writeAndUnlock(
     locked: readonly KeyLocation[],
     writes: readonly KeyLocation[],
-    number: number,
+    timestamp: number,
     done: () => void,
   ): void {
-    const here = writes.filter(({ object }) => this.#isHere(object));
-    this.client.work(here.length * this.client.model.parameters.operationUs, () => {
-      for (const { key } of here) this.#versions.set(key, number);
+    const localWrites = writes.filter(({ object }) => this.#isLocal(object));
+    this.client.work(localWrites.length * this.client.model.parameters.operationUs, () => {
+      for (const { key } of localWrites) this.#versions.set(key, timestamp);
       for (const { key } of locked) this.#locked.delete(key);
       done();
     });
   }
 
   /** Acquires all locks or none, and returns whether it acquired them. */
-  #lock(locations: readonly KeyLocation[], number: number): boolean {
+  #lock(locations: readonly KeyLocation[], timestamp: number): boolean {
     const isRejected = ({ key }: KeyLocation): boolean =>
-      this.#locked.has(key) || this.#versionOf(key) > number;
+      this.#locked.has(key) || this.#versionOf(key) > timestamp;
     if (locations.some(isRejected)) return false;
     for (const { key } of locations) this.#locked.add(key);
     return true;
@@ -135,7 +135,7 @@ export class LockingNode {
     model.network.transfer({ from: host, to: to.client.host, bytes }, arrived);
   }
 
-  #isHere(object: number): boolean {
+  #isLocal(object: number): boolean {
     return object === this.client.index;
   }
 

@@ -7,7 +7,7 @@ import { MessageType } from '../../../actors/message.ts';
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import { call, type Procedure } from '../../../runtime/log/procedure.ts';
 import { decidePosition } from '../../../runtime/log/read.ts';
-import { closedLoop, DONE } from './closed-loop.ts';
+import { closedLoop, SUCCEEDED } from './closed-loop.ts';
 import { type ModelClient, ModelLog, type ModelShape } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
 
@@ -20,18 +20,18 @@ export const ENTRIES_PER_UNIT = 32;
 /** Returns the tokens per second. */
 export function tokenRate(clients: number, parameters: ModelParameters): number {
   const log = new ModelLog({ units: parameters.replicas, clients }, parameters);
-  const { ended } = closedLoop(log, log.clients, IN_FLIGHT, (client, done) =>
-    client.run(token(client), () => done(DONE)),
+  const { completed } = closedLoop(log, log.clients, IN_FLIGHT, (client, done) =>
+    client.run(acquireToken(client), () => done(SUCCEEDED)),
   );
-  return ended;
+  return completed;
 }
 
 export function appendRate(shape: ModelShape, parameters: ModelParameters): number {
   const log = new ModelLog(shape, parameters);
-  const { ended } = closedLoop(log, log.clients, IN_FLIGHT, (client, done) =>
-    client.append(PAYLOAD, [], () => done(DONE)),
+  const { completed } = closedLoop(log, log.clients, IN_FLIGHT, (client, done) =>
+    client.append(PAYLOAD, [], () => done(SUCCEEDED)),
   );
-  return ended;
+  return completed;
 }
 
 /** Returns the latency of one operation on an idle log, in microseconds. */
@@ -41,12 +41,12 @@ export function latencyOf(
 ): number {
   const log = new ModelLog({ units: parameters.replicas, clients: 1 }, parameters);
   const [client] = log.clients;
-  fill(log, 1);
-  if (operation === 'append') return timed(log, (done) => client.append(PAYLOAD, [], done));
-  if (operation === 'read') return timed(log, (done) => client.read(0, done));
+  populate(log, 1);
+  if (operation === 'append') return measureUs(log, (done) => client.append(PAYLOAD, [], done));
+  if (operation === 'read') return measureUs(log, (done) => client.read(0, done));
   // An unused token leaves a hole. A client fetches the position before it fills it.
-  timed(log, (done) => client.run(token(client), done));
-  return timed(log, (done) =>
+  measureUs(log, (done) => client.run(acquireToken(client), done));
+  return measureUs(log, (done) =>
     client.fetch(1, () => client.run(decidePosition(client.log, 1), done)),
   );
 }
@@ -55,7 +55,7 @@ export function latencyOf(
 export function tailLatency(shape: ModelShape, parameters: ModelParameters): number {
   const log = new ModelLog(shape, parameters);
   const [client] = log.clients;
-  return timed(log, (done) => client.run(tailOf(client), done));
+  return measureUs(log, (done) => client.run(tailOf(client), done));
 }
 
 /** Returns the time to seal all units with one concurrent message each, in microseconds. */
@@ -63,7 +63,7 @@ export function sealLatency(units: number, parameters: ModelParameters): number 
   const log = new ModelLog({ units, clients: 1 }, parameters);
   const [client] = log.clients;
   const { epoch } = client.log.map;
-  return timed(log, (done) => {
+  return measureUs(log, (done) => {
     let left = units;
     for (let unit = 0; unit < units; unit++) {
       const seal = call({ to: unitActor(unit), type: MessageType.UNIT_SEAL, epoch });
@@ -82,14 +82,14 @@ export function scanLatency(
 ): number {
   const log = new ModelLog(shape, parameters);
   const [client] = log.clients;
-  fill(log, entries);
-  return timed(log, (done) => {
+  populate(log, entries);
+  return measureUs(log, (done) => {
     let next = entries;
     let left = entries;
     const read = (): void => {
-      if (next > 0) client.read(--next, ended);
+      if (next > 0) client.read(--next, onRead);
     };
-    const ended = (): void => {
+    const onRead = (): void => {
       if (--left === 0) done();
       read();
     };
@@ -97,27 +97,27 @@ export function scanLatency(
   });
 }
 
-function timed({ time }: ModelLog, begin: (done: () => void) => void): number {
+function measureUs({ time }: ModelLog, begin: (done: () => void) => void): number {
   const beganMs = time.now();
-  let hasEnded = false;
+  let isDone = false;
   begin(() => {
-    hasEnded = true;
+    isDone = true;
   });
-  time.run(Number.POSITIVE_INFINITY, () => hasEnded);
+  time.run(Number.POSITIVE_INFINITY, () => isDone);
   return (time.now() - beganMs) * 1000;
 }
 
 /** Appends `entries` entries concurrently and runs the model until they are complete. */
-export function fill(log: ModelLog, entries: number): void {
-  let ended = 0;
+export function populate(log: ModelLog, entries: number): void {
+  let appended = 0;
   for (let entry = 0; entry < entries; entry++) {
-    log.clients[entry % log.clients.length].append(PAYLOAD, [], () => ended++);
+    log.clients[entry % log.clients.length].append(PAYLOAD, [], () => appended++);
   }
-  log.time.run(Number.POSITIVE_INFINITY, () => ended === entries);
+  log.time.run(Number.POSITIVE_INFINITY, () => appended === entries);
 }
 
 /** Acquires a token without writing its position. */
-export function* token({ log }: ModelClient): Procedure<Position> {
+export function* acquireToken({ log }: ModelClient): Procedure<Position> {
   const { sequencer: to, epoch } = log.map;
   const { position } = yield* call({ to, type: MessageType.SEQUENCER_NEXT, epoch });
   return position;

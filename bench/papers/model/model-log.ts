@@ -31,7 +31,7 @@ export interface ModelShape {
   readonly units: number;
   readonly clients: number;
   /** If true, the clients run on the storage units' machines, each with its own processor. */
-  readonly isTogether?: boolean;
+  readonly isColocated?: boolean;
 }
 
 /** One thread for the sequencer, one for the units and an idle one, so that those actors share no thread. */
@@ -54,7 +54,7 @@ export class ModelLog {
   readonly network: Network;
   readonly #hosted = new Map<ActorId, HostedActor>();
 
-  constructor({ units, clients, isTogether = false }: ModelShape, parameters: ModelParameters) {
+  constructor({ units, clients, isColocated = false }: ModelShape, parameters: ModelParameters) {
     const { replicas, linkMbps, delayUs, clientsPerMachine } = parameters;
     this.parameters = parameters;
     this.network = new Network(this.time, linkMbps, delayUs / 1000);
@@ -75,18 +75,18 @@ export class ModelLog {
     const { sequencerUs, messageUs } = parameters;
     this.sequencer = hostOn(new Link(), { receiveMs: sequencerUs / 1000 });
     this.units = hostsOfUnits(units, parameters);
-    this.#host(sequencerActor(0), 0, this.sequencer);
+    this.#addActor(sequencerActor(0), 0, this.sequencer);
     for (let unit = 0; unit < units; unit++) {
-      this.#host(unitActor(unit), memory.hosts.hostOf(unit), this.units[unit]);
+      this.#addActor(unitActor(unit), memory.hosts.hostOf(unit), this.units[unit]);
     }
     const links = Array.from({ length: Math.ceil(clients / clientsPerMachine) }, () => new Link());
     this.clients = Array.from({ length: clients }, (_, index) => {
-      const link = isTogether
+      const link = isColocated
         ? this.units[index % units].link
         : links[Math.floor(index / clientsPerMachine)];
       const messageMs = messageUs / 1000;
       const host = hostOn(link, { sendMs: messageMs, receiveMs: messageMs });
-      return this.#client(index, buffers, host);
+      return this.#addClient(index, buffers, host);
     });
   }
 
@@ -99,12 +99,12 @@ export class ModelLog {
     const { headerBytes, entryBytes } = this.parameters;
     const isEntry = message.type === MessageType.UNIT_WRITE;
     const bytes = headerBytes + (isEntry ? entryBytes : 4 * message.extraCount);
-    const transfer = { from, to: receiver.host, bytes, isOfEntry: isEntry };
-    const restMs = isEntry ? this.parameters.flashWriteUs / 1000 : 0;
-    this.network.transfer(transfer, () => this.time.after(restMs, () => receiver.receive(words)));
+    const transfer = { from, to: receiver.host, bytes, accessesEntry: isEntry };
+    const flashMs = isEntry ? this.parameters.flashWriteUs / 1000 : 0;
+    this.network.transfer(transfer, () => this.time.after(flashMs, () => receiver.receive(words)));
   }
 
-  #host(id: ActorId, thread: number, host: Host): void {
+  #addActor(id: ActorId, thread: number, host: Host): void {
     const actor = adoptedActor(this.memory, id, thread);
     this.#add(id, actor, new Flight(this.memory.threads, thread), host);
   }
@@ -118,10 +118,10 @@ export class ModelLog {
   ): void {
     const hosted = new HostedActor(this, id, { actor, flight, host, readPositions });
     this.#hosted.set(id, hosted);
-    hosted.within(() => actor.start?.(hosted));
+    hosted.runStep(() => actor.start?.(hosted));
   }
 
-  #client(index: number, buffers: LogBuffers, host: Host): ModelClient {
+  #addClient(index: number, buffers: LogBuffers, host: Host): ModelClient {
     const memory = new LogMemory(buffers);
     const readPositions: Position[] = [];
     const { locate } = memory;
@@ -199,15 +199,15 @@ class HostedActor implements ActorContext {
   }
 
   after(delayMs: number, timer: number): void {
-    this.#log.time.after(delayMs, () => this.within(() => this.#actor.onTimer?.(timer, this)));
+    this.#log.time.after(delayMs, () => this.runStep(() => this.#actor.onTimer?.(timer, this)));
   }
 
   receive(words: Int32Array): void {
     decodeMessage(this.#message, words, 0);
-    this.within(() => this.#actor.receive(this.#message, this));
+    this.runStep(() => this.#actor.receive(this.#message, this));
   }
 
-  within(step: () => void): void {
+  runStep(step: () => void): void {
     this.#readPositions.length = 0;
     this.#flight.enter();
     step();
@@ -293,10 +293,10 @@ export class ModelClient {
     const { headerBytes, entryBytes, flashReadUs } = model.parameters;
     const chain = this.log.map.chainOf(position);
     const unit = model.units[chain[this.index % chain.length]];
-    const request = { from: client, to: unit, bytes: headerBytes, isOfEntry: true };
+    const request = { from: client, to: unit, bytes: headerBytes, accessesEntry: true };
     const reply = { from: unit, to: client, bytes: headerBytes + entryBytes };
-    const answer = (): void => model.network.transfer(reply, done);
-    model.network.transfer(request, () => model.time.after(flashReadUs / 1000, answer));
+    const sendReply = (): void => model.network.transfer(reply, done);
+    model.network.transfer(request, () => model.time.after(flashReadUs / 1000, sendReply));
   }
 }
 

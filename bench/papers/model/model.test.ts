@@ -66,12 +66,12 @@ model('charges an operation for each of its sequential messages', () => {
 
 model('aborts stale reads, and more often with fewer keys', () => {
   const shareOf = (keys: number): number => {
-    const { ended, tookEffect } = transactionRates(
+    const { completed, tookEffect } = transactionRates(
       { ...replicatedMap(2, keys, 'uniform'), units: 2 },
       TANGO,
     );
-    assert.ok(tookEffect > 0 && tookEffect < ended);
-    return tookEffect / ended;
+    assert.ok(tookEffect > 0 && tookEffect < completed);
+    return tookEffect / completed;
   };
   assert.ok(shareOf(10) < shareOf(1000));
 });

@@ -73,7 +73,7 @@ export const TANGO: ModelParameters = {
 
 type Origins = Readonly<Partial<Record<keyof ModelParameters, string>>>;
 
-const OF_BOTH: Origins = {
+const SHARED_ORIGINS: Origins = {
   linkMbps: 'setup',
   entryBytes: 'setup',
   headerBytes: 'a small message in an Ethernet frame',
@@ -89,7 +89,7 @@ export const ORIGINS: ReadonlyMap<ModelParameters, Origins> = new Map([
   [
     CORFU,
     {
-      ...OF_BOTH,
+      ...SHARED_ORIGINS,
       delayUs: 'C1, read from RAM by TCP',
       operationUs: 'C9: one replica plays 70K commands/s; minus the messages for their entries',
       sequencerUs: 'C10: 200K tokens/s',
@@ -101,7 +101,7 @@ export const ORIGINS: ReadonlyMap<ModelParameters, Origins> = new Map([
   [
     TANGO,
     {
-      ...OF_BOTH,
+      ...SHARED_ORIGINS,
       delayUs: 'T2, reads with 8 in flight',
       operationUs: 'T2, reads with 256 in flight: 167K/s',
       sequencerUs: 'T1: 570K tokens/s',

@@ -20,7 +20,7 @@ export interface Commit {
 /** Called once, when this node decides the commit. */
 export type Decided = (takesEffect: boolean) => void;
 
-interface Open {
+interface PlayedCommit {
   readonly position: Position;
   readonly commit: Commit;
   /** All keys that the commit reads or writes. */
@@ -34,9 +34,9 @@ export class PlayedViews {
   readonly #views: ReadonlyMap<number, Map<number, Position>>;
   readonly #decisions = new Map<Commit, boolean>();
   /** The undecided commits, in log order. */
-  #open: Open[] = [];
+  #undecided: PlayedCommit[] = [];
   /** The keys that undecided commits touch. */
-  readonly #held = new Set<number>();
+  readonly #blockedKeys = new Set<number>();
   /** The number of writes applied to the views so far. */
   changes = 0;
 
@@ -52,8 +52,8 @@ export class PlayedViews {
   /**
    * The position of the first undecided commit, or Infinity if all played commits are decided and applied.
    */
-  get openFrom(): Position {
-    return this.#open[0]?.position ?? Number.POSITIVE_INFINITY;
+  get firstUndecided(): Position {
+    return this.#undecided[0]?.position ?? Number.POSITIVE_INFINITY;
   }
 
   /** Plays the next commit of the log. */
@@ -67,29 +67,29 @@ export class PlayedViews {
    */
   learn(decisions: ReadonlyMap<Commit, boolean>): void {
     for (const [commit, takesEffect] of decisions) this.#decisions.set(commit, takesEffect);
-    if (decisions.size === 0 || this.#open.length === 0) return;
-    const open = this.#open;
-    this.#open = [];
-    this.#held.clear();
-    for (const one of open) this.#tryDecide(one);
+    if (decisions.size === 0 || this.#undecided.length === 0) return;
+    const undecided = this.#undecided;
+    this.#undecided = [];
+    this.#blockedKeys.clear();
+    for (const played of undecided) this.#tryDecide(played);
   }
 
-  #tryDecide(one: Open): void {
-    const { position, commit, locations: places, decided } = one;
-    const takesEffect = this.#outcomeOf(one);
+  #tryDecide(played: PlayedCommit): void {
+    const { position, commit, locations, decided } = played;
+    const takesEffect = this.#outcomeOf(played);
     if (takesEffect === undefined) {
-      this.#open.push(one);
-      for (const location of places) this.#held.add(location);
+      this.#undecided.push(played);
+      for (const location of locations) this.#blockedKeys.add(location);
       return;
     }
     if (takesEffect) this.#change(position, commit);
     decided(takesEffect);
   }
 
-  #outcomeOf({ commit, locations: places }: Open): boolean | undefined {
+  #outcomeOf({ commit, locations }: PlayedCommit): boolean | undefined {
     // Ignore a commit that only writes objects that this node does not host.
     if (!commit.writes.some(({ object }) => this.#views.has(object))) return false;
-    if (this.#held.size > 0 && places.some((location) => this.#held.has(location)))
+    if (this.#blockedKeys.size > 0 && locations.some((location) => this.#blockedKeys.has(location)))
       return undefined;
     if (commit.reads.every(({ object }) => this.#views.has(object))) {
       return commit.reads.every((read) => this.versionOf(read) === read.version);

@@ -1,5 +1,5 @@
 /** Modelled loads on a register: clients read their views while one client writes. */
-import { closedLoop, DONE, perSecond } from './closed-loop.ts';
+import { closedLoop, pacedRate, SUCCEEDED } from './closed-loop.ts';
 import { ModelLog } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
 import type { Commit } from './played-views.ts';
@@ -23,15 +23,15 @@ export function rateOfOneView(
   const { units, window, writeRatio } = load;
   const log = new ModelLog({ units, clients: 1 }, parameters);
   const nodes = nodesOf(log, () => [REGISTER]);
-  const entries = new SharedEntries(nodes[0], parameters.recordsPerEntry);
-  return closedLoop(log, nodes, window, (node, completed) => {
-    if (log.random.chance(writeRatio)) entries.write(() => completed(DONE));
-    else node.read(() => completed(DONE));
-  }).ended;
+  const batcher = new WriteBatcher(nodes[0], parameters.recordsPerEntry);
+  return closedLoop(log, nodes, window, (node, done) => {
+    if (log.random.chance(writeRatio)) batcher.write(() => done(SUCCEEDED));
+    else node.read(() => done(SUCCEEDED));
+  }).completed;
 }
 
 /** Batches the writes that arrive while the processor is busy into shared entries. */
-class SharedEntries {
+class WriteBatcher {
   readonly #node: TangoNode;
   readonly #recordsMax: number;
   #waiting: (() => void)[] = [];
@@ -50,7 +50,7 @@ class SharedEntries {
     this.#waiting = [];
     for (let first = 0; first < waiting.length; first += this.#recordsMax) {
       const records = waiting.slice(first, first + this.#recordsMax);
-      this.#node.commit(writes(records.length), () => {
+      this.#node.commit(registerWrites(records.length), () => {
         for (const done of records) done();
       });
     }
@@ -66,8 +66,8 @@ export function readRateOfSecondView(
   const log = new ModelLog({ units, clients: 2 }, parameters);
   const [writer, reader] = nodesOf(log, () => [REGISTER]);
   writePaced(log, writer, writesPerS, parameters.recordsPerEntry);
-  return closedLoop(log, [reader], IN_FLIGHT, (node, completed) => node.read(() => completed(DONE)))
-    .ended;
+  return closedLoop(log, [reader], IN_FLIGHT, (node, done) => node.read(() => done(SUCCEEDED)))
+    .completed;
 }
 
 /** Returns the latency of those reads in microseconds, by Little's law. */
@@ -89,16 +89,16 @@ export function readRateOfRegister(load: RegisterLoad, parameters: ModelParamete
   const log = new ModelLog({ units, clients: readers + 1 }, parameters);
   const [writer, ...others] = nodesOf(log, () => [REGISTER]);
   writePaced(log, writer, writesPerS, parameters.recordsPerEntry);
-  let completed = 0;
+  let reads = 0;
   for (const reader of others) {
     const read = (done: () => void): void =>
       reader.read(() => {
-        completed++;
+        reads++;
         done();
       });
     runPaced(log, readsPerS, read);
   }
-  return perSecond(log, () => completed);
+  return pacedRate(log, () => reads);
 }
 
 /** T13: returns the time for a new client to play `entries` entries, in microseconds. */
@@ -112,7 +112,7 @@ export function catchUpLatency(
   const { time } = log;
   let written = 0;
   const next = (): void => {
-    if (written < entries) writer.commit(writes(parameters.recordsPerEntry), () => next());
+    if (written < entries) writer.commit(registerWrites(parameters.recordsPerEntry), () => next());
     written++;
   };
   next();
@@ -127,13 +127,13 @@ export function catchUpLatency(
 }
 
 /** Returns `count` writes of the register, for one entry. */
-function writes(count: number): Commit[] {
+function registerWrites(count: number): Commit[] {
   const write = { reads: [], writes: [{ object: REGISTER, key: 0 }], needsDecision: false };
   return Array.from({ length: count }, () => write);
 }
 
 function writePaced(log: ModelLog, node: TangoNode, perS: number, perEntry: number): void {
-  const entry = writes(perEntry);
+  const entry = registerWrites(perEntry);
   runPaced(log, perS / perEntry, (done) => node.commit(entry, done));
 }
 

@@ -24,7 +24,7 @@ export interface Batch {
   readonly done: (outcomes: readonly boolean[]) => void;
 }
 
-interface Known {
+interface KnownEntry {
   readonly position: Position;
   /** Undefined while the entry is being fetched. */
   batch: Batch | undefined;
@@ -51,16 +51,16 @@ export class TangoNode {
   /** The positions that were already fetched for their backpointers. */
   readonly #fetched = new Set<Position>();
   /** The known entries that are not yet applied, in log order. */
-  readonly #ahead: Known[] = [];
+  readonly #unapplied: KnownEntry[] = [];
   #reads: Read[] = [];
   /** The streams are synced up to this position. */
   #limit: Position = 0;
   /** One past the position of this node's last commit that needs a decision. */
-  #wanted: Position = 0;
-  #isAsking = false;
+  #syncTarget: Position = 0;
+  #isSyncing = false;
   /** Results of the current `#work` call: decisions that other nodes wait for, and callbacks to run. */
   #decided = new Map<Commit, boolean>();
-  #ended: (() => void)[] = [];
+  #callbacks: (() => void)[] = [];
 
   constructor(client: ModelClient, hosted: readonly number[], batches: Batch[]) {
     this.client = client;
@@ -89,7 +89,7 @@ export class TangoNode {
       if (!needsPlayback(batch)) return batch.done(batch.commits.map(() => true));
       if (position < this.#limit) return;
       this.#own.set(position, batch);
-      this.#wanted = Math.max(this.#wanted, position + 1);
+      this.#syncTarget = Math.max(this.#syncTarget, position + 1);
       this.#syncStreams();
     });
   }
@@ -97,11 +97,11 @@ export class TangoNode {
   /** Syncs the streams if necessary. A read that arrives during a sync is served by the next sync. */
   #syncStreams(): void {
     // If a commit is undecided, continue syncing until its decision record arrives.
-    const isStuck = this.views.openFrom !== Number.POSITIVE_INFINITY;
-    const isNeeded = isStuck || this.#wanted > this.#limit || this.#reads.some(isUnasked);
-    if (this.#isAsking || !isNeeded) return;
-    this.#isAsking = true;
-    const newReads = this.#reads.filter(isUnasked);
+    const isStuck = this.views.firstUndecided !== Number.POSITIVE_INFINITY;
+    const isNeeded = isStuck || this.#syncTarget > this.#limit || this.#reads.some(awaitsSync);
+    if (this.#isSyncing || !isNeeded) return;
+    this.#isSyncing = true;
+    const newReads = this.#reads.filter(awaitsSync);
     // Read the tail BEFORE syncing, so that every stream then knows all its entries below that tail.
     const limit = this.client.log.tail();
     for (const read of newReads) read.limit = limit;
@@ -110,7 +110,7 @@ export class TangoNode {
       this.client.sync(stream, (fetched) => {
         for (const position of fetched) this.#fetched.add(position);
         if (--left > 0) return;
-        this.#isAsking = false;
+        this.#isSyncing = false;
         this.#fetch(limit);
         this.#apply();
         this.#syncStreams();
@@ -122,8 +122,8 @@ export class TangoNode {
     this.#limit = limit;
     const positions = new Set(this.#streams.flatMap((stream) => stream.takeKnown(limit)));
     for (const position of [...positions].sort((a, b) => a - b)) {
-      const known: Known = { position, batch: this.#own.get(position) };
-      this.#ahead.push(known);
+      const known: KnownEntry = { position, batch: this.#own.get(position) };
+      this.#unapplied.push(known);
       if (this.#own.delete(position)) continue;
       const read = (payload: Uint8Array | undefined): void => {
         known.batch = this.#batchOf(payload);
@@ -147,31 +147,31 @@ export class TangoNode {
   #apply(decisions = NOTHING_DECIDED): void {
     const { views } = this;
     if (decisions.size > 0) this.#work(() => views.learn(decisions));
-    while (this.#ahead[0]?.batch !== undefined) {
-      const { position, batch } = this.#ahead[0];
-      this.#ahead.shift();
+    while (this.#unapplied[0]?.batch !== undefined) {
+      const { position, batch } = this.#unapplied[0];
+      this.#unapplied.shift();
       this.#work(() => this.#playEntry(position, batch));
     }
-    const applied = Math.min(this.#ahead[0]?.position ?? this.#limit, views.openFrom);
+    const applied = Math.min(this.#unapplied[0]?.position ?? this.#limit, views.firstUndecided);
     const reads = this.#reads.filter(({ limit }) => limit <= applied);
     if (reads.length === 0) return;
     this.#reads = this.#reads.filter(({ limit }) => limit > applied);
-    this.#work(() => this.#ended.push(...reads.map(({ done }) => done)), reads.length);
+    this.#work(() => this.#callbacks.push(...reads.map(({ done }) => done)), reads.length);
   }
 
   /** Runs `play`, charges the processor for its writes and for `reads`, and then delivers the results. */
   #work(play: () => void, reads = 0): void {
     const { changes } = this.views;
     const decided = new Map<Commit, boolean>();
-    const ended: (() => void)[] = [];
+    const callbacks: (() => void)[] = [];
     this.#decided = decided;
-    this.#ended = ended;
+    this.#callbacks = callbacks;
     play();
     const operations = this.views.changes - changes + reads;
-    if (ended.length === 0 && operations === 0 && decided.size === 0) return;
+    if (callbacks.length === 0 && operations === 0 && decided.size === 0) return;
     this.client.work(operations * this.client.model.parameters.operationUs, () => {
       if (decided.size > 0) this.#appendDecisions(decided);
-      for (const done of ended) done();
+      for (const done of callbacks) done();
     });
   }
 
@@ -184,7 +184,8 @@ export class TangoNode {
       this.views.play(position, commit, (takesEffect) => {
         outcomes[i] = takesEffect;
         if (isOwn && commit.needsDecision) this.#decided.set(commit, takesEffect);
-        if (--left === 0 && isOwn && needsPlayback(batch)) this.#ended.push(() => done(outcomes));
+        if (--left === 0 && isOwn && needsPlayback(batch))
+          this.#callbacks.push(() => done(outcomes));
       });
     }
   }
@@ -195,12 +196,15 @@ export class TangoNode {
 }
 
 /** Creates one node per client of the log. */
-export function nodesOf(log: ModelLog, hosts: (node: number) => readonly number[]): TangoNode[] {
+export function nodesOf(
+  log: ModelLog,
+  hostedObjects: (node: number) => readonly number[],
+): TangoNode[] {
   const batches: Batch[] = [];
-  return log.clients.map((client) => new TangoNode(client, hosts(client.index), batches));
+  return log.clients.map((client) => new TangoNode(client, hostedObjects(client.index), batches));
 }
 
-function isUnasked({ limit }: Read): boolean {
+function awaitsSync({ limit }: Read): boolean {
   return limit === Number.POSITIVE_INFINITY;
 }
 

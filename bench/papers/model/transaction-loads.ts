@@ -2,7 +2,7 @@
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import { type Distribution, zipfOf } from '../../harness/random.ts';
 import type { KeyLocation } from './played-views.ts';
-import type { Drawn, TransactionLoad } from './transaction-rates.ts';
+import type { DrawnTransaction, TransactionLoad } from './transaction-rates.ts';
 
 const READS = 3;
 const WRITES = 3;
@@ -10,7 +10,7 @@ const KEYS = 100_000;
 /** The paper's default log has 18 storage servers. */
 const SERVERS = 18;
 const CLIENTS = 18;
-const CLIENTS_OF_COMMON = 4;
+const COMMON_MAP_CLIENTS = 4;
 
 /** T5: one map that is fully replicated on every node. */
 export function replicatedMap(
@@ -22,7 +22,7 @@ export function replicatedMap(
   const choose = (random: Random): number => zipf?.(random.next()) ?? random.below(keys);
   return {
     ...{ units: SERVERS, nodes },
-    hosts: () => [0],
+    hostedObjects: () => [0],
     draw: (_node, random) => drawOn(0, () => choose(random)),
   };
 }
@@ -31,7 +31,7 @@ export function replicatedMap(
 export function ownMaps(nodes: number, units: number): TransactionLoad {
   return {
     ...{ units, nodes },
-    hosts: (node) => [node],
+    hostedObjects: (node) => [node],
     draw: (node, random) => drawOn(node, () => random.below(KEYS)),
   };
 }
@@ -44,7 +44,7 @@ export function crossing(percent: number, nodes = CLIENTS): TransactionLoad {
       const own = drawOn(node, () => random.below(KEYS));
       if (!random.chance(percent / 100)) return own;
       const object = otherThan(node, nodes, random);
-      return { ...own, writes: withLast(own.writes, object, random), needsDecision: true };
+      return { ...own, writes: replaceLastKey(own.writes, object, random), needsDecision: true };
     },
   };
 }
@@ -63,15 +63,15 @@ export function moves(nodes = CLIENTS): TransactionLoad {
 
 /** T8: some transactions also read and write a key of a map that all nodes share. */
 export function commonMap(percent: number): TransactionLoad {
-  const common = CLIENTS_OF_COMMON;
+  const common = COMMON_MAP_CLIENTS;
   return {
-    ...{ units: SERVERS, nodes: CLIENTS_OF_COMMON },
-    hosts: (node) => [node, common],
+    ...{ units: SERVERS, nodes: COMMON_MAP_CLIENTS },
+    hostedObjects: (node) => [node, common],
     draw: (node, random) => {
       const own = drawOn(node, () => random.below(KEYS));
       if (!random.chance(percent / 100)) return own;
-      const reads = withLast(own.reads, common, random);
-      return { reads, writes: withLast(own.writes, common, random), needsDecision: true };
+      const reads = replaceLastKey(own.reads, common, random);
+      return { reads, writes: replaceLastKey(own.writes, common, random), needsDecision: true };
     },
   };
 }
@@ -80,7 +80,7 @@ function otherThan(node: number, nodes: number, random: Random): number {
   return (node + 1 + random.below(nodes - 1)) % nodes;
 }
 
-function withLast(
+function replaceLastKey(
   locations: readonly KeyLocation[],
   object: number,
   random: Random,
@@ -89,7 +89,7 @@ function withLast(
 }
 
 /** Draws a transaction on distinct keys of one object. */
-function drawOn(object: number, choose: () => number): Drawn {
+function drawOn(object: number, choose: () => number): DrawnTransaction {
   const keys = new Set<number>();
   while (keys.size < READS + WRITES) keys.add(choose());
   const locations = [...keys].map((key) => ({ object, key }));

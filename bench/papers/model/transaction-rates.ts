@@ -17,13 +17,13 @@ export interface TransactionLoad {
   readonly units: number;
   readonly nodes: number;
   /** If true, the nodes run on the storage units' machines. */
-  readonly isTogether?: boolean;
+  readonly isColocated?: boolean;
   /** Returns the objects of which a node has views. */
-  readonly hosts: (node: number) => readonly number[];
-  readonly draw: (node: number, random: Random) => Drawn;
+  readonly hostedObjects: (node: number) => readonly number[];
+  readonly draw: (node: number, random: Random) => DrawnTransaction;
 }
 
-export interface Drawn {
+export interface DrawnTransaction {
   readonly reads: readonly KeyLocation[];
   readonly writes: readonly KeyLocation[];
   /** True if some node hosts a written object but not all objects that were read. */
@@ -32,19 +32,19 @@ export interface Drawn {
 
 /** Returns the rates with the shared log, where each node plays the streams of its objects. */
 export function transactionRates(load: TransactionLoad, parameters: ModelParameters): Rates {
-  const { units, nodes: clients, isTogether = false } = load;
-  const log = new ModelLog({ units, clients, isTogether }, parameters);
+  const { units, nodes: clients, isColocated = false } = load;
+  const log = new ModelLog({ units, clients, isColocated }, parameters);
   const { recordsPerEntry, operationUs } = parameters;
-  const nodes = nodesOf(log, load.hosts);
-  return closedLoop(log, nodes, IN_FLIGHT / recordsPerEntry, (node, ended) => {
+  const nodes = nodesOf(log, load.hostedObjects);
+  return closedLoop(log, nodes, IN_FLIGHT / recordsPerEntry, (node, done) => {
     const { client } = node;
     const drawn = Array.from({ length: recordsPerEntry }, () =>
       load.draw(client.index, log.random),
     );
-    const reads = drawn.reduce((sum, one) => sum + one.reads.length, 0);
+    const reads = drawn.reduce((sum, transaction) => sum + transaction.reads.length, 0);
     client.work(reads * operationUs, () => {
-      const commits = drawn.map((one) => commitOf(node, one));
-      node.commit(commits, ended);
+      const commits = drawn.map((transaction) => commitOf(node, transaction));
+      node.commit(commits, done);
     });
   });
 }
@@ -61,13 +61,16 @@ export function lockingRates(
   const log = new ModelLog({ units: load.units, clients: load.nodes }, parameters);
   const nodes: LockingNode[] = [];
   for (const client of log.clients) nodes.push(new LockingNode(client, nodes, isOneByOne));
-  return closedLoop(log, nodes, IN_FLIGHT, (node, ended) => {
+  return closedLoop(log, nodes, IN_FLIGHT, (node, done) => {
     const { reads, writes } = load.draw(node.client.index, log.random);
-    node.transact(reads, writes, (takesEffect) => ended([takesEffect]));
+    node.transact(reads, writes, (takesEffect) => done([takesEffect]));
   });
 }
 
-function commitOf(node: TangoNode, { reads, writes, needsDecision }: Drawn): Commit {
-  const seen = reads.map((place) => ({ ...place, version: node.views.versionOf(place) }));
-  return { reads: seen, writes, needsDecision };
+function commitOf(node: TangoNode, { reads, writes, needsDecision }: DrawnTransaction): Commit {
+  const versionedReads = reads.map((location) => ({
+    ...location,
+    version: node.views.versionOf(location),
+  }));
+  return { reads: versionedReads, writes, needsDecision };
 }

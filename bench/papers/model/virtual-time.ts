@@ -68,7 +68,7 @@ export interface Transfer {
   readonly to: Host;
   readonly bytes: number;
   /** True if the message is a request to read or write an entry. */
-  readonly isOfEntry?: boolean;
+  readonly accessesEntry?: boolean;
 }
 
 export class Network {
@@ -83,10 +83,10 @@ export class Network {
   }
 
   /** Sends a message: sender's CPU ─▶ its link ─▶ delay ─▶ receiver's link ─▶ its CPU ─▶ `arrived`. */
-  transfer({ from, to, bytes, isOfEntry = false }: Transfer, arrived: () => void): void {
+  transfer({ from, to, bytes, accessesEntry = false }: Transfer, arrived: () => void): void {
     const time = this.#time;
     const linkMs = bytes / this.#bytesPerMs;
-    const receiveMs = isOfEntry ? to.entryMs : to.receiveMs;
+    const receiveMs = accessesEntry ? to.entryMs : to.receiveMs;
     const received = (): void => time.at(to.processor.take(time.now(), receiveMs), arrived);
     const reached = (): void => time.at(to.link.incoming.take(time.now(), linkMs), received);
     const sent = (): void =>

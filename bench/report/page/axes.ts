@@ -54,7 +54,7 @@ export function extentOf(panel: Panel, side: 'x' | 'y'): [number, number] {
 /**
  * Returns the tick coordinates of a horizontal axis that is `width` pixels wide, so that no labels overlap.
  */
-export function ticksAcross(axis: Axis, from: number, to: number, width: number): number[] {
+export function horizontalTicks(axis: Axis, from: number, to: number, width: number): number[] {
   const labels = (axis.ticks ?? []).map((value) => labelAt(axis, positionOnAxis(axis, value)));
   const longest = Math.max(...labels.map((label) => label.length));
   const space = axis.ticks ? Math.max(30, longest * 6.6 + 8) : 74;
@@ -62,7 +62,7 @@ export function ticksAcross(axis: Axis, from: number, to: number, width: number)
 }
 
 /** Returns the tick coordinates of a vertical axis that is `height` pixels high. */
-export function ticksUp(axis: Axis, from: number, to: number, height: number): number[] {
+export function verticalTicks(axis: Axis, from: number, to: number, height: number): number[] {
   return ticksBetween(axis, from, to, height - 40, 28);
 }
 

@@ -16,7 +16,7 @@ export function chooseCurves(
   chosen: readonly (readonly number[])[],
 ): Curve[] {
   if (filters === undefined) return [...curves];
-  const places: string[] = [];
+  const keys: string[] = [];
   // The index is -1 if the curve's workload lacks the knob.
   const passes = (value: number, index: number) => value < 0 || chosen[index].includes(value);
   return curves
@@ -26,10 +26,10 @@ export function chooseCurves(
       if (values === undefined) return curve;
       const key = values.join();
       // A second curve with the same knob values shows the service time.
-      const isSecond = places.includes(key);
-      if (!isSecond) places.push(key);
-      const place = places.indexOf(key);
-      const style = (['solid', 'dashed', 'dotted'] as const)[Math.floor(place / 8) % 3];
+      const isSecond = keys.includes(key);
+      if (!isSecond) keys.push(key);
+      const keyIndex = keys.indexOf(key);
+      const style = (['solid', 'dashed', 'dotted'] as const)[Math.floor(keyIndex / 8) % 3];
       const words = filters
         .map((filter, index) =>
           chosen[index].length === 1 ? '' : (filter.names[values[index]] ?? ''),
@@ -39,7 +39,7 @@ export function chooseCurves(
       return {
         ...curve,
         name: words.join(', '),
-        colour: place % 8,
+        colour: keyIndex % 8,
         style: isSecond ? 'dashed' : style,
       };
     });

@@ -4,7 +4,7 @@
  * is embedded in the page.
  */
 import type { Axis, Curve, CurvePoint, Panel } from '../plot.ts';
-import { extentOf, labelAt, positionOnAxis, ticksAcross, ticksUp } from './axes.ts';
+import { extentOf, horizontalTicks, labelAt, positionOnAxis, verticalTicks } from './axes.ts';
 import type { CanvasContext, PageElement, PageWindow, Plot, Plotter } from './browser.ts';
 
 declare const window: PageWindow;
@@ -16,7 +16,7 @@ export interface Choice {
   readonly shown: Set<string>;
   /** The selected value indexes of each filter. */
   readonly chosen: (readonly number[])[];
-  pointed?: string | undefined;
+  hovered?: string | undefined;
 }
 
 export function drawPanel(
@@ -30,18 +30,19 @@ export function drawPanel(
   const width = target.clientWidth;
   const height = target.clientHeight;
   const ink = colourByName('--quiet');
-  const axisOptions = (axis: Axis, ticksOf: typeof ticksUp, length: number) => ({
+  const axisOptions = (axis: Axis, ticksOf: typeof verticalTicks, length: number) => ({
     stroke: ink,
     font: '12px system-ui, sans-serif',
     grid: { stroke: colourByName('--grid'), width: 1 },
     ticks: { show: false },
     splits: (_plot: Plot, _index: number, from: number, to: number) =>
       ticksOf(axis, from, to, length),
-    filter: (_plot: Plot, places: number[]) => places,
-    values: (_plot: Plot, places: number[]) => places.map((place) => labelAt(axis, place)),
+    filter: (_plot: Plot, positions: number[]) => positions,
+    values: (_plot: Plot, positions: number[]) =>
+      positions.map((position) => labelAt(axis, position)),
   });
-  const yLabels = ticksUp(panel.y, yMin, yMax, height);
-  const longest = Math.max(3, ...yLabels.map((place) => labelAt(panel.y, place).length));
+  const yLabels = verticalTicks(panel.y, yMin, yMax, height);
+  const longest = Math.max(3, ...yLabels.map((position) => labelAt(panel.y, position).length));
   const options = {
     width,
     height,
@@ -54,8 +55,8 @@ export function drawPanel(
     },
     series: [{}, { paths: () => null, points: { show: false } }],
     axes: [
-      { ...axisOptions(panel.x, ticksAcross, width), size: 30, gap: 8 },
-      { ...axisOptions(panel.y, ticksUp, height), size: longest * 6.6 + 14, gap: 8 },
+      { ...axisOptions(panel.x, horizontalTicks, width), size: 30, gap: 8 },
+      { ...axisOptions(panel.y, verticalTicks, height), size: longest * 6.6 + 14, gap: 8 },
     ],
     hooks: { draw: [(plot: Plot) => drawCurves(plotter, plot, panel, choice)] },
   };
@@ -77,7 +78,7 @@ export function colourOf(curve: Curve): string {
 
 export function drawCurves(plotter: Plotter, plot: Plot, panel: Panel, choice: Choice): void {
   const { ctx: context, bbox } = plot;
-  const unit = plotter.pxRatio;
+  const pixelRatio = plotter.pxRatio;
   const at = (x: number, y: number): [number, number] => [
     plot.valToPos(positionOnAxis(panel.x, x), 'x', true),
     plot.valToPos(positionOnAxis(panel.y, y), 'y', true),
@@ -85,10 +86,10 @@ export function drawCurves(plotter: Plotter, plot: Plot, panel: Panel, choice: C
   context.save();
   context.beginPath();
   context.rect(
-    bbox.left - 6 * unit,
-    bbox.top - 6 * unit,
-    bbox.width + 24 * unit,
-    bbox.height + 12 * unit,
+    bbox.left - 6 * pixelRatio,
+    bbox.top - 6 * pixelRatio,
+    bbox.width + 24 * pixelRatio,
+    bbox.height + 12 * pixelRatio,
   );
   context.clip();
   const isShown = ({ name }: Curve) => choice.shown.size === 0 || choice.shown.has(name);
@@ -97,18 +98,18 @@ export function drawCurves(plotter: Plotter, plot: Plot, panel: Panel, choice: C
   for (const { x, text } of panel.events ?? []) {
     const left = at(x, 0)[0];
     const isFree = left > taken;
-    if (isFree) taken = left + 130 * unit;
-    drawEvent(context, left, bbox, isFree ? text : '', unit);
+    if (isFree) taken = left + 130 * pixelRatio;
+    drawEvent(context, left, bbox, isFree ? text : '', pixelRatio);
   }
   // Draw grey curves first, so that coloured curves cover them.
   for (const curve of [...curves].sort((a, b) => Math.min(a.colour, 0) - Math.min(b.colour, 0))) {
-    const isBehind = choice.pointed !== undefined && choice.pointed !== curve.name;
-    context.globalAlpha = isBehind ? 0.15 : 1;
-    drawCurve(context, curve, at, unit, panel.x);
+    const isDimmed = choice.hovered !== undefined && choice.hovered !== curve.name;
+    context.globalAlpha = isDimmed ? 0.15 : 1;
+    drawCurve(context, curve, at, pixelRatio, panel.x);
   }
-  const labelled = curves.filter(({ name }) => name === (choice.pointed ?? name));
+  const labelled = curves.filter(({ name }) => name === (choice.hovered ?? name));
   context.globalAlpha = 1;
-  drawLabels(context, labelled, at, unit);
+  drawLabels(context, labelled, at, pixelRatio);
   context.restore();
 }
 
@@ -116,7 +117,7 @@ export function drawCurve(
   context: CanvasContext,
   curve: Curve,
   at: (x: number, y: number) => [number, number],
-  unit: number,
+  pixelRatio: number,
   { scale }: Axis,
 ): void {
   const alpha = context.globalAlpha;
@@ -124,11 +125,11 @@ export function drawCurve(
   context.globalAlpha = alpha * 0.32;
   for (const [x, y] of curve.dots ?? []) {
     context.beginPath();
-    context.arc(...at(x, y), 2.2 * unit, 0, 7);
+    context.arc(...at(x, y), 2.2 * pixelRatio, 0, 7);
     context.fill();
   }
   context.globalAlpha = alpha;
-  context.lineWidth = 1.25 * unit;
+  context.lineWidth = 1.25 * pixelRatio;
   context.setLineDash([]);
   for (const { x, spread } of curve.line) {
     if (!spread) continue;
@@ -137,10 +138,14 @@ export function drawCurve(
     context.lineTo(...at(x, spread[1]));
     context.stroke();
   }
-  const dashes = { solid: [], dashed: [7 * unit, 4 * unit], dotted: [1.5 * unit, 3.5 * unit] };
+  const dashes = {
+    solid: [],
+    dashed: [7 * pixelRatio, 4 * pixelRatio],
+    dotted: [1.5 * pixelRatio, 3.5 * pixelRatio],
+  };
   // Categories have no order, so the line is faint: it only shows which points belong together.
   context.globalAlpha = alpha * (scale === 'words' ? 0.3 : 1);
-  context.lineWidth = (curve.isGuide ? 1.25 : 2) * unit;
+  context.lineWidth = (curve.isGuide ? 1.25 : 2) * pixelRatio;
   context.lineJoin = 'round';
   context.setLineDash(dashes[curve.style]);
   context.beginPath();
@@ -157,7 +162,7 @@ export function drawCurve(
   if (curve.isStepped || curve.isGuide || scale === 'percentile') return;
   for (const { x, y } of curve.line) {
     context.beginPath();
-    context.arc(...at(x, y), 3.2 * unit, 0, 7);
+    context.arc(...at(x, y), 3.2 * pixelRatio, 0, 7);
     context.fill();
   }
 }
@@ -168,19 +173,19 @@ export function drawEvent(
   x: number,
   { left, top, width, height }: Plot['bbox'],
   text: string,
-  unit: number,
+  pixelRatio: number,
 ): void {
   context.strokeStyle = context.fillStyle = colourByName('--alert');
-  context.lineWidth = 1.25 * unit;
+  context.lineWidth = 1.25 * pixelRatio;
   context.beginPath();
   context.moveTo(x, top);
   context.lineTo(x, top + height);
   context.stroke();
-  context.font = `${12 * unit}px system-ui, sans-serif`;
+  context.font = `${12 * pixelRatio}px system-ui, sans-serif`;
   context.textBaseline = 'top';
-  const isLeft = x + context.measureText(text).width + 8 * unit > left + width;
+  const isLeft = x + context.measureText(text).width + 8 * pixelRatio > left + width;
   context.textAlign = isLeft ? 'right' : 'left';
-  context.fillText(text, x + (isLeft ? -6 : 6) * unit, top);
+  context.fillText(text, x + (isLeft ? -6 : 6) * pixelRatio, top);
 }
 
 /** Draws each label next to its point, and skips labels that would overlap. */
@@ -188,10 +193,10 @@ export function drawLabels(
   context: CanvasContext,
   curves: readonly Curve[],
   at: (x: number, y: number) => [number, number],
-  unit: number,
+  pixelRatio: number,
 ): void {
   const taken: [number, number][] = [];
-  context.font = `${11 * unit}px system-ui, sans-serif`;
+  context.font = `${11 * pixelRatio}px system-ui, sans-serif`;
   context.textAlign = 'left';
   context.textBaseline = 'top';
   for (const curve of curves) {
@@ -200,10 +205,10 @@ export function drawLabels(
       if (label === undefined) continue;
       const [left, top] = at(x, y);
       const isNear = ([otherLeft, otherTop]: [number, number]) =>
-        Math.abs(otherLeft - left) < 30 * unit && Math.abs(otherTop - top) < 15 * unit;
+        Math.abs(otherLeft - left) < 30 * pixelRatio && Math.abs(otherTop - top) < 15 * pixelRatio;
       if (taken.some(isNear)) continue;
       taken.push([left, top]);
-      context.fillText(label, left + 5 * unit, top + 4 * unit);
+      context.fillText(label, left + 5 * pixelRatio, top + 4 * pixelRatio);
     }
   }
 }

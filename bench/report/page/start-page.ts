@@ -112,10 +112,10 @@ export function connectFigure(page: Page, figure: PageElement): void {
     groups.forEach((group, index) => {
       group.addEventListener('change', ({ target }) => {
         const boxes = [...group.querySelectorAll('input')];
-        const places = boxes.flatMap((box, place) => (box.checked ? [place] : []));
+        const checkedIndexes = boxes.flatMap((box, boxIndex) => (box.checked ? [boxIndex] : []));
         // At least one value must stay selected, or the plot would be empty.
-        if (places.length === 0) target.checked = true;
-        else choice.chosen[index] = places;
+        if (checkedIndexes.length === 0) target.checked = true;
+        else choice.chosen[index] = checkedIndexes;
         choice.shown.clear();
         drawView(page, view);
       });
@@ -131,11 +131,11 @@ export function connectLegend(page: Page, view: PageElement, legend: PageElement
     for (const target of view.querySelectorAll('.plot')) page.plots.get(target)?.redraw(false);
   };
   legend.addEventListener('pointerover', ({ target }) => {
-    choice.pointed = target.closest('button')?.dataset.curve;
+    choice.hovered = target.closest('button')?.dataset.curve;
     redraw();
   });
   legend.addEventListener('pointerout', () => {
-    choice.pointed = undefined;
+    choice.hovered = undefined;
     redraw();
   });
   legend.addEventListener('click', ({ target }) => {
@@ -219,14 +219,14 @@ export function connectTable(): void {
   if (body === null) return;
   heads.forEach((head, column) => {
     head.querySelector('button')?.addEventListener('click', () => {
-      const isUp = head.getAttribute('aria-sort') !== 'ascending';
+      const isAscending = head.getAttribute('aria-sort') !== 'ascending';
       for (const one of heads) one.removeAttribute('aria-sort');
-      head.setAttribute('aria-sort', isUp ? 'ascending' : 'descending');
+      head.setAttribute('aria-sort', isAscending ? 'ascending' : 'descending');
       const rows = [...body.querySelectorAll('tr')].map((row) => {
         const cell = [...row.querySelectorAll('th, td')][column];
         return { row, value: cell?.dataset.value ?? '' };
       });
-      rows.sort((a, b) => compareCells(a.value, b.value) * (isUp ? 1 : -1));
+      rows.sort((a, b) => compareCells(a.value, b.value) * (isAscending ? 1 : -1));
       body.replaceChildren(...rows.map(({ row }) => row));
     });
   });

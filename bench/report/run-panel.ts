@@ -7,35 +7,35 @@ import { axisPositionOf, curvesOf, knobAxis } from './knob-figure.ts';
 import { scaleFor } from './load-figure.ts';
 import type { Knob, MeasuredPoint, Points, Spread } from './measured-run.ts';
 import type { Axis, Curve } from './plot.ts';
-import { capitalize, describeFigure } from './words.ts';
+import { capitalize, describeMetric } from './words.ts';
 
-export interface OwnSide {
+export interface RunPanel {
   readonly curves: readonly Curve[];
   readonly x: Axis;
   readonly y: Axis;
   /** The knob that matches the paper's x axis. Undefined if this panel has its own x axis. */
-  readonly common?: Knob;
+  readonly sharedKnob?: Knob;
 }
 
 /** Takes the axis names of paper-values.ts. Returns undefined if the run lacks the y metric. */
-export function ownSide(measured: Points, xName: string, yName: string): OwnSide | undefined {
+export function runPanel(measured: Points, xName: string, yName: string): RunPanel | undefined {
   const points = measured.points.map(withGoodput);
-  const own = { ...measured, points };
-  const figure = findFigure(own, yName);
-  if (figure === undefined) return undefined;
-  const y = figureAxis(figure);
-  const common = findKnob(own, xName);
-  const across = common === undefined ? findFigure(own, xName) : undefined;
-  if (across !== undefined) {
-    const place = ({ figures }: MeasuredPoint) => figures[across]?.median ?? Number.NaN;
-    const curves = curvesOf(combine(own, mainKnob(own)), figure, place);
-    return { curves, y, x: axisFor(figureAxis(across), curves, 'x') };
+  const run = { ...measured, points };
+  const metric = findMetric(run, yName);
+  if (metric === undefined) return undefined;
+  const y = metricAxis(metric);
+  const sharedKnob = findKnob(run, xName);
+  const xMetric = sharedKnob === undefined ? findMetric(run, xName) : undefined;
+  if (xMetric !== undefined) {
+    const xOf = ({ figures }: MeasuredPoint) => figures[xMetric]?.median ?? Number.NaN;
+    const curves = curvesOf(combine(run, mainKnob(run)), metric, xOf);
+    return { curves, y, x: axisFor(metricAxis(xMetric), curves, 'x') };
   }
-  const along = common ?? own.varying[0];
-  const place = (point: MeasuredPoint) => (along === undefined ? 0 : axisPositionOf(point, along));
-  const curves = curvesOf(combine(own, along), figure, place);
+  const along = sharedKnob ?? run.varying[0];
+  const xOf = (point: MeasuredPoint) => (along === undefined ? 0 : axisPositionOf(point, along));
+  const curves = curvesOf(combine(run, along), metric, xOf);
   const x = along === undefined ? SINGLE : knobAxis(along);
-  return { curves, y, x, ...(common && { common }) };
+  return { curves, y, x, ...(sharedKnob && { sharedKnob }) };
 }
 
 /** The axis for a run with a single point. */
@@ -51,7 +51,7 @@ function findKnob({ varying }: Points, name: string): Knob | undefined {
  * Finds a metric by its name in the paper's data. `latency_us` maps to the gap after a failure if the run
  * has one, and otherwise to the median latency.
  */
-function findFigure({ points }: Points, name: string): string | undefined {
+function findMetric({ points }: Points, name: string): string | undefined {
   const median = name.replace(/_([a-z]+)$/, '_p50_$1');
   const names = [...(name === 'latency_us' ? ['gap_median_ms'] : []), name, median];
   return names.find((one) => points.some(({ figures }) => one in figures));
@@ -68,8 +68,8 @@ function withGoodput(point: MeasuredPoint): MeasuredPoint {
   return { ...point, figures: { ...point.figures, goodput_percent: goodput } };
 }
 
-export function figureAxis(name: string): Axis {
-  const { label, unit } = describeFigure(name);
+export function metricAxis(name: string): Axis {
+  const { label, unit } = describeMetric(name);
   return { label: capitalize(label.replace(/, %$/, '')), unit, scale: 'linear' };
 }
 

@@ -7,7 +7,7 @@ import { isGiven, type ModelParameters, ORIGINS } from './model/parameters.ts';
 import type { Model, PaperExperiment } from './paper-experiment.ts';
 import { type PaperSeries, paperValues } from './paper-values.ts';
 
-export interface ModelFigure {
+export interface ModelResult {
   readonly series: string;
   /** An axis name from paper-values.ts, which ends with the unit. */
   readonly xName: string;
@@ -21,7 +21,7 @@ export interface ModelFigure {
 }
 
 /** A point of a curve that has not been computed yet. */
-export interface PlannedFigure extends Omit<ModelFigure, 'model'> {
+export interface PlannedResult extends Omit<ModelResult, 'model'> {
   readonly compute: () => number;
 }
 
@@ -30,38 +30,38 @@ export function planModel(
   { name }: PaperExperiment,
   { series }: Model,
   isQuick: boolean,
-): PlannedFigure[] {
+): PlannedResult[] {
   return series.flatMap((curve) => {
-    const { series: of, variant, at } = curve;
-    const series = variant === undefined ? of : `${of}, ${variant}`;
-    const values = 'own' in curve ? undefined : seriesOf(name, of);
-    const { x: xName, y: yName } = 'own' in curve ? curve.own : seriesOf(name, of);
+    const { series: paperName, variant, at } = curve;
+    const series = variant === undefined ? paperName : `${paperName}, ${variant}`;
+    const values = 'own' in curve ? undefined : seriesOf(name, paperName);
+    const { x: xName, y: yName } = 'own' in curve ? curve.own : seriesOf(name, paperName);
     const all = curve.xs ?? [...new Set(values?.points.map(([x]) => x))];
-    return (isQuick ? endsOf(all) : all).map((x) => {
+    return (isQuick ? firstAndLast(all) : all).map((x) => {
       const paper = values && valueAt(values, x);
-      const known = { paper, isGiven: isGiven(name, of, x) };
+      const known = { paper, isGiven: isGiven(name, paperName, x) };
       return { series, xName, x, yName, ...known, compute: () => at(x) };
     });
   });
 }
 
 /** Returns the first and the last element, which is all that a quick run uses. */
-export function endsOf<T>(all: readonly T[]): readonly T[] {
+export function firstAndLast<T>(all: readonly T[]): readonly T[] {
   return all.length > 2 ? [all[0], all[all.length - 1]] : all;
 }
 
 /** Computes the points, which takes up to a few seconds each. Calls `begin` and yields before each point. */
 export async function computeModel(
-  planned: readonly PlannedFigure[],
+  planned: readonly PlannedResult[],
   begin: (label: string) => void = () => {},
-): Promise<ModelFigure[]> {
-  const figures: ModelFigure[] = [];
-  for (const { compute, ...figure } of planned) {
-    begin(`${figure.series}, ${describeX(figure)}`);
+): Promise<ModelResult[]> {
+  const results: ModelResult[] = [];
+  for (const { compute, ...result } of planned) {
+    begin(`${result.series}, ${describeX(result)}`);
     await new Promise((resolve) => setImmediate(resolve));
-    figures.push({ ...figure, model: compute() });
+    results.push({ ...result, model: compute() });
   }
-  return figures;
+  return results;
 }
 
 function seriesOf(experiment: string, series: string): PaperSeries {
@@ -77,12 +77,12 @@ function valueAt({ experiment, series, points }: PaperSeries, x: number): number
   return ys.reduce((sum, y) => sum + y, 0) / ys.length;
 }
 
-export function modelTable(figures: readonly ModelFigure[]): string {
-  const [{ xName }] = figures;
-  const isShared = figures.every((one) => one.xName === xName);
+export function modelTable(results: readonly ModelResult[]): string {
+  const [{ xName }] = results;
+  const isShared = results.every((one) => one.xName === xName);
   return textTable(
-    ['series', isShared ? headOf(xName) : 'at', 'paper', 'model', 'model/paper'],
-    figures.map((one) => [
+    ['series', isShared ? headingOf(xName) : 'at', 'paper', 'model', 'model/paper'],
+    results.map((one) => [
       one.series,
       isShared ? String(one.x) : describeX(one),
       one.paper === undefined ? '' : show(one.paper, one.yName),
@@ -92,30 +92,30 @@ export function modelTable(figures: readonly ModelFigure[]): string {
   );
 }
 
-function agreementOf(figure: ModelFigure): string {
-  const { paper, model, isGiven } = figure;
+function agreementOf(result: ModelResult): string {
+  const { paper, model, isGiven } = result;
   if (paper === undefined) return '';
-  const isMet = meetsBound(figure);
+  const isMet = meetsBound(result);
   // A calibration point is not a prediction, so a slight miss of its limit is not reported.
   if (isMet !== undefined && isGiven) return 'given';
   if (isMet !== undefined) return isMet ? 'met' : 'not met';
-  return ratioOf(model / paper) + (isGiven ? ', given' : '');
+  return formatRatio(model / paper) + (isGiven ? ', given' : '');
 }
 
 /** Returns whether the model meets the paper's bound, or undefined if the paper's value is not a bound. */
-function meetsBound({ series, paper = 0, model }: ModelFigure): boolean | undefined {
+function meetsBound({ series, paper = 0, model }: ModelResult): boolean | undefined {
   if (/(less than|at most)$/.test(series)) return model <= paper;
   return series.endsWith('more than') ? model >= paper : undefined;
 }
 
 /** Formats an axis name as a column heading, without an explanation in parentheses. */
-function headOf(name: string): string {
+function headingOf(name: string): string {
   return name.split(' (', 1)[0].replaceAll('_', ' ');
 }
 
 /** Formats a point's x value, such as `8 clients` or `1 client`. */
-function describeX({ x, xName }: Pick<ModelFigure, 'x' | 'xName'>): string {
-  const head = headOf(xName);
+function describeX({ x, xName }: Pick<ModelResult, 'x' | 'xName'>): string {
+  const head = headingOf(xName);
   return `${x} ${x === 1 ? head.replace(/s$/, '') : head}`;
 }
 
@@ -129,12 +129,12 @@ function show(value: number, name: string): string {
  * Summarizes the fit of the model, curve by curve. The worst point is the point whose ratio is furthest
  * from 1 in either direction. Bounds have no ratio, and calibration points are excluded.
  */
-export function describeFit(figures: readonly ModelFigure[]): string {
-  const all = figures.filter(({ paper }) => paper !== undefined);
+export function describeFit(results: readonly ModelResult[]): string {
+  const all = results.filter(({ paper }) => paper !== undefined);
   if (all.length === 0) return 'The paper has no values to compare these with.';
   const given = all.filter(({ isGiven }) => isGiven).length;
-  const boundsMet = all.flatMap((figure) => (figure.isGiven ? [] : (meetsBound(figure) ?? [])));
-  const others = all.filter((figure) => meetsBound(figure) === undefined);
+  const boundsMet = all.flatMap((result) => (result.isGiven ? [] : (meetsBound(result) ?? [])));
+  const others = all.filter((result) => meetsBound(result) === undefined);
   const curves = new Set(others.map(({ series }) => series));
   const rows = [...curves].flatMap((curve) => fitRow(curve, others));
   const lines: string[] = [];
@@ -145,35 +145,44 @@ export function describeFit(figures: readonly ModelFigure[]): string {
     const within = boundsMet.filter((isMet) => isMet).length;
     lines.push(`The model meets ${within} of the paper's ${boundsMet.length} bounds.`);
   }
-  if (given > 0) lines.push(`Parameters are calibrated from ${countOf(given)}, marked as given.`);
+  if (given > 0)
+    lines.push(`Parameters are calibrated from ${formatPointCount(given)}, marked as given.`);
   return lines.join('\n');
 }
 
 /** Returns the ratio of model to paper for each point that is neither a bound nor a calibration point. */
-export function ratiosOf(figures: readonly ModelFigure[]): number[] {
-  return figures.flatMap((one) => {
+export function ratiosOf(results: readonly ModelResult[]): number[] {
+  return results.flatMap((one) => {
     const { paper, model, isGiven } = one;
-    const counts = paper !== undefined && !isGiven && meetsBound(one) === undefined;
-    return counts ? [model / paper] : [];
+    const isPrediction = paper !== undefined && !isGiven && meetsBound(one) === undefined;
+    return isPrediction ? [model / paper] : [];
   });
 }
 
-function fitRow(curve: string, figures: readonly ModelFigure[]): string[][] {
-  const points = figures
+function fitRow(curve: string, results: readonly ModelResult[]): string[][] {
+  const points = results
     .filter(({ series, isGiven }) => series === curve && !isGiven)
     .map((one) => ({ place: describeX(one), ratio: one.model / (one.paper ?? Number.NaN) }));
   if (points.length === 0) return [];
   const { median } = spreadOf(points.map(({ ratio }) => ratio));
   const distance = (ratio: number): number => Math.abs(Math.log(ratio));
   const worst = points.reduce((a, b) => (distance(b.ratio) > distance(a.ratio) ? b : a));
-  return [[curve, ratioOf(median), ratioOf(worst.ratio), worst.place, countOf(points.length)]];
+  return [
+    [
+      curve,
+      formatRatio(median),
+      formatRatio(worst.ratio),
+      worst.place,
+      formatPointCount(points.length),
+    ],
+  ];
 }
 
-function countOf(points: number): string {
+function formatPointCount(points: number): string {
   return points === 1 ? 'one point' : `${points} points`;
 }
 
-function ratioOf(ratio: number): string {
+function formatRatio(ratio: number): string {
   return ratio.toFixed(2);
 }
 
@@ -189,9 +198,9 @@ export function parameterTable(parameters: ModelParameters): string {
 }
 
 /** Formats the values as RFC 4180 CSV, like results.csv. */
-export function modelCsv(experiment: string, figures: readonly ModelFigure[]): string {
+export function modelCsv(experiment: string, results: readonly ModelResult[]): string {
   const heads = ['experiment', 'series', 'x_name', 'x', 'y_name', 'paper', 'model', 'given'];
-  const rows = figures.map((one) => [
+  const rows = results.map((one) => [
     experiment,
     one.series,
     one.xName,
