@@ -19,7 +19,7 @@ A sweep measures every combination of a workload's knobs several times and write
 
   tangolog bench append --clients 1,2 --window 1,16 --seconds 1 --repeat 5 --out DIR
   tangolog bench append --help      shows the knobs of append; --list names the workloads
-  tangolog bench T5 --out DIR       repeats an experiment of a paper`;
+  tangolog bench T5 --out DIR       runs an experiment from the CORFU or Tango paper`;
 
 const path = fileURLToPath(import.meta.url);
 // Compare real paths, because a package manager runs this file through a symbolic link.
@@ -33,8 +33,9 @@ if (process.argv[1] !== undefined && realpathSync(process.argv[1]) === path) {
  * complete.
  */
 function onBrokenOutput(error: NodeJS.ErrnoException): void {
-  // If standard error itself is broken, only the exit code reports the failure.
+  // EPIPE means that the process reading the pipe, such as `head`, has closed it.
   const reason = error.code === 'EPIPE' ? 'its reader has ended' : error.message;
+  // If standard error itself is broken, only the exit code reports the failure.
   console.error(`the output cannot be written: ${reason}`);
   process.exit(EXIT_FAILED);
 }
@@ -52,8 +53,8 @@ export function tangolog(args: readonly string[]): Promise<number> {
 }
 
 /**
- * Builds the `bench` command. A sweep's options depend on its workload, so only `bench` loads the
- * workloads.
+ * Builds the `bench` command. The options of a sweep depend on its workload, so building the command loads
+ * the workloads. That is skipped if `args` name another command.
  */
 async function benchCommandFor(
   args: readonly string[],
@@ -79,13 +80,13 @@ function experimentsCommand(onExit: (code: number) => void): Command {
 }
 
 async function runExperiments(given: readonly string[], options: BenchOptions): Promise<number> {
-  // Imported lazily, so that `tangolog run` does not load their packages.
+  // Imported lazily, so that other commands do not load the benchmarks and their dependencies.
   const { benchCommand } = await import('./experiments/bench-command.ts');
   const { findExperiment, experiments } = await import('./experiments/experiments.ts');
   const { listSweeps, normalizeSweepName, sweepNames } = await import('./sweep/sweep-command.ts');
   const sweeps = await sweepNames();
   const names = given.map(normalizeSweepName);
-  // `--list` prints the same list for any valid names.
+  // `--list` always lists everything. It accepts the names of sweeps too, so drop them before the check.
   const chosen = options.list ? names.filter((name) => !sweeps.includes(name)) : names;
   const unknown = chosen.find((name) => findExperiment(name) === undefined);
   if (unknown !== undefined) {

@@ -60,8 +60,8 @@ function explainNoCommonPoint(a: RunFile, b: RunFile): string {
 }
 
 /**
- * Throws a UsageError if the runs differ in duration or rate or, unless `anyMachine` is set, in the
- * machine.
+ * Throws a UsageError if the runs differ in the duration of a trial or in the target rate. Unless
+ * `anyMachine` is set, it also throws if they differ in the processor or the number of cores.
  */
 export function checkComparable(a: RunFile, b: RunFile, anyMachine: boolean): void {
   if (a.seconds !== b.seconds) {

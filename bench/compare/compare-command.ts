@@ -76,8 +76,9 @@ export async function compareFolders(
 }
 
 /**
- * Compares every metric that both runs have. Significant differences come first, then insignificant ones,
- * then those with too few repeats. Within each group, the largest difference comes first.
+ * Compares the rates and times (see COMPARED) that both runs have. The result lists significant
+ * differences, then insignificant differences, then metrics with too few repeats. Within each group, the
+ * largest difference comes first.
  */
 export function comparePoints(points: readonly CommonPoint[]): Comparison[] {
   const comparisons = points.flatMap(({ point, a, b }) =>
@@ -92,7 +93,7 @@ export function comparePoints(points: readonly CommonPoint[]): Comparison[] {
   return comparisons.sort((one, other) => rank(one) - rank(other) || size(other) - size(one));
 }
 
-/** Returns true if the difference is not significant, which means that the interval includes 1. */
+/** Returns true if the confidence interval includes 1. Returns false if there is no interval. */
 export function isInsignificant({ interval }: Ratio): boolean {
   return interval !== undefined && interval.low <= 1 && interval.high >= 1;
 }
@@ -171,7 +172,7 @@ function trialWarnings(
   return found;
 }
 
-/** Warns of metrics that some trials lack. A high percentile exists only if a trial had enough operations. */
+/** Warns of metrics that some trials lack. For example, a trial with few operations has no p99. */
 function missingMetricWarnings(
   run: string,
   points: readonly CommonPoint[],
@@ -184,8 +185,9 @@ function missingMetricWarnings(
     );
   });
   if (first.length === 0) return [];
+  const example = metricName(first[0]);
   return [
-    `In ${countTrials(first, run)}, a metric such as ${metricName(first[0])} is 0 or missing and was skipped.`,
+    `In ${countTrials(first, run)}, a metric such as ${example} is 0 or missing and was skipped.`,
   ];
 }
 
@@ -211,7 +213,8 @@ function comparisonLines(
   ).length;
   const withInterval = comparisons.filter(({ interval }) => interval !== undefined).length;
   const summary = [
-    `${withInterval} metrics compared, ${significant} differ. By chance, 1 in 20 equal metrics appears to differ.`,
+    `${withInterval} metrics compared, ${significant} differ. ` +
+      'By chance, 1 in 20 equal metrics appears to differ.',
   ];
   if (withInterval < comparisons.length) {
     const withoutInterval = comparisons.length - withInterval;
@@ -262,7 +265,7 @@ function showRatio(one: Ratio): string {
     : `${formatRatio(ratio)} (${range})`;
 }
 
-/** Formats a ratio with two decimals, or with more where it would otherwise round to 0 or 1.00. */
+/** Formats a ratio, usually with two decimals. It has fewer from 10 up, and more if it is near 0 or 1. */
 function formatRatio(ratio: number): string {
   if (ratio >= 100) return ratio.toFixed(0);
   if (ratio >= 10) return ratio.toFixed(1);

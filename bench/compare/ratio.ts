@@ -1,34 +1,38 @@
 /**
- * Estimates the ratio B/A and its confidence interval from a few repeats of each side.
+ * Estimates the ratio B/A and its confidence interval of one metric, from a few repeats in runs A and B.
  *
- * The method is Welch's t-test on the logarithms, because noise is multiplicative and one side may be
+ * The method is Welch's t-test on the logarithms, because noise is multiplicative and one run may be
  * noisier than the other.
  */
 
-/** A confidence interval needs at least this many repeats on each side. */
+/** A confidence interval needs at least this many repeats in each run. */
 export const REPEATS_MIN = 3;
 
 /** The 97.5 % quantile of the standard normal distribution. */
 const NORMAL = 1.959964;
-/** The minimum spread. Values have three digits, so identical repeats may still differ by up to this much. */
+/**
+ * The minimum standard deviation, as a fraction of the value. Histograms have three significant digits, so
+ * repeats with identical values may really differ by this much.
+ */
 const DEVIATION_MIN = 0.001;
 
 export interface Ratio {
-  /** `a` and `b` are geometric means. */
+  /** The geometric means of the repeats in A and in B. */
   readonly a: number;
   readonly b: number;
   readonly ratio: number;
-  /** The 95 % confidence interval. Undefined if a side has fewer than REPEATS_MIN repeats. */
+  /** The 95 % confidence interval. Undefined if a run has fewer than REPEATS_MIN repeats. */
   readonly interval?: { readonly low: number; readonly high: number };
 }
 
-/** Each side must have at least one value, and all values must be positive. */
+/** Each run must have at least one value, and all values must be positive. */
 export function ratioOf(a: readonly number[], b: readonly number[]): Ratio {
   const [ofA, ofB] = [a, b].map((values) => values.map(Math.log));
   const [meanA, meanB] = [meanOf(ofA), meanOf(ofB)];
   const difference = meanB - meanA;
   const means = { a: Math.exp(meanA), b: Math.exp(meanB), ratio: Math.exp(difference) };
   if (Math.min(a.length, b.length) < REPEATS_MIN) return means;
+  // The squared standard errors of the means, and the Welch-Satterthwaite degrees of freedom.
   const errorA = varianceOf(ofA, meanA) / a.length;
   const errorB = varianceOf(ofB, meanB) / b.length;
   const error = errorA + errorB;

@@ -1,8 +1,9 @@
 /**
  * Writes new results into the tables of docs/reference/figures.md.
  *
- * The page is the only source. A table is followed by an HTML comment that names its experiments and has one
- * line of patterns for each row of the table. A cell without a pattern is never changed.
+ * The page itself specifies what to measure. A table is followed by an HTML comment that names its
+ * experiments and has one line of patterns for each row of the table. A cell whose pattern is empty is never
+ * changed.
  *
  *   | gets | 26.6 M/s | lmdb 1.15 M/s |
  *

@@ -1,4 +1,4 @@
-/** The experiments of CORFU (NSDI 2012, TOCS 2013). */
+/** The experiments of CORFU (NSDI 2012, TOCS 2013), as listed in docs/internals/papers.md. */
 import * as models from './corfu-models.ts';
 import type { Knobs, PaperExperiment } from './paper-experiment.ts';
 
@@ -8,6 +8,7 @@ const LINKS = ['direct', 'mailbox'] as const;
 /** The axes of the CORFU-Store results, which vary the number of keys per call. */
 const BY_KEYS = { x: 'keys', y: 'rate_per_s', parameter: 'keysPerCall' };
 
+/** One operation at a time, over each link. */
 const singleOperations: readonly Knobs[] = LINKS.flatMap((link) => [
   { workload: 'append', knobs: { ...ENTRY, window: 1, link } },
   { workload: 'read', knobs: { ...ENTRY, entries: 10_000, link } },
@@ -48,8 +49,8 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     paper:
       'A reader and an appender run for 35 s. A drive fails at 25 s, and the clients wait for 1 s.',
     here:
-      "Two appenders run while a unit's thread is killed every 100 ms; then an appender and a reader. " +
-      'Other threads detect a failure immediately.',
+      "The sweep kills a unit's thread every 100 ms while two threads append. A second run has one " +
+      'appender and one reader. Other threads detect a failure immediately.',
     sweep: [{ workload: 'failover', knobs: { kill: 'unit', clients: 2, killEveryMs: 100 } }],
     experiments: ['unit-failure'],
   },
@@ -59,8 +60,8 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     paper:
       'All 32 drives are sealed. Writing the projection to a file share then takes 25 of the 30 ms.',
     here:
-      'Units are sealed and the next projection is installed, both in memory; then units are killed and ' +
-      'replaced. The model covers sealing by message, but not the file share.',
+      'Units are sealed and the next projection is installed, both in memory. A second run kills and ' +
+      'replaces units. The model covers sealing by message, but not the file share.',
     experiments: ['seal', 'replace-unit'],
     compared: [
       { names: ['seal', 'next projection'], x: 'units', y: 'latency_p50_us', parameter: 'units' },
@@ -89,7 +90,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     name: 'C8',
     title: 'CORFU-Store: multi-puts',
     paper:
-      'Puts of 1 to 8 keys, with one append per key and one to commit. The map limits small puts.',
+      'Puts of 1 to 8 keys, with one append per key and one to commit. The map service limits small puts.',
     here: 'The same store on threads of one machine.',
     experiments: ['corfu-store'],
     compared: [{ names: ['multi-put', 'multi-put, appends'], ...BY_KEYS }],
@@ -109,8 +110,9 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     name: 'C10',
     title: 'Results stated in the text',
     paper:
-      'Tokens per second, multi-gets and multi-puts of 10 keys, and recovery from a lost drive.',
-    here: 'The same, except for flash wear and power, which do not apply to threads.',
+      'Tokens per second, multi-gets and multi-puts of 10 keys, recovery from a hole and from a lost ' +
+      'drive, flash wear, and power.',
+    here: 'Tokens, multi-gets, multi-puts and a lost unit are measured. A hole is only modelled.',
     experiments: ['token-throughput', 'corfu-store', 'replace-unit'],
     compared: [
       { names: ['tokens'], x: 'sequencers', y: 'rate_per_s' },

@@ -1,4 +1,4 @@
-/** The modelled curves of the CORFU experiments. */
+/** The modelled curves of the experiments in corfu-experiments.ts. Series are named as in corfu-values.ts. */
 import { commandRate } from './model/command-loads.ts';
 import { appendRate, IN_FLIGHT, latencyOf, sealLatency, tokenRate } from './model/log-loads.ts';
 import { CORFU } from './model/parameters.ts';

@@ -1,9 +1,12 @@
-/** The results published in the CORFU papers (NSDI 2012, TOCS 2013). Each axis name ends with its unit. */
+/**
+ * The results published in the CORFU papers (NSDI 2012, TOCS 2013). C1 to C10 are the experiments in
+ * corfu-experiments.ts. paper-series.ts explains the names of series and axes.
+ */
 import { type PaperSeries, readOff, type SeriesDescription, stated } from './paper-series.ts';
 
 const SETUP =
-  '32 Intel X25-V drives in 16 servers, mirrored across two racks, 11 client machines a rack with 44 ' +
-  'client processes, 1 Gbps, 4 KB entries, SSD writes emulated';
+  '32 Intel X25-V drives in 16 servers, mirrored across two racks; 44 client processes on 22 ' +
+  'machines, 11 in each rack; 1 Gbps; 4 KB entries; SSD writes are emulated';
 
 /** The x axis of C1 and C2, which numbers the paper's four hardware configurations. */
 const CONFIGURATION =
@@ -37,8 +40,8 @@ const latency: readonly PaperSeries[] = [
     [1870, 1460, 1120, 630],
   ),
   stated(seriesOf('C1', 'read, less than', CONFIGURATION, 'latency_us'), [4], [500]),
-  stated(seriesOf('C1', 'append, text', CONFIGURATION, 'latency_us'), [4], [750]),
-  stated(seriesOf('C1', 'fill, text', CONFIGURATION, 'latency_us'), [4], [650]),
+  stated(seriesOf('C1', 'append, as stated in the text', CONFIGURATION, 'latency_us'), [4], [750]),
+  stated(seriesOf('C1', 'fill, as stated in the text', CONFIGURATION, 'latency_us'), [4], [650]),
   readOff(seriesOf('C2', 'read', CONFIGURATION, 'latency_p50_us'), [1, 4], [700, 400]),
   readOff(seriesOf('C2', 'append', CONFIGURATION, 'latency_p50_us'), [1, 4], [2100, 800]),
   readOff(seriesOf('C2', 'fill', CONFIGURATION, 'latency_p50_us'), [1, 4], [1900, 600]),
@@ -102,13 +105,22 @@ const applications: readonly PaperSeries[] = [
     KEYS,
     [108_000, 144_000, 168_000, 188_000, 193_000, 196_000, 195_000, 196_000],
   ),
-  readOff(seriesOf('C8', 'multi-put, limit of the map', 'keys', 'rate_per_s'), [1], [50_000]),
-  stated(seriesOf('C8', 'multi-put, limit of the log', 'keys', 'rate_per_s'), [5], [30_000]),
+  readOff(
+    seriesOf('C8', 'multi-put, bottlenecked by the map service', 'keys', 'rate_per_s'),
+    [1],
+    [50_000],
+  ),
+  stated(
+    seriesOf('C8', 'multi-put, bottlenecked by log appends', 'keys', 'rate_per_s'),
+    [5],
+    [30_000],
+  ),
   stated(
     seriesOf('C9', 'commands, 7K from each replica', 'replicas', 'rate_per_s'),
     [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
     [7_000, 14_000, 21_000, 28_000, 35_000, 42_000, 49_000, 56_000, 63_000, 70_000],
   ),
+  // Above 10 replicas, playback is the bottleneck. Two values at one x are the ends of a range.
   readOff(
     seriesOf('C9', 'commands, at the limit of playback', 'replicas', 'rate_per_s'),
     [11, 11, 14, 14],
@@ -117,6 +129,7 @@ const applications: readonly PaperSeries[] = [
 ];
 
 const statedInText: readonly PaperSeries[] = [
+  // The two papers state different rates.
   stated(seriesOf('C10', 'tokens, 2012', 'sequencers', 'rate_per_s'), [1], [200_000]),
   stated(seriesOf('C10', 'tokens, 2013', 'sequencers', 'rate_per_s'), [1], [500_000]),
   stated(seriesOf('C10', 'multi-get', 'keys', 'rate_per_s'), [10], [40_000]),

@@ -7,6 +7,7 @@ import { isGiven, type ModelParameters, ORIGINS } from './model/parameters.ts';
 import type { Model, PaperExperiment } from './paper-experiment.ts';
 import { type PaperSeries, paperValues } from './paper-values.ts';
 
+/** One point of a modelled curve, with the paper's y value (`paper`) and the model's y value (`model`). */
 export interface ModelResult {
   readonly series: string;
   /** An axis name from paper-values.ts, which ends with the unit. */
@@ -45,12 +46,15 @@ export function planModel(
   });
 }
 
-/** Returns the first and the last element, which is all that a quick run uses. */
+/** Returns the first and the last element. A run with `--quick` uses only these points. */
 export function firstAndLast<T>(all: readonly T[]): readonly T[] {
   return all.length > 2 ? [all[0], all[all.length - 1]] : all;
 }
 
-/** Computes the points, which takes up to a few seconds each. Calls `begin` and yields before each point. */
+/**
+ * Computes the points, which takes up to a few seconds each. Before each point, it passes a progress label
+ * to `begin` and yields to the event loop.
+ */
 export async function computeModel(
   planned: readonly PlannedResult[],
   begin: (label: string) => void = () => {},
@@ -96,7 +100,7 @@ function agreementOf(result: ModelResult): string {
   const { paper, model, isGiven } = result;
   if (paper === undefined) return '';
   const isMet = meetsBound(result);
-  // A calibration point is not a prediction, so a slight miss of its limit is not reported.
+  // A calibration point is not a prediction, so it is not checked against its bound.
   if (isMet !== undefined && isGiven) return 'given';
   if (isMet !== undefined) return isMet ? 'met' : 'not met';
   return formatRatio(model / paper) + (isGiven ? ', given' : '');
@@ -186,7 +190,7 @@ function formatRatio(ratio: number): string {
   return ratio.toFixed(2);
 }
 
-/** Lists the model's parameters with their sources. */
+/** Lists the model's non-zero parameters with their sources. */
 export function parameterTable(parameters: ModelParameters): string {
   const origins = ORIGINS.get(parameters);
   return textTable(

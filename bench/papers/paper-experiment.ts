@@ -3,7 +3,7 @@ import type { KnobValue } from '../sweep/trial.ts';
 import type { ModelParameters } from './model/parameters.ts';
 
 export interface PaperExperiment {
-  /** For example `T5`. */
+  /** `C1` to `C10` for CORFU, or `T1` to `T14` for Tango. */
   readonly name: string;
   readonly title: string;
   /** Sentences that describe the paper's setup (`paper`) and how this experiment differs (`here`). */
@@ -11,9 +11,9 @@ export interface PaperExperiment {
   readonly here: string;
   /** The points of a sweep. Knobs that are not listed have their default values. */
   readonly sweep?: readonly Knobs[];
-  /** The names of the `bench` experiments to run. */
+  /** The names of the ordinary experiments (bench/experiments) to run as part of this one. */
   readonly experiments?: readonly string[];
-  /** The results of those experiments that have a counterpart in the paper or the model. */
+  /** The results of `experiments` that have a counterpart in the paper or the model. */
   readonly compared?: readonly ComparedResults[];
   readonly model?: Model;
   /** Returns constants of this implementation, with the paper's values. They need no measurement. */
@@ -31,6 +31,7 @@ export interface ComparedResults {
   readonly parameter?: string;
 }
 
+/** One point of a sweep. */
 export interface Knobs {
   readonly workload: string;
   readonly knobs: Readonly<Record<string, KnobValue>>;
@@ -53,9 +54,11 @@ interface PaperCurve {
   readonly variant?: string;
   /** A subset of the paper's x values. Defaults to all of them. */
   readonly xs?: readonly number[];
+  /** Runs the model and returns the y value at `x`. */
   readonly at: (x: number) => number;
 }
 
+/** A curve that the paper does not have. Its `series` is only a label. */
 interface OwnCurve extends PaperCurve {
   readonly xs: readonly number[];
   /** The names of the axes, in the style of paper-values.ts. */

@@ -1,13 +1,13 @@
 /** The type of a paper's published results: a curve, or a single value from its text. */
 
 export interface PaperSeries {
-  /** For example `T5`. */
+  /** The name of a PaperExperiment, such as `T5`. */
   readonly experiment: string;
   /** If the name ends in `less than`, `at most` or `more than`, the values are bounds. */
   readonly series: string;
   /**
-   * A knob or a metric, named as in results.csv if it occurs there (`clients`, `rate_per_s`). The name ends
-   * with the unit.
+   * The names of the axes. Each is a knob or a metric, named as in results.csv if it occurs there
+   * (`clients`, `rate_per_s`). A name ends with its unit, if it has one.
    */
   readonly x: string;
   readonly y: string;

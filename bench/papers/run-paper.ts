@@ -1,5 +1,5 @@
 /**
- * `tangolog bench T5` repeats a paper's experiment as far as one machine allows. Modelled values have their
+ * `tangolog bench T5` runs a paper's experiment, as far as one machine allows. Modelled values have their
  * own table and file, and are never mixed with measured values:
  *
  *   the model ─▶ table, model.csv ──────────────┐
@@ -51,8 +51,9 @@ export interface PaperOptions {
 const EXIT_INTERRUPTED = 130;
 
 /**
- * Resolves to the exit code: 0 on success, 1 if a part failed (the other parts still run), and 130 after an
- * interrupt. Rejects with a UsageError before anything runs if the name or an option is invalid.
+ * Resolves to the exit code: 0 on success, 1 if a trial or an experiment failed (the others still run), and
+ * 130 after an interrupt. Rejects with a UsageError before anything runs if the name or an option is
+ * invalid.
  */
 export async function runPaper(
   name: string,
@@ -118,7 +119,10 @@ async function runExperiments(
   return { exitCode, results };
 }
 
-/** Throws a UsageError if a point cannot run here, or if a trial option is given without a sweep. */
+/**
+ * Plans the sweep, which may have no points. Throws a UsageError if a point cannot run here, or if
+ * `--seconds`, `--repeat` or `--seed` is given for an experiment without a sweep.
+ */
 async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptions) {
   const { quick, seconds, repeats, seed, command = ['bench', name] } = options;
   const trialOptions = { seconds, repeat: repeats, seed };

@@ -1,4 +1,4 @@
-/** The experiments of Tango (SOSP 2013). */
+/** The experiments of Tango (SOSP 2013), as listed in docs/internals/papers.md. */
 import { DEFAULT_TIMES } from '../../runtime/log/client-options.ts';
 import { streamHeaderWords } from '../../shared-memory/entry-layout.ts';
 import { allocateSequencer } from '../../shared-memory/sequencer-sizes.ts';
@@ -22,7 +22,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T1',
     title: 'The sequencer by clients',
-    paper: '1 to 38 client machines request one token at a time.',
+    paper: '1 to 38 client machines request tokens, one token per request.',
     here: 'One thread requests tokens, by message and through shared memory.',
     experiments: ['token-throughput'],
     compared: [{ names: ['tokens'], x: 'clients', y: 'rate_per_s' }],
@@ -83,7 +83,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T6',
     title: 'Transactions on a map for each client',
-    paper: '2 to 18 clients, on a log of 18 servers and on one of 6.',
+    paper: '2 to 18 clients, on a log of 18 servers and on a log of 6 servers.',
     here: 'One and two threads, because more threads would compete for the cores.',
     sweep: [1, 2].map((clients) => transactions({ clients, keys: 100_000, objects: 'own' })),
     model: models.partitioned,
@@ -151,8 +151,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     paper:
       'The namenode recovered after a reboot and failed over to a backup. Nothing was measured.',
     here:
-      'There is no namenode for Node. This measures the two objects that it was built on, and the time ' +
-      'to rebuild a sequencer, a map and a store.',
+      'No namenode runs. This measures the objects that the namenode was built on (namespaces and ' +
+      'ledgers), and the time to rebuild a sequencer, a map and a store.',
     experiments: ['namespace', 'ledgers', 'recovery'],
     compared: [
       { names: ['sequencer'], x: 'entries', y: 'latency_us', parameter: 'entries' },
@@ -168,7 +168,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T14',
     title: 'Claims of the abstract',
-    paper: '180,000 reads per second during 10,000 writes; 100,000 transactions, 16 % across maps.',
+    paper:
+      '180,000 reads/s during 10,000 writes/s, and 100,000 transactions/s if 16 % span two maps.',
     here: 'These points of T4 and T7 need 18 clients, so they are only modelled.',
     model: models.claims,
   },

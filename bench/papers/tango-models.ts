@@ -1,4 +1,7 @@
-/** The modelled curves of the Tango experiments. */
+/**
+ * The modelled curves of the experiments in tango-experiments.ts. Series without `own` axes are named as in
+ * tango-values.ts.
+ */
 import {
   appendRate,
   IN_FLIGHT as REQUESTS_IN_FLIGHT,
@@ -47,8 +50,8 @@ export const tokens: Model = {
 export const oneView: Model = {
   parameters: TANGO,
   load:
-    'One client has a window of operations in flight, 128 at the knee. Latency is the window divided by ' +
-    'the rate.',
+    'The window is the number of operations that the one client has in flight. It is 128 for the knee of ' +
+    'the write-only curve. Latency is the window divided by the rate.',
   series: [
     ...Object.entries({ no: 0, '10 %': 0.1, '50 %': 0.5, '90 %': 0.9 }).map(
       ([share, writeRatio]) => ({
@@ -99,8 +102,8 @@ const zipfByClients = [2, 3, 8].map((clients) => ({
 export const replicated: Model = {
   parameters: TANGO,
   load:
-    `${IN_FLIGHT_NOTE} Keys are uniform, or zipf with YCSB's exponent 0.99. Throughput includes aborts and uses ` +
-    '100,000 uniform keys. The other series are goodput, which counts only commits, ' +
+    `${IN_FLIGHT_NOTE} Keys are uniform, or zipf with YCSB's exponent 0.99. Throughput includes aborts ` +
+    'and uses 100,000 uniform keys. The other series are goodput, which counts only commits, ' +
     `with ${T5_CLIENTS} clients unless stated otherwise.`,
   series: [
     {
@@ -131,8 +134,8 @@ const colocated: ModelSeries = {
 export const partitioned: Model = {
   parameters: TANGO,
   load:
-    `${IN_FLIGHT_NOTE} Each has 100,000 uniform keys. Clients on the machines of the storage units share their ` +
-    'links, but have their own processors.',
+    `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys. A client on the machine of a storage unit ` +
+    "shares the unit's network link, but has its own processor.",
   series: [
     ...[18, 6].map((servers) => ({
       series: `${servers} servers`,
@@ -145,8 +148,8 @@ export const partitioned: Model = {
 export const versusLocking: Model = {
   parameters: TANGO,
   load:
-    `${IN_FLIGHT_NOTE} Each has 100,000 uniform keys. Lock requests cost as much as other messages. A waiting ` +
-    'node continues with other transactions, except in the variant "one by one".',
+    `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys. Lock requests cost as much as other messages. ` +
+    'A client that waits for a lock runs other transactions, except in the variant "one by one".',
   series: [
     { series: 'Tango', at: (percent) => throughputOf(crossing(percent)) },
     {
@@ -174,8 +177,8 @@ export const common: Model = {
 export const namespaces: Model = {
   parameters: TANGO,
   load:
-    `${IN_FLIGHT_NOTE} Within a namespace, the load is as in T6. A move reads and deletes a node and creates it in ` +
-    "another client's namespace.",
+    `${IN_FLIGHT_NOTE} Within a namespace, the load is as in T6. A move reads and deletes a node, ` +
+    "and creates it in another client's namespace.",
   series: [
     {
       series: 'namespaces by themselves',
@@ -200,7 +203,8 @@ export const failover: Model = {
   parameters: TANGO,
   load:
     'All units are sealed at once, and their replies yield the tail. Then a new sequencer scans the log ' +
-    `to rebuild the streams, with ${REQUESTS_IN_FLIGHT} reads in flight. A failover takes the sum of both times.`,
+    `to rebuild the streams, with ${REQUESTS_IN_FLIGHT} reads in flight. ` +
+    'A failover takes the sum of both times.',
   series: [
     {
       series: 'units sealed',

@@ -1,9 +1,12 @@
-/** The results published in the Tango paper (SOSP 2013). Each axis name ends with its unit. */
+/**
+ * The results published in the Tango paper (SOSP 2013). T1 to T14 are the experiments in
+ * tango-experiments.ts. paper-series.ts explains the names of series and axes.
+ */
 import { type PaperSeries, readOff, type SeriesDescription, stated } from './paper-series.ts';
 
 const SETUP =
-  '36 machines of 8 cores in two racks, 1 Gbps: 18 storage nodes as 9 mirrored pairs and 18 clients, the ' +
-  'sequencer on 32 cores; 4 KB entries, 4 commit records per entry';
+  '36 machines of 8 cores in two racks: 18 clients, and 18 storage nodes in 9 mirrored pairs; the ' +
+  'sequencer has 32 cores; 1 Gbps; 4 KB entries; 4 commit records per entry';
 
 const seriesOf = (experiment: string, series: string, x: string, y: string): SeriesDescription => ({
   experiment,
@@ -29,7 +32,7 @@ const sequencer: readonly PaperSeries[] = [
 /** Latency against rate. Each point has twice as many operations in flight as the previous point. */
 const latencyByRate = (series: string): SeriesDescription =>
   seriesOf('T2', series, 'rate_per_s', 'latency_us');
-/** The same points as rate against window. The window of each point is its latency times its rate. */
+/** The same points as rate against the window, the operations in flight (about latency times rate). */
 const rateByWindow = (series: string): SeriesDescription =>
   seriesOf('T2', series, 'window', 'rate_per_s');
 const WINDOWS = [8, 16, 32, 64, 128, 256];
@@ -56,6 +59,7 @@ const register: readonly PaperSeries[] = [
   readOff(rateByWindow('rate, 10 % writes'), WINDOWS, thousands([8, 13, 27, 47, 74, 111])),
   readOff(rateByWindow('rate, 50 % writes'), WINDOWS, thousands([7, 11, 20, 36, 58, 78])),
   readOff(rateByWindow('rate, 90 % writes'), [128, 256], thousands([48, 49])),
+  // The knee is the point of the curve after which latency rises steeply and the rate barely grows.
   readOff(seriesOf('T2', 'writes only, knee', 'write_ratio', 'rate_per_s'), [1], [47_000]),
   stated(latencyByRate('reads, less than'), [135_000], [1_000]),
   stated(latencyByRate('writes, less than'), [38_000], [2_000]),
@@ -82,6 +86,7 @@ const register: readonly PaperSeries[] = [
   stated(seriesOf('T4', '18 servers, latency', 'readers', 'latency_us'), [18], [1_000]),
 ];
 
+/** Goodput counts only the transactions that commit. Throughput also counts aborts. */
 const goodput = (series: string): SeriesDescription => seriesOf('T5', series, 'keys', 'rate_per_s');
 const MANY_KEYS = [100_000, 1_000_000, 10_000_000];
 
@@ -99,12 +104,14 @@ const replicated: readonly PaperSeries[] = [
   readOff(goodput('zipf, 8 nodes'), MANY_KEYS, thousands([17, 17, 17])),
   readOff(goodput('uniform, less than'), [10], [1_000]),
   readOff(goodput('uniform'), [100, 1_000, 10_000, 10_000], thousands([4, 14, 21, 23])),
+  // Goodput as a percentage of throughput.
   stated(seriesOf('T5', 'uniform, of throughput', 'keys', 'goodput_percent'), [10_000], [99]),
   stated(seriesOf('T5', 'zipf, of throughput', 'keys', 'goodput_percent'), [10_000], [70]),
   stated(seriesOf('T5', '2 nodes, 100K keys', 'clients', 'latency_us'), [2], [6_500]),
 ];
 
 const CLIENTS = upTo(18).slice(1);
+/** The percentage of transactions that use another client's map (T7) or the common map (T8). */
 const SHARE_PERCENTS = [0, 1, 2, 4, 8, 16, 32, 64, 100];
 
 const partitioned: readonly PaperSeries[] = [
@@ -141,7 +148,7 @@ const partitioned: readonly PaperSeries[] = [
   readOff(seriesOf('T8', 'goodput', 'share_percent', 'goodput_percent'), [0, 100], [99, 98]),
 ];
 
-/** Values from the paper's text. T13, the HDFS namenode, has none because the paper did not measure it. */
+/** Results that are single values. T13, the HDFS namenode, has none because the paper did not measure it. */
 const singleValues: readonly PaperSeries[] = [
   readOff(seriesOf('T9', 'namespaces by themselves', 'clients', 'rate_per_s'), [18], [200_000]),
   readOff(seriesOf('T9', 'moves between namespaces', 'clients', 'rate_per_s'), [18], [20_000]),

@@ -1,6 +1,6 @@
 /**
- * Groups the points of a run into curves. The points of a curve differ in one knob only, and each
- * combination of the other knobs has its own curve.
+ * Groups the points of a run into curves. The points of a curve differ in one knob only, called `along`.
+ * Each combination of values of the other knobs has its own curve.
  *
  *   clients × window × link, along the window   ──▶   one curve for each clients × link
  */
@@ -22,6 +22,7 @@ import { capitalize, describeKnob, showKnob, wordsOf } from './words.ts';
 const CURVES_MAX = 12;
 const COLOURS = 8;
 
+/** Whether a knob may be shown by line style (solid, dashed, dotted), or all curves are solid. */
 type Styles = 'styles' | 'one style';
 
 /** The points of one curve, with the curve's name and style. */
@@ -61,8 +62,9 @@ export function combine(
 const FILTERED = { name: '', colour: 0, style: 'solid' } as const;
 
 /**
- * Returns the filters of a plot, or an empty object if there are few curves. Initially the filters select
- * the curves that differ from the best point in at most one knob, which is `clients` if that knob varies.
+ * Returns the filters of a plot, or an empty object if there are few curves. Initially one filter selects
+ * all its values: `clients` if it is a filter, and otherwise the first. The other filters select the value
+ * that `best` has.
  */
 export function filtersOf(
   run: MeasuredRun,
@@ -145,8 +147,8 @@ function nameValue(name: string, value: KnobValue | undefined): string {
 const LOAD_KNOBS = ['window', 'clients'];
 
 /**
- * Chooses the knob along which curves are drawn. Prefers knobs that change the number of operations in
- * flight, and among them the knob with the most values.
+ * Chooses the numeric knob along which curves are drawn. Prefers knobs that change the number of operations
+ * in flight, and among them the knob with the most values. Returns undefined if no numeric knob varies.
  */
 export function mainKnob(run: Points): Knob | undefined {
   const numeric = run.varying.filter(({ isNumeric }) => isNumeric);

@@ -20,7 +20,7 @@ import {
   operationsOf,
 } from './words.ts';
 
-/** Returns undefined if no point has a rate. */
+/** Describes the outage if a thread failed, and otherwise the rate. Returns undefined if there is neither. */
 export function headlineOf(run: MeasuredRun): string | undefined {
   const outage = describeOutage(run);
   if (outage !== undefined) return outage;
@@ -54,7 +54,7 @@ function eventOf(timeline: readonly TimelineRow[] = []): string | undefined {
   return timeline.find(({ event }) => event !== undefined)?.event;
 }
 
-/** Returns the gap in milliseconds. Prefers the trial's own metric, because the timeline is coarser. */
+/** Returns the outage in milliseconds. Prefers `gap_median_ms`, because the timeline is coarser. */
 function gapOf({ figures, trials }: MeasuredPoint): number {
   if (figures.gap_median_ms) return figures.gap_median_ms.median;
   return spreadOf(trials.map(({ timeline }) => outagesOf(timeline ?? [])[0]?.ms ?? 0)).median;

@@ -12,7 +12,7 @@ import type { Axis, Curve, Figure, View } from './plot.ts';
 import { capitalize, describeMetric, operationsIn, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
-/** The main metric of a workload that kills threads. */
+/** The main metric of a workload that kills threads: the time without operations after a kill. */
 const GAP = 'gap_median_ms';
 /** The number of segments in the line of linear growth, which is curved on a logarithmic axis. */
 const GUIDE_STEPS = 24;
@@ -21,6 +21,8 @@ export function knobFigure(run: MeasuredRun): Figure | undefined {
   const metric = mainMetric(run);
   const main = mainKnob(run);
   if (metric === undefined || run.varying.length === 0) return undefined;
+  // Order the views: clients, other numeric knobs, the main knob (which load-figure.ts also plots), and
+  // knobs whose values are words.
   const rank = (knob: Knob) =>
     knob.name === 'clients' ? 0 : knob.isNumeric && knob !== main ? 1 : knob === main ? 2 : 3;
   const knobs = [...run.varying].sort((a, b) => rank(a) - rank(b));
@@ -73,7 +75,7 @@ function knobView(run: MeasuredRun, metric: string, knob: Knob): View {
   };
 }
 
-/** Builds curves from the medians and spreads of a metric. `place` returns the x value of a point. */
+/** Builds curves from the medians and spreads of a metric. `xOf` returns the x value of a point. */
 export function curvesOf(
   combinations: readonly Combination[],
   metric: string,

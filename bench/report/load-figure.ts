@@ -1,6 +1,6 @@
 /**
- * Plots latency against throughput. Each curve follows the main knob for one combination of the other
- * knobs.
+ * Plots latency against throughput. Each curve follows one knob (see `mainKnob`) for one combination of the
+ * other knobs.
  */
 import { combine, filtersOf, mainKnob } from './combinations.ts';
 import { highest, type Knob, knobValue, type MeasuredRun } from './measured-run.ts';
@@ -9,7 +9,7 @@ import { capitalize, describeMetric, operationsIn, showKnob, wordsOf } from './w
 
 const RATE = 'rate_per_s';
 
-/** Returns undefined if the run had a target rate or has only one point. */
+/** Returns undefined if the run had a target rate, has only one point, or has no latencies. */
 export function loadFigure(run: MeasuredRun): Figure | undefined {
   if (run.file.rate !== undefined || run.points.length < 2) return undefined;
   const latencies = latenciesOf(run);
@@ -32,6 +32,7 @@ export function latenciesOf({ points }: MeasuredRun): string[] {
     .sort((a, b) => quantileOf(a) - quantileOf(b));
 }
 
+/** Converts `latency_p999_us` to 0.999. */
 function quantileOf(name: string): number {
   return Number(`0.${/_p(\d+)_/.exec(name)?.[1]}`);
 }

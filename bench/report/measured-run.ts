@@ -19,6 +19,7 @@ export interface MeasuredRun extends Points {
 export interface MeasuredPoint {
   readonly point: Point;
   readonly trials: readonly RunTrial[];
+  /** The metrics by name, such as `rate_per_s`. */
   readonly figures: Readonly<Record<string, Spread>>;
 }
 
@@ -43,7 +44,7 @@ export function summarizeRun(folder: string, file: RunFile): MeasuredRun {
   return { folder, file, points, varying: varyingKnobs(file.points) };
 }
 
-/** A target rate counts as reached from this fraction on. */
+/** A point has reached the target rate if its rate is at least this fraction of the target. */
 const REACHED = 0.99;
 
 /** Returns true if the point reached the run's target rate, or if the run has none. */
@@ -51,6 +52,7 @@ export function reachesRate({ file }: MeasuredRun, { figures }: MeasuredPoint): 
   return (figures.rate_per_s?.median ?? 0) >= (file.rate ?? 0) * REACHED;
 }
 
+/** Returns false for a failed trial. */
 export function hasMetrics({ figures }: RunTrial): boolean {
   return Object.values(figures).some(Number.isFinite);
 }

@@ -1,7 +1,4 @@
-/**
- * The model's panel in the plot of a paper. It is always labelled as modelled and never shows measured
- * data.
- */
+/** The panel that shows the model's results next to a paper's plot. It never shows measured data. */
 import { spreadOf } from '../harness/measure.ts';
 import { type ModelResult, ratiosOf } from '../papers/model-results.ts';
 import type { PaperSeries } from '../papers/paper-series.ts';

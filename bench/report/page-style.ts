@@ -194,7 +194,8 @@ td small { display: block; font-size: 0.75rem; }
   section { margin-top: 2.5rem; }
   .plot { height: 19rem; }
 }
-/* Plots are drawn before the page is laid out for paper: as wide as A4 leaves, and then fitted. */
+/* The class "paper" is set while printing. Plots are drawn before the print layout exists, so they are
+   drawn at the printable width of A4 and then scaled to fit. */
 :root.paper { font-size: 75%; }
 .paper body { width: 180mm; padding: 0; }
 .paper .plot { height: 4.6cm; }

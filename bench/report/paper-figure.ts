@@ -78,7 +78,7 @@ function plotsOf(values: readonly PaperSeries[], model: readonly ModelResult[]):
   }));
 }
 
-/** The plots that are shown side by side. A side without data is undefined. */
+/** The panels that are shown side by side. A panel without data is undefined. */
 interface Sides {
   readonly paper?: Panel | undefined;
   readonly model?: Panel | undefined;

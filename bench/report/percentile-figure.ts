@@ -1,4 +1,4 @@
-/** Plots latency by percentile from the histograms, and also service time if the run had a target rate. */
+/** Plots latency by percentile, and also service time (see `TrialResult.histograms`) if there is any. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessMissing } from '../../runtime/journal/disk-folder.ts';
@@ -17,8 +17,11 @@ import { capitalize, latencySubject, operationsIn, showKnob, wordsOf } from './w
 
 /** The axis ends at 99.99999 %. */
 const NINES_MAX = 7;
-/** Curve points per nine. Runs with many points use fewer, to limit the size of the page. */
-const STEPS = { few: 10, many: 5 };
+/**
+ * The vertices of a curve per additional nine (90 %, 99 %, 99.9 % …). A run with more than FEW_POINTS
+ * points has coarse curves, to limit the size of the page.
+ */
+const STEPS = { fine: 10, coarse: 5 };
 const FEW_POINTS = 100;
 
 type Tables = ReadonlyMap<MeasuredPoint, Readonly<Record<string, readonly PercentileTable[]>>>;
@@ -73,7 +76,7 @@ function percentileView(
     const [point] = chosen(points);
     const found = point && tables.get(point);
     if (!found) return [];
-    const steps = run.points.length > FEW_POINTS ? STEPS.many : STEPS.few;
+    const steps = run.points.length > FEW_POINTS ? STEPS.coarse : STEPS.fine;
     const latency: Curve = { ...appearance, line: lineOf(found.latency, steps) };
     if (!hasRate || !found.service) return [latency];
     const line = lineOf(found.service, steps);

@@ -2,6 +2,9 @@
  * The data model of the plots. It is built from a run's metrics and drawn by the page.
  *
  *   Figure ── views to choose from ──▶ View ── one plot, or up to three side by side ──▶ Panel ──▶ Curve
+ *
+ * A Figure is a section of the report, unlike the `figures` of a trial, which are its metrics. A View is
+ * unrelated to the view of an object.
  */
 
 export interface Figure {
@@ -20,7 +23,7 @@ export interface View {
   readonly panels: readonly Panel[];
   /** Results that cannot be read from the plot, as sentences. */
   readonly findings?: readonly string[];
-  /** Explains how to read the plot. */
+  /** The caption that explains how to read the plot. */
   readonly key: string;
   /** Present if there are too many curves for one plot. Each curve has one value per filter. */
   readonly filters?: readonly Filter[];
@@ -73,14 +76,15 @@ export interface Curve {
   /** An index into the page's palette, or -1 for grey. */
   readonly colour: number;
   readonly style: 'solid' | 'dashed' | 'dotted';
-  /** The medians. */
+  /** The points that the line connects. In a sweep, they are the medians of the repeats. */
   readonly line: readonly CurvePoint[];
   /** The individual repeats. */
   readonly dots?: readonly (readonly [x: number, y: number])[];
+  /** True if each y value is drawn as a horizontal step over the interval that ends at its x value. */
   readonly isStepped?: boolean;
   /** The curve's value index for each filter of the view. */
   readonly values?: readonly number[];
-  /** True for a reference line, which is not measured and does not extend the axes. */
+  /** True for a reference line, which is not measured and may run off the plot. */
   readonly isGuide?: boolean;
 }
 

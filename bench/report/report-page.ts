@@ -172,7 +172,7 @@ ${pointsTable(run)}
 </section>`;
 }
 
-/** Concatenates the compiled, unminified functions of page/, so that the page stays readable and editable. */
+/** Concatenates the source of all exported functions in page/. It is not minified, so it stays readable. */
 function pageScript(): string {
   const modules = [numbers, escaping, axes, choosing, drawing, start];
   const functions = modules.flatMap((module) => Object.values(module));
@@ -180,7 +180,8 @@ function pageScript(): string {
 }
 
 /**
- * Returns uPlot's style, and its script and license wrapped in a function that shadows `devicePixelRatio`.
+ * Returns the style of uPlot, and its script with its license. uPlot reads the global `devicePixelRatio`,
+ * so the script is wrapped in `loadPlotter`, whose parameter lets the page choose the resolution.
  */
 async function readPlotter(): Promise<{ script: string; style: string }> {
   const folder = dirname(dirname(createRequire(import.meta.url).resolve('uplot')));

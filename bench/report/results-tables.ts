@@ -1,4 +1,4 @@
-/** Renders the experiment results and the constants of a paper's experiment as HTML tables. */
+/** Renders HTML tables for a paper's experiment: its constants, and the results of the experiments it ran. */
 
 import { humanise } from '../../cli/text/table.ts';
 import { listParameters } from '../harness/result-table.ts';

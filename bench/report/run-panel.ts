@@ -1,6 +1,7 @@
 /**
- * This run's panel in the plot of a paper. It shows the same metric, along the same knob if the run varies
- * it.
+ * The panel that shows this run next to a paper's plot. It has the paper's y metric. It also has the
+ * paper's x axis if the run varies that knob or has that metric, and otherwise uses the first knob that
+ * varies.
  */
 import { combine, mainKnob } from './combinations.ts';
 import { axisPositionOf, curvesOf, knobAxis } from './knob-figure.ts';
@@ -49,7 +50,7 @@ function findKnob({ varying }: Points, name: string): Knob | undefined {
 
 /**
  * Finds a metric by its name in the paper's data. `latency_us` maps to the gap after a failure if the run
- * has one, and otherwise to the median latency.
+ * has one. A name that the run lacks maps to its median, such as `latency_p50_us`.
  */
 function findMetric({ points }: Points, name: string): string | undefined {
   const median = name.replace(/_([a-z]+)$/, '_p50_$1');
@@ -58,7 +59,8 @@ function findMetric({ points }: Points, name: string): string | undefined {
 }
 
 /**
- * Adds the goodput, the percentage of attempts that committed. The paper reports goodput; a trial, aborts.
+ * Adds the goodput, the percentage of attempts that committed. The paper reports goodput, whereas a trial
+ * reports the percentage that aborted.
  */
 function withGoodput(point: MeasuredPoint): MeasuredPoint {
   const { aborted_percent: aborted } = point.figures;

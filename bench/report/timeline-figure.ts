@@ -65,6 +65,7 @@ export interface Outage {
   readonly atMs: number;
   /** The longest time without a completed operation between this event and the next. May be 0. */
   readonly ms: number;
+  /** True if the outage lasted until the end of the trial. */
   readonly isToTheEnd: boolean;
 }
 

@@ -24,16 +24,18 @@ export function operationsIn(points: readonly { readonly point: Point }[]): stri
   return names.size === 1 ? name : 'operations';
 }
 
-/** Returns what a workload's latency measures. For playback, this differs from what the rate counts. */
+/** Returns what a workload's latency measures. This is not always what its rate counts. */
 export function latencySubject(workload: string): string {
   return ['playback', 'views'].includes(workload) ? 'playbacks' : operationsOf(workload);
 }
 
+/** Phrases for the values of the knob `kill` that do not name a thread. */
 const KILLED: Readonly<Record<string, string>> = {
   none: 'no thread killed',
   handover: 'the sequencer replaced',
 };
 
+/** The phrase for each knob or result parameter that needs more than its name and value. */
 const PHRASES: Readonly<Record<string, (value: string) => string>> = {
   workload: operationsOf,
   result: (value) => value,

@@ -1,4 +1,7 @@
-/** Coalesces calls: all callers before the next microtask share one invocation of `call`. */
+/**
+ * Returns a function that schedules `call` as a microtask. All callers until that microtask runs share its
+ * one invocation.
+ */
 export function coalesce<T>(call: () => Promise<T>): () => Promise<T> {
   let next: Promise<T> | undefined;
   const begin = (): Promise<T> => {

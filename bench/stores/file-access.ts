@@ -1,6 +1,6 @@
 /**
- * Adapters for lmdb and SQLite, whose file all threads share. Writes are synced only if the file is on
- * disk.
+ * Adapters for lmdb and SQLite, whose file all threads share. Writes are flushed (fsync) only if `isOnDisk`
+ * is set. Otherwise the file is in a memory file system.
  */
 import {
   type KeyedCalls,
@@ -69,7 +69,10 @@ interface Lmdb {
 
 /** The size of the memory map. It only reserves address space until it is used. */
 const MAP_BYTES = 2 ** 33;
-/** The key that stores the next key to push. lmdb 3.5 cannot iterate backwards over integer keys. */
+/**
+ * A reserved key, whose value is the key for the next push. The highest key cannot be looked up instead,
+ * because lmdb 3.5 cannot iterate backwards over integer keys.
+ */
 const PUSH_COUNTER_KEY = 2 ** 32 - 1;
 
 function openLmdb({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
@@ -155,7 +158,7 @@ interface SqliteDatabase {
 
 type Sqlite = new (path: string, options: { timeout: number }) => SqliteDatabase;
 
-/** Longer than any wait for another thread's write. A write that timed out would inflate the rate. */
+/** How long SQLite waits for another thread's write lock. It is long enough that no write should fail. */
 const BUSY_MS_MAX = 60_000;
 
 function openSqlite({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {

@@ -28,11 +28,12 @@ export const RANGE = 10;
 
 /**
  * The operations on one object. Each either returns a promise or has taken effect when it returns. For a
- * queue, `write` pushes and `read` removes the first element. For a lock, both acquire and release it.
+ * queue, `write` pushes and `read` removes the first element. For a lock, each of the two calls acquires the
+ * lock and then releases it.
  */
 export interface ObjectCalls {
   read(key: number): unknown;
-  /** @param number The sequence number of the write, which is also the written value. */
+  /** @param sequence The sequence number of the write, which is also the written value. */
   write(key: number, sequence: number): unknown;
 }
 
@@ -62,8 +63,10 @@ export interface KeyedCalls {
   release?(): unknown;
 }
 
+/** The key that holds the value of a counter or a register. */
 const SINGLE_KEY = 0;
 
+/** Builds an object from a peer's calls. `calls` must include the optional calls that this kind needs. */
 export function objectOf(kind: ObjectKind, calls: KeyedCalls): ObjectCalls {
   const { push, shift, range, acquire, release } = calls;
   switch (kind) {

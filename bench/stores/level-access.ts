@@ -1,4 +1,4 @@
-/** The adapter for LevelDB, whose files all threads share. The writes of one microtask run form one batch. */
+/** The adapter for LevelDB, whose files all threads share. A thread's concurrent writes form one batch. */
 
 import { coalesce } from './coalesce.ts';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';

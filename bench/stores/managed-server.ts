@@ -1,6 +1,6 @@
 /**
- * Runs a server for a benchmark in its own folder. The server and the folder are removed when this process
- * disposes of the server or exits for any reason.
+ * Runs a server for a benchmark in its own folder. A supervising shell kills the server and removes the
+ * folder when this process disposes of the server, exits or is killed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,8 +8,9 @@ import { connect, type NetConnectOpts } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 
 /**
- * A shell script that kills the server when the script's standard input closes or it receives a signal.
- * Only the server retains the standard error pipe, so that pipe closes when the server exits.
+ * The supervising shell script. It waits until its standard input closes or it receives a signal, and then
+ * kills the server and removes the folder. Only the server retains the standard error pipe, so that pipe
+ * closes when the server exits.
  */
 const SUPERVISOR = `
   trap : HUP INT TERM
@@ -35,8 +36,9 @@ export interface ServerPlan {
   readonly command: readonly string[];
   /** The address on which the server listens. */
   readonly address: NetConnectOpts;
-  /** The readiness probe: a request, and the prefix of the reply that a ready server sends. */
+  /** The request that checks whether the server is ready. */
   readonly probe: string;
+  /** The prefix of the reply that a ready server sends to `probe`. */
   readonly readyReply: string;
 }
 

@@ -28,10 +28,10 @@ const PACKAGES: Partial<Record<Store, string>> = {
   sqlite: 'better-sqlite3',
   level: LEVEL,
 };
-/** How many changes a Redis client's copy may lag behind. This is more than a second of writes. */
+/** How many changes a Redis client's copy may lag behind the stream. This is more than a second of writes. */
 const CHANGES_BEHIND_MAX = 2 ** 20;
 
-/** The searches are memoized, because each starts a program. */
+/** Finding a server is memoized, because it runs `java` or `redis-server` to check the installation. */
 const zooKeeper = memoize(findZooKeeper);
 const redis = memoize(findRedis);
 

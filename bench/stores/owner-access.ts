@@ -1,5 +1,6 @@
 /**
- * The usual alternative to a shared log: one thread owns a Map, and other threads access it by postMessage.
+ * The usual alternative to a shared log: one worker thread owns a Map, and other threads access it by
+ * postMessage. This owner is unrelated to the owner of a log.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -12,6 +13,7 @@ export interface OwnerLocation {
   readonly port: MessagePort;
 }
 
+/** `key` and `value` are the call's first and second argument, so `push` has its value in `key`. */
 export type OwnerRequest = readonly [
   id: number,
   call: keyof KeyedCalls,

@@ -1,5 +1,6 @@
 /**
- * Uses Redis as a shared log. A stream holds the changes, and every client maintains its own copy from it.
+ * Uses Redis as a shared log. A Redis stream holds the changes, and every client applies them to its own
+ * copy of the data.
  *
  *   write   appends a change to the stream
  *   read    fetches the end of the stream, waits until the copy has reached it, and reads the copy

@@ -1,6 +1,6 @@
 /**
  * Starts a private Redis server for a trial. It listens on a Unix socket in a temporary folder and opens no
- * port. The program is TANGOLOG_REDIS, or redis-server on the PATH.
+ * port. The environment variable TANGOLOG_REDIS names the program. The default is redis-server on the PATH.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
@@ -16,7 +16,10 @@ export const REDIS_CLIENT = 'redis';
 const VERSION_MIN = 7;
 const VERSION_CHECK_MS_MAX = 10_000;
 
-/** Returns the server program, or a clause that says what is missing and how to install it. */
+/**
+ * Returns the server program. If the server or one of the npm packages in `clients` is unavailable,
+ * `missing` describes the problem for an error message.
+ */
 export function findRedis(
   clients: readonly string[] = [REDIS_CLIENT],
 ): { readonly program: string } | { readonly missing: string } {

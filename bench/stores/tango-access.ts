@@ -28,7 +28,7 @@ export async function openTangoAccess(
 type CallStyles = Required<Pick<ObjectAccess, 'blocking' | 'awaited'>>;
 type Write = ObjectCalls['write'];
 
-/** Builds both call styles with the same `read`, because most reads only access the thread's memory. */
+/** Builds both call styles with the same `read`, which is synchronous because it reads the thread's view. */
 function callStylesOf(read: ObjectCalls['read'], block: Write, wait: Write): CallStyles {
   return { blocking: { read, write: block }, awaited: { read, write: wait } };
 }

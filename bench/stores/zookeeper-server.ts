@@ -1,7 +1,10 @@
 /**
- * Starts a private, standalone ZooKeeper server that stores its data in memory and never syncs. Its jars
- * are in the folder TANGOLOG_ZOOKEEPER or, by default, in bench/peers/zookeeper (written by
- * bench/peers/zookeeper.sh) or /usr/share/java (Debian's libzookeeper-java).
+ * Starts a private, standalone ZooKeeper server. Its data folder is in a memory file system, and it does
+ * not fsync its transaction log.
+ *
+ * The environment variable TANGOLOG_ZOOKEEPER names the folder with ZooKeeper's JAR files. The default is
+ * bench/peers/zookeeper (written by bench/peers/zookeeper.sh), or else /usr/share/java (Debian's
+ * libzookeeper-java).
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +17,7 @@ import { isPeerInstalled, peersFolder } from './peer-packages.ts';
 import { ZOOKEEPER_CLIENT } from './zookeeper-client.ts';
 
 const JAR = 'zookeeper.jar';
-/** The server's dependencies, and a logger that discards all output. */
+/** The server, its dependencies, and a logger that discards all output. */
 const JARS = [
   JAR,
   'zookeeper-jute.jar',
@@ -37,7 +40,10 @@ const MAIN = 'org.apache.zookeeper.server.ZooKeeperServerMain';
 const HEAP = '-Xmx1g';
 const ADDRESS = '127.0.0.1';
 
-/** Returns the folder with the jars, or a clause that says what is missing. */
+/**
+ * Returns the folder with the JAR files as `jars`. If they, Java or the client package are not installed,
+ * `missing` describes the problem for an error message.
+ */
 export function findZooKeeper(): { readonly jars: string } | { readonly missing: string } {
   const configuredPath = process.env.TANGOLOG_ZOOKEEPER;
   const peers = peersFolder();
@@ -75,6 +81,7 @@ export class ZooKeeperServer implements AsyncDisposable {
       folder,
       command,
       address: { host: ADDRESS, port },
+      // ZooKeeper's four-letter command for the server's status.
       probe: 'srvr',
       readyReply: 'Zookeeper version',
     });
@@ -86,7 +93,7 @@ export class ZooKeeperServer implements AsyncDisposable {
   }
 }
 
-/** Returns the fastest configuration: no syncing and no admin server. */
+/** Returns the fastest configuration: no fsync and no admin server. */
 function settingsOf(folder: string, port: number): string {
   return [
     `dataDir=${join(folder, 'data')}`,

@@ -13,7 +13,7 @@ export type RunPlan = Pick<
   'command' | 'paper' | 'seconds' | 'repeats' | 'rate' | 'points'
 >;
 
-/** @param measureCoreToCoreNs Measures the core-to-core latency in nanoseconds. */
+/** Measures the core-to-core latency, and resolves to a run without trials. */
 export async function beginRun(
   { command, paper, seconds, repeats, rate, points }: RunPlan,
   measureCoreToCoreNs: () => Promise<number> = measureCoreToCore,

@@ -1,4 +1,4 @@
-/** The worker of core-to-core.ts. Returns the baton immediately, until it is terminated. */
+/** The worker of core-to-core.ts. It spins and passes the baton straight back, until it is terminated. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { Baton } from '../../shared-memory/baton.ts';
 import { Turn } from './core-to-core.ts';

@@ -1,9 +1,10 @@
 /**
  * Measures the core-to-core latency: the time for a write to shared memory to reach another core. All
- * multi-threaded results depend on it, and it differs more between machines than anything else.
+ * multi-threaded results depend on it, and it varies widely between machines. Two spinning threads pass a
+ * baton, which is one shared word, back and forth. The latency is half of a round trip.
  *
- *   main thread ── word ──▶ worker        half of a round trip
- *               ◀── word ──
+ *   main thread ── baton ──▶ worker
+ *               ◀── baton ──
  */
 import { once } from 'node:events';
 import { extname } from 'node:path';
@@ -16,15 +17,18 @@ const WORKER = new URL(`./core-to-core-worker${extname(import.meta.url)}`, impor
 /** The thread that holds the baton. */
 export const Turn = { MAIN: 0, WORKER: 1 } as const;
 
-/** The number of rounds needed in which both threads had their own core. */
+/** The measurement continues until both threads had their own core in this many rounds. */
 const ROUNDS = 5;
 /**
- * Rounds are short, because two spinning threads on one core stay there, but a new worker may get its own.
+ * Two spinning threads that start on the same core tend to stay there. Each round is therefore short and
+ * starts a new worker, which may get its own core.
  */
 const ROUND_MS_MAX = 100;
+/** No round starts after this time, even if fewer than ROUNDS have succeeded. */
 const TOTAL_MS_MAX = 5000;
-/** Many short samples, so that most are undisturbed even on a busy machine. */
+/** The samples per round. They are many and short, so that most are undisturbed even on a busy machine. */
 const SAMPLES = 4000;
+/** The round trips per sample. */
 const ROUND_TRIPS = 10;
 /** A sample above this limit means that both threads shared a core. */
 const SHARED_CORE_NS = 10_000;
@@ -33,7 +37,8 @@ const REPLY_MS_MAX = 10_000;
 
 /**
  * Resolves to the latency in nanoseconds. Uses the lowest of several rounds, because other load can only
- * increase it. Blocks the thread for a few tenths of a second, or longer on a busy machine.
+ * increase it. Blocks the thread for a few tenths of a second, or longer on a busy machine. If the threads
+ * always shared a core, the result fails `isCoreToCore`.
  */
 export async function measureCoreToCore(): Promise<number> {
   const deadlineMs = performance.now() + TOTAL_MS_MAX;
@@ -45,7 +50,10 @@ export async function measureCoreToCore(): Promise<number> {
   return Math.min(...rounds);
 }
 
-/** Resolves to the median of the samples in which both threads had their own core. */
+/**
+ * Resolves to the median of the samples in which both threads had their own core. If there are none, it
+ * uses all samples.
+ */
 async function measureRound(): Promise<number> {
   const words = new Int32Array(new SharedArrayBuffer(BATON_BYTES));
   const worker = new Worker(WORKER, { workerData: words });
@@ -80,7 +88,7 @@ function measureSample(baton: Baton): number {
   return ((performance.now() - startMs) * 1e6) / ROUND_TRIPS / 2;
 }
 
-/** Spins until the baton returns. Throws if the other thread has died. */
+/** Spins until the baton returns. Throws if the worker does not respond within REPLY_MS_MAX. */
 function awaitTurn(baton: Baton): void {
   let deadlineMs = 0;
   for (;;) {

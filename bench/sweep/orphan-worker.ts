@@ -1,6 +1,6 @@
 /**
- * A watchdog thread in a trial's process. If the parent process exits, it kills the trial and all its child
- * processes, even while the other threads are blocked.
+ * A watchdog thread in a trial's process. If the parent process exits, the watchdog removes the trial's
+ * folders and kills the trial and all its child processes, even while the other threads are blocked.
  */
 import { rmSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';

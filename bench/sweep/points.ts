@@ -4,7 +4,7 @@ import type { Workload } from '../workloads/workloads.ts';
 import type { KnobLists } from './knob-options.ts';
 import type { Point } from './trial.ts';
 
-/** This many points take half a day with five trials of one second each. */
+/** This many points take more than half a day with five trials of one second each. */
 export const POINTS_MAX = 10_000;
 
 export interface Combinations {

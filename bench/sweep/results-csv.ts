@@ -1,6 +1,6 @@
 /**
  * Formats results as RFC 4180 CSV, with one row per trial and one column per knob or metric. A metric's
- * name ends with its unit. Knob names are in snake case, so --entry-bytes becomes entry_bytes.
+ * name ends with its unit, if it has one. Knob names are in snake case: --entry-bytes becomes entry_bytes.
  */
 import type { RunFile, RunTrial } from './run-file.ts';
 import type { Point } from './trial.ts';

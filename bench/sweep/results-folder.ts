@@ -3,7 +3,7 @@
  *
  *   results.csv      one row per trial
  *   run.json         everything except the histograms (RunFile)
- *   timeline.csv     only if threads were killed
+ *   timeline.csv     only for the workload `failover`
  *   histograms/      <point>-<repeat>-<name>.hgrm, percentiles in microseconds
  *   report.html      written at the end
  *

@@ -30,14 +30,19 @@ export interface RunFile {
   readonly trials: readonly RunTrial[];
 }
 
+/** A finished trial. If it failed, `figures` is empty and `notes` gives the reason. */
 export interface RunTrial extends Omit<TrialResult, 'histograms'> {
   /** An index into `points`. */
   readonly point: number;
+  /** Which repeat of the point this trial is, starting at 1. */
   readonly repeat: number;
   /** ISO 8601, UTC. */
   readonly startedAt: string;
   /** The fraction of the machine's CPU time, from 0 to 1, that other processes used during the trial. */
   readonly otherLoad: number;
-  /** The path of each histogram by its name, such as `histograms/3-1-latency.hgrm` for `latency`. */
+  /**
+   * Maps the name of each histogram to its file, relative to the folder of run.json. For example, `latency`
+   * maps to `histograms/3-1-latency.hgrm` for point 3, repeat 1.
+   */
   readonly histogramFiles: Readonly<Record<string, string>>;
 }

@@ -33,14 +33,16 @@ const HELP: ReadonlySet<string> = new Set(['--help', '-h']);
 /** The options that have no value. */
 const SWITCHES: ReadonlySet<string> = new Set(['--list', '--quick', ...HELP]);
 /**
- * The options of experiments. If only these are given, a name shared with a workload means the experiment.
+ * The options of experiments. If a name belongs to both a workload and an experiment, the experiment runs
+ * unless some other option is given.
  */
 const EXPERIMENT_FLAGS: ReadonlySet<string> = new Set(['--list', '--quick', '--json']);
 
 type OnExit = (code: number) => void;
 
 /**
- * Builds the `bench` command for the arguments after it. Resolves to undefined if they select experiments.
+ * Builds the `bench` command for a workload or a paper's experiment. `args` are the arguments after
+ * `bench`. Resolves to undefined if they select ordinary experiments or `--list` instead.
  */
 export async function sweepCommand(
   args: readonly string[],
@@ -69,7 +71,7 @@ An experiment has the same name. It runs if no option other than --quick and --j
 To run the sweep, add any other option, as in \`tangolog bench ${name} --seconds 1\`.`;
 }
 
-/** Normalizes a name, so that `t5` becomes `T5`. */
+/** Capitalizes the name of a paper's experiment, so that `t5` becomes `T5`. Other names are unchanged. */
 export function normalizeSweepName(name: string): string {
   const upperCase = name.toUpperCase();
   return PAPERS.includes(upperCase) ? upperCase : name;
@@ -175,7 +177,7 @@ function rejectJson(): never {
 function paperCommand(name: string, args: readonly string[], onExit: OnExit): Command {
   const command = new Command('bench')
     .description(
-      `${name}: repeats an experiment of a paper and shows the paper's results for comparison`,
+      `${name}: runs an experiment from a paper and shows the paper's results for comparison`,
     )
     .usage(`${name} [options]`)
     .argument('<experiment>', 'the experiment of a paper');

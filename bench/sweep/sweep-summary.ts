@@ -25,7 +25,7 @@ export function introduceSweep(run: RunFile, seed: number): string {
       : 'The machine is too busy to measure the core-to-core latency.',
     '',
     `${workloads}: ${count(points.length, 'point')} × ${count(repeats, 'repeat')} = ` +
-      `${count(trials, 'trial')} of ${seconds} s, ${load}; --seed ${seed} repeats their order`,
+      `${count(trials, 'trial')} of ${seconds} s, ${load}; --seed ${seed} reproduces their order`,
   ];
   const clients = Math.max(...points.map(({ knobs }) => Number(knobs.clients ?? 1)));
   if (clients > machine.cores) {

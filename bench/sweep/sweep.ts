@@ -1,8 +1,8 @@
 /**
  * Runs a sweep: measures every point several times, each time in a new process, and saves the results.
  *
- *   points × repeats ──▶ order ──▶ trial, trial, trial … ──▶ table
- *                                    └──▶ results.csv, run.json, histograms/ ──▶ report.html
+ *   points × repeats ──▶ shuffle ──▶ trial, trial, trial … ──▶ table
+ *                                      └──▶ results.csv, run.json, histograms/ ──▶ report.html
  */
 import { interruptible } from '../../cli/interrupts.ts';
 import type { ProgressStream } from '../../cli/run/progress.ts';
@@ -20,6 +20,7 @@ const EXIT_FAILED = 1;
 /** The exit code that shells use for SIGINT. */
 const EXIT_INTERRUPTED = 130;
 const INTERRUPTS = ['SIGINT', 'SIGTERM'] as const;
+/** The exclusive upper bound of a random seed. */
 const SEED_END = 2 ** 32;
 /** The width of the table if standard output is not a terminal. */
 const DEFAULT_COLUMNS = 120;
@@ -46,8 +47,8 @@ export interface SweepContext {
 }
 
 /**
- * Resolves to the exit code: 0 on success, 1 if a trial failed (the others still run), and 130 after an
- * interrupt. After an interrupt, the folder contains the finished trials.
+ * Resolves to the exit code: 0 on success, 1 if a trial failed (the others still run) or the report could
+ * not be written, and 130 after an interrupt. After an interrupt, the folder contains the finished trials.
  */
 export async function runSweep(sweep: Sweep, context: SweepContext = {}): Promise<number> {
   const { print = console.log, progress: stream = process.stderr } = context;

@@ -5,6 +5,7 @@ const NUMBERS = /\d+(?:[.,]\d+)*/g;
 
 /**
  * Returns each note once. Notes that differ only in their numbers are merged, with a range for each number.
+ * If several trials have a note, but not all, their count is appended.
  */
 export function mergeNotes(trials: readonly Pick<RunTrial, 'notes'>[]): string[] {
   const kinds = new Map<string, string[]>();

@@ -1,5 +1,5 @@
 /**
- * The entry file of a trial's process. It receives one order, sends one answer, and exits when its parent
+ * The entry file of a trial's process. It receives one request, sends one reply, and exits when its parent
  * disconnects or dies.
  */
 import { extname } from 'node:path';
@@ -18,8 +18,9 @@ export interface TrialRequest {
   readonly workloads?: string | undefined;
 }
 
+/** `cpuMs` is the CPU time of the trial's process, including all its threads. */
 export type TrialReply =
-  | { readonly result: TrialResult /** Includes all threads. */; readonly cpuMs: number }
+  | { readonly result: TrialResult; readonly cpuMs: number }
   | { readonly error: string };
 
 const ORPHAN_WORKER = new URL(`./orphan-worker${extname(import.meta.url)}`, import.meta.url);

@@ -1,8 +1,8 @@
 /**
  * Runs one trial in its own process, and removes its processes and files however it ends:
  *
- *   this process ── order ──▶ trial-process ── starts ──▶ threads, servers
- *                ◀── answer ──                            one process group
+ *   this process ── request ──▶ trial-process ── starts ──▶ threads, servers
+ *                ◀── reply ───  └──────────── one process group ───────────┘
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { extname } from 'node:path';
@@ -23,13 +23,15 @@ const PREPARATION_MS_MAX = 120_000;
 const SLOWDOWN_MAX = 10;
 /** The time that the children of a killed process get to notice its exit and clean up. */
 const CLEAN_UP_MS_MAX = 500;
+/** The time to wait for the children after they have been killed too. */
 const KILL_MS_MAX = 200;
 const POLL_MS = 10;
 /** The number of trailing characters of standard error that are retained to explain a crash. */
 const ERROR_TEXT_MAX = 8192;
 
+/** `otherLoad` is the fraction of the machine's CPU time that other processes used. */
 export type TrialOutcome =
-  | { readonly result: TrialResult /** See OtherLoad. */; readonly otherLoad: number }
+  | { readonly result: TrialResult; readonly otherLoad: number }
   /** `failure` completes a sentence that starts with "The trial". */
   | { readonly failure: string; readonly otherLoad: number }
   | 'interrupted';
@@ -39,11 +41,11 @@ export interface TrialOptions {
   readonly stop: AbortSignal;
   /** The module that exports the workloads. Defaults to the built-in workloads. */
   readonly workloads?: URL | undefined;
-  /** The time after which the trial is killed. The default is generous. */
+  /** The time after which the trial is killed. Defaults to two minutes plus ten times its duration. */
   readonly deadlineMs?: number | undefined;
 }
 
-/** Resolves after the trial's process and all its children have exited. */
+/** Resolves after the trial's process has exited, and its children have exited or been killed. */
 export async function runTrial(trial: Trial, options: TrialOptions): Promise<TrialOutcome> {
   const { stop, deadlineMs = PREPARATION_MS_MAX + SLOWDOWN_MAX * trial.seconds * 1000 } = options;
   if (stop.aborted) return 'interrupted';

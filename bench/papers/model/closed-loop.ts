@@ -1,25 +1,35 @@
-/** Measures the rates of modelled clients that each have a fixed number of operations in flight. */
+/**
+ * Measures the rates of modelled clients. In a closed loop, a client starts a new call as soon as one
+ * completes. A paced client starts its calls on a timer instead.
+ */
 import type { ModelClient, ModelLog } from './model-log.ts';
 
-/** Starts an operation. `ended` receives, for each part of the operation, whether it took effect. */
+/**
+ * Starts one call, which performs one operation or a batch of operations, such as the transactions that
+ * share an entry. `done` receives one outcome per operation: true if it took effect, false if it aborted.
+ */
 export type Call<Client> = (client: Client, done: (outcomes: readonly boolean[]) => void) => void;
 
 /** Operations per second, summed over all clients. */
 export interface Rates {
-  /** All completed operations, including those that aborted. */
+  /** Includes the operations that aborted. */
   readonly completed: number;
   readonly tookEffect: number;
 }
 
 /** The virtual time for the queues to reach a steady state. */
 const WARM_UP_MS = 40;
-/** Measure for at least this long and this many operations, because a burst would distort a small count. */
-const MEASURED_MS = 60;
-const MEASURED_OPERATIONS = 4000;
+/**
+ * A closed loop is measured in steps of STEP_MS until OPERATIONS_MIN operations have completed, because a
+ * burst would distort a small count. It stops at MEASURED_MS_MAX even if fewer have completed.
+ */
+const STEP_MS = 60;
+const OPERATIONS_MIN = 4000;
 const MEASURED_MS_MAX = 1000;
+/** The virtual time for which paced clients are measured. */
 const PACED_MS = 100;
 
-/** Runs `inFlight` concurrent operations per client and returns their rates. */
+/** Runs `inFlight` concurrent calls per client, and returns the rates of their operations. */
 export function closedLoop<Client = ModelClient>(
   { time }: ModelLog,
   clients: readonly Client[],
@@ -38,11 +48,8 @@ export function closedLoop<Client = ModelClient>(
   time.run(time.now() + WARM_UP_MS);
   const before = { completed, tookEffect };
   const beganMs = time.now();
-  do time.run(time.now() + MEASURED_MS);
-  while (
-    completed - before.completed < MEASURED_OPERATIONS &&
-    time.now() - beganMs < MEASURED_MS_MAX
-  );
+  do time.run(time.now() + STEP_MS);
+  while (completed - before.completed < OPERATIONS_MIN && time.now() - beganMs < MEASURED_MS_MAX);
   const perSecond = (count: number): number => (count / (time.now() - beganMs)) * 1000;
   return {
     completed: perSecond(completed - before.completed),
@@ -50,10 +57,10 @@ export function closedLoop<Client = ModelClient>(
   };
 }
 
-/** The outcome of an operation that has one part and cannot fail. */
+/** The outcomes of a call with a single operation that took effect. */
 export const SUCCEEDED: readonly boolean[] = [true];
 
-/** Returns the growth per second of a counter that self-paced clients increment. */
+/** Runs the model and returns the rate of paced clients. `count` returns their completed operations. */
 export function pacedRate({ time }: ModelLog, count: () => number): number {
   time.run(time.now() + WARM_UP_MS);
   const before = count();
@@ -61,7 +68,7 @@ export function pacedRate({ time }: ModelLog, count: () => number): number {
   return ((count() - before) / PACED_MS) * 1000;
 }
 
-/** Returns a function that calls `then` on its `count`th call. */
+/** Returns a callback to share among `count` concurrent steps. Its last invocation calls `then`. */
 export function countDown(count: number, then: () => void): () => void {
   let remaining = count;
   return () => {

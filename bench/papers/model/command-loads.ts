@@ -1,6 +1,7 @@
 /**
- * Models CORFU-SMR. Each replica proposes commands and executes the commands of all replicas. Replicas play
- * the whole log, so they find new entries by reading the tail.
+ * Models CORFU-SMR, the CORFU paper's state machine replication. A replica here is a client of the log, not
+ * a storage unit. It proposes commands by appending them, and executes the commands of all replicas. It
+ * finds new entries by asking the sequencer for the tail.
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import { pacedRate } from './closed-loop.ts';
@@ -15,10 +16,11 @@ export interface CommandLoad {
   readonly replicas: number;
   /** The commands that each replica proposes per second. */
   readonly proposedPerS: number;
+  /** The commands per entry. */
   readonly perEntry: number;
 }
 
-/** Returns the commands that one replica executes per second. */
+/** Returns the commands that a replica executes per second, averaged over the replicas. */
 export function commandRate(load: CommandLoad, parameters: ModelParameters): number {
   const { units, replicas: clients, proposedPerS, perEntry } = load;
   const log = new ModelLog({ units, clients }, parameters);

@@ -1,12 +1,13 @@
 /**
- * The baseline of T7: two-phase locking without a log. Node i owns object i. A transaction gets a number
- * from the sequencer, which becomes the version of its writes, and then acquires its locks:
+ * The baseline that experiment T7 compares Tango with: two-phase locking without a log. A node is a client
+ * machine, and node i owns object i. A transaction gets a timestamp from the sequencer, which becomes the
+ * version of its writes, and then acquires its locks:
  *
- *   number ─▶ lock and validate locally ─▶ request locks from other owners ─▶ write and unlock everywhere
+ *   timestamp ─▶ validate and lock locally ─▶ request locks from other owners ─▶ write and unlock everywhere
  *
- * If a lock is denied or a key has a higher version, the node releases all locks and the transaction
- * aborts. The paper does not say whether a node runs other transactions while it waits for another node, so
- * the model supports both.
+ * The transaction releases its locks and aborts if a key that it read has changed, if a key is already
+ * locked, or if a key's version is above the timestamp. The paper does not say whether a node runs other
+ * transactions while it waits for another node, so the model supports both.
  */
 import { acquireToken } from './log-loads.ts';
 import type { ModelClient } from './model-log.ts';
@@ -23,6 +24,7 @@ export class LockingNode {
   readonly #locked = new Set<number>();
   /** If true, no transaction starts while this node waits for another node. */
   readonly #isOneByOne: boolean;
+  /** True while `#isOneByOne` holds back new transactions, which are queued in `#waiting`. */
   #isPaused = false;
   readonly #waiting: (() => void)[] = [];
 

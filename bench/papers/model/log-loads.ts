@@ -11,6 +11,7 @@ import { closedLoop, SUCCEEDED } from './closed-loop.ts';
 import { type ModelClient, ModelLog, type ModelShape } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
 
+/** Its size does not matter: the model charges `entryBytes` for every entry. */
 export const PAYLOAD = new Uint8Array(8);
 /** Operations in flight per client, enough to saturate the links. */
 export const IN_FLIGHT = 16;
@@ -97,6 +98,7 @@ export function scanLatency(
   });
 }
 
+/** Runs the model until `begin` calls `done`, and returns the elapsed virtual time in microseconds. */
 function measureUs({ time }: ModelLog, begin: (done: () => void) => void): number {
   const beganMs = time.now();
   let isDone = false;

@@ -34,7 +34,10 @@ export interface ModelShape {
   readonly isColocated?: boolean;
 }
 
-/** One thread for the sequencer, one for the units and an idle one, so that those actors share no thread. */
+/**
+ * The simulated threads that host the actors: one for the sequencer and two for the units. They do not
+ * affect the timing, because every actor has its own modelled processor.
+ */
 const ACTOR_THREADS = 3;
 const SLOTS = 1 << 16;
 const CHUNKS = 2048;
@@ -90,7 +93,7 @@ export class ModelLog {
     });
   }
 
-  /** Sends a copy of `message` to the actor that it names. */
+  /** Sends a copy of `message` over the modelled network to the actor `message.to`. */
   send(message: Message, from: Host): void {
     const words = new Int32Array(messageWords(message));
     encodeMessage(message, words, 0);
@@ -124,6 +127,8 @@ export class ModelLog {
   #addClient(index: number, buffers: LogBuffers, host: Host): ModelClient {
     const memory = new LogMemory(buffers);
     const readPositions: Position[] = [];
+    // Record which positions the client reads from shared memory, so that `ModelClient.sync` can charge for
+    // fetching them.
     const { locate } = memory;
     memory.locate = (unit, address, position) => {
       readPositions.push(position);
@@ -153,7 +158,10 @@ function hostsOfUnits(units: number, parameters: ModelParameters): Host[] {
   });
 }
 
-/** Creates a host. Costs default to zero, because a server is charged only once per request, on receipt. */
+/**
+ * Creates a host. Costs that are not given are zero: a server is charged when it receives a request, and
+ * not again for its reply.
+ */
 function hostOn(link: Link, costs: Partial<Host>): Host {
   return { processor: new Station(), link, sendMs: 0, receiveMs: 0, entryMs: 0, ...costs };
 }
@@ -254,8 +262,9 @@ export class ModelClient {
   }
 
   /**
-   * Finds the stream's positions up to the tail. Each entry whose backpointers were followed is fetched, in
-   * sequence, unless this client wrote it. `done` receives the fetched positions.
+   * Finds the stream's positions up to the tail. This follows backpointers, so the client is charged one
+   * fetch after another for the entries that it visited, except for its own entries. `done` receives the
+   * fetched positions.
    */
   sync(stream: StreamReader, done: (fetched: readonly Position[]) => void): void {
     this.run(stream.sync(), () => {
@@ -275,12 +284,12 @@ export class ModelClient {
     return entry?.kind === 'data' && entry.writer.thread === this.log.incarnation;
   }
 
-  /** Fetches an entry and reads it. */
+  /** Charges the cost of a read, and then reads the entry. The payload is undefined if it is not data. */
   read(position: Position, done: (payload: Uint8Array | undefined) => void): void {
     this.fetch(position, () => this.readFetched(position, done));
   }
 
-  /** Reads an entry that was already fetched. Waits if its writer has not finished. */
+  /** Reads an entry whose cost `fetch` has already charged. Waits if its writer has not finished. */
   readFetched(position: Position, done: (payload: Uint8Array | undefined) => void): void {
     this.run(readPosition(this.log, position), (entry) =>
       done(entry.kind === 'data' ? entry.payload : undefined),

@@ -1,7 +1,10 @@
 /**
- * The model's assumptions: the service times of the machines in the papers. Each value comes from a paper's
- * setup or is calibrated from one of its results, which then does not count as a prediction. All
- * experiments of a paper use the same set.
+ * The model's assumptions: the service times of the machines in the papers. Most values come from a paper's
+ * setup or are calibrated from a published result, which then does not count as a prediction. ORIGINS gives
+ * the source of each value. All experiments of a paper use the same set, except that C1 also runs without
+ * the flash latencies.
+ *
+ * C1, T1 and similar labels name the experiments in docs/internals/papers.md.
  */
 
 /** Times are in microseconds. A value of 0 means that the cost does not exist or is never the bottleneck. */
@@ -84,18 +87,18 @@ const SHARED_ORIGINS: Origins = {
   recordsPerEntry: 'setup',
 };
 
-/** The source of each parameter. */
+/** The source of each parameter, as printed below the model's results. `setup` is the paper's hardware. */
 export const ORIGINS: ReadonlyMap<ModelParameters, Origins> = new Map([
   [
     CORFU,
     {
       ...SHARED_ORIGINS,
       delayUs: 'C1, read from RAM by TCP',
-      operationUs: 'C9: one replica plays 70K commands/s; minus the messages for their entries',
+      operationUs: 'C9: one replica plays 70K commands/s, excluding the time for messages',
       sequencerUs: 'C10: 200K tokens/s',
       flashReadUs: 'C1, read from flash minus read from RAM',
       flashWriteUs: 'C1, append to flash minus append to RAM, for each of two replicas',
-      mapUs: 'C8, text: 50K multi-puts/s',
+      mapUs: 'C8: the map service limits multi-puts to 50K/s',
     },
   ],
   [
@@ -105,7 +108,7 @@ export const ORIGINS: ReadonlyMap<ModelParameters, Origins> = new Map([
       delayUs: 'T2, reads with 8 in flight',
       operationUs: 'T2, reads with 256 in flight: 167K/s',
       sequencerUs: 'T1: 570K tokens/s',
-      unitUs: 'T10, text: 200K entries/s on nine pairs of servers',
+      unitUs: 'T10: 200K entries/s on nine pairs of servers',
     },
   ],
 ]);
@@ -122,6 +125,7 @@ const GIVEN: Readonly<Record<string, readonly number[]>> = {
   'T10 ledger writes, more than': [18],
 };
 
+/** Returns true for a calibration point: a published value that was given to the model as an input. */
 export function isGiven(experiment: string, series: string, x: number): boolean {
   return GIVEN[`${experiment} ${series}`]?.includes(x) ?? false;
 }

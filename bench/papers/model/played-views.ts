@@ -1,7 +1,8 @@
 /**
- * The views of a modelled node, and the logic that decides commits. Entries arrive in log order. An
- * undecided commit blocks only commits that touch the same keys: each key has its own version, so the other
- * commits can be decided independently.
+ * The views of a modelled client, and the logic that decides whether a commit takes effect. Commits arrive
+ * in log order. If a commit read an object of which this node has no view, it stays undecided until its
+ * decision record arrives (see tango-node.ts). Meanwhile it blocks only commits that touch the same keys:
+ * each key has its own version, so the other commits can be decided independently.
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
 
@@ -23,7 +24,7 @@ export type Decided = (takesEffect: boolean) => void;
 interface PlayedCommit {
   readonly position: Position;
   readonly commit: Commit;
-  /** All keys that the commit reads or writes. */
+  /** All keys that the commit reads or writes, each encoded as `object * KEYS_MAX + key`. */
   readonly locations: readonly number[];
   readonly decided: Decided;
 }
@@ -62,8 +63,8 @@ export class PlayedViews {
   }
 
   /**
-   * Adds the contents of a decision record, which may be far ahead of playback, and retries undecided
-   * commits.
+   * Records the outcomes in a decision record, and retries the undecided commits. The record need not have
+   * been reached by playback.
    */
   learn(decisions: ReadonlyMap<Commit, boolean>): void {
     for (const [commit, takesEffect] of decisions) this.#decisions.set(commit, takesEffect);
@@ -86,6 +87,7 @@ export class PlayedViews {
     decided(takesEffect);
   }
 
+  /** Returns whether the commit takes effect on this node, or undefined if that cannot be decided yet. */
   #outcomeOf({ commit, locations }: PlayedCommit): boolean | undefined {
     // Ignore a commit that only writes objects that this node does not host.
     if (!commit.writes.some(({ object }) => this.#views.has(object))) return false;

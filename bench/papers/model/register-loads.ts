@@ -1,4 +1,8 @@
-/** Modelled loads on a register: clients read their views while one client writes. */
+/**
+ * Modelled loads on a register: clients read their views while one client writes.
+ *
+ * T2 and similar labels name the experiments in docs/internals/papers.md.
+ */
 import { closedLoop, pacedRate, SUCCEEDED } from './closed-loop.ts';
 import { ModelLog } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
@@ -7,8 +11,8 @@ import { nodesOf, type TangoNode } from './tango-node.ts';
 
 const REGISTER = 0;
 /**
- * The maximum number of operations in flight for a paced client. It is also the window of the reader in T3,
- * derived from latency times rate in the paper.
+ * The maximum number of operations in flight for a client with a target rate. The reader in T3 always has
+ * this many reads in flight, which is about the paper's latency times its rate.
  */
 const IN_FLIGHT = 32;
 
@@ -30,7 +34,7 @@ export function rateOfOneView(
   }).completed;
 }
 
-/** Batches the writes that arrive while the processor is busy into shared entries. */
+/** Collects the writes that arrive while the client's processor is busy, and appends several per entry. */
 class WriteBatcher {
   readonly #node: TangoNode;
   readonly #recordsMax: number;
@@ -70,7 +74,7 @@ export function readRateOfSecondView(
     .completed;
 }
 
-/** Returns the latency of those reads in microseconds, by Little's law. */
+/** T3: converts the result of `readRateOfSecondView` to a latency in microseconds, by Little's law. */
 export function latencyOfSecondView(readsPerS: number): number {
   return (IN_FLIGHT / readsPerS) * 1e6;
 }

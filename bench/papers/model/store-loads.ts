@@ -1,4 +1,7 @@
-/** Models CORFU-Store: values are log entries, and a map service maps keys to their positions. */
+/**
+ * Models CORFU-Store, the CORFU paper's key-value store. Values are log entries, and a map service maps
+ * keys to their positions. A multi-get reads several keys, and a multi-put writes several keys atomically.
+ */
 import { closedLoop, countDown, SUCCEEDED } from './closed-loop.ts';
 import { ENTRIES_PER_UNIT, IN_FLIGHT, PAYLOAD, populate } from './log-loads.ts';
 import { ModelLog, type ModelShape } from './model-log.ts';

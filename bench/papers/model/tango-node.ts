@@ -1,13 +1,16 @@
 /**
- * Models a Tango client as the paper describes it, on top of the production log client. Several commit
- * records share an entry, which is appended to the streams of all objects that they write. Streams are
- * played in log order, and each commit is decided by the versions that it read.
+ * Models a Tango client, called a node, as the paper describes it, on top of the production log client.
+ * Several commit records share an entry, which is appended to the streams of all objects that they write.
+ * Streams are played in log order, and a commit takes effect if the versions that it read are still
+ * current.
  *
  *   stream tails ─▶ fetch new entries ─▶ apply in order ─▶ append decision records for own commits
  *
- * A node that lacks a view of an object that a commit read waits for the decision record, which the
- * committing node appends. The records are stored in a table, and an entry contains only its index in that
- * table, because an entry costs the same whatever it contains.
+ * A node cannot decide a commit that read an object of which it has no view. It waits for a decision
+ * record, in which the committing node publishes the outcome.
+ *
+ * Records are not serialized, because the model charges the same for every entry. An entry contains only an
+ * index into an array of batches that all nodes share.
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import { StreamReader } from '../../../runtime/log/stream-reader.ts';
@@ -32,7 +35,7 @@ interface KnownEntry {
 
 interface Read {
   /**
-   * The read waits until all entries below this position are applied. Infinity until the tail is requested.
+   * The read waits until all entries below this position are applied. Infinity until a sync starts for it.
    */
   limit: Position;
   readonly done: () => void;
@@ -46,7 +49,7 @@ export class TangoNode {
   readonly #batches: Batch[];
   readonly views: PlayedViews;
   readonly #streams: readonly StreamReader[];
-  /** The entries that this node appended. It does not need to fetch them. */
+  /** The entries that this node appended and has to play. It does not need to fetch them. */
   readonly #own = new Map<Position, Batch>();
   /** The positions that were already fetched for their backpointers. */
   readonly #fetched = new Set<Position>();
@@ -55,7 +58,9 @@ export class TangoNode {
   #reads: Read[] = [];
   /** The streams are synced up to this position. */
   #limit: Position = 0;
-  /** One past the position of this node's last commit that needs a decision. */
+  /**
+   * One past this node's last entry whose outcomes depend on playback. The streams must be synced to here.
+   */
   #syncTarget: Position = 0;
   #isSyncing = false;
   /** Results of the current `#work` call: decisions that other nodes wait for, and callbacks to run. */
@@ -69,7 +74,7 @@ export class TangoNode {
     this.#streams = hosted.map((object) => new StreamReader(client.log, object, 0));
   }
 
-  /** Appends the commits in one entry. Commits without reads take effect without playback. */
+  /** Appends the commits in one entry. If none of them has reads, `done` does not wait for playback. */
   commit(commits: readonly Commit[], done: (outcomes: readonly boolean[]) => void): void {
     this.#append({ commits, decisions: NOTHING_DECIDED, writer: this, done }, commits);
   }
@@ -87,6 +92,7 @@ export class TangoNode {
     const payload = new Uint8Array(Uint32Array.of(this.#batches.push(batch) - 1).buffer);
     this.client.append(payload, [...streams], (position) => {
       if (!needsPlayback(batch)) return batch.done(batch.commits.map(() => true));
+      // A sync has already found the entry, so playback will call `done`.
       if (position < this.#limit) return;
       this.#own.set(position, batch);
       this.#syncTarget = Math.max(this.#syncTarget, position + 1);

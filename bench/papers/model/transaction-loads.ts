@@ -1,4 +1,9 @@
-/** The transactions of the Tango paper: three reads, and three writes to other keys. */
+/**
+ * The transactions of the Tango paper. Except for `moves`, each has three reads, and three writes to other
+ * keys. A node is a client machine.
+ *
+ * T5 and similar labels name the experiments in docs/internals/papers.md.
+ */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import { type Distribution, zipfOf } from '../../harness/random.ts';
 import type { KeyLocation } from './played-views.ts';
@@ -36,7 +41,10 @@ export function ownMaps(nodes: number, units: number): TransactionLoad {
   };
 }
 
-/** T7: some transactions write to another node's map. That node has no view of the keys that they read. */
+/**
+ * T7: `percent` % of the transactions also write to another node's map. The other node has no view of the
+ * keys that such a transaction read, so it needs a decision record.
+ */
 export function crossing(percent: number, nodes = CLIENTS): TransactionLoad {
   return {
     ...ownMaps(nodes, SERVERS),
@@ -49,7 +57,7 @@ export function crossing(percent: number, nodes = CLIENTS): TransactionLoad {
   };
 }
 
-/** T9: transactions that move a namespace node from one client's namespace to another's. */
+/** T9: transactions that move a key from one node's namespace to another node's namespace. */
 export function moves(nodes = CLIENTS): TransactionLoad {
   return {
     ...ownMaps(nodes, SERVERS),
@@ -61,8 +69,9 @@ export function moves(nodes = CLIENTS): TransactionLoad {
   };
 }
 
-/** T8: some transactions also read and write a key of a map that all nodes share. */
+/** T8: `percent` % of the transactions also read and write a key of a map that all nodes share. */
 export function commonMap(percent: number): TransactionLoad {
+  // The nodes' own maps are numbered from 0, and the common map has the next number.
   const common = COMMON_MAP_CLIENTS;
   return {
     ...{ units: SERVERS, nodes: COMMON_MAP_CLIENTS },

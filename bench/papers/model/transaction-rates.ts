@@ -8,8 +8,8 @@ import type { Commit, KeyLocation } from './played-views.ts';
 import { nodesOf, type TangoNode } from './tango-node.ts';
 
 /**
- * Transactions in flight per client. The paper does not state this number, but with 2 clients in T5, its
- * latency times its rate gives 58 per client.
+ * Transactions in flight per client. The paper does not state this number, but its latency times its rate
+ * gives 58 per client (experiment T5, with 2 clients).
  */
 export const IN_FLIGHT = 64;
 
@@ -20,6 +20,7 @@ export interface TransactionLoad {
   readonly isColocated?: boolean;
   /** Returns the objects of which a node has views. */
   readonly hostedObjects: (node: number) => readonly number[];
+  /** Generates a node's next transaction. */
   readonly draw: (node: number, random: Random) => DrawnTransaction;
 }
 

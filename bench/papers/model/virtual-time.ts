@@ -59,7 +59,7 @@ export interface Host {
   /** The cost of each message that the process sends or receives. */
   readonly sendMs: number;
   readonly receiveMs: number;
-  /** The cost of each request that reads or writes an entry. */
+  /** The cost of receiving a request that reads or writes an entry. It replaces `receiveMs`. */
   readonly entryMs: number;
 }
 

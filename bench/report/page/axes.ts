@@ -1,7 +1,9 @@
 /**
- * The axes of the plots. Values are mapped to logarithmic or percentile coordinates here, so uPlot only
- * sees linear scales. The source of every function is embedded in the page, so a function may use only
- * other functions of this folder.
+ * The axes of the plots. Values are mapped to logarithmic or percentile coordinates here, so the plotting
+ * library, uPlot, only sees linear scales.
+ *
+ * This code runs in the browser: report-page.ts embeds the source of every exported function. Helpers must
+ * therefore be exported too, and no function may use a module-level constant or code outside this folder.
  */
 import type { Axis, Panel } from '../plot.ts';
 import { showBytes, showValue } from './numbers.ts';
@@ -112,6 +114,7 @@ export function logarithmicTicks(from: number, to: number, distanceMin: number):
   return ticks;
 }
 
+/** Drops each position that is closer than `distanceMin` to the last retained position. */
 export function thinOut(positions: readonly number[], distanceMin: number): number[] {
   const retained: number[] = [];
   for (const position of positions) {

@@ -1,6 +1,6 @@
 /**
  * Selects, names and styles the curves of a view. Runs when the page is written, and again in the browser
- * when the reader changes a filter. The source of every function is embedded in the page.
+ * when the reader changes a filter. The restrictions in axes.ts apply.
  */
 import type { Curve, Filter } from '../plot.ts';
 import { escapeHtml } from './escape.ts';

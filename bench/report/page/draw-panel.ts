@@ -1,7 +1,7 @@
 /**
  * Draws one panel. uPlot provides the axes, the cursor and zooming. The curves are drawn here, because a
- * curve of latency against rate can double back, which a uPlot series cannot. The source of every function
- * is embedded in the page.
+ * curve of latency against rate can double back, which a uPlot series cannot. This code runs in the
+ * browser, so the restrictions in axes.ts apply.
  */
 import type { Axis, Curve, CurvePoint, Panel } from '../plot.ts';
 import { extentOf, horizontalTicks, labelAt, positionOnAxis, verticalTicks } from './axes.ts';
@@ -16,6 +16,7 @@ export interface Choice {
   readonly shown: Set<string>;
   /** The selected value indexes of each filter. */
   readonly chosen: (readonly number[])[];
+  /** The name of the curve whose legend entry is under the pointer. */
   hovered?: string | undefined;
 }
 
@@ -94,11 +95,11 @@ export function drawCurves(plotter: Plotter, plot: Plot, panel: Panel, choice: C
   context.clip();
   const isShown = ({ name }: Curve) => choice.shown.size === 0 || choice.shown.has(name);
   const curves = panel.curves.filter(isShown);
-  let taken = Number.NEGATIVE_INFINITY;
+  let labelEnd = Number.NEGATIVE_INFINITY;
   for (const { x, text } of panel.events ?? []) {
     const left = at(x, 0)[0];
-    const isFree = left > taken;
-    if (isFree) taken = left + 130 * pixelRatio;
+    const isFree = left > labelEnd;
+    if (isFree) labelEnd = left + 130 * pixelRatio;
     drawEvent(context, left, bbox, isFree ? text : '', pixelRatio);
   }
   // Draw grey curves first, so that coloured curves cover them.

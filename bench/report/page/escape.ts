@@ -1,6 +1,4 @@
-/**
- * Escapes text and data for embedding in HTML. The source of these functions is also embedded in the page.
- */
+/** Escapes text and data for embedding in HTML. This code also runs in the browser (see axes.ts). */
 
 /** Escapes text content and quoted attribute values. */
 export function escapeHtml(text: string): string {

@@ -1,6 +1,6 @@
 /**
- * Formats numbers for both the text and the plots. The source of every function is embedded in the page, so
- * a function may use only other functions of this folder.
+ * Formats numbers for both the text and the plots. This code also runs in the browser, so the restrictions
+ * in axes.ts apply.
  */
 
 /** Rounds to three significant digits. Integers below 1000 are printed unchanged. */
@@ -14,6 +14,7 @@ export function threeDigits(value: number): string {
 
 /** Formats a count as 1.93 M, 12.5 K or 640, with a non-breaking space. */
 export function showCount(value: number): string {
+  // The factor selects the next unit for a value that rounds up to it: 999,700 is 1.00 M, not 1000 K.
   const size = Math.abs(value) * 1.0005;
   if (size >= 1e9) return `${threeDigits(value / 1e9)}\u00a0G`;
   if (size >= 1e6) return `${threeDigits(value / 1e6)}\u00a0M`;

@@ -1,6 +1,6 @@
 /**
- * The browser code of a report. The source of every function is embedded in the page, which calls
- * `startPage`.
+ * The entry point of the browser code of a report: the page calls `startPage`. The restrictions in axes.ts
+ * apply.
  */
 import type { Curve, CurvePoint, Figure, Filter, Panel } from '../plot.ts';
 import { positionOnAxis } from './axes.ts';
@@ -12,7 +12,8 @@ import { showValue } from './numbers.ts';
 declare const window: PageWindow;
 declare const document: PageDocument;
 /**
- * Loads uPlot for a pixel ratio. Printing reloads it, because paper has a higher resolution than a screen.
+ * Loads uPlot for a pixel ratio. report-page.ts defines this function. Printing reloads uPlot, because a
+ * printer has a higher resolution than a screen.
  */
 declare function loadPlotter(devicePixelRatio: number): Plotter;
 
@@ -237,7 +238,7 @@ export function connectTable(): void {
   link.hidden = false;
 }
 
-/** Compares numbers by value and words alphabetically. Empty cells sort last. */
+/** Compares numbers by value and words alphabetically. Empty cells sort last in ascending order. */
 export function compareCells(a: string, b: string): number {
   if (a === '' || b === '') return a === b ? 0 : a === '' ? 1 : -1;
   const difference = Number(a) - Number(b);
