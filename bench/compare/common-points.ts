@@ -60,10 +60,10 @@ function explainNoCommonPoint(a: RunFile, b: RunFile): string {
 }
 
 /**
- * Throws a UsageError if the runs differ in duration or rate or, unless `anyMachine` is set, in the
- * machine.
+ * Throws a UsageError if the runs differ in the duration of a trial or in the target rate. Unless
+ * `anyMachine` is set, it also throws if they differ in the processor or the number of cores.
  */
-export function checkSameLoad(a: RunFile, b: RunFile, anyMachine: boolean): void {
+export function checkComparable(a: RunFile, b: RunFile, anyMachine: boolean): void {
   if (a.seconds !== b.seconds) {
     throw new UsageError(
       `the trials lasted ${a.seconds} s in A and ${b.seconds} s in B: use the same --seconds`,

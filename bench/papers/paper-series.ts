@@ -1,13 +1,13 @@
 /** The type of a paper's published results: a curve, or a single value from its text. */
 
 export interface PaperSeries {
-  /** For example `T5`. */
+  /** The name of a PaperExperiment, such as `T5`. */
   readonly experiment: string;
   /** If the name ends in `less than`, `at most` or `more than`, the values are bounds. */
   readonly series: string;
   /**
-   * A knob or a metric, named as in results.csv if it occurs there (`clients`, `rate_per_s`). The name ends
-   * with the unit.
+   * The names of the axes. Each is a knob or a metric, named as in results.csv if it occurs there
+   * (`clients`, `rate_per_s`). A name ends with its unit, if it has one.
    */
   readonly x: string;
   readonly y: string;
@@ -19,19 +19,27 @@ export interface PaperSeries {
 }
 
 /** The description of a series, without its values. */
-export type SeriesOf = Omit<PaperSeries, 'points' | 'isReadOff'>;
+export type SeriesDescription = Omit<PaperSeries, 'points' | 'isReadOff'>;
 
 /** Creates a series from values that were read from a plot. */
-export function readOff(of: SeriesOf, xs: readonly number[], ys: readonly number[]): PaperSeries {
-  return { ...of, isReadOff: true, points: pair(xs, ys) };
+export function readOff(
+  description: SeriesDescription,
+  xs: readonly number[],
+  ys: readonly number[],
+): PaperSeries {
+  return { ...description, isReadOff: true, points: zip(xs, ys) };
 }
 
 /** Creates a series from values that the paper's text states. */
-export function stated(of: SeriesOf, xs: readonly number[], ys: readonly number[]): PaperSeries {
-  return { ...of, isReadOff: false, points: pair(xs, ys) };
+export function stated(
+  description: SeriesDescription,
+  xs: readonly number[],
+  ys: readonly number[],
+): PaperSeries {
+  return { ...description, isReadOff: false, points: zip(xs, ys) };
 }
 
-function pair(xs: readonly number[], ys: readonly number[]): (readonly [number, number])[] {
+function zip(xs: readonly number[], ys: readonly number[]): (readonly [number, number])[] {
   if (xs.length !== ys.length) {
     throw new RangeError(`xs and ys differ in length: xs=${xs.length}, ys=${ys.length}`);
   }

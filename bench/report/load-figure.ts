@@ -1,15 +1,15 @@
 /**
- * Plots latency against throughput. Each curve follows the main knob for one combination of the other
- * knobs.
+ * Plots latency against throughput. Each curve follows one knob (see `mainKnob`) for one combination of the
+ * other knobs.
  */
 import { combine, filtersOf, mainKnob } from './combinations.ts';
 import { highest, type Knob, knobValue, type MeasuredRun } from './measured-run.ts';
 import type { Axis, Curve, Figure, View } from './plot.ts';
-import { capitalize, describeFigure, operationsIn, showKnob, wordsOf } from './words.ts';
+import { capitalize, describeMetric, operationsIn, showKnob, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
 
-/** Returns undefined if the run had a target rate or has only one point. */
+/** Returns undefined if the run had a target rate, has only one point, or has no latencies. */
 export function loadFigure(run: MeasuredRun): Figure | undefined {
   if (run.file.rate !== undefined || run.points.length < 2) return undefined;
   const latencies = latenciesOf(run);
@@ -29,10 +29,11 @@ export function latenciesOf({ points }: MeasuredRun): string[] {
   const names = new Set(points.flatMap(({ figures }) => Object.keys(figures)));
   return [...names]
     .filter((name) => /^latency_p\d+_us$/.test(name))
-    .sort((a, b) => share(a) - share(b));
+    .sort((a, b) => quantileOf(a) - quantileOf(b));
 }
 
-function share(name: string): number {
+/** Converts `latency_p999_us` to 0.999. */
+function quantileOf(name: string): number {
   return Number(`0.${/_p(\d+)_/.exec(name)?.[1]}`);
 }
 
@@ -44,11 +45,11 @@ export function scaleFor(values: readonly number[]): Axis['scale'] {
 
 function loadView(run: MeasuredRun, latency: string, along: Knob | undefined): View {
   const operations = operationsIn(run.points);
-  const { label, unit } = describeFigure(latency);
-  const curves = combine(run, along).map(({ look, points }): Curve => {
+  const { label, unit } = describeMetric(latency);
+  const curves = combine(run, along).map(({ appearance, points }): Curve => {
     const measured = points.filter(({ figures }) => RATE in figures && latency in figures);
     return {
-      ...look,
+      ...appearance,
       line: measured.map(({ point, figures }) => ({
         x: figures[RATE].median,
         y: figures[latency].median,

@@ -19,6 +19,7 @@ export interface MeasuredRun extends Points {
 export interface MeasuredPoint {
   readonly point: Point;
   readonly trials: readonly RunTrial[];
+  /** The metrics by name, such as `rate_per_s`. */
   readonly figures: Readonly<Record<string, Spread>>;
 }
 
@@ -36,14 +37,14 @@ export interface Knob {
   readonly isNumeric: boolean;
 }
 
-export function measureRun(folder: string, file: RunFile): MeasuredRun {
+export function summarizeRun(folder: string, file: RunFile): MeasuredRun {
   const points = file.points
     .map((point, index) => measuredPoint(point, trialsOf(file, index)))
     .filter(({ trials }) => trials.length > 0);
   return { folder, file, points, varying: varyingKnobs(file.points) };
 }
 
-/** A target rate counts as reached from this fraction on. */
+/** A point has reached the target rate if its rate is at least this fraction of the target. */
 const REACHED = 0.99;
 
 /** Returns true if the point reached the run's target rate, or if the run has none. */
@@ -51,13 +52,14 @@ export function reachesRate({ file }: MeasuredRun, { figures }: MeasuredPoint): 
   return (figures.rate_per_s?.median ?? 0) >= (file.rate ?? 0) * REACHED;
 }
 
-export function hasFigures({ figures }: RunTrial): boolean {
+/** Returns false for a failed trial. */
+export function hasMetrics({ figures }: RunTrial): boolean {
   return Object.values(figures).some(Number.isFinite);
 }
 
 function trialsOf({ trials }: RunFile, index: number): RunTrial[] {
   return trials
-    .filter((trial) => trial.point === index && hasFigures(trial))
+    .filter((trial) => trial.point === index && hasMetrics(trial))
     .sort((a, b) => a.repeat - b.repeat);
 }
 
@@ -91,12 +93,12 @@ export function varyingKnobs(points: readonly Point[]): Knob[] {
 /** Returns the point with the highest median of a metric, or undefined if no point has that metric. */
 export function highest(
   points: readonly MeasuredPoint[],
-  figure: string,
+  metric: string,
 ): MeasuredPoint | undefined {
   let best: MeasuredPoint | undefined;
   for (const point of points) {
-    const median = point.figures[figure]?.median ?? Number.NEGATIVE_INFINITY;
-    if (median > (best?.figures[figure].median ?? Number.NEGATIVE_INFINITY)) best = point;
+    const median = point.figures[metric]?.median ?? Number.NEGATIVE_INFINITY;
+    if (median > (best?.figures[metric].median ?? Number.NEGATIVE_INFINITY)) best = point;
   }
   return best;
 }

@@ -1,4 +1,4 @@
-/** Plots latency by percentile from the histograms, and also service time if the run had a target rate. */
+/** Plots latency by percentile, and also service time (see `TrialResult.histograms`) if there is any. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessMissing } from '../../runtime/journal/disk-folder.ts';
@@ -17,8 +17,11 @@ import { capitalize, latencySubject, operationsIn, showKnob, wordsOf } from './w
 
 /** The axis ends at 99.99999 %. */
 const NINES_MAX = 7;
-/** Curve points per nine. Runs with many points use fewer, to limit the size of the page. */
-const STEPS = { few: 10, many: 5 };
+/**
+ * The vertices of a curve per additional nine (90 %, 99 %, 99.9 % …). A run with more than FEW_POINTS
+ * points has coarse curves, to limit the size of the page.
+ */
+const STEPS = { fine: 10, coarse: 5 };
 const FEW_POINTS = 100;
 
 type Tables = ReadonlyMap<MeasuredPoint, Readonly<Record<string, readonly PercentileTable[]>>>;
@@ -69,16 +72,16 @@ function percentileView(
     along ? points.filter(({ point }) => knobValue(point, along.name) === value) : points;
   const styles = hasRate || !along ? 'one style' : 'styles';
   const combinations = combine(run, along, styles);
-  const curves = combinations.flatMap(({ look, points }): Curve[] => {
+  const curves = combinations.flatMap(({ appearance, points }): Curve[] => {
     const [point] = chosen(points);
     const found = point && tables.get(point);
     if (!found) return [];
-    const steps = run.points.length > FEW_POINTS ? STEPS.many : STEPS.few;
-    const latency: Curve = { ...look, line: lineOf(found.latency, steps) };
+    const steps = run.points.length > FEW_POINTS ? STEPS.coarse : STEPS.fine;
+    const latency: Curve = { ...appearance, line: lineOf(found.latency, steps) };
     if (!hasRate || !found.service) return [latency];
     const line = lineOf(found.service, steps);
-    const name = (what: string) => (look.name === '' ? what : `${look.name}, ${what}`);
-    const service = { ...look, name: name('service time'), style: 'dashed' as const, line };
+    const name = (what: string) => (appearance.name === '' ? what : `${appearance.name}, ${what}`);
+    const service = { ...appearance, name: name('service time'), style: 'dashed' as const, line };
     return [{ ...latency, name: name('latency') }, service];
   });
   const operations = operationsIn(run.points);
@@ -107,10 +110,10 @@ function percentileView(
 function lineOf(tables: readonly PercentileTable[], steps: number): CurvePoint[] {
   const line: CurvePoint[] = [];
   for (let step = 0; step <= NINES_MAX * steps; step++) {
-    const share = 1 - 10 ** (-step / steps);
-    const value = medianAt(tables, share);
+    const quantile = 1 - 10 ** (-step / steps);
+    const value = medianAt(tables, quantile);
     if (value === undefined) break;
-    if (value > 0) line.push({ x: Number((share * 100).toFixed(7)), y: value });
+    if (value > 0) line.push({ x: Number((quantile * 100).toFixed(7)), y: value });
   }
   return line;
 }
@@ -118,8 +121,8 @@ function lineOf(tables: readonly PercentileTable[], steps: number): CurvePoint[]
 /**
  * Returns undefined unless every repeat has enough values, because a curve would jump if it lost a repeat.
  */
-function medianAt(tables: readonly PercentileTable[], share: number): number | undefined {
-  const values = tables.map((table) => valueAt(table, share));
+function medianAt(tables: readonly PercentileTable[], quantile: number): number | undefined {
+  const values = tables.map((table) => valueAt(table, quantile));
   const known = values.filter((value) => value !== undefined);
   return known.length < values.length ? undefined : spreadOf(known).median;
 }

@@ -24,16 +24,18 @@ export function operationsIn(points: readonly { readonly point: Point }[]): stri
   return names.size === 1 ? name : 'operations';
 }
 
-/** Returns what a workload's latency measures. For playback, this differs from what the rate counts. */
+/** Returns what a workload's latency measures. This is not always what its rate counts. */
 export function latencySubject(workload: string): string {
   return ['playback', 'views'].includes(workload) ? 'playbacks' : operationsOf(workload);
 }
 
+/** Phrases for the values of the knob `kill` that do not name a thread. */
 const KILLED: Readonly<Record<string, string>> = {
   none: 'no thread killed',
   handover: 'the sequencer replaced',
 };
 
+/** The phrase for each knob or result parameter that needs more than its name and value. */
 const PHRASES: Readonly<Record<string, (value: string) => string>> = {
   workload: operationsOf,
   result: (value) => value,
@@ -110,7 +112,7 @@ export function capitalize(text: string): string {
 
 const UNITS = ['per_s', 'percent', 'bytes', 'ns', 'us', 'ms', 's'] as const;
 
-export interface FigureWords {
+export interface MetricWords {
   /** The label for an axis or column, such as `latency, 99 %`. */
   readonly label: string;
   /** The name within a sentence, after `the`, such as `p99 latency` or `median gap`. */
@@ -120,7 +122,7 @@ export interface FigureWords {
 }
 
 /** Describes a metric, given its name, such as `latency_p99_us`. */
-export function describeFigure(name: string): FigureWords {
+export function describeMetric(name: string): MetricWords {
   const unit = UNITS.find((one) => name.endsWith(`_${one}`)) ?? '';
   const bare = unit === '' ? name : name.slice(0, -unit.length - 1);
   const [, whole, part] = /^(.*)_(median|mean|max)$/.exec(bare) ?? [];

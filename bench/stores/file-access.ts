@@ -1,6 +1,6 @@
 /**
- * Adapters for lmdb and SQLite, whose file all threads share. Writes are synced only if the file is on
- * disk.
+ * Adapters for lmdb and SQLite, whose file all threads share. Writes are flushed (fsync) only if `isOnDisk`
+ * is set. Otherwise the file is in a memory file system.
  */
 import {
   type KeyedCalls,
@@ -69,8 +69,11 @@ interface Lmdb {
 
 /** The size of the memory map. It only reserves address space until it is used. */
 const MAP_BYTES = 2 ** 33;
-/** The key that stores the next key to push. lmdb 3.5 cannot iterate backwards over integer keys. */
-const NEXT = 2 ** 32 - 1;
+/**
+ * A reserved key, whose value is the key for the next push. The highest key cannot be looked up instead,
+ * because lmdb 3.5 cannot iterate backwards over integer keys.
+ */
+const PUSH_COUNTER_KEY = 2 ** 32 - 1;
 
 function openLmdb({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
   // By default, lmdb acknowledges a write before it is durable. `overlappingSync: false` prevents that.
@@ -89,20 +92,20 @@ function openLmdb({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
       isInTransaction = false;
     }
   };
-  const newest = <T>(read: () => T): T => {
+  const readLatest = <T>(read: () => T): T => {
     if (!isInTransaction) database.resetReadTxn();
     return read();
   };
   const firstPushed = (): Entry | undefined => {
     for (const entry of database.getRange({ limit: 1 }))
-      return entry.key < NEXT ? entry : undefined;
+      return entry.key < PUSH_COUNTER_KEY ? entry : undefined;
     return undefined;
   };
   const addOne = (key: number) => () => database.putSync(key, (database.get(key) ?? 0) + 1);
   const push = (value: number) => () => {
-    const key = database.get(NEXT) ?? 0;
+    const key = database.get(PUSH_COUNTER_KEY) ?? 0;
     database.putSync(key, value);
-    database.putSync(NEXT, key + 1);
+    database.putSync(PUSH_COUNTER_KEY, key + 1);
   };
   const shift = (): number | undefined => {
     const first = firstPushed();
@@ -110,10 +113,10 @@ function openLmdb({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
     return first?.value;
   };
   // Check before opening a write transaction, because the queue is usually empty.
-  const isEmpty = (): boolean => newest(firstPushed) === undefined;
+  const isEmpty = (): boolean => readLatest(firstPushed) === undefined;
   const reads = {
-    get: (key: number) => newest(() => database.get(key)),
-    range: (key: number) => newest(() => [...database.getRange({ start: key, limit: RANGE })]),
+    get: (key: number) => readLatest(() => database.get(key)),
+    range: (key: number) => readLatest(() => [...database.getRange({ start: key, limit: RANGE })]),
   };
   return {
     blocking: {
@@ -155,7 +158,7 @@ interface SqliteDatabase {
 
 type Sqlite = new (path: string, options: { timeout: number }) => SqliteDatabase;
 
-/** Longer than any wait for another thread's write. A write that timed out would inflate the rate. */
+/** How long SQLite waits for another thread's write lock. It is long enough that no write should fail. */
 const BUSY_MS_MAX = 60_000;
 
 function openSqlite({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {

@@ -1,4 +1,4 @@
-/** The adapter for LevelDB, whose files all threads share. The writes of one microtask run form one batch. */
+/** The adapter for LevelDB, whose files all threads share. A thread's concurrent writes form one batch. */
 
 import { coalesce } from './coalesce.ts';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
@@ -45,14 +45,14 @@ export async function openLevelAccess(
 
 function callsOf(database: Database, sync: boolean): KeyedCalls {
   let operations: Operation[] = [];
-  const written = coalesce(() => {
+  const writeBatch = coalesce(() => {
     const batch = operations;
     operations = [];
     return database.batch(batch, { sync });
   });
   const write = (operation: Operation): Promise<void> => {
     operations.push(operation);
-    return written();
+    return writeBatch();
   };
   return {
     get: (key) => {

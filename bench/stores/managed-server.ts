@@ -1,6 +1,6 @@
 /**
- * Runs a server for a benchmark in its own folder. The server and the folder are removed when this process
- * disposes of the server or exits for any reason.
+ * Runs a server for a benchmark in its own folder. A supervising shell kills the server and removes the
+ * folder when this process disposes of the server, exits or is killed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,8 +8,9 @@ import { connect, type NetConnectOpts } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 
 /**
- * A shell script that kills the server when the script's standard input closes or it receives a signal.
- * Only the server retains the standard error pipe, so that pipe closes when the server exits.
+ * The supervising shell script. It waits until its standard input closes or it receives a signal, and then
+ * kills the server and removes the folder. Only the server retains the standard error pipe, so that pipe
+ * closes when the server exits.
  */
 const SUPERVISOR = `
   trap : HUP INT TERM
@@ -23,7 +24,7 @@ const SUPERVISOR = `
   rm -rf "$folder"`;
 const START_MS_MAX = 30_000;
 /** The timeout of one readiness probe. A connection that is made too early may never be answered. */
-const ANSWER_MS_MAX = 1000;
+const PROBE_MS_MAX = 1000;
 const POLL_MS = 20;
 /** The number of trailing characters of the server's output that are retained for error messages. */
 const OUTPUT_CHARS_MAX = 1000;
@@ -35,9 +36,10 @@ export interface ServerPlan {
   readonly command: readonly string[];
   /** The address on which the server listens. */
   readonly address: NetConnectOpts;
-  /** The readiness probe: a request, and the prefix of the reply that a ready server sends. */
-  readonly question: string;
-  readonly answer: string;
+  /** The request that checks whether the server is ready. */
+  readonly probe: string;
+  /** The prefix of the reply that a ready server sends to `probe`. */
+  readonly readyReply: string;
 }
 
 export class ManagedServer implements AsyncDisposable {
@@ -50,8 +52,8 @@ export class ManagedServer implements AsyncDisposable {
     const supervisor = spawn('sh', ['-c', SUPERVISOR, 'sh', folder, ...command], {
       stdio: ['pipe', 'ignore', 'pipe'],
     });
-    supervisor.stderr.setEncoding('utf8').on('data', (words: string) => {
-      this.#output = (this.#output + words).slice(-OUTPUT_CHARS_MAX);
+    supervisor.stderr.setEncoding('utf8').on('data', (chunk: string) => {
+      this.#output = (this.#output + chunk).slice(-OUTPUT_CHARS_MAX);
     });
     supervisor.stderr.once('end', () => {
       this.#hasExited = true;
@@ -82,7 +84,7 @@ export class ManagedServer implements AsyncDisposable {
     const endMs = performance.now() + START_MS_MAX;
     while (performance.now() < endMs) {
       if (this.#hasExited) throw new Error(`${name} exited: ${this.#lastOutput()}`);
-      if (await answers(plan)) return;
+      if (await isReady(plan)) return;
       await setTimeout(POLL_MS);
     }
     const where = JSON.stringify(address);
@@ -96,12 +98,12 @@ export class ManagedServer implements AsyncDisposable {
   }
 }
 
-async function answers({ address, question, answer }: ServerPlan): Promise<boolean> {
+async function isReady({ address, probe, readyReply }: ServerPlan): Promise<boolean> {
   const socket = connect(address);
   try {
-    socket.write(question);
-    const [found] = await once(socket, 'data', { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
-    return String(found).startsWith(answer);
+    socket.write(probe);
+    const [reply] = await once(socket, 'data', { signal: AbortSignal.timeout(PROBE_MS_MAX) });
+    return String(reply).startsWith(readyReply);
   } catch {
     return false;
   } finally {

@@ -1,5 +1,6 @@
 /**
- * The usual alternative to a shared log: one thread owns a Map, and other threads access it by postMessage.
+ * The usual alternative to a shared log: one worker thread owns a Map, and other threads access it by
+ * postMessage. This owner is unrelated to the owner of a log.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -12,13 +13,14 @@ export interface OwnerLocation {
   readonly port: MessagePort;
 }
 
+/** `key` and `value` are the call's first and second argument, so `push` has its value in `key`. */
 export type OwnerRequest = readonly [
   id: number,
   call: keyof KeyedCalls,
   key: number,
   value: number,
 ];
-export type Answer = readonly [id: number, value: unknown];
+export type OwnerReply = readonly [id: number, value: unknown];
 
 const WORKER = new URL(`./owner-worker${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
 
@@ -49,7 +51,7 @@ export function openOwnerAccess({ port }: OwnerLocation, kind: ObjectKind): Obje
     port.postMessage([id, call, key, value] satisfies OwnerRequest);
     return new Promise((resolve) => waiting.set(id, resolve));
   };
-  port.on('message', ([id, value]: Answer) => {
+  port.on('message', ([id, value]: OwnerReply) => {
     waiting.get(id)?.(value);
     waiting.delete(id);
   });

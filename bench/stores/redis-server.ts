@@ -1,6 +1,6 @@
 /**
  * Starts a private Redis server for a trial. It listens on a Unix socket in a temporary folder and opens no
- * port. The program is TANGOLOG_REDIS, or redis-server on the PATH.
+ * port. The environment variable TANGOLOG_REDIS names the program. The default is redis-server on the PATH.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
@@ -14,15 +14,18 @@ export const REDIS_CLIENT = 'redis';
 
 /** The first Redis version that can number stream entries without gaps. */
 const VERSION_MIN = 7;
-const ANSWER_MS_MAX = 10_000;
+const VERSION_CHECK_MS_MAX = 10_000;
 
-/** Returns the server program, or a clause that says what is missing and how to install it. */
+/**
+ * Returns the server program. If the server or one of the npm packages in `clients` is unavailable,
+ * `missing` describes the problem for an error message.
+ */
 export function findRedis(
   clients: readonly string[] = [REDIS_CLIENT],
 ): { readonly program: string } | { readonly missing: string } {
   const configuredPath = process.env.TANGOLOG_REDIS;
   const program = configuredPath ?? 'redis-server';
-  const options = { encoding: 'utf8', timeout: ANSWER_MS_MAX } as const;
+  const options = { encoding: 'utf8', timeout: VERSION_CHECK_MS_MAX } as const;
   const version = /\bv=(\d+)/.exec(spawnSync(program, ['--version'], options).stdout ?? '')?.[1];
   if (version === undefined) {
     if (configuredPath !== undefined)
@@ -59,8 +62,8 @@ export class RedisServer implements AsyncDisposable {
       folder,
       command,
       address: { path },
-      question: 'PING\r\n',
-      answer: '+PONG',
+      probe: 'PING\r\n',
+      readyReply: '+PONG',
     });
     return new RedisServer(path, server);
   }
@@ -71,8 +74,8 @@ export class RedisServer implements AsyncDisposable {
 }
 
 function settingsOf(folder: string, socket: string, isOnDisk: boolean): string[] {
-  const file = isOnDisk
+  const persistence = isOnDisk
     ? ['--appendonly', 'yes', '--appendfsync', 'always']
     : ['--appendonly', 'no'];
-  return ['--port', '0', '--unixsocket', socket, '--dir', folder, '--save', '', ...file];
+  return ['--port', '0', '--unixsocket', socket, '--dir', folder, '--save', '', ...persistence];
 }

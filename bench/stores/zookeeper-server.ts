@@ -1,7 +1,10 @@
 /**
- * Starts a private, standalone ZooKeeper server that stores its data in memory and never syncs. Its jars
- * are in the folder TANGOLOG_ZOOKEEPER or, by default, in bench/peers/zookeeper (written by
- * bench/peers/zookeeper.sh) or /usr/share/java (Debian's libzookeeper-java).
+ * Starts a private, standalone ZooKeeper server. Its data folder is in a memory file system, and it does
+ * not fsync its transaction log.
+ *
+ * The environment variable TANGOLOG_ZOOKEEPER names the folder with ZooKeeper's JAR files. The default is
+ * bench/peers/zookeeper (written by bench/peers/zookeeper.sh), or else /usr/share/java (Debian's
+ * libzookeeper-java).
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +17,7 @@ import { isPeerInstalled, peersFolder } from './peer-packages.ts';
 import { ZOOKEEPER_CLIENT } from './zookeeper-client.ts';
 
 const JAR = 'zookeeper.jar';
-/** The server's dependencies, and a logger that discards all output. */
+/** The server, its dependencies, and a logger that discards all output. */
 const JARS = [
   JAR,
   'zookeeper-jute.jar',
@@ -37,7 +40,10 @@ const MAIN = 'org.apache.zookeeper.server.ZooKeeperServerMain';
 const HEAP = '-Xmx1g';
 const ADDRESS = '127.0.0.1';
 
-/** Returns the folder with the jars, or a clause that says what is missing. */
+/**
+ * Returns the folder with the JAR files as `jars`. If they, Java or the client package are not installed,
+ * `missing` describes the problem for an error message.
+ */
 export function findZooKeeper(): { readonly jars: string } | { readonly missing: string } {
   const configuredPath = process.env.TANGOLOG_ZOOKEEPER;
   const peers = peersFolder();
@@ -46,10 +52,10 @@ export function findZooKeeper(): { readonly jars: string } | { readonly missing:
     '/usr/share/java',
   ];
   const folders = configuredPath === undefined ? defaultFolders : [configuredPath];
-  const jars = folders.find((folder) => existsSync(join(folder, JAR)));
-  if (jars === undefined) return { missing: `there is no ${JAR} in ${folders.join(' or ')}` };
+  const jarFolder = folders.find((folder) => existsSync(join(folder, JAR)));
+  if (jarFolder === undefined) return { missing: `there is no ${JAR} in ${folders.join(' or ')}` };
   if (spawnSync('java', ['-version']).status !== 0) return { missing: 'java is not installed' };
-  if (isPeerInstalled(ZOOKEEPER_CLIENT)) return { jars };
+  if (isPeerInstalled(ZOOKEEPER_CLIENT)) return { jars: jarFolder };
   return { missing: `${ZOOKEEPER_CLIENT} is not installed` };
 }
 
@@ -63,20 +69,21 @@ export class ZooKeeperServer implements AsyncDisposable {
   }
 
   /** Resolves when the server is ready. */
-  static async start(jars: string): Promise<ZooKeeperServer> {
+  static async start(jarFolder: string): Promise<ZooKeeperServer> {
     const port = await freePort();
     const folder = mkdtempSync(join(memoryFolder(), 'tangolog-zookeeper-'));
     const settings = join(folder, 'zoo.cfg');
     writeFileSync(settings, settingsOf(folder, port));
-    const classes = JARS.map((jar) => join(jars, jar)).join(':');
-    const command = ['java', HEAP, '-cp', classes, MAIN, settings];
+    const classPath = JARS.map((jar) => join(jarFolder, jar)).join(':');
+    const command = ['java', HEAP, '-cp', classPath, MAIN, settings];
     const server = await ManagedServer.start({
       name: 'ZooKeeper',
       folder,
       command,
       address: { host: ADDRESS, port },
-      question: 'srvr',
-      answer: 'Zookeeper version',
+      // ZooKeeper's four-letter command for the server's status.
+      probe: 'srvr',
+      readyReply: 'Zookeeper version',
     });
     return new ZooKeeperServer(port, server);
   }
@@ -86,7 +93,7 @@ export class ZooKeeperServer implements AsyncDisposable {
   }
 }
 
-/** Returns the fastest configuration: no syncing and no admin server. */
+/** Returns the fastest configuration: no fsync and no admin server. */
 function settingsOf(folder: string, port: number): string {
   return [
     `dataDir=${join(folder, 'data')}`,

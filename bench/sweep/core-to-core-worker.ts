@@ -1,4 +1,4 @@
-/** The worker of core-to-core.ts. Returns the baton immediately, until it is terminated. */
+/** The worker of core-to-core.ts. It spins and passes the baton straight back, until it is terminated. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { Baton } from '../../shared-memory/baton.ts';
 import { Turn } from './core-to-core.ts';
@@ -7,5 +7,5 @@ import { Turn } from './core-to-core.ts';
 if (parentPort !== null) {
   const baton = new Baton(workerData as Int32Array, 0);
   parentPort.postMessage('ready');
-  for (;;) if (baton.isTurnOf(Turn.ECHO)) baton.passWithoutNotify(Turn.ASKER);
+  for (;;) if (baton.isTurnOf(Turn.WORKER)) baton.passWithoutNotify(Turn.MAIN);
 }

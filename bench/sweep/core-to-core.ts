@@ -1,9 +1,10 @@
 /**
  * Measures the core-to-core latency: the time for a write to shared memory to reach another core. All
- * multi-threaded results depend on it, and it differs more between machines than anything else.
+ * multi-threaded results depend on it, and it varies widely between machines. Two spinning threads pass a
+ * baton, which is one shared word, back and forth. The latency is half of a round trip.
  *
- *   main thread ── word ──▶ worker        half of a round trip
- *               ◀── word ──
+ *   main thread ── baton ──▶ worker
+ *               ◀── baton ──
  */
 import { once } from 'node:events';
 import { extname } from 'node:path';
@@ -14,29 +15,33 @@ import { spreadOf } from '../harness/measure.ts';
 const WORKER = new URL(`./core-to-core-worker${extname(import.meta.url)}`, import.meta.url);
 
 /** The thread that holds the baton. */
-export const Turn = { ASKER: 0, ECHO: 1 } as const;
+export const Turn = { MAIN: 0, WORKER: 1 } as const;
 
-/** The number of rounds needed in which both threads had their own core. */
+/** The measurement continues until both threads had their own core in this many rounds. */
 const ROUNDS = 5;
 /**
- * Rounds are short, because two spinning threads on one core stay there, but a new worker may get its own.
+ * Two spinning threads that start on the same core tend to stay there. Each round is therefore short and
+ * starts a new worker, which may get its own core.
  */
 const ROUND_MS_MAX = 100;
-const BUSY_MS_MAX = 5000;
-/** Many short samples, so that most are undisturbed even on a busy machine. */
+/** No round starts after this time, even if fewer than ROUNDS have succeeded. */
+const TOTAL_MS_MAX = 5000;
+/** The samples per round. They are many and short, so that most are undisturbed even on a busy machine. */
 const SAMPLES = 4000;
+/** The round trips per sample. */
 const ROUND_TRIPS = 10;
 /** A sample above this limit means that both threads shared a core. */
 const SHARED_CORE_NS = 10_000;
 const SPINS_PER_CLOCK_READ = 100_000;
-const ANSWER_MS_MAX = 10_000;
+const REPLY_MS_MAX = 10_000;
 
 /**
  * Resolves to the latency in nanoseconds. Uses the lowest of several rounds, because other load can only
- * increase it. Blocks the thread for a few tenths of a second, or longer on a busy machine.
+ * increase it. Blocks the thread for a few tenths of a second, or longer on a busy machine. If the threads
+ * always shared a core, the result fails `isCoreToCore`.
  */
 export async function measureCoreToCore(): Promise<number> {
-  const deadlineMs = performance.now() + BUSY_MS_MAX;
+  const deadlineMs = performance.now() + TOTAL_MS_MAX;
   const rounds: number[] = [];
   while (rounds.filter(isCoreToCore).length < ROUNDS) {
     rounds.push(await measureRound());
@@ -45,7 +50,10 @@ export async function measureCoreToCore(): Promise<number> {
   return Math.min(...rounds);
 }
 
-/** Resolves to the median of the samples in which both threads had their own core. */
+/**
+ * Resolves to the median of the samples in which both threads had their own core. If there are none, it
+ * uses all samples.
+ */
 async function measureRound(): Promise<number> {
   const words = new Int32Array(new SharedArrayBuffer(BATON_BYTES));
   const worker = new Worker(WORKER, { workerData: words });
@@ -54,13 +62,13 @@ async function measureRound(): Promise<number> {
     const baton = new Baton(words, 0);
     const deadlineMs = performance.now() + ROUND_MS_MAX;
     const all: number[] = [];
-    const apart: number[] = [];
-    while (apart.length < SAMPLES && performance.now() < deadlineMs) {
+    const onSeparateCores: number[] = [];
+    while (onSeparateCores.length < SAMPLES && performance.now() < deadlineMs) {
       const ns = measureSample(baton);
       all.push(ns);
-      if (isCoreToCore(ns)) apart.push(ns);
+      if (isCoreToCore(ns)) onSeparateCores.push(ns);
     }
-    return spreadOf(apart.length > 0 ? apart : all).median;
+    return spreadOf(onSeparateCores.length > 0 ? onSeparateCores : all).median;
   } finally {
     await worker.terminate();
   }
@@ -74,20 +82,20 @@ export function isCoreToCore(ns: number): boolean {
 function measureSample(baton: Baton): number {
   const startMs = performance.now();
   for (let trip = 0; trip < ROUND_TRIPS; trip++) {
-    baton.passWithoutNotify(Turn.ECHO);
+    baton.passWithoutNotify(Turn.WORKER);
     awaitTurn(baton);
   }
   return ((performance.now() - startMs) * 1e6) / ROUND_TRIPS / 2;
 }
 
-/** Spins until the baton returns. Throws if the other thread has died. */
+/** Spins until the baton returns. Throws if the worker does not respond within REPLY_MS_MAX. */
 function awaitTurn(baton: Baton): void {
   let deadlineMs = 0;
   for (;;) {
-    for (let spin = 0; spin < SPINS_PER_CLOCK_READ; spin++) if (baton.isTurnOf(Turn.ASKER)) return;
-    deadlineMs ||= performance.now() + ANSWER_MS_MAX;
+    for (let spin = 0; spin < SPINS_PER_CLOCK_READ; spin++) if (baton.isTurnOf(Turn.MAIN)) return;
+    deadlineMs ||= performance.now() + REPLY_MS_MAX;
     if (performance.now() > deadlineMs) {
-      throw new Error(`the other thread did not respond within ${ANSWER_MS_MAX} ms`);
+      throw new Error(`the other thread did not respond within ${REPLY_MS_MAX} ms`);
     }
   }
 }

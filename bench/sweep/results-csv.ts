@@ -1,6 +1,6 @@
 /**
  * Formats results as RFC 4180 CSV, with one row per trial and one column per knob or metric. A metric's
- * name ends with its unit. Knob names are in snake case, so --entry-bytes becomes entry_bytes.
+ * name ends with its unit, if it has one. Knob names are in snake case: --entry-bytes becomes entry_bytes.
  */
 import type { RunFile, RunTrial } from './run-file.ts';
 import type { Point } from './trial.ts';
@@ -10,15 +10,15 @@ type Cell = string | number | undefined;
 /** The metric cells of a failed trial are empty. */
 export function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): string {
   const knobs = namesOf(points.map((point) => point.knobs));
-  const figures = namesOf(trials.map((trial) => trial.figures));
-  const heads = ['workload', ...knobs.map(columnOf), 'point', 'repeat', ...figures, 'other_load'];
+  const metrics = namesOf(trials.map((trial) => trial.figures));
+  const heads = ['workload', ...knobs.map(columnOf), 'point', 'repeat', ...metrics, 'other_load'];
   return csv([
     heads,
-    ...trials.map(({ point, repeat, figures: found, otherLoad }) => [
+    ...trials.map(({ point, repeat, figures, otherLoad }) => [
       ...knobCells(points[point], knobs),
       point,
       repeat,
-      ...figures.map((name) => found[name]),
+      ...metrics.map((name) => figures[name]),
       otherLoad,
     ]),
   ]);

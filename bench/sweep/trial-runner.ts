@@ -1,8 +1,8 @@
 /**
  * Runs one trial in its own process, and removes its processes and files however it ends:
  *
- *   this process ── order ──▶ trial-process ── starts ──▶ threads, servers
- *                ◀── answer ──                            one process group
+ *   this process ── request ──▶ trial-process ── starts ──▶ threads, servers
+ *                ◀── reply ───  └──────────── one process group ───────────┘
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { extname } from 'node:path';
@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { OtherLoad } from '../../cli/run/other-load.ts';
 import { ScratchFolders } from './scratch-folders.ts';
 import type { Trial, TrialResult } from './trial.ts';
-import type { TrialAnswer, TrialOrder } from './trial-process.ts';
+import type { TrialReply, TrialRequest } from './trial-process.ts';
 
 const PROCESS = fileURLToPath(
   new URL(`./trial-process${extname(import.meta.url)}`, import.meta.url),
@@ -23,13 +23,15 @@ const PREPARATION_MS_MAX = 120_000;
 const SLOWDOWN_MAX = 10;
 /** The time that the children of a killed process get to notice its exit and clean up. */
 const CLEAN_UP_MS_MAX = 500;
+/** The time to wait for the children after they have been killed too. */
 const KILL_MS_MAX = 200;
 const POLL_MS = 10;
 /** The number of trailing characters of standard error that are retained to explain a crash. */
 const ERROR_TEXT_MAX = 8192;
 
+/** `otherLoad` is the fraction of the machine's CPU time that other processes used. */
 export type TrialOutcome =
-  | { readonly result: TrialResult /** See OtherLoad. */; readonly otherLoad: number }
+  | { readonly result: TrialResult; readonly otherLoad: number }
   /** `failure` completes a sentence that starts with "The trial". */
   | { readonly failure: string; readonly otherLoad: number }
   | 'interrupted';
@@ -39,11 +41,11 @@ export interface TrialOptions {
   readonly stop: AbortSignal;
   /** The module that exports the workloads. Defaults to the built-in workloads. */
   readonly workloads?: URL | undefined;
-  /** The time after which the trial is killed. The default is generous. */
+  /** The time after which the trial is killed. Defaults to two minutes plus ten times its duration. */
   readonly deadlineMs?: number | undefined;
 }
 
-/** Resolves after the trial's process and all its children have exited. */
+/** Resolves after the trial's process has exited, and its children have exited or been killed. */
 export async function runTrial(trial: Trial, options: TrialOptions): Promise<TrialOutcome> {
   const { stop, deadlineMs = PREPARATION_MS_MAX + SLOWDOWN_MAX * trial.seconds * 1000 } = options;
   if (stop.aborted) return 'interrupted';
@@ -56,41 +58,41 @@ export async function runTrial(trial: Trial, options: TrialOptions): Promise<Tri
     serialization: 'advanced',
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });
-  const errorText = collect(child);
+  const errorText = collectStderr(child);
   const exited = exitOf(child);
-  let answer: TrialAnswer | undefined;
+  let reply: TrialReply | undefined;
   let otherLoad = 0;
-  let isLate = false;
+  let hasTimedOut = false;
   child.once('message', (message) => {
-    answer = message as TrialAnswer;
-    otherLoad = others.share('cpuMs' in answer ? answer.cpuMs : 0);
+    reply = message as TrialReply;
+    otherLoad = others.share('cpuMs' in reply ? reply.cpuMs : 0);
     // The child exits when it is disconnected.
     child.disconnect();
   });
   const kill = (): unknown => child.kill('SIGKILL');
   const timer = setTimeout(() => {
-    isLate = true;
+    hasTimedOut = true;
     kill();
   }, deadlineMs);
   stop.addEventListener('abort', kill);
-  const order: TrialOrder = {
+  const request: TrialRequest = {
     trial,
     parent: process.pid,
     folders: scratch.paths,
     workloads: options.workloads?.href,
   };
   // Ignore a send error: if the child has died, its exit reports that.
-  child.send(order, () => {});
-  const end = await exited;
+  child.send(request, () => {});
+  const exitReason = await exited;
   clearTimeout(timer);
   stop.removeEventListener('abort', kill);
   await endGroup(child.pid);
   if (stop.aborted) return 'interrupted';
-  if (isLate)
+  if (hasTimedOut)
     return { failure: `timed out after ${deadlineMs / 1000} s and was killed`, otherLoad };
-  if (answer === undefined) return { failure: `${end}${lastError(errorText())}`, otherLoad };
-  if ('error' in answer) return { failure: `failed: ${answer.error}`, otherLoad };
-  return { result: answer.result, otherLoad };
+  if (reply === undefined) return { failure: `${exitReason}${lastError(errorText())}`, otherLoad };
+  if ('error' in reply) return { failure: `failed: ${reply.error}`, otherLoad };
+  return { result: reply.result, otherLoad };
 }
 
 /** Resolves to a description of how the process exited. Never rejects. */
@@ -105,10 +107,10 @@ function exitOf(child: ChildProcess): Promise<string> {
   });
 }
 
-function collect({ stderr }: ChildProcess): () => string {
+function collectStderr({ stderr }: ChildProcess): () => string {
   let text = '';
-  stderr?.setEncoding('utf8').on('data', (more: string) => {
-    text = (text + more).slice(-ERROR_TEXT_MAX);
+  stderr?.setEncoding('utf8').on('data', (chunk: string) => {
+    text = (text + chunk).slice(-ERROR_TEXT_MAX);
   });
   return () => text;
 }
@@ -125,10 +127,10 @@ async function endGroup(leader: number | undefined): Promise<void> {
   const startMs = performance.now();
   let isKilled = false;
   while (signalGroup(leader, 0)) {
-    const forMs = performance.now() - startMs;
-    if (forMs > CLEAN_UP_MS_MAX && !isKilled) isKilled = signalGroup(leader, 'SIGKILL');
+    const elapsedMs = performance.now() - startMs;
+    if (elapsedMs > CLEAN_UP_MS_MAX && !isKilled) isKilled = signalGroup(leader, 'SIGKILL');
     // Stop waiting eventually, because a zombie remains in the process table.
-    if (forMs > CLEAN_UP_MS_MAX + KILL_MS_MAX) return;
+    if (elapsedMs > CLEAN_UP_MS_MAX + KILL_MS_MAX) return;
     await sleep(POLL_MS);
   }
 }

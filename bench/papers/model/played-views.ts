@@ -1,7 +1,8 @@
 /**
- * The views of a modelled node, and the logic that decides commits. Entries arrive in log order. An
- * undecided commit blocks only commits that touch the same keys: each key has its own version, so the other
- * commits can be decided independently.
+ * The views of a modelled client, and the logic that decides whether a commit takes effect. Commits arrive
+ * in log order. If a commit read an object of which this node has no view, it stays undecided until its
+ * decision record arrives (see tango-node.ts). Meanwhile it blocks only commits that touch the same keys:
+ * each key has its own version, so the other commits can be decided independently.
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
 
@@ -20,10 +21,10 @@ export interface Commit {
 /** Called once, when this node decides the commit. */
 export type Decided = (takesEffect: boolean) => void;
 
-interface Open {
+interface PlayedCommit {
   readonly position: Position;
   readonly commit: Commit;
-  /** All keys that the commit reads or writes. */
+  /** All keys that the commit reads or writes, each encoded as `object * KEYS_MAX + key`. */
   readonly locations: readonly number[];
   readonly decided: Decided;
 }
@@ -34,9 +35,9 @@ export class PlayedViews {
   readonly #views: ReadonlyMap<number, Map<number, Position>>;
   readonly #decisions = new Map<Commit, boolean>();
   /** The undecided commits, in log order. */
-  #open: Open[] = [];
+  #undecided: PlayedCommit[] = [];
   /** The keys that undecided commits touch. */
-  readonly #held = new Set<number>();
+  readonly #blockedKeys = new Set<number>();
   /** The number of writes applied to the views so far. */
   changes = 0;
 
@@ -52,8 +53,8 @@ export class PlayedViews {
   /**
    * The position of the first undecided commit, or Infinity if all played commits are decided and applied.
    */
-  get openFrom(): Position {
-    return this.#open[0]?.position ?? Number.POSITIVE_INFINITY;
+  get firstUndecided(): Position {
+    return this.#undecided[0]?.position ?? Number.POSITIVE_INFINITY;
   }
 
   /** Plays the next commit of the log. */
@@ -62,34 +63,35 @@ export class PlayedViews {
   }
 
   /**
-   * Adds the contents of a decision record, which may be far ahead of playback, and retries undecided
-   * commits.
+   * Records the outcomes in a decision record, and retries the undecided commits. The record need not have
+   * been reached by playback.
    */
   learn(decisions: ReadonlyMap<Commit, boolean>): void {
     for (const [commit, takesEffect] of decisions) this.#decisions.set(commit, takesEffect);
-    if (decisions.size === 0 || this.#open.length === 0) return;
-    const open = this.#open;
-    this.#open = [];
-    this.#held.clear();
-    for (const one of open) this.#tryDecide(one);
+    if (decisions.size === 0 || this.#undecided.length === 0) return;
+    const undecided = this.#undecided;
+    this.#undecided = [];
+    this.#blockedKeys.clear();
+    for (const played of undecided) this.#tryDecide(played);
   }
 
-  #tryDecide(one: Open): void {
-    const { position, commit, locations: places, decided } = one;
-    const takesEffect = this.#outcomeOf(one);
+  #tryDecide(played: PlayedCommit): void {
+    const { position, commit, locations, decided } = played;
+    const takesEffect = this.#outcomeOf(played);
     if (takesEffect === undefined) {
-      this.#open.push(one);
-      for (const location of places) this.#held.add(location);
+      this.#undecided.push(played);
+      for (const location of locations) this.#blockedKeys.add(location);
       return;
     }
     if (takesEffect) this.#change(position, commit);
     decided(takesEffect);
   }
 
-  #outcomeOf({ commit, locations: places }: Open): boolean | undefined {
+  /** Returns whether the commit takes effect on this node, or undefined if that cannot be decided yet. */
+  #outcomeOf({ commit, locations }: PlayedCommit): boolean | undefined {
     // Ignore a commit that only writes objects that this node does not host.
     if (!commit.writes.some(({ object }) => this.#views.has(object))) return false;
-    if (this.#held.size > 0 && places.some((location) => this.#held.has(location)))
+    if (this.#blockedKeys.size > 0 && locations.some((location) => this.#blockedKeys.has(location)))
       return undefined;
     if (commit.reads.every(({ object }) => this.#views.has(object))) {
       return commit.reads.every((read) => this.versionOf(read) === read.version);

@@ -1,5 +1,9 @@
-/** Modelled loads on a register: clients read their views while one client writes. */
-import { closedLoop, DONE, perSecond } from './closed-loop.ts';
+/**
+ * Modelled loads on a register: clients read their views while one client writes.
+ *
+ * T2 and similar labels name the experiments in docs/internals/papers.md.
+ */
+import { closedLoop, pacedRate, SUCCEEDED } from './closed-loop.ts';
 import { ModelLog } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
 import type { Commit } from './played-views.ts';
@@ -7,8 +11,8 @@ import { nodesOf, type TangoNode } from './tango-node.ts';
 
 const REGISTER = 0;
 /**
- * The maximum number of operations in flight for a paced client. It is also the window of the reader in T3,
- * derived from latency times rate in the paper.
+ * The maximum number of operations in flight for a client with a target rate. The reader in T3 always has
+ * this many reads in flight, which is about the paper's latency times its rate.
  */
 const IN_FLIGHT = 32;
 
@@ -23,15 +27,15 @@ export function rateOfOneView(
   const { units, window, writeRatio } = load;
   const log = new ModelLog({ units, clients: 1 }, parameters);
   const nodes = nodesOf(log, () => [REGISTER]);
-  const entries = new SharedEntries(nodes[0], parameters.recordsPerEntry);
-  return closedLoop(log, nodes, window, (node, completed) => {
-    if (log.random.chance(writeRatio)) entries.write(() => completed(DONE));
-    else node.read(() => completed(DONE));
-  }).ended;
+  const batcher = new WriteBatcher(nodes[0], parameters.recordsPerEntry);
+  return closedLoop(log, nodes, window, (node, done) => {
+    if (log.random.chance(writeRatio)) batcher.write(() => done(SUCCEEDED));
+    else node.read(() => done(SUCCEEDED));
+  }).completed;
 }
 
-/** Batches the writes that arrive while the processor is busy into shared entries. */
-class SharedEntries {
+/** Collects the writes that arrive while the client's processor is busy, and appends several per entry. */
+class WriteBatcher {
   readonly #node: TangoNode;
   readonly #recordsMax: number;
   #waiting: (() => void)[] = [];
@@ -50,7 +54,7 @@ class SharedEntries {
     this.#waiting = [];
     for (let first = 0; first < waiting.length; first += this.#recordsMax) {
       const records = waiting.slice(first, first + this.#recordsMax);
-      this.#node.commit(writes(records.length), () => {
+      this.#node.commit(registerWrites(records.length), () => {
         for (const done of records) done();
       });
     }
@@ -66,11 +70,11 @@ export function readRateOfSecondView(
   const log = new ModelLog({ units, clients: 2 }, parameters);
   const [writer, reader] = nodesOf(log, () => [REGISTER]);
   writePaced(log, writer, writesPerS, parameters.recordsPerEntry);
-  return closedLoop(log, [reader], IN_FLIGHT, (node, completed) => node.read(() => completed(DONE)))
-    .ended;
+  return closedLoop(log, [reader], IN_FLIGHT, (node, done) => node.read(() => done(SUCCEEDED)))
+    .completed;
 }
 
-/** Returns the latency of those reads in microseconds, by Little's law. */
+/** T3: converts the result of `readRateOfSecondView` to a latency in microseconds, by Little's law. */
 export function latencyOfSecondView(readsPerS: number): number {
   return (IN_FLIGHT / readsPerS) * 1e6;
 }
@@ -89,16 +93,16 @@ export function readRateOfRegister(load: RegisterLoad, parameters: ModelParamete
   const log = new ModelLog({ units, clients: readers + 1 }, parameters);
   const [writer, ...others] = nodesOf(log, () => [REGISTER]);
   writePaced(log, writer, writesPerS, parameters.recordsPerEntry);
-  let completed = 0;
+  let reads = 0;
   for (const reader of others) {
     const read = (done: () => void): void =>
       reader.read(() => {
-        completed++;
+        reads++;
         done();
       });
     runPaced(log, readsPerS, read);
   }
-  return perSecond(log, () => completed);
+  return pacedRate(log, () => reads);
 }
 
 /** T13: returns the time for a new client to play `entries` entries, in microseconds. */
@@ -112,7 +116,7 @@ export function catchUpLatency(
   const { time } = log;
   let written = 0;
   const next = (): void => {
-    if (written < entries) writer.commit(writes(parameters.recordsPerEntry), () => next());
+    if (written < entries) writer.commit(registerWrites(parameters.recordsPerEntry), () => next());
     written++;
   };
   next();
@@ -127,13 +131,13 @@ export function catchUpLatency(
 }
 
 /** Returns `count` writes of the register, for one entry. */
-function writes(count: number): Commit[] {
+function registerWrites(count: number): Commit[] {
   const write = { reads: [], writes: [{ object: REGISTER, key: 0 }], needsDecision: false };
   return Array.from({ length: count }, () => write);
 }
 
 function writePaced(log: ModelLog, node: TangoNode, perS: number, perEntry: number): void {
-  const entry = writes(perEntry);
+  const entry = registerWrites(perEntry);
   runPaced(log, perS / perEntry, (done) => node.commit(entry, done));
 }
 

@@ -1,7 +1,9 @@
 /**
- * The axes of the plots. Values are mapped to logarithmic or percentile coordinates here, so uPlot only
- * sees linear scales. The source of every function is embedded in the page, so a function may use only
- * other functions of this folder.
+ * The axes of the plots. Values are mapped to logarithmic or percentile coordinates here, so the plotting
+ * library, uPlot, only sees linear scales.
+ *
+ * This code runs in the browser: report-page.ts embeds the source of every exported function. Helpers must
+ * therefore be exported too, and no function may use a module-level constant or code outside this folder.
  */
 import type { Axis, Panel } from '../plot.ts';
 import { showBytes, showValue } from './numbers.ts';
@@ -54,7 +56,7 @@ export function extentOf(panel: Panel, side: 'x' | 'y'): [number, number] {
 /**
  * Returns the tick coordinates of a horizontal axis that is `width` pixels wide, so that no labels overlap.
  */
-export function ticksAcross(axis: Axis, from: number, to: number, width: number): number[] {
+export function horizontalTicks(axis: Axis, from: number, to: number, width: number): number[] {
   const labels = (axis.ticks ?? []).map((value) => labelAt(axis, positionOnAxis(axis, value)));
   const longest = Math.max(...labels.map((label) => label.length));
   const space = axis.ticks ? Math.max(30, longest * 6.6 + 8) : 74;
@@ -62,7 +64,7 @@ export function ticksAcross(axis: Axis, from: number, to: number, width: number)
 }
 
 /** Returns the tick coordinates of a vertical axis that is `height` pixels high. */
-export function ticksUp(axis: Axis, from: number, to: number, height: number): number[] {
+export function verticalTicks(axis: Axis, from: number, to: number, height: number): number[] {
   return ticksBetween(axis, from, to, height - 40, 28);
 }
 
@@ -112,6 +114,7 @@ export function logarithmicTicks(from: number, to: number, distanceMin: number):
   return ticks;
 }
 
+/** Drops each position that is closer than `distanceMin` to the last retained position. */
 export function thinOut(positions: readonly number[], distanceMin: number): number[] {
   const retained: number[] = [];
   for (const position of positions) {
