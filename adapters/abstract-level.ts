@@ -19,7 +19,7 @@ import { checkOptions, type StoreOptions } from './options.ts';
 /** The options of {@link TangoLevel}: the options of abstract-level, and `stale`. */
 export type TangoLevelOptions<K, V> = AbstractDatabaseOptions<K, V> & StoreOptions;
 
-type Given = GivenSortedMap<string, Buffer>;
+type LevelMap = GivenSortedMap<string, Buffer>;
 type Readable = Pick<LevelSnapshot, 'get' | 'getMany' | 'has'>;
 
 type Operation =
@@ -49,7 +49,7 @@ const MANIFEST = {
  * `Buffer` and a key is a string with one character per byte (`latin1`). See docs/guides/adapters.md.
  */
 export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K, V> {
-  readonly #given: Given | Promise<Given>;
+  readonly #map: LevelMap | Promise<LevelMap>;
   readonly #stale: boolean;
   /** Set by _open(). abstract-level defers all calls until then. */
   #access!: LevelAccess;
@@ -68,7 +68,7 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
    *   boolean.
    * @throws `ERR_UNSUPPORTED` if abstract-level 1 is installed.
    */
-  constructor(map: Given | Promise<Given>, options?: TangoLevelOptions<K, V>) {
+  constructor(map: LevelMap | Promise<LevelMap>, options?: TangoLevelOptions<K, V>) {
     // All checks come BEFORE super(), which schedules the opening.
     if (!IS_SUPPORTED) {
       const text = 'tangolog/abstract-level supports abstract-level 2 and 3, but 1 is installed';
@@ -78,12 +78,12 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
     // The manifest must not change later, so a promise of a map gets the defaults of abstract-level.
     const capabilities = types.isPromise(map) ? {} : capabilitiesOf(accessTo(map, stale));
     super({ ...MANIFEST, ...capabilities }, options);
-    this.#given = map;
+    this.#map = map;
     this.#stale = stale;
   }
 
   protected async _open(): Promise<void> {
-    this.#access ??= accessTo(await this.#given, this.#stale);
+    this.#access ??= accessTo(await this.#map, this.#stale);
   }
 
   protected _getSync(key: Buffer, { snapshot }: ReadOptions): Buffer | undefined {
@@ -92,18 +92,18 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
   }
 
   protected _get(key: Buffer, options: ReadOptions): Promise<Buffer | undefined> {
-    const own = keyOf(key);
-    return this.#read(options, (source) => source.get(own));
+    const mapKey = keyOf(key);
+    return this.#read(options, (source) => source.get(mapKey));
   }
 
   protected _getMany(keys: Buffer[], options: ReadOptions): Promise<(Buffer | undefined)[]> {
-    const own = keys.map(keyOf);
-    return this.#read(options, (source) => source.getMany(own));
+    const mapKeys = keys.map(keyOf);
+    return this.#read(options, (source) => source.getMany(mapKeys));
   }
 
   protected _has(key: Buffer, options: ReadOptions): Promise<boolean> {
-    const own = keyOf(key);
-    return this.#read(options, (source) => source.has(own));
+    const mapKey = keyOf(key);
+    return this.#read(options, (source) => source.has(mapKey));
   }
 
   protected async _hasMany(keys: Buffer[], options: ReadOptions): Promise<boolean[]> {
@@ -112,12 +112,12 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
 
   protected async _put(key: Buffer, value: Buffer, options: WriteOptions): Promise<void> {
     const { map } = this.#access;
-    await this.#access.track(this.#durably(options, () => map.set(keyOf(key), value)));
+    await this.#access.track(this.#withSyncOption(options, () => map.set(keyOf(key), value)));
   }
 
   protected async _del(key: Buffer, options: WriteOptions): Promise<void> {
     const { map } = this.#access;
-    await this.#access.track(this.#durably(options, () => map.delete(keyOf(key))));
+    await this.#access.track(this.#withSyncOption(options, () => map.delete(keyOf(key))));
   }
 
   protected async _batch(operations: readonly Operation[], options: WriteOptions): Promise<void> {
@@ -128,7 +128,7 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
         else map.deleteSync(keyOf(operation.key));
       }
     };
-    await this.#access.track(log.transact(() => this.#durably(options, changeAll)));
+    await this.#access.track(log.transact(() => this.#withSyncOption(options, changeAll)));
   }
 
   protected async _clear(range: LevelRange & WriteOptions): Promise<void> {
@@ -146,7 +146,7 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
       }
       await Promise.all(deletions);
     };
-    await this.#access.track(this.#durably(range, clear));
+    await this.#access.track(this.#withSyncOption(range, clear));
   }
 
   protected _iterator(range: LevelRange): LevelIterator<this> {
@@ -162,12 +162,12 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
     return snapshot ? access.readNow(() => read(snapshot)) : access.read(() => read(access.map));
   }
 
-  #durably<T>({ sync }: WriteOptions, changes: () => T): T {
+  #withSyncOption<T>({ sync }: WriteOptions, changes: () => T): T {
     return sync ? this.#access.log.withDurability('commit', changes) : changes();
   }
 }
 
-function accessTo(map: Given, stale: boolean): LevelAccess {
+function accessTo(map: LevelMap, stale: boolean): LevelAccess {
   return new MapAccess(checkSortedMap<string, Buffer>(map), stale);
 }
 

@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module';
 import type * as cacheManager from 'cache-manager';
 import { TangoError } from '../index.ts';
-import { type CacheMap, CacheStore, outsideKeyv } from './cache-store.ts';
+import { type CacheMap, CacheStore, outsideKeyvError } from './cache-store.ts';
 import type { StoreOptions } from './options.ts';
 
 type Keyv = cacheManager.Cache['stores'][number];
@@ -39,10 +39,10 @@ export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
  */
 export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
   const { stale, ...keyvOptions } = { ...options };
-  const own = store(map, { stale });
+  const cacheStore = store(map, { stale });
   checkVersion();
   const keyv = createRequire(require.resolve('cache-manager'))('keyv');
-  return new (keyv.Keyv ?? keyv.default)({ ...keyvOptions, store: own });
+  return new (keyv.Keyv ?? keyv.default)({ ...keyvOptions, store: cacheStore });
 }
 
 /**
@@ -61,7 +61,7 @@ class TangoCacheStore extends CacheStore {
     if (this.hasNamespace) return this.put(key, value, ttlMs || undefined);
     // This throws synchronously, because wrap() of cache-manager 5 ignores a rejected promise.
     checkVersion();
-    return Promise.reject(outsideKeyv());
+    return Promise.reject(outsideKeyvError());
   }
 }
 

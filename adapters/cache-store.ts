@@ -41,7 +41,7 @@ export abstract class CacheStore extends EventEmitter {
   /** Throws ERR_UNSUPPORTED if the change would also move another Keyv 6 to the new namespace. */
   set namespace(namespace: string | undefined) {
     const isShared = this.olderKeyvs === 0 && this.keyvs() > 1;
-    if (isShared && namespace !== this.#namespace) throw sharedStore();
+    if (isShared && namespace !== this.#namespace) throw sharedStoreError();
     this.#replaced = { namespace: this.#namespace };
     void Promise.resolve().then(() => (this.#replaced = undefined));
     this.#namespace = namespace;
@@ -55,17 +55,17 @@ export abstract class CacheStore extends EventEmitter {
   get opts(): { dialect: string; url: string } {
     const replaced = this.#replaced;
     this.#replaced = undefined;
-    const others = this.keyvs();
-    const hasKeyv6 = others > this.olderKeyvs;
+    const existingKeyvs = this.keyvs();
+    const hasKeyv6 = existingKeyvs > this.olderKeyvs;
     // If no error listener was added, a Keyv 6 made the assignment and the application is reading `opts`.
-    if (replaced === undefined || (hasKeyv6 && this.listenerCount('error') <= others))
+    if (replaced === undefined || (hasKeyv6 && this.listenerCount('error') <= existingKeyvs))
       return this.#opts;
     const namespaces = [...new Set([...this.#sharedBy, replaced.namespace, this.#namespace])];
-    const isShared = others > 0 && namespaces.length > 1;
+    const isShared = existingKeyvs > 0 && namespaces.length > 1;
     if (!hasKeyv6 && isShared && areUnambiguous(namespaces)) this.#sharedBy = namespaces;
     else if (hasKeyv6 || isShared) {
       this.#namespace = replaced.namespace;
-      throw sharedStore();
+      throw sharedStoreError();
     }
     this.olderKeyvs++;
     return this.#opts;
@@ -73,26 +73,26 @@ export abstract class CacheStore extends EventEmitter {
 
   /** Resolves to the value of a key, or undefined if it is absent or has expired. */
   async get<Value>(key: string): Promise<Value | undefined> {
-    const own = this.#keyOf(key);
-    return this.#access.read(() => this.#access.map.get(own) as Value | undefined);
+    const mapKey = this.#keyOf(key);
+    return this.#access.read(() => this.#access.map.get(mapKey) as Value | undefined);
   }
 
   /** Resolves to the values of several keys, read from one snapshot. */
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    const own = keys.map((key) => this.#keyOf(key));
-    return this.#access.read(() => this.#access.map.getMany(own) as (Value | undefined)[]);
+    const mapKeys = keys.map((key) => this.#keyOf(key));
+    return this.#access.read(() => this.#access.map.getMany(mapKeys) as (Value | undefined)[]);
   }
 
   /** Resolves to true if the key is present. */
   async has(key: string): Promise<boolean> {
-    const own = this.#keyOf(key);
-    return this.#access.read(() => this.#access.map.has(own));
+    const mapKey = this.#keyOf(key);
+    return this.#access.read(() => this.#access.map.has(mapKey));
   }
 
   /** Resolves to whether each of the keys is present. */
   async hasMany(keys: string[]): Promise<boolean[]> {
-    const own = keys.map((key) => this.#keyOf(key));
-    return this.#access.read(() => own.map((key) => this.#access.map.has(key)));
+    const mapKeys = keys.map((key) => this.#keyOf(key));
+    return this.#access.read(() => mapKeys.map((key) => this.#access.map.has(key)));
   }
 
   /** Deletes a key. Resolves to true if it was present. */
@@ -106,7 +106,7 @@ export abstract class CacheStore extends EventEmitter {
    */
   async clear(): Promise<void> {
     // Keyv does not pass the namespace to clear.
-    if (this.#sharedBy.length > 0) throw sharedStore();
+    if (this.#sharedBy.length > 0) throw sharedStoreError();
     await this.#access.track(this.#access.map.clear(this.#range()));
   }
 
@@ -145,37 +145,37 @@ export abstract class CacheStore extends EventEmitter {
   // with an error that says so, and are protected because they are not part of the store's interface.
 
   protected async del(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async reset(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async mget(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async mset(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async mdel(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async keys(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async ttl(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   #keyOf(key: string): CacheKey {
     if (this.#sharedBy.length === 0) return [this.#namespace ?? '', key];
-    const namespace = this.#sharedBy.find((one) => key.startsWith(`${one}:`));
-    if (namespace === undefined) throw sharedStore();
+    const namespace = this.#sharedBy.find((name) => key.startsWith(`${name}:`));
+    if (namespace === undefined) throw sharedStoreError();
     return [namespace, key];
   }
 
@@ -187,12 +187,12 @@ export abstract class CacheStore extends EventEmitter {
 /** Returns true if no key can start with more than one of these namespaces. */
 function areUnambiguous(namespaces: (string | undefined)[]): namespaces is string[] {
   return namespaces.every(
-    (one) => one && !namespaces.some((other) => other?.startsWith(`${one}:`)),
+    (name) => name && !namespaces.some((other) => other?.startsWith(`${name}:`)),
   );
 }
 
 /** Creates the error for a store that is used directly by cache-manager, or by an unsupported Keyv. */
-export function outsideKeyv(): TangoError {
+export function outsideKeyvError(): TangoError {
   const text =
     'this store must be used through a Keyv. For cache-manager 6 or 7 (5 is not supported), pass ' +
     'createKeyv(map) from tangolog/cache-manager to createCache. For keyv 4, 5 or 6, pass store(map) from ' +
@@ -200,7 +200,7 @@ export function outsideKeyv(): TangoError {
   return new TangoError('ERR_UNSUPPORTED', text);
 }
 
-export function sharedStore(): TangoError {
+export function sharedStoreError(): TangoError {
   const text =
     'this call is not supported on a store shared by Keyv instances with different namespaces or versions: ' +
     'call store(map) once for each Keyv; the stores can share the map';

@@ -11,7 +11,7 @@ const CHARACTERS_MAX = 4096;
 const CHARACTERS_PER_CALL = 16;
 
 interface Call {
-  readonly body: () => unknown;
+  readonly callback: () => unknown;
   resolve(result: unknown): void;
   reject(error: unknown): void;
 }
@@ -30,12 +30,12 @@ export class GroupCommit {
     this.#log = log;
   }
 
-  /** Runs `body` atomically, and resolves to its result. `body` changes only `key`, and may run again. */
-  run<T>(key: string, body: () => T): Promise<T> {
+  /** Runs `callback` atomically, and resolves to its result. `callback` changes only `key`, and may run again. */
+  run<T>(key: string, callback: () => T): Promise<T> {
     // A call within the application's transaction is part of that transaction.
-    if (this.#log.isInTransaction()) return new Promise((resolve) => resolve(body()));
+    if (this.#log.isInTransaction()) return new Promise((resolve) => resolve(callback()));
     return new Promise((resolve, reject) => {
-      const call = { body, resolve, reject };
+      const call = { callback, resolve, reject };
       const characters = CHARACTERS_PER_CALL + key.length;
       if (this.#open !== undefined && this.#open.characters + characters <= CHARACTERS_MAX) {
         this.#open.calls.push(call);
@@ -59,7 +59,7 @@ export class GroupCommit {
       const results = await this.#log.transact(() => {
         if (this.#open === group) this.closeGroup();
         hasThrown = true;
-        const all = calls.map(({ body }) => body());
+        const all = calls.map(({ callback }) => callback());
         hasThrown = false;
         return all;
       });

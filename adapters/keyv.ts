@@ -1,7 +1,7 @@
 /** `tangolog/keyv`: a storage adapter for keyv 4, 5 and 6. */
 // A named import would fail to load with keyv 4 or 5.
 import * as keyv from 'keyv';
-import { type CacheMap, CacheStore, outsideKeyv, sharedStore } from './cache-store.ts';
+import { type CacheMap, CacheStore, outsideKeyvError, sharedStoreError } from './cache-store.ts';
 import type { StoreOptions } from './options.ts';
 
 export type { StoreOptions };
@@ -36,7 +36,7 @@ class TangoKeyvStore extends CacheStore {
 
   /** Only Keyv 6 reads this. */
   get capabilities(): keyv.KeyvStorageCapability {
-    if (this.olderKeyvs > 0) throw sharedStore();
+    if (this.olderKeyvs > 0) throw sharedStoreError();
     this.#capabilityReads++;
     // The Keyv 6 may belong to another package, while the program has installed an older version.
     return keyv.keyvStorageCapability?.(this) ?? { expires: true };
@@ -52,21 +52,21 @@ class TangoKeyvStore extends CacheStore {
   override async get<Value>(key: string, options?: { raw?: boolean }): Promise<Value | undefined> {
     // wrap() of cache-manager ignores this error, but reports the error of the set() that follows.
     if (options?.raw === true && this.keyvs() === 0) this.#isInCacheManager = true;
-    if (this.#isInCacheManager) throw outsideKeyv();
+    if (this.#isInCacheManager) throw outsideKeyvError();
     return super.get(key);
   }
 
   /** `expiry` is a timestamp in Keyv 6, and a duration in milliseconds in older versions. */
   async set(key: string, value: unknown, expiry?: number): Promise<boolean> {
     if (this.olderKeyvs > 0) return this.put(key, value, expiry || undefined);
-    if (this.#isInCacheManager) throw outsideKeyv();
+    if (this.#isInCacheManager) throw outsideKeyvError();
     if (typeof expiry !== 'number') return this.put(key, value, undefined);
-    if (expiry < EXPIRES_MIN && this.keyvs() === 0) throw outsideKeyv();
+    if (expiry < EXPIRES_MIN && this.keyvs() === 0) throw outsideKeyvError();
     return this.put(key, value, expiry - Date.now());
   }
 
   async setMany(entries: keyv.KeyvStorageEntry<unknown>[]): Promise<boolean[]> {
-    if (this.keyvs() === 0 && entries.some((entry) => 'ttl' in entry)) throw outsideKeyv();
+    if (this.keyvs() === 0 && entries.some((entry) => 'ttl' in entry)) throw outsideKeyvError();
     return Promise.all(entries.map(({ key, value, expires }) => this.set(key, value, expires)));
   }
 

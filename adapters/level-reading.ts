@@ -126,15 +126,18 @@ const Snapshot: new (options: object) => level.AbstractSnapshot = level.Abstract
  * them, in O(log n).
  */
 export class LevelSnapshot extends Snapshot {
-  readonly #up: Entries;
-  readonly #down: Entries;
+  readonly #ascending: Entries;
+  readonly #descending: Entries;
 
   /** In a cluster this blocks for a round trip, because an async snapshot could include later writes. */
   constructor({ map, log }: LevelAccess, options: object) {
-    const [up, down] = log.transactSync(() => [map.range(), map.range({ reverse: true })]);
+    const [ascending, descending] = log.transactSync(() => [
+      map.range(),
+      map.range({ reverse: true }),
+    ]);
     super(options);
-    this.#up = up;
-    this.#down = down;
+    this.#ascending = ascending;
+    this.#descending = descending;
   }
 
   get(key: string): Buffer | undefined {
@@ -151,7 +154,7 @@ export class LevelSnapshot extends Snapshot {
 
   range(bounds: Bounds): Entries {
     const { gt, gte = '', lt, lte = ABOVE_ALL_KEYS, reverse } = bounds;
-    const shared = reverse ? this.#down : this.#up;
+    const shared = reverse ? this.#descending : this.#ascending;
     // `after` is an exclusive start: the range's bound at first, and then the last key returned. Other
     // readers move `shared`, so every step seeks again.
     let after = reverse ? lt : gt;

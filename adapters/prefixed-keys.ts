@@ -25,9 +25,9 @@ export class PrefixedKeys<V> extends MapAccess<string, V> {
     return this.track(change());
   }
 
-  /** Runs `body` atomically, in order with the other changes. `body` changes only `key`. */
-  update<T>(key: string, body: () => T): Promise<T> {
-    return this.track(this.#commits.run(key, body));
+  /** Runs `callback` atomically, in order with the other changes. `callback` changes only `key`. */
+  update<T>(key: string, callback: () => T): Promise<T> {
+    return this.track(this.#commits.run(key, callback));
   }
 
   /** Deletes every key with the prefix. */

@@ -47,10 +47,12 @@ export class WebSessions<Session extends WebSession> {
 
   set(id: string, session: Session): Promise<void> {
     const json = JSON.stringify(session);
-    const leftMs = this.#endOf(session) - Date.now();
+    const leftMs = this.#deadlineOf(session) - Date.now();
     if (leftMs <= 0) return this.destroy(id);
     const { map, prefix } = this.#keys;
-    return this.#send(this.#keys.write(() => map.set(prefix + id, json, { ttlMs: ttlOf(leftMs) })));
+    return this.#sendNow(
+      this.#keys.write(() => map.set(prefix + id, json, { ttlMs: ttlOf(leftMs) })),
+    );
   }
 
   /**
@@ -60,11 +62,11 @@ export class WebSessions<Session extends WebSession> {
   touch(id: string, session: Session): Promise<void> {
     const { map, prefix, needsSync } = this.#keys;
     const key = prefix + id;
-    const endsAt = this.#endOf(session);
+    const endsAt = this.#deadlineOf(session);
     // Serialize now, because the transaction may run after the caller has changed the cookie again.
     const cookie = session.cookie && JSON.stringify(session.cookie);
-    const hasDeadline = (): boolean => isDeadlineCurrent(map.expiresAt(key) ?? 0, endsAt);
-    if (!needsSync && hasDeadline() && hasSettings(map.get(key) ?? '', cookie)) {
+    const isUpToDate = (): boolean => isDeadlineCurrent(map.expiresAt(key) ?? 0, endsAt);
+    if (!needsSync && isUpToDate() && hasCookieSettings(map.get(key) ?? '', cookie)) {
       return Promise.resolve();
     }
     const renew = (): void => {
@@ -72,27 +74,27 @@ export class WebSessions<Session extends WebSession> {
       if (stored === undefined) return;
       const leftMs = endsAt - Date.now();
       if (leftMs <= 0) map.deleteSync(key);
-      else if (cookie !== undefined && !hasSettings(stored, cookie)) {
+      else if (cookie !== undefined && !hasCookieSettings(stored, cookie)) {
         map.setSync(key, withCookie(stored, cookie), { ttlMs: ttlOf(leftMs) });
-      } else if (!hasDeadline()) map.touchSync(key, ttlOf(leftMs));
+      } else if (!isUpToDate()) map.touchSync(key, ttlOf(leftMs));
     };
-    return this.#send(this.#keys.update(key, renew));
+    return this.#sendNow(this.#keys.update(key, renew));
   }
 
   destroy(id: string): Promise<void> {
     const { map, prefix } = this.#keys;
-    return this.#send(this.#keys.write(() => map.delete(prefix + id)));
+    return this.#sendNow(this.#keys.write(() => map.delete(prefix + id)));
   }
 
   clear(): Promise<void> {
-    return this.#send(this.#keys.clear());
+    return this.#sendNow(this.#keys.clear());
   }
 
   /**
    * Appends pending changes now instead of at the end of the tick, and awaits `change`. express-session
    * sends response headers without waiting for the store, and a browser follows a redirect immediately.
    */
-  async #send(change: Promise<unknown>): Promise<void> {
+  async #sendNow(change: Promise<unknown>): Promise<void> {
     this.#keys.log.sendNow();
     await change;
   }
@@ -110,7 +112,7 @@ export class WebSessions<Session extends WebSession> {
     return session;
   }
 
-  #endOf({ cookie }: Session): number {
+  #deadlineOf({ cookie }: Session): number {
     // An invalid date is treated as no expiry. Reporting it is left to the package.
     const endsAt = new Date(cookie?.expires || Number.NaN).getTime();
     return Number.isNaN(endsAt) ? Date.now() + this.#ttlMs : endsAt;
@@ -131,7 +133,7 @@ function isDeadlineCurrent(stored: number, wanted: number): boolean {
  * holds. It compares the start of the JSON text, where the cookie is, because most requests end with a
  * touch and parsing a large session is slow.
  */
-function hasSettings(stored: string, cookie: string | undefined): boolean {
+function hasCookieSettings(stored: string, cookie: string | undefined): boolean {
   if (cookie === undefined) return true;
   const wanted = `{"cookie":${cookie}`;
   return stored.slice(0, wanted.length).replace(EXPIRES, '') === wanted.replace(EXPIRES, '');

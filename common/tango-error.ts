@@ -233,13 +233,13 @@ export function setClassName(named: object, name: string): void {
  */
 function stackHeader(code: TangoErrorCode, details: TangoErrorDetails): string {
   const { position, epoch, object, index } = details;
-  const key = isShort(details.key) ? details.key : undefined;
+  const key = isShortKey(details.key) ? details.key : undefined;
   const known = JSON.stringify({ position, epoch, object, key, index });
   return known === '{}' ? `TangoError [${code}]` : `TangoError [${code}] ${encodeURI(known)}`;
 }
 
 /** Returns true if the key can be represented in JSON and is short enough for a line of a stack. */
-function isShort(key: unknown): boolean {
+function isShortKey(key: unknown): boolean {
   if (typeof key === 'string') return key.length <= KEY_LENGTH_MAX;
   return typeof key === 'boolean' || Number.isFinite(key);
 }

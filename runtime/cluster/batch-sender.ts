@@ -27,7 +27,7 @@ const BATCHES_MAX = 8;
  * fill up before any process had played the checkpoint that frees space.
  */
 const BATCH_SHARE = 1 / 256;
-const SEQUENCES = 2 ** 21;
+const SEQUENCE_MODULUS = 2 ** 21;
 /** An entry times out this much later than the call to the cluster, whose error is more informative. */
 const TIMEOUT_MARGIN_MS = 100;
 
@@ -63,11 +63,11 @@ export class BatchSender {
    */
   #bytesMax = Number.POSITIVE_INFINITY;
 
-  /** @param answered Called when replies are waiting to be flushed outside the actor's own step. */
-  constructor(client: LogClient, answers: Replies, answered: () => void) {
+  /** @param flushReplies Called when replies are waiting to be flushed outside the actor's own step. */
+  constructor(client: LogClient, replies: Replies, flushReplies: () => void) {
     this.#client = client;
-    this.#replies = answers;
-    this.#flushReplies = answered;
+    this.#replies = replies;
+    this.#flushReplies = flushReplies;
   }
 
   /** True if no batch is in flight. The next entry is then sent at once instead of waiting for more. */
@@ -104,14 +104,14 @@ export class BatchSender {
   expireOverdue(): void {
     const { context, times } = this.#client;
     const endMs = context.now() - (times.clusterMs ?? times.operationMs) - TIMEOUT_MARGIN_MS;
-    const late: PendingEntry[] = [];
-    for (const one of this.#pending.values()) {
-      if (one.sinceMs > endMs) break;
-      late.push(one);
+    const overdue: PendingEntry[] = [];
+    for (const pending of this.#pending.values()) {
+      if (pending.sinceMs > endMs) break;
+      overdue.push(pending);
     }
-    if (late.length === 0) return;
+    if (overdue.length === 0) return;
     const unsent = new Set(this.#queue.filter(({ sinceMs }) => sinceMs <= endMs));
-    this.#queue = this.#queue.filter((one) => !unsent.has(one));
+    this.#queue = this.#queue.filter((pending) => !unsent.has(pending));
     this.#fail(
       [...unsent],
       new TangoError(
@@ -121,7 +121,7 @@ export class BatchSender {
     );
     const text =
       'etcd did not respond in time; the change may have been made, or may still be made';
-    this.#fail(late, this.#withPosition(new TangoError('ERR_TIMEOUT', text)));
+    this.#fail(overdue, this.#withPosition(new TangoError('ERR_TIMEOUT', text)));
   }
 
   /** Queues a thread's append request, unless it is a retry. Call send() to form and send the batches. */
@@ -133,14 +133,15 @@ export class BatchSender {
       known.request = request;
       return;
     }
-    const end = this.#resultsByWriter.get(request.tenant)?.find(request.sequence) ?? this.#failure;
-    if (end !== undefined) return this.#reply(request, end);
+    const result =
+      this.#resultsByWriter.get(request.tenant)?.find(request.sequence) ?? this.#failure;
+    if (result !== undefined) return this.#reply(request, result);
     const entry = this.#entryOf(message, request.sequence);
     if (entry === 'dead') return;
     if (entry === undefined) return this.#replies.rejected(request, PAYLOAD_GONE);
-    const waiting = { entry, request, sinceMs: this.#client.context.now() };
-    this.#pending.set(key, waiting);
-    this.#queue.push(waiting);
+    const pending = { entry, request, sinceMs: this.#client.context.now() };
+    this.#pending.set(key, pending);
+    this.#queue.push(pending);
   }
 
   send(): void {
@@ -165,7 +166,7 @@ export class BatchSender {
 
   /** Acknowledges the batch's entries. They are in this process's copy of the log, starting at `position`. */
   onPlaced(batch: OwnBatch, position: Position): void {
-    for (const [i, one] of (batch as Batch).entries()) this.#finish(one, position + i);
+    for (const [i, pending] of (batch as Batch).entries()) this.#finish(pending, position + i);
   }
 
   /**
@@ -201,19 +202,19 @@ export class BatchSender {
    */
   #takeBatch(bytesMax: number): Batch {
     const batch: PendingEntry[] = [];
-    const left: PendingEntry[] = [];
+    const remaining: PendingEntry[] = [];
     const blockedWriters = new Set(this.#busyWriters);
     let bytes = 0;
-    for (const one of this.#queue) {
-      const { writer, payload, streams } = one.entry;
+    for (const pending of this.#queue) {
+      const { writer, payload, streams } = pending.entry;
       bytes += clusterEntryBytes(payload.length, streams.length);
-      const isNext = !blockedWriters.has(writer) && (bytes <= bytesMax || batch.length === 0);
-      (isNext ? batch : left).push(one);
-      if (isNext) continue;
+      const isIncluded = !blockedWriters.has(writer) && (bytes <= bytesMax || batch.length === 0);
+      (isIncluded ? batch : remaining).push(pending);
+      if (isIncluded) continue;
       bytes -= clusterEntryBytes(payload.length, streams.length);
       blockedWriters.add(writer);
     }
-    this.#queue = left;
+    this.#queue = remaining;
     return batch;
   }
 
@@ -245,29 +246,29 @@ export class BatchSender {
   }
 
   #fail(batch: Batch, error: unknown): void {
-    for (const one of batch) this.#finish(one, { error });
+    for (const pending of batch) this.#finish(pending, { error });
     this.#flushReplies();
   }
 
-  #finish({ entry, request }: PendingEntry, end: AppendResult): void {
+  #finish({ entry, request }: PendingEntry, result: AppendResult): void {
     const { writer, sequence } = entry;
     // The entry may have timed out earlier.
     if (!this.#pending.delete(keyOf(writer, sequence))) return;
-    this.#reply(request, end);
-    this.#resultsOf(writer).add(sequence, end);
+    this.#reply(request, result);
+    this.#resultsOf(writer).add(sequence, result);
   }
 
-  #reply(request: PendingRequest, end: AppendResult): void {
-    if (typeof end === 'number') this.#replies.done(request, end);
-    else this.#replies.failed(request, end.error);
+  #reply(request: PendingRequest, result: AppendResult): void {
+    if (typeof result === 'number') this.#replies.done(request, result);
+    else this.#replies.failed(request, result.error);
   }
 
   #resultsOf(writer: number): RecentResults {
     const known = this.#resultsByWriter.get(writer);
     if (known !== undefined) return known;
     const { threads } = this.#client.memory;
-    for (const one of this.#resultsByWriter.keys()) {
-      if (!threads.isAlive(one)) this.#resultsByWriter.delete(one);
+    for (const other of this.#resultsByWriter.keys()) {
+      if (!threads.isAlive(other)) this.#resultsByWriter.delete(other);
     }
     const created = new RecentResults();
     this.#resultsByWriter.set(writer, created);
@@ -286,26 +287,26 @@ class RecentResults {
   #latest = new Map<number, AppendResult>();
   #earlier = new Map<number, AppendResult>();
 
-  add(sequence: number, end: AppendResult): void {
+  add(sequence: number, result: AppendResult): void {
     if (this.#latest.size === PROCEDURES_MAX) {
       this.#earlier = this.#latest;
       this.#latest = new Map();
     }
-    this.#latest.set(sequence, end);
+    this.#latest.set(sequence, result);
   }
 
   /** Returns the stored result, and marks it as recent, because the thread may have sent another retry. */
   find(sequence: number): AppendResult | undefined {
-    const end = this.#latest.get(sequence) ?? this.#earlier.get(sequence);
-    if (end !== undefined) this.add(sequence, end);
-    return end;
+    const result = this.#latest.get(sequence) ?? this.#earlier.get(sequence);
+    if (result !== undefined) this.add(sequence, result);
+    return result;
   }
 }
 
 /**
  * Returns the key of an append that is in flight or has just finished. The sequence number wraps, which is
- * safe because a thread has far fewer than SEQUENCES appends in flight.
+ * safe because a thread has far fewer than SEQUENCE_MODULUS appends in flight.
  */
 function keyOf(writer: number, sequence: number): number {
-  return writer * SEQUENCES + (sequence % SEQUENCES);
+  return writer * SEQUENCE_MODULUS + (sequence % SEQUENCE_MODULUS);
 }

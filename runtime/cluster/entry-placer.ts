@@ -40,13 +40,13 @@ export class EntryPlacer {
    *   happens.
    */
   *place(position: Position, entry: ClusterEntry): Procedure<void> {
-    const patience = new RepairBackoff(this.#client);
+    const backoff = new RepairBackoff(this.#client);
     while (this.#client.tail() <= position) {
       try {
         const isWritten = yield* this.#write(position, entry);
         if (isWritten && (yield* this.#grant(position, entry.streams))) {
           this.#client.space.add(entry.payload.length, entry.streams.length);
-        } else yield* patience.pause();
+        } else yield* backoff.pause();
       } catch (error) {
         if (!(error instanceof TangoError) || error.code !== 'ERR_LOG_FULL') throw error;
         yield* this.#freeSpace();
@@ -66,7 +66,7 @@ export class EntryPlacer {
     // event.
     if (!paced && lanes.place(position, entry, headers)) return true;
     const chain = new Chain(this.#client, position);
-    const place = this.#client.staging(chain.units[0]);
+    const staging = this.#client.staging(chain.units[0]);
     const offset = this.#stage(chain, entry, headers);
     try {
       const head = yield* chain.request(0, MessageType.UNIT_WRITE, offset >>> REFERENCE_SHIFT);
@@ -77,7 +77,7 @@ export class EntryPlacer {
       // The head may have been removed from the chain while it had the only copy of the entry.
       return new PositionReader(this.#client).at(position) === 'entry';
     } finally {
-      place.settle(offset);
+      staging.settle(offset);
     }
   }
 
@@ -86,7 +86,7 @@ export class EntryPlacer {
     if (streams.length === 0) return NO_HEADERS;
     const parts: Int32Array[] = [];
     for (const stream of streams) {
-      const { outcome, extra } = yield* this.#ask(MessageType.SEQUENCER_TAILS, [stream]);
+      const { outcome, extra } = yield* this.#callSequencer(MessageType.SEQUENCER_TAILS, [stream]);
       if (outcome !== SlotOutcome.OK) return undefined;
       parts.push(extra);
     }
@@ -103,10 +103,10 @@ export class EntryPlacer {
   ): number {
     const client = this.#client;
     const { backpointers } = client.memory.sizes;
-    const place = client.staging(head);
-    const offset = place.take(entryFootprint(payload.length, streams.length, backpointers));
+    const staging = client.staging(head);
+    const offset = staging.take(entryFootprint(payload.length, streams.length, backpointers));
     if (offset === 0) {
-      place.yield();
+      staging.yield();
       throw fullError(position);
     }
     const header = {
@@ -121,20 +121,20 @@ export class EntryPlacer {
     const { words, bytes } = client.memory.unit(head);
     bytes.set(client.scratch.align(payload), offset + payloadOffset(headers.length));
     stageHeader(words, offset, header, headers, headers.length);
-    place.willPublish(offset, address);
+    staging.willPublish(offset, address);
     return offset;
   }
 
   /** Advances the tail past the entry. Returns false if the sequencer is unavailable. */
   *#grant(position: Position, streams: readonly number[]): Procedure<boolean> {
-    const answer = yield* this.#ask(MessageType.SEQUENCER_NEXT, streams);
-    if (answer.outcome === SlotOutcome.FULL) throw fullError(position);
-    if (answer.outcome !== SlotOutcome.OK) return false;
-    assert(answer.position === position, 'only the gateway advances the tail');
+    const reply = yield* this.#callSequencer(MessageType.SEQUENCER_NEXT, streams);
+    if (reply.outcome === SlotOutcome.FULL) throw fullError(position);
+    if (reply.outcome !== SlotOutcome.OK) return false;
+    assert(reply.position === position, 'only the gateway advances the tail');
     return true;
   }
 
-  #ask(type: MessageType, extra: readonly number[]): Procedure<Answer> {
+  #callSequencer(type: MessageType, extra: readonly number[]): Procedure<Answer> {
     const { map } = this.#client;
     return call({ to: map.sequencer, type, epoch: map.epoch, extra });
   }

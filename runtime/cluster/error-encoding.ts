@@ -16,16 +16,16 @@ export function encodeError(error: unknown, extra: Int32Array): number {
   let bytes: Uint8Array;
   let length = BYTES_MAX;
   do {
-    const cut = (text: string): string =>
+    const truncate = (text: string): string =>
       text.length > length ? `${text.slice(0, length)}…` : text;
-    const why = cause instanceof Error ? (cause as Error & { code?: string }) : undefined;
-    const words = {
+    const causeError = cause instanceof Error ? (cause as Error & { code?: string }) : undefined;
+    const encoded = {
       code,
-      message: cut(message),
+      message: truncate(message),
       position,
-      cause: why && { code: why.code, message: cut(why.message) },
+      cause: causeError && { code: causeError.code, message: truncate(causeError.message) },
     };
-    bytes = new TextEncoder().encode(JSON.stringify(words));
+    bytes = new TextEncoder().encode(JSON.stringify(encoded));
     length /= 2;
   } while (bytes.length > BYTES_MAX);
   const count = Math.ceil(bytes.length / 4);
@@ -42,7 +42,7 @@ export function decodeError(extra: Int32Array): TangoError {
   ) as EncodedError;
   const details = position === undefined ? {} : { position };
   if (cause === undefined) return new TangoError(code, message, details);
-  const why = new Error(cause.message);
-  if (cause.code !== undefined) Object.assign(why, { code: cause.code });
-  return new TangoError(code, message, { ...details, cause: why });
+  const causeError = new Error(cause.message);
+  if (cause.code !== undefined) Object.assign(causeError, { code: cause.code });
+  return new TangoError(code, message, { ...details, cause: causeError });
 }

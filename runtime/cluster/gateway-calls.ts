@@ -170,15 +170,15 @@ function* sendRequest(
   }
   const extra = [...(request.extra ?? []), lowWord(sequence), highWord(sequence), gateway];
   for (;;) {
-    const answer = yield* call({ to, epoch, ...request, extra });
-    if (answer.outcome === SlotOutcome.OK) return answer.position;
-    if (answer.outcome === GATEWAY_STARTING) {
+    const reply = yield* call({ to, epoch, ...request, extra });
+    if (reply.outcome === SlotOutcome.OK) return reply.position;
+    if (reply.outcome === GATEWAY_STARTING) {
       yield* pauseForGateway(deadline, STARTING_RETRY_MS);
       continue;
     }
     // Never repeat the request to a successor, which does not know what its predecessor has appended.
-    const isSame = client.membership.receiverOf(to) === gateway;
-    if (answer.outcome !== NO_ANSWER || !isSame) throw errorOf(answer, client.tail());
+    const isSameGateway = client.membership.receiverOf(to) === gateway;
+    if (reply.outcome !== NO_ANSWER || !isSameGateway) throw errorOf(reply, client.tail());
   }
 }
 

@@ -80,8 +80,8 @@ export function gatewayOn(
     watched: opened.then((log) => gateway.begin(log)),
     finish,
     servesIo: true,
-    hosted: (one) => {
-      host = one;
+    hosted: (actorHost) => {
+      host = actorHost;
     },
   };
 }
@@ -141,7 +141,7 @@ export class Gateway implements Actor, ClusterListener {
       this.ended(new TangoError('ERR_CLUSTER', text));
       return log.close();
     }
-    await this.#reached(end);
+    await this.#waitForTail(end);
     this.#sender.begin(log);
   }
 
@@ -167,7 +167,7 @@ export class Gateway implements Actor, ClusterListener {
       case MessageType.GATEWAY_TRIM:
         return this.#replyAsync(message, (log, { position }) => this.#trimFor(log, position));
       case MessageType.GATEWAY_SYNC:
-        return this.#replyAsync(message, async (log) => this.#reached(await log.sync()));
+        return this.#replyAsync(message, async (log) => this.#waitForTail(await log.sync()));
       default:
         return this.#client.receive(message);
     }
@@ -220,7 +220,7 @@ export class Gateway implements Actor, ClusterListener {
     for (const [process, published] of alive) {
       const survivors: LivenessReport | undefined =
         published === '' ? undefined : JSON.parse(published);
-      const field = Object.keys(survivors ?? {}).find((one) => !SURVIVORS_FIELDS.includes(one));
+      const field = Object.keys(survivors ?? {}).find((name) => !SURVIVORS_FIELDS.includes(name));
       if (field !== undefined) {
         return this.#endAtUnknownFormat(
           unknownFormat('value in etcd', `type=live, field=${field}`),
@@ -269,7 +269,7 @@ export class Gateway implements Actor, ClusterListener {
 
   #replyAsync(
     message: Message,
-    ask: (log: ClusterLog, one: PendingRequest) => Promise<Position>,
+    perform: (log: ClusterLog, request: PendingRequest) => Promise<Position>,
   ): void {
     const log = this.#log;
     const pendingRequest = requestOf(message);
@@ -278,15 +278,15 @@ export class Gateway implements Actor, ClusterListener {
     const isKnown = this.#requests.has(key);
     this.#requests.set(key, pendingRequest);
     if (isKnown) return;
-    const take = (): PendingRequest => {
+    const takeLatestRequest = (): PendingRequest => {
       const latest = this.#requests.get(key) ?? pendingRequest;
       this.#requests.delete(key);
       return latest;
     };
-    ask(log, pendingRequest)
+    perform(log, pendingRequest)
       .then(
-        (position) => this.#replies.done(take(), position),
-        (error) => this.#replies.failed(take(), this.#endError ?? error),
+        (position) => this.#replies.done(takeLatestRequest(), position),
+        (error) => this.#replies.failed(takeLatestRequest(), this.#endError ?? error),
       )
       .then(this.#wake);
   }
@@ -298,7 +298,7 @@ export class Gateway implements Actor, ClusterListener {
     return position;
   }
 
-  async #reached(position: Position): Promise<Position> {
+  async #waitForTail(position: Position): Promise<Position> {
     await this.#waiting.once(() => this.#client.tail() >= position);
     return position;
   }

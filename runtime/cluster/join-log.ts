@@ -42,18 +42,21 @@ export function checkClustered(options: OpenOptions): void {
  * unchanged. After such a change the signal is ignored.
  */
 export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
-  const { etcd, sessionTimeoutMs, ...usual } = checkCommonOptions(options);
-  const { replicas } = usual;
-  const own = usual.storageUnits / replicas;
-  const given = { ...options, chains: options.storageUnits === undefined ? undefined : own };
-  const first = { ...usual, chains: own };
+  const { etcd, sessionTimeoutMs, ...local } = checkCommonOptions(options);
+  const { replicas } = local;
+  const localChains = local.storageUnits / replicas;
+  const given = {
+    ...options,
+    chains: options.storageUnits === undefined ? undefined : localChains,
+  };
+  const initialShape = { ...local, chains: localChains };
   let { signal } = options;
   let prepared: { readonly sizes: OpenOptions; readonly buffers: LogBuffers } | undefined;
   const prepare: ShapeCheck = (
     { logBytes: limit, entryBytesMax, backpointers, chains = 1 },
     willChange,
   ) => {
-    const logBytes = Math.min(limit, usual.logBytes);
+    const logBytes = Math.min(limit, local.logBytes);
     const sizes = { logBytes, entryBytesMax, backpointers, storageUnits: chains * replicas };
     const checked = checkOpenOptions({ ...options, ...sizes, signal });
     // This callback runs again if another process changed the log first. The memory is reused if it fits.
@@ -62,10 +65,15 @@ export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
     }
     if (willChange) signal = undefined;
   };
-  const { process, shape } = await joinCluster({ etcd, sessionTimeoutMs }, first, given, prepare);
+  const { process, shape } = await joinCluster(
+    { etcd, sessionTimeoutMs },
+    initialShape,
+    given,
+    prepare,
+  );
   assert(prepared !== undefined, 'a process that has joined has prepared its memory');
   return {
-    cluster: { etcd, sessionTimeoutMs, process, hasOwnLimit: usual.logBytes < shape.logBytes },
+    cluster: { etcd, sessionTimeoutMs, process, hasOwnLimit: local.logBytes < shape.logBytes },
     options: { ...options, ...prepared.sizes, signal },
     buffers: prepared.buffers,
     firstIncarnation: firstIncarnation(processAfter(shape.processesBefore ?? 0, process)),

@@ -17,7 +17,7 @@ import { EntryPlacer } from './entry-placer.ts';
 
 /** The polling interval while the copy is full, and is waiting for threads to release their holds. */
 const FULL_POLL_MS = 5;
-const LOCKED_MS = 0.05;
+const LOCK_RETRY_MS = 0.05;
 /** If the copy has been full for this long, it is trimmed regardless of holds and pins. */
 const STUCK_MS = 1000;
 /** Pins are ignored once the log fills this share of its limit, as in a single-process log. */
@@ -97,7 +97,7 @@ export class LogFollower {
   }
 
   *placeBacklog(): Procedure<void> {
-    const turns = new TimeSlice(this.#client.context, 16);
+    const slice = new TimeSlice(this.#client.context, 16);
     for (let next = this.#backlog.first; next !== undefined; next = this.#backlog.first) {
       const { bytes, own } = next;
       let { position } = next;
@@ -108,7 +108,7 @@ export class LogFollower {
           yield* this.#placer.place(position++, entry);
           const trimmed = trimmedBy(entry);
           if (trimmed !== undefined) yield* trimPosition(this.#client, trimmed);
-          if (turns.isOver()) yield* turns.next();
+          if (slice.isOver()) yield* slice.next();
         }
       }
       this.#backlog.take();
@@ -126,7 +126,7 @@ export class LogFollower {
   *trim(lowestHold = () => this.#lowestHold()): Procedure<boolean> {
     const client = this.#client;
     const end = Math.min(this.#trimmedTo, client.tail());
-    this.#admitTrims();
+    this.#advanceUnpinned();
     const unpinned = Math.min(end, this.#unpinnedTo);
     if (client.memory.sequencer.trimMark() < unpinned)
       yield* trimPrefix(client, unpinned, lowestHold);
@@ -150,7 +150,7 @@ export class LogFollower {
    * copy must not be trimmed to the pin itself, because commits above the pin may depend on entries below
    * it.
    */
-  #admitTrims(): void {
+  #advanceUnpinned(): void {
     const { memory, space } = this.#client;
     const pending = this.#pendingTrims;
     const pin =
@@ -190,7 +190,7 @@ export class LogFollower {
     if (this.#client.tail() >= position) return;
     // FIRST, so that a thread that sees the new tail also sees everything below it as trimmed.
     sequencer.raiseTrimMark(position);
-    while (!sequencer.tryLock(this.#client.incarnation)) yield* pause(LOCKED_MS);
+    while (!sequencer.tryLock(this.#client.incarnation)) yield* pause(LOCK_RETRY_MS);
     sequencer.resetStreams(position);
     sequencer.setTail(position);
     sequencer.unlock();

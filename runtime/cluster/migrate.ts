@@ -33,7 +33,7 @@ const BATCH_BYTES = 1024 * 1024;
 const BATCH_ENTRIES = 4096;
 /** Appends are blocked once at most this many positions remain, so that other threads wait only briefly. */
 const FINAL_POSITIONS_MAX = 1000;
-const LOCKED_MS = 0.05;
+const LOCK_RETRY_MS = 0.05;
 /** The retry interval while etcd does not respond to the final step. */
 const RETRY_MS = 100;
 /** Placeholders for positions without an entry. The cluster stores both in the same way. */
@@ -69,19 +69,19 @@ export async function migrate(
   const next = { ...options, etcd };
   // Validate first, so that a log is never migrated with options that cannot open it.
   checkClustered(next);
-  const store = directory === undefined ? undefined : new StoreMove(directory, etcd.prefix);
+  const marker = directory === undefined ? undefined : new StoreMove(directory, etcd.prefix);
   // Another process may have migrated the store while this process waited for the directory's lock.
-  if (store?.isOver !== true) {
+  if (marker?.isOver !== true) {
     checkSequencer(client);
-    await copyLog(etcd, store?.name ?? randomUUID(), (copy) => copyAndComplete(log, copy, store));
-    store?.finish();
+    await copyLog(etcd, marker?.name ?? randomUUID(), (copy) => copyAndComplete(log, copy, marker));
+    marker?.finish();
   }
   // Storage units may have been added since the log was opened.
   const storageUnits = client.map.active.extents.length * client.memory.sizes.replicas;
   return { ...next, storageUnits };
 }
 
-async function copyAndComplete(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise<void> {
+async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMove): Promise<void> {
   const { client, holds } = log;
   const { counters, sequencer, sizes, threads } = client.memory;
   const logBytes = limitAfterMigration(client.memory);
@@ -101,8 +101,8 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, store?: StoreMov
         const entries = await log.run(entriesFrom(client, next, end, trimmed));
         // AFTER the entries were read. The application's own trims ignore the hold.
         if (sequencer.trimMark() > next) throw overtakenError();
-        await splitIfTooLarge(entries, async (some) => {
-          await copy.append(some.length, encodeEntries(some));
+        await splitIfTooLarge(entries, async (batch) => {
+          await copy.append(batch.length, encodeEntries(batch));
           return [];
         });
         next += entries.length;
@@ -112,13 +112,13 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, store?: StoreMov
       }
     };
     // Stop early if threads append faster than the copy proceeds. Otherwise the hold would fill the log.
-    let before = Number.POSITIVE_INFINITY;
-    for (let left = client.tail() - next; left > FINAL_POSITIONS_MAX && left < before; ) {
+    let previouslyLeft = Number.POSITIVE_INFINITY;
+    for (let left = client.tail() - next; left > FINAL_POSITIONS_MAX && left < previouslyLeft; ) {
       await copyTo(client.tail());
-      before = left;
+      previouslyLeft = left;
       left = client.tail() - next;
     }
-    await log.run(lock(client));
+    await log.run(lockSequencer(client));
     try {
       checkSequencer(client);
       await copyTo(client.tail());
@@ -131,12 +131,12 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, store?: StoreMov
       // A log that is closing releases its directory without waiting for etcd, so it must not start this
       // step.
       if (threads.closed()) throw new TangoError('ERR_CLOSED', 'the log is closed');
-      store?.begin();
+      marker?.begin();
       await copy.complete(shape, first, () => log.run(pause(RETRY_MS)));
     } catch (error) {
       // A closing log may no longer own the directory. The marker then stays, and the next open asks the
       // cluster.
-      if (!threads.closed()) store?.cancel();
+      if (!threads.closed()) marker?.cancel();
       sequencer.unlock();
       throw error;
     }
@@ -171,8 +171,8 @@ function checkSequencer(client: LogClient): void {
   throw new TangoError('ERR_UNSUPPORTED', text);
 }
 
-function* lock({ memory, incarnation }: LogClient): Procedure<void> {
-  while (!memory.sequencer.tryLock(incarnation)) yield* pause(LOCKED_MS);
+function* lockSequencer({ memory, incarnation }: LogClient): Procedure<void> {
+  while (!memory.sequencer.tryLock(incarnation)) yield* pause(LOCK_RETRY_MS);
 }
 
 /** Reads the next batch of entries, and adds the trimmed positions among them to `trimmed`. */

@@ -28,18 +28,18 @@ export class Replies {
     this.#context = context;
   }
 
-  done(asked: PendingRequest, position: Position): void {
-    this.#reply.replyTo(asked, asked.type + 1, SlotOutcome.OK);
+  done(request: PendingRequest, position: Position): void {
+    this.#reply.replyTo(request, request.type + 1, SlotOutcome.OK);
     this.#reply.position = position;
     this.#context?.send(this.#reply);
   }
 
-  rejected(asked: PendingRequest, outcome: number): void {
-    this.#context?.send(this.#reply.replyTo(asked, asked.type + 1, outcome));
+  rejected(request: PendingRequest, outcome: number): void {
+    this.#context?.send(this.#reply.replyTo(request, request.type + 1, outcome));
   }
 
-  failed(asked: PendingRequest, error: unknown): void {
-    this.#reply.replyTo(asked, asked.type + 1, GATEWAY_FAILED);
+  failed(request: PendingRequest, error: unknown): void {
+    this.#reply.replyTo(request, request.type + 1, GATEWAY_FAILED);
     this.#reply.extraCount = encodeError(error, this.#reply.extra);
     this.#context?.send(this.#reply);
   }

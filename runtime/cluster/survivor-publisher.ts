@@ -52,22 +52,22 @@ export class SurvivorPublisher {
     const { memory, context } = this.#client;
     // No thread has ever had a session, so there is nothing to release.
     if (memory.views.users() === 0) return;
-    this.#endStalled();
+    this.#endStalledSessions();
     if (this.#isPublishing || context.now() < this.#retryAtMs) return;
-    const found = this.#unpublished;
-    if (found === undefined) {
+    const report = this.#unpublished;
+    if (report === undefined) {
       const text = JSON.stringify(this.#survivors());
       if (text !== this.#published) this.#unpublished = { text, ms: context.now() };
       return;
     }
     // The gateway received the last entries of those threads within one polling interval. Wait until these
     // entries have reached the cluster.
-    if (this.#oldestPendingMs() <= found.ms + this.pollMs) return;
+    if (this.#oldestPendingMs() <= report.ms + this.pollMs) return;
     this.#unpublished = undefined;
-    void this.#publish(log, found.text);
+    void this.#publish(log, report.text);
   }
 
-  #endStalled(): void {
+  #endStalledSessions(): void {
     const { threads, views } = this.#client.memory;
     for (let thread = 0; thread < threads.count; thread++) {
       const incarnation = threads.tenant(thread);

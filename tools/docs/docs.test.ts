@@ -17,7 +17,7 @@ const ALL_PAGES = IS_LONG || SUITES === '1' || PAGE !== undefined;
 const docs = suite('docs');
 
 docs('the install commands use the repository URL from package.json', () => {
-  for (const { text, right } of installPages()) assert.fixture(text, right);
+  for (const { text, updatedText } of installPages()) assert.fixture(text, updatedText);
 });
 
 const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })

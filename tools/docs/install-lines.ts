@@ -11,13 +11,13 @@ import { findRoot } from '../tidy/source-tree.ts';
  * Matches the URL in an install command. npm 12 needs the flag to install from git; older versions ignore
  * it.
  */
-const INSTALLS = /(?<=^npm install --allow-git=root )\S+/gm;
+const INSTALL_URL = /(?<=^npm install --allow-git=root )\S+/gm;
 
 interface Page {
   readonly path: string;
   readonly text: string;
   /** The text with the repository URL from package.json. */
-  readonly right: string;
+  readonly updatedText: string;
 }
 
 export function installPages(): Page[] {
@@ -26,11 +26,12 @@ export function installPages(): Page[] {
   return ['README.md', 'docs/start/install.md'].map((name) => {
     const path = join(root, name);
     const text = readFileSync(path, 'utf8');
-    if (text.search(INSTALLS) < 0) throw new Error(`the page has no install command: path=${path}`);
-    return { path, text, right: text.replace(INSTALLS, repository.url) };
+    if (text.search(INSTALL_URL) < 0)
+      throw new Error(`the page has no install command: path=${path}`);
+    return { path, text, updatedText: text.replace(INSTALL_URL, repository.url) };
   });
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  for (const { path, right } of installPages()) writeFileSync(path, right);
+  for (const { path, updatedText } of installPages()) writeFileSync(path, updatedText);
 }

@@ -41,7 +41,7 @@ export interface Program {
 }
 
 /** Matches a claim in the setup code. */
-const MORE_CLAIMS = /^ *\/\/ (.+)\n?/gm;
+const SETUP_CLAIM = /^ *\/\/ (.+)\n?/gm;
 const FENCE = /^(?:<!--((?:(?!-->)[\s\S])*)-->\n)?```(\S+)(.*)\n([\s\S]*?)^```$/gm;
 const FILE_NAME = /^\/\/ ([\w-]+\.[cm]?[jt]s)\n/;
 const CLAIM = /\bconsole\.log\(.*\);? *\/\/ (.+)$/gm;
@@ -49,36 +49,36 @@ const CLAIM = /\bconsole\.log\(.*\);? *\/\/ (.+)$/gm;
 export function programsOf(page: string): Program[] {
   const programs: Program[] = [];
   /** Maps the first line of each `joined` program to its index in `programs`. */
-  const begun = new Map<string, number>();
+  const joinedIndexes = new Map<string, number>();
   for (const match of page.matchAll(FENCE)) {
-    const [all, around = '', language, marks, body] = match;
+    const [all, setupComment = '', language, marks, body] = match;
     if (language !== 'js' && language !== 'ts') continue;
     const start = match.index + all.length - body.length - '```'.length;
     const line = page.slice(0, start).split('\n').length - 1;
-    const hidden = around
-      .replace(MORE_CLAIMS, '')
+    const setup = setupComment
+      .replace(SETUP_CLAIM, '')
       .trim()
       .replace(/\s*\n\s*/g, ' ');
-    const claims = [...body.matchAll(CLAIM), ...around.matchAll(MORE_CLAIMS)].map(([, claim]) =>
-      claim.trim(),
+    const claims = [...body.matchAll(CLAIM), ...setupComment.matchAll(SETUP_CLAIM)].map(
+      ([, claim]) => claim.trim(),
     );
     if (marks.includes(' joined')) {
       const [label] = body.split('\n');
-      const at = begun.get(label);
+      const at = joinedIndexes.get(label);
       if (at !== undefined) {
         const before = programs[at];
         const gap = '\n'.repeat(line + 1 - before.text.split('\n').length);
-        const text = `${before.text}${hidden}${gap}${body}`;
+        const text = `${before.text}${setup}${gap}${body}`;
         programs[at] = { ...before, text, claims: [...before.claims, ...claims] };
         continue;
       }
-      begun.set(label, programs.length);
+      joinedIndexes.set(label, programs.length);
     }
     const needsPeer = marks.includes(' peer');
     programs.push({
       line,
       name: FILE_NAME.exec(body)?.[1] ?? `line-${line}.m${language}`,
-      text: `${needsPeer ? hidden : surroundings(hidden, body)}${'\n'.repeat(line)}${body}`,
+      text: `${needsPeer ? setup : preambleOf(setup, body)}${'\n'.repeat(line)}${body}`,
       claims,
       needsPeer,
       isEndless: marks.includes(' endless'),
@@ -95,18 +95,20 @@ export function programsOf(page: string): Program[] {
 export function runnable(programs: readonly Program[]): Program[] {
   const isLoaded = ({ name }: Program): boolean =>
     programs.some(({ text }) => text.includes(`'./${name.replace(/\.[cm]?[jt]s$/, '')}.`));
-  const isOld = ({ since }: Program): boolean =>
+  const needsNewerNode = ({ since }: Program): boolean =>
     since.localeCompare(process.versions.node, undefined, { numeric: true }) > 0;
-  return programs.filter((program) => !isLoaded(program) && !isOld(program) && !program.needsPeer);
+  return programs.filter(
+    (program) => !isLoaded(program) && !needsNewerNode(program) && !program.needsPeer,
+  );
 }
 
 /** Returns the imports and the setup code of a program, as a single line. */
-function surroundings(own: string, body: string): string {
-  const written = `${own}\n${body}`;
-  if (/\bfrom 'tangolog'|\brequire\(/.test(written)) return own;
+function preambleOf(setup: string, body: string): string {
+  const written = `${setup}\n${body}`;
+  if (/\bfrom 'tangolog'|\brequire\(/.test(written)) return setup;
   const names = "import { attach, open, TangoError, TangoObject } from 'tangolog';";
   const opens = /\b(?:const|let) tango\b/.test(written) ? '' : ' const tango = await open();';
-  return `${names}${opens} ${own}`;
+  return `${names}${opens} ${setup}`;
 }
 
 /** Returns the first claim that is missing from the output. Claims must match whole lines, in order. */

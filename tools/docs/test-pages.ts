@@ -29,14 +29,14 @@ const require = createRequire(import.meta.url);
  * Adds a test to `tests` for each program of the given pages.
  *
  * @param paths The pages, relative to the root of the repository.
- * @param few Selects the programs of a page that are run.
+ * @param select Selects the programs of a page that are run.
  * @param addFiles Writes extra files for the programs to import. Inside `folder`, each page has a
  *   subfolder: the page's path without `.md`.
  */
 export function testPages(
   tests: Test,
   paths: readonly string[],
-  few: (programs: readonly Program[], path: string) => readonly Program[] = (all) => all,
+  select: (programs: readonly Program[], path: string) => readonly Program[] = (all) => all,
   addFiles: (folder: string) => void = () => {},
 ): void {
   const pages = paths.map((path) => ({
@@ -70,7 +70,7 @@ export function testPages(
   const isTyped = pages.some(({ programs }) => programs.some(({ name }) => name.endsWith('ts')));
   if (isTyped) tests('the TypeScript programs compile', () => compile(files));
   for (const { path, folder, programs } of pages) {
-    for (const program of few(runnable(programs), path)) {
+    for (const program of select(runnable(programs), path)) {
       tests(`${path}:${program.line}`, async () => {
         if (needsEtcd(program) && etcd === undefined) return;
         await run(join(files, folder), mkdtempSync(join(scratch, 'run-')), program);

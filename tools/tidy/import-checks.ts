@@ -33,7 +33,7 @@ const EXAMPLES = 'examples/';
  */
 const ADAPTERS = 'adapters/';
 const INDEX = 'index.ts';
-const TIDY = 'tools/tidy/tidy.test.ts';
+const TIDY_TEST = 'tools/tidy/tidy.test.ts';
 const TEST_PACKAGES: ReadonlySet<string> = new Set(['@sinonjs', 'fast-check', 'tinypool', 'uvu']);
 /** The folders that may import test-only packages. */
 const TEST_FOLDERS: readonly string[] = [
@@ -44,7 +44,7 @@ const TEST_FOLDERS: readonly string[] = [
   'tango-objects/testing/',
   'runtime/cluster/testing/',
 ];
-const ENTRIES: ReadonlySet<string> = new Set([
+const ENTRY_POINTS: ReadonlySet<string> = new Set([
   INDEX,
   'bench/tangolog.ts',
   'tools/build/join.ts',
@@ -53,7 +53,7 @@ const ENTRIES: ReadonlySet<string> = new Set([
 
 export function* checkImportDirection(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
-    if (path === TIDY) continue;
+    if (path === TIDY_TEST) continue;
     const rank = rankOf(path);
     if (rank < 0) {
       const instead = `use one of ${FOLDERS.join(', ')}`;
@@ -69,7 +69,7 @@ export function* checkImportDirection(tree: SourceTree): Iterable<Finding> {
       } else if (isAdapter(path) && target !== INDEX && !target.startsWith(ADAPTERS)) {
         const instead = `use what ${INDEX} exports`;
         yield { path, line, what: `imports ${target} into an adapter`, instead };
-      } else if (rankOf(target) > rank || target === TIDY) {
+      } else if (rankOf(target) > rank || target === TIDY_TEST) {
         const instead = `use only folders further left in ${FOLDERS.join(' ← ')}`;
         yield { path, line, what: `imports ${target} from a higher layer`, instead };
       } else if (!tree.has(target)) {
@@ -236,7 +236,7 @@ export function* checkTestPackages(tree: SourceTree): Iterable<Finding> {
 export function checkDeadFiles(tree: SourceTree): Finding[] {
   const paths = codePaths(tree);
   const reached = new Set<string>();
-  const waiting = paths.filter(isEntry);
+  const waiting = paths.filter(isEntryPoint);
   for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
     if (reached.has(path)) continue;
     reached.add(path);
@@ -251,8 +251,8 @@ export function checkDeadFiles(tree: SourceTree): Finding[] {
     .map((path) => ({ path, line: 1, what, instead: 'use it or delete it' }));
 }
 
-function isEntry(path: string): boolean {
-  if (ENTRIES.has(path) || path.startsWith(EXAMPLES)) return true;
+function isEntryPoint(path: string): boolean {
+  if (ENTRY_POINTS.has(path) || path.startsWith(EXAMPLES)) return true;
   return isTest(path) || isWorker(path) || path.endsWith('.bench.ts');
 }
 

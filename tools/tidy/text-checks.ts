@@ -52,13 +52,13 @@ export function* checkAmbientEffects(
     if (isTest(path) || isWorker(path) || allowed.has(path)) continue;
     const text = tree.get(path) ?? '';
     const isSharedMemory = folder === 'shared-memory';
-    const rest = 'idle.ts, the only place where a thread sleeps';
-    const given = 'passed to the constructor';
+    const idleFile = 'idle.ts, the only place where a thread sleeps';
+    const injected = 'passed to the constructor';
     const forbidden: [RegExp, string][] = [
-      [CLOCK, isSharedMemory ? rest : `the clock ${given}`],
-      [TIMER, isSharedMemory ? rest : `the timers ${given}`],
+      [CLOCK, isSharedMemory ? idleFile : `the clock ${injected}`],
+      [TIMER, isSharedMemory ? idleFile : `the timers ${injected}`],
     ];
-    if (!isSharedMemory) forbidden.push([RANDOM, `the random source ${given}`]);
+    if (!isSharedMemory) forbidden.push([RANDOM, `the random source ${injected}`]);
     for (const [pattern, instead] of forbidden) {
       for (const { match, line } of matchesIn(text, pattern)) {
         yield { path, line, what: `ambient ${match[0]}`, instead: `use ${instead}` };
@@ -74,9 +74,9 @@ export function* checkAmbientEffects(
 }
 
 const REAL_TIME = 'shared-memory/real-time.ts';
-const FAKED =
+const FAKEABLE_GLOBAL =
   /(?<![\w$.#])((?:set|clear)(?:Timeout|Interval|Immediate)|queueMicrotask|performance)\b/g;
-const NEVER_REAL = /\bprocess\.(?:nextTick|hrtime)\b|\bAbortSignal\.timeout\b/g;
+const FAKEABLE_MEMBER = /\bprocess\.(?:nextTick|hrtime)\b|\bAbortSignal\.timeout\b/g;
 
 /**
  * Checks that timers and clocks are imported from real-time.ts, where a test framework's fakes cannot
@@ -91,10 +91,11 @@ export function* checkRealTime(tree: SourceTree): Iterable<Finding> {
     const [, imported = ''] = /import \{([^}]*)\} from '[^']*real-time\.ts'/.exec(text) ?? [];
     const real = new Set(imported.split(',').map((name) => name.trim()));
     const found: { name: string; line: number }[] = [];
-    for (const { match, line } of matchesIn(text, FAKED)) {
+    for (const { match, line } of matchesIn(text, FAKEABLE_GLOBAL)) {
       if (!real.has(match[0])) found.push({ name: match[0], line });
     }
-    for (const { match, line } of matchesIn(text, NEVER_REAL)) found.push({ name: match[0], line });
+    for (const { match, line } of matchesIn(text, FAKEABLE_MEMBER))
+      found.push({ name: match[0], line });
     for (const { specifier, line } of importsOf(text)) {
       if (/^(?:node:)?timers(?:\/|$)/.test(specifier)) found.push({ name: specifier, line });
     }

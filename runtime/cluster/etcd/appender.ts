@@ -71,24 +71,27 @@ export class Appender {
   async #sendUntilSeen(key: string, bytes: Uint8Array, append: OwnAppend): Promise<void> {
     const endMs = monotonicMs() + this.#client.timeoutMs;
     const leftMs = (): number => endMs - monotonicMs();
-    const since = await this.#membership.since(leftMs());
+    const expectedLiveRevision = await this.#membership.liveRevision(leftMs());
     while (!append.isSettled) {
       if (leftMs() <= 0)
         throw new EtcdFailure(
           'refused',
           'the append timed out because the log was trimmed repeatedly',
         );
-      const { mark, liveRevision } = await this.#send(key, bytes, since, leftMs()).catch(
-        async (failure: EtcdFailure) => {
-          const mark = failure.isOutOfSpace ? await this.#markAfter(key, leftMs()) : undefined;
-          if (mark === undefined) throw failure;
-          return { mark, liveRevision: since };
-        },
-      );
-      await this.#follower.reach(mark, leftMs()).catch(unknown);
+      const { mark, liveRevision } = await this.#send(
+        key,
+        bytes,
+        expectedLiveRevision,
+        leftMs(),
+      ).catch(async (failure: EtcdFailure) => {
+        const mark = failure.isOutOfSpace ? await this.#markIfStored(key, leftMs()) : undefined;
+        if (mark === undefined) throw failure;
+        return { mark, liveRevision: expectedLiveRevision };
+      });
+      await this.#follower.reach(mark, leftMs()).catch(throwUnknownOutcome);
       if (append.isSettled) return;
-      if (liveRevision !== since) {
-        this.#membership.ended(since);
+      if (liveRevision !== expectedLiveRevision) {
+        this.#membership.reportExpired(expectedLiveRevision);
         throw leaseExpiredFailure(append.mayBeSkipped);
       }
       if (append.mayBeSkipped) {
@@ -102,17 +105,19 @@ export class Appender {
    * because etcd reports that it is out of space even for the put that filled it, and that put has taken
    * effect.
    */
-  async #markAfter(key: string, timeoutMs: number): Promise<LogEnd | undefined> {
+  async #markIfStored(key: string, timeoutMs: number): Promise<LogEnd | undefined> {
     const keys = await readLinearizable(this.#client, { key, keysOnly: true }, { timeoutMs }).catch(
-      unknown,
+      throwUnknownOutcome,
     );
-    return keys.length === 0 ? undefined : this.#follower.readMark({ timeoutMs }).catch(unknown);
+    return keys.length === 0
+      ? undefined
+      : this.#follower.readMark({ timeoutMs }).catch(throwUnknownOutcome);
   }
 
   async #send(
     key: string,
     value: Uint8Array,
-    since: number,
+    expectedLiveRevision: number,
     timeoutMs: number,
   ): Promise<SendResult> {
     const { keys } = this.#client;
@@ -122,29 +127,38 @@ export class Appender {
     const compare = [
       { target: Target.CREATE, key, createRevision: 0 },
       ...this.#follower.guards,
-      { target: Target.CREATE, key: live, createRevision: since },
+      { target: Target.CREATE, key: live, createRevision: expectedLiveRevision },
     ];
     // `head` is put first, so that followers learn the batch's number before they receive the batch.
     const success = [{ put: { key: head } }, { put: { key, value } }, { range: { key: head } }];
-    const failure = [head, base, live, key].map((one) => ({ range: { key: one, keysOnly: true } }));
+    const failure = [head, base, live, key].map((name) => ({
+      range: { key: name, keysOnly: true },
+    }));
     const request = { compare, success, failure };
     const { succeeded, revision, found } = await this.#client.transact(request, { timeoutMs });
     if (succeeded) {
       const number = found[2]!.version;
       this.#follower.appended(key, revision, number, value);
-      return { mark: { batches: number, base: 0 }, liveRevision: since };
+      return { mark: { batches: number, base: 0 }, liveRevision: expectedLiveRevision };
     }
-    const [last, trim, member, own] = found;
-    if (trim === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
-    const liveRevision = member?.createRevision ?? 0;
-    if (own === undefined && liveRevision === since && trim.modRevision <= modRevision) {
+    const [storedHead, storedBase, storedLive, storedBatch] = found;
+    if (storedBase === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
+    const liveRevision = storedLive?.createRevision ?? 0;
+    if (
+      storedBatch === undefined &&
+      liveRevision === expectedLiveRevision &&
+      storedBase.modRevision <= modRevision
+    ) {
       const cause = this.#follower.divergedError();
       throw new EtcdFailure('refused', cause.message, cause);
     }
-    return { mark: { batches: last?.version ?? 0, base: trim.modRevision }, liveRevision };
+    return {
+      mark: { batches: storedHead?.version ?? 0, base: storedBase.modRevision },
+      liveRevision,
+    };
   }
 }
 
-function unknown(error: Error): never {
+function throwUnknownOutcome(error: Error): never {
   throw new EtcdFailure('unknown', error.message, error);
 }

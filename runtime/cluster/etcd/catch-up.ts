@@ -60,9 +60,9 @@ export function baseOf({ value, createRevision, modRevision }: KeyValue): KnownB
 /**
  * Reads the log's metadata and the names of its batches.
  *
- * @param known The number of batches that the caller has seen since the log was created.
+ * @param seenBatches The number of batches that the caller has seen since the log was created.
  */
-export async function readContents(client: EtcdClient, known?: number): Promise<Contents> {
+export async function readContents(client: EtcdClient, seenBatches?: number): Promise<Contents> {
   const { keys } = client;
   const page = { range: { ...keys.batches, limit: PAGE_KEYS, keysOnly: true } };
   const success = [
@@ -77,7 +77,7 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
   const [base, headAndLimit, liveKeys, first] = responses.map(({ range }) => range!);
   const revision = header!.revision;
   const [head, limit] = [keys.head, keys.limit].map((key) =>
-    headAndLimit.kvs.find((one) => one.key === key),
+    headAndLimit.kvs.find((stored) => stored.key === key),
   );
   const found = {
     revision,
@@ -88,21 +88,22 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
       liveKeys.kvs.map(({ key, value }) => [keys.processOf(key)!, Buffer.from(value).toString()]),
     ),
   };
-  if (found.base === undefined || found.batches === known) return { ...found, stored: undefined };
-  const all = [...first.kvs];
+  if (found.base === undefined || found.batches === seenBatches)
+    return { ...found, stored: undefined };
+  const listed = [...first.kvs];
   for (let { more } = first; more; ) {
-    const range = { ...page.range, key: `${all[all.length - 1].key}\0` };
-    const answer = await client.call(RANGE_KEYS, range, { keepsAlive: false });
-    all.push(...answer.kvs);
-    more = answer.more;
+    const range = { ...page.range, key: `${listed[listed.length - 1].key}\0` };
+    const response = await client.call(RANGE_KEYS, range, { keepsAlive: false });
+    listed.push(...response.kvs);
+    more = response.more;
   }
   // The pages were read at different revisions. Batches added after the first page are left to the watch,
   // but a trim in between means starting over.
   if (first.more) {
     const mark = await readMark(client, { keepsAlive: false });
-    if (mark.base !== found.base.modRevision) return readContents(client, known);
+    if (mark.base !== found.base.modRevision) return readContents(client, seenBatches);
   }
-  const storedBatches = all.flatMap(({ key, createRevision }) => {
+  const storedBatches = listed.flatMap(({ key, createRevision }) => {
     const name = keys.batchOf(key);
     const existed = name !== undefined && createRevision <= revision;
     return existed ? [{ ...name, revision: createRevision }] : [];
@@ -111,7 +112,7 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
 }
 
 /** The part of the log that this process has seen so far. */
-export interface SeenPrefix {
+export interface SeenLog {
   readonly base: KnownBase;
   /** The number of batches seen since the log was created. `position` is one past their last entry. */
   readonly batches: number;
@@ -125,12 +126,12 @@ export interface SeenPrefix {
 }
 
 /**
- * Returns whether the log in etcd is a continuation of `past`. It is not if etcd was restored from a
+ * Returns whether the log in etcd is a continuation of `seen`. It is not if etcd was restored from a
  * snapshot: later batches are then missing, and other batches may have taken their place.
  */
-export async function continuesFrom(client: EtcdClient, past: SeenPrefix): Promise<boolean> {
+export async function continuesFrom(client: EtcdClient, seen: SeenLog): Promise<boolean> {
   const { keys } = client;
-  const last = { key: past.key ?? keys.base, keysOnly: true };
+  const last = { key: seen.key ?? keys.base, keysOnly: true };
   const success = [{ range: { key: keys.base } }, { range: last }];
   // This unused branch forces an up-to-date read. See readLinearizable().
   const failure = [{ delete: { key: keys.copy } }];
@@ -138,10 +139,10 @@ export async function continuesFrom(client: EtcdClient, past: SeenPrefix): Promi
   // The follower reports a deleted log with a more specific error.
   if (found[0] === undefined) return true;
   const base = baseOf(found[0]);
-  if (base.modRevision < past.base.modRevision) return false;
-  if (base.batches < past.batches) return found[1]?.createRevision === past.revision;
-  if (base.batches === past.batches) return base.revision === past.revision;
-  return base.revision > past.revision && base.position > past.position;
+  if (base.modRevision < seen.base.modRevision) return false;
+  if (base.batches < seen.batches) return found[1]?.createRevision === seen.revision;
+  if (base.batches === seen.batches) return base.revision === seen.revision;
+  return base.revision > seen.revision && base.position > seen.position;
 }
 
 interface KeysRead {
@@ -203,7 +204,7 @@ export async function* readBatches(
   client: EtcdClient,
   batches: readonly StoredBatch[],
 ): AsyncGenerator<ReadBatch> {
-  const groups = grouped(batches);
+  const groups = groupByResponseSize(batches);
   const reads: Promise<readonly ReadBatch[]>[] = [];
   for (let next = 0, consumed = 0; consumed < groups.length; consumed++) {
     for (; next < groups.length && next <= consumed + READ_AHEAD; next++) {
@@ -217,11 +218,11 @@ export async function* readBatches(
 }
 
 function readGroup(client: EtcdClient, group: readonly StoredBatch[]): Promise<ReadBatch[]> {
-  return splitIfTooLarge(group, async (some) => {
-    const success = some.map(({ key }) => ({ range: { key } }));
+  return splitIfTooLarge(group, async (part) => {
+    const success = part.map(({ key }) => ({ range: { key } }));
     const { found } = await client.transact({ success }, { keepsAlive: false });
-    if (found.length !== some.length) throw new EtcdFailure('unknown', 'incomplete response');
-    return some.map((batch, i) => [batch, found[i]?.value] as const);
+    if (found.length !== part.length) throw new EtcdFailure('unknown', 'incomplete response');
+    return part.map((batch, i) => [batch, found[i]?.value] as const);
   });
 }
 
@@ -230,7 +231,7 @@ function readGroup(client: EtcdClient, group: readonly StoredBatch[]): Promise<R
  */
 export async function splitIfTooLarge<Item, Result>(
   items: readonly Item[],
-  call: (some: readonly Item[]) => Promise<Result[]>,
+  call: (part: readonly Item[]) => Promise<Result[]>,
 ): Promise<Result[]> {
   try {
     return await call(items);
@@ -244,7 +245,7 @@ export async function splitIfTooLarge<Item, Result>(
 }
 
 /** Splits the batches into groups that fit into one response. Each key contains the size of its batch. */
-function grouped(batches: readonly StoredBatch[]): StoredBatch[][] {
+function groupByResponseSize(batches: readonly StoredBatch[]): StoredBatch[][] {
   const groups: StoredBatch[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const batch of batches) {

@@ -16,18 +16,18 @@ import { encodeMeta, FIRST_BASE, toValue } from './log-keys.ts';
 import { checkVersion, FORMAT, foreignPrefixError } from './prefix.ts';
 
 const COPY_WRITER_ID = 0;
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 export class CopiedLog {
   readonly #client: EtcdClient;
   /** The revision at which this attempt began. Every write requires it, which fences off earlier attempts. */
-  readonly #since: number;
+  readonly #beginRevision: number;
   readonly #name: Buffer;
   #batches = 0;
 
-  private constructor(client: EtcdClient, since: number, name: string) {
+  private constructor(client: EtcdClient, beginRevision: number, name: string) {
     this.#client = client;
-    this.#since = since;
+    this.#beginRevision = beginRevision;
     this.#name = Buffer.from(name);
   }
 
@@ -67,7 +67,7 @@ export class CopiedLog {
         ...this.#hasAllBatches(this.#batches),
         { target: Target.CREATE, key, createRevision: 0 },
       ],
-      success: [{ put: { key: keys.head, value: NOTHING } }, { put: { key, value: bytes } }],
+      success: [{ put: { key: keys.head, value: EMPTY } }, { put: { key, value: bytes } }],
       failure: [{ range: { key, keysOnly: true } }],
     });
     // If the key exists, an earlier attempt succeeded and its response was lost.
@@ -91,7 +91,7 @@ export class CopiedLog {
     ];
     try {
       const compare = this.#hasAllBatches(this.#batches);
-      if ((await this.#end({ compare, success })) === 'gone') throw replacedError();
+      if ((await this.#completeOrDelete({ compare, success })) === 'gone') throw replacedError();
     } catch (error) {
       if (!(error instanceof EtcdFailure)) throw error;
       // etcd may report that it is out of space even though it has applied the transaction.
@@ -115,20 +115,31 @@ export class CopiedLog {
    * Deletes the copy unless it has become the log, and resolves to true if it has. Works even if etcd is
    * out of space.
    */
-  async discard(patience?: RequestOptions): Promise<boolean> {
+  async discard(requestOptions?: RequestOptions): Promise<boolean> {
     const success = [{ delete: this.#client.keys.all }];
-    return (await this.#end({ compare: [this.#isThisAttempt], success }, patience)) === 'log';
+    return (
+      (await this.#completeOrDelete(
+        { compare: [this.#isThisAttempt], success },
+        requestOptions,
+      )) === 'log'
+    );
   }
 
   /**
    * Runs a transaction that completes or deletes the copy. Returns 'ended' if it succeeded, 'log' if the
    * copy had already become the log, and 'gone' if the copy no longer exists.
    */
-  async #end(change: Transaction, patience?: RequestOptions): Promise<'ended' | 'log' | 'gone'> {
+  async #completeOrDelete(
+    change: Transaction,
+    requestOptions?: RequestOptions,
+  ): Promise<'ended' | 'log' | 'gone'> {
     const failure = [{ range: { key: this.#client.keys.origin } }];
-    const { succeeded, found } = await this.#client.transact({ ...change, failure }, patience);
+    const { succeeded, found } = await this.#client.transact(
+      { ...change, failure },
+      requestOptions,
+    );
     if (succeeded) return 'ended';
-    return this.#name.equals(found[0]?.value ?? NOTHING) ? 'log' : 'gone';
+    return this.#name.equals(found[0]?.value ?? EMPTY) ? 'log' : 'gone';
   }
 
   /** Requires that the copy has all its batches. After a restore, etcd may have only some of them. */
@@ -138,7 +149,11 @@ export class CopiedLog {
   }
 
   get #isThisAttempt(): Comparison {
-    return { target: Target.CREATE, key: this.#client.keys.copy, createRevision: this.#since };
+    return {
+      target: Target.CREATE,
+      key: this.#client.keys.copy,
+      createRevision: this.#beginRevision,
+    };
   }
 }
 

@@ -24,9 +24,9 @@ export type Transaction = MessageGiven<typeof TXN.request>;
  * member, and gets NEXT_SHARE times as long. Short attempts pay off because etcd elects a new leader in a
  * second or two, but lets requests that the old leader had accepted wait for seven seconds.
  */
-const FIRST_SHARE = 0.05;
-const FIRST_MS = 500;
-const NEXT_SHARE = 1.5;
+const FIRST_ATTEMPT_SHARE = 0.05;
+const FIRST_ATTEMPT_MS_MIN = 500;
+const ATTEMPT_GROWTH = 1.5;
 const PAUSE_MS = 10;
 const PAUSE_MS_MAX = 500;
 
@@ -59,16 +59,20 @@ export class EtcdClient {
   }
 
   /** Calls `method`, with retries. Rejects with an EtcdFailure whose outcome covers all attempts. */
-  async call<Request extends Fields, Answer extends Fields>(
-    method: Method<Request, Answer>,
+  async call<Request extends Fields, Response extends Fields>(
+    method: Method<Request, Response>,
     request: MessageGiven<Request>,
     { timeoutMs = this.timeoutMs, keepsAlive = true }: RequestOptions = {},
-  ): Promise<Message<Answer>> {
+  ): Promise<Message<Response>> {
     const bytes = encode(method.request, request);
     const endMs = monotonicMs() + timeoutMs;
     const unusable = new Set<Endpoint>();
     let isUnknown = false;
-    let attemptMs = Math.max(FIRST_MS, timeoutMs * FIRST_SHARE, this.#latencyMs * NEXT_SHARE);
+    let attemptMs = Math.max(
+      FIRST_ATTEMPT_MS_MIN,
+      timeoutMs * FIRST_ATTEMPT_SHARE,
+      this.#latencyMs * ATTEMPT_GROWTH,
+    );
     for (let attempt = 1; ; attempt++) {
       const leftMs = endMs - monotonicMs();
       const options = { keepsAlive, timeoutMs: Math.max(1, Math.min(leftMs, attemptMs)) };
@@ -76,12 +80,12 @@ export class EtcdClient {
       const connection = this.#connection();
       try {
         const token = method === (AUTHENTICATE as unknown) ? undefined : await this.#login();
-        const answer = await connection.call(method.path, bytes, { ...options, token });
+        const response = await connection.call(method.path, bytes, { ...options, token });
         this.#latencyMs = monotonicMs() - sinceMs;
-        return decode(method.answer, answer);
+        return decode(method.response, response);
       } catch (error) {
         const failure = asFailure(error);
-        if (monotonicMs() - sinceMs >= attemptMs) attemptMs *= NEXT_SHARE;
+        if (monotonicMs() - sinceMs >= attemptMs) attemptMs *= ATTEMPT_GROWTH;
         isUnknown ||= failure.outcome === 'unknown';
         if (failure.isEndpointUnusable) unusable.add(connection.endpoint);
         const isFinal = failure.isEndpointUnusable
@@ -133,8 +137,10 @@ export class EtcdClient {
     const { endpoints } = this.#options;
     this.#failedMs.set(endpoint, monotonicMs());
     // Choose an endpoint that has never failed, or else the one whose last failure is the oldest.
-    const failedMs = (one: Endpoint): number => this.#failedMs.get(one) ?? 0;
-    this.#endpoint = endpoints.reduce((best, one) => (failedMs(one) < failedMs(best) ? one : best));
+    const failedMs = (member: Endpoint): number => this.#failedMs.get(member) ?? 0;
+    this.#endpoint = endpoints.reduce((best, member) =>
+      failedMs(member) < failedMs(best) ? member : best,
+    );
   }
 
   forgetToken(): void {
@@ -178,7 +184,7 @@ export class EtcdClient {
     if (login === undefined) return undefined;
     if (this.#token !== undefined) return this.#token;
     const token = this.call(AUTHENTICATE, login, { timeoutMs: this.timeoutMs / 2 }).then(
-      (answer) => answer.token,
+      (response) => response.token,
       (failure: EtcdFailure) => {
         // A cluster without authentication serves every client. etcd's own clients also continue without a
         // token.

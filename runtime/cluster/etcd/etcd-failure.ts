@@ -44,8 +44,10 @@ export class EtcdFailure extends Error {
    */
   isRetryable(hasLogin: boolean): boolean {
     if (this.outcome !== 'refused') return true;
-    const verdict = this.#rejection;
-    return verdict === 'elsewhere' || verdict === 'stale' || (verdict === 'login' && hasLogin);
+    const rejection = this.#rejection;
+    return (
+      rejection === 'elsewhere' || rejection === 'stale' || (rejection === 'login' && hasLogin)
+    );
   }
 
   /**
@@ -121,7 +123,7 @@ const UNUSABLE_ENDPOINT_CODES =
  */
 type Rejection = 'refused' | 'elsewhere' | 'login' | 'stale';
 
-const PREFIX = 'etcdserver: ';
+const MESSAGE_PREFIX = 'etcdserver: ';
 
 /**
  * All messages with which etcd 3.4 and later rejects the requests of a log. Failures are classified by
@@ -129,7 +131,7 @@ const PREFIX = 'etcdserver: ';
  * the request and from a member whose leader died after the request took effect. Some rejections have the
  * status UNKNOWN, and versions of etcd use different statuses for the same message.
  */
-const TEXTS: Readonly<Record<Rejection, readonly string[]>> = {
+const REJECTION_MESSAGES: Readonly<Record<Rejection, readonly string[]>> = {
   refused: [
     'key is not provided',
     'key not found',
@@ -168,8 +170,8 @@ const TEXTS: Readonly<Record<Rejection, readonly string[]>> = {
 const REJECTIONS = new Map<string, Rejection>([
   // From the Raft library, when there is no leader to accept the proposal.
   ['raft proposal dropped', 'elsewhere'],
-  ...Object.entries(TEXTS).flatMap(([verdict, texts]) =>
-    texts.map((text) => [PREFIX + text, verdict as Rejection] as const),
+  ...Object.entries(REJECTION_MESSAGES).flatMap(([rejection, texts]) =>
+    texts.map((text) => [MESSAGE_PREFIX + text, rejection as Rejection] as const),
   ),
 ]);
 

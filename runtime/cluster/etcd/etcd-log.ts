@@ -42,17 +42,17 @@ export interface Joined {
 
 /**
  * Joins the log and reserves a process number. If there is no log yet, creates one with the sizes in
- * `first`. See openPrefix() for how `given` is applied to an existing log.
+ * `initialShape`. See openPrefix() for how `given` is applied to an existing log.
  */
 export function joinCluster(
   { etcd, sessionTimeoutMs }: ClusterOptions,
-  first: ClusterShape,
-  given: GivenSizes = first,
+  initialShape: ClusterShape,
+  given: GivenSizes = initialShape,
   check: ShapeCheck = () => {},
 ): Promise<Joined> {
   return withClient(etcd, async (client) => {
     await checkVersion(client);
-    const shape = await openPrefix(client, first, given, check);
+    const shape = await openPrefix(client, initialShape, given, check);
     const process = await reserveProcessNumber(client, sessionTimeoutMs);
     client.close();
     return { process, shape };
@@ -104,7 +104,10 @@ export function copyLog(
 }
 
 /** Calls `use` with a new client. If `use` fails, the client is closed here. Otherwise `use` owns it. */
-async function withClient<T>(etcd: EtcdOptions, use: (one: EtcdClient) => Promise<T>): Promise<T> {
+async function withClient<T>(
+  etcd: EtcdOptions,
+  use: (client: EtcdClient) => Promise<T>,
+): Promise<T> {
   const client = new EtcdClient(checkEtcdOptions(etcd));
   return use(client).catch((error: unknown) => {
     client.close();
@@ -142,7 +145,7 @@ class EtcdLog implements ClusterLog {
   follow(listener: ClusterListener, from: Position = 0): Promise<Position> {
     this.#membership.start({
       aliveUntil: (untilMs) => listener.aliveUntil(untilMs),
-      ending: async () => {
+      waitForLastChanges: async () => {
         const mark = await this.#follower.readMark({ keepsAlive: false });
         await this.#follower.reach(mark, this.#client.timeoutMs, false);
       },

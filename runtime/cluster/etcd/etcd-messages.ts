@@ -28,7 +28,7 @@ const RANGE = {
   limit: int(3),
   keysOnly: bool(8),
 };
-const FOUND = { header: message(1, HEADER), kvs: messages(2, KEY_VALUE), more: bool(3) };
+const RANGE_RESPONSE = { header: message(1, HEADER), kvs: messages(2, KEY_VALUE), more: bool(3) };
 const PUT = { key: text(1), value: bytes(2), lease: int(3) };
 const DELETE = { key: text(1), rangeEnd: text(2) };
 
@@ -52,10 +52,10 @@ const TRANSACTION = {
   success: messages(2, OPERATION),
   failure: messages(3, OPERATION),
 };
-const OUTCOME = {
+const TRANSACTION_RESPONSE = {
   header: message(1, HEADER),
   succeeded: bool(2),
-  responses: messages(3, { range: message(1, FOUND) }),
+  responses: messages(3, { range: message(1, RANGE_RESPONSE) }),
 };
 
 const WATCH = {
@@ -67,7 +67,7 @@ const WATCH = {
   }),
 };
 export const EventType = { PUT: 0, DELETE: 1 } as const;
-const WATCHED = {
+const WATCH_RESPONSE = {
   canceled: bool(4),
   cancelReason: text(6),
   events: messages(11, { type: int(1), kv: message(2, KEY_VALUE) }),
@@ -75,24 +75,24 @@ const WATCHED = {
 
 const LEASE = { id: int(1) };
 
-export interface Method<Request extends Fields, Answer extends Fields> {
+export interface Method<Request extends Fields, Response extends Fields> {
   readonly path: string;
   readonly request: Request;
-  readonly answer: Answer;
+  readonly response: Response;
 }
 
-function method<Request extends Fields, Answer extends Fields>(
+function method<Request extends Fields, Response extends Fields>(
   path: string,
   request: Request,
-  answer: Answer,
-): Method<Request, Answer> {
-  return { path: `/etcdserverpb.${path}`, request, answer };
+  response: Response,
+): Method<Request, Response> {
+  return { path: `/etcdserverpb.${path}`, request, response };
 }
 
-export const RANGE_KEYS = method('KV/Range', RANGE, FOUND);
-export const TXN = method('KV/Txn', TRANSACTION, OUTCOME);
+export const RANGE_KEYS = method('KV/Range', RANGE, RANGE_RESPONSE);
+export const TXN = method('KV/Txn', TRANSACTION, TRANSACTION_RESPONSE);
 export const COMPACT = method('KV/Compact', { revision: int(1) }, {});
-export const WATCH_KEYS = method('Watch/Watch', WATCH, WATCHED);
+export const WATCH_KEYS = method('Watch/Watch', WATCH, WATCH_RESPONSE);
 export const LEASE_GRANT = method('Lease/LeaseGrant', { ttl: int(1), id: int(2) }, { ttl: int(3) });
 export const LEASE_KEEP_ALIVE = method('Lease/LeaseKeepAlive', LEASE, { ttl: int(3) });
 export const LEASE_REVOKE = method('Lease/LeaseRevoke', LEASE, {});

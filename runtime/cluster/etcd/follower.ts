@@ -20,7 +20,7 @@ import {
   readBatches,
   readContents,
   readMark,
-  type SeenPrefix,
+  type SeenLog,
   type StoredBatch,
 } from './catch-up.ts';
 import type { EtcdClient, RequestOptions } from './etcd-client.ts';
@@ -84,7 +84,7 @@ export class Follower {
   /** The listener already has every batch that ends at or below this position. */
   #from: Position = 0;
   /** The prefix of the log that has been delivered to the listener or skipped. */
-  #seen: SeenPrefix = { base: NO_BASE, batches: 0, position: 0, key: undefined, revision: 0 };
+  #seen: SeenLog = { base: NO_BASE, batches: 0, position: 0, key: undefined, revision: 0 };
   /** The last put of `head`, which gives the number of the batch with the same revision. */
   #announced = { revision: 0, number: 0 };
   #alive: ReadonlyMap<number, string> | undefined;
@@ -117,20 +117,20 @@ export class Follower {
   get guards(): Comparison[] {
     const { base: key } = this.#client.keys;
     const { base, batches, key: last, revision } = this.#seen;
-    const begins = { target: Target.MOD, key, modRevision: base.modRevision };
-    if (last === undefined || batches <= base.batches) return [begins];
-    return [begins, { target: Target.CREATE, key: last, createRevision: revision }];
+    const baseIsUnchanged = { target: Target.MOD, key, modRevision: base.modRevision };
+    if (last === undefined || batches <= base.batches) return [baseIsUnchanged];
+    return [baseIsUnchanged, { target: Target.CREATE, key: last, createRevision: revision }];
   }
 
   /**
    * Reads the current end of the log. Rejects if the log is not a continuation of what has been delivered.
    */
-  async readMark(patience: RequestOptions): Promise<LogEnd> {
+  async readMark(requestOptions: RequestOptions): Promise<LogEnd> {
     const { batches, base } = this.#seen;
-    const mark = await readMark(this.#client, patience);
+    const mark = await readMark(this.#client, requestOptions);
     if (mark.batches >= batches && mark.base >= base.modRevision) return mark;
     await this.#checkHistory();
-    return this.readMark(patience);
+    return this.readMark(requestOptions);
   }
 
   divergedError(): TangoError {
@@ -151,8 +151,8 @@ export class Follower {
    * Resolves once everything up to the mark has been delivered. It compares batch counts rather than
    * revisions, because a watch may skip batches and continue.
    */
-  async reach(mark: LogEnd, timeoutMs: number, isHeld = true): Promise<void> {
-    const reached = this.#waiters.once(() => this.#has(mark), timeoutMs, isHeld);
+  async reach(mark: LogEnd, timeoutMs: number, keepsAlive = true): Promise<void> {
+    const reached = this.#waiters.once(() => this.#hasReached(mark), timeoutMs, keepsAlive);
     if (!this.#isCheckingStall) void this.#checkForStall();
     if (await reached) return;
     throw new EtcdFailure('unknown', 'etcd has the data, but did not deliver it in time');
@@ -184,7 +184,7 @@ export class Follower {
     for (let failures = 0; !signal.aborted; failures++) {
       const sinceMs = monotonicMs();
       try {
-        await this.#follow((await this.#catchUp()) + 1);
+        await this.#watch((await this.#catchUp()) + 1);
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof TangoError) return this.#end(error);
@@ -222,7 +222,7 @@ export class Follower {
     }
     while (missing.length > 0 && this.#seen.position + missing[0].entries <= this.#from) {
       const next = missing.shift()!;
-      this.#count(next, next.revision);
+      this.#advancePast(next, next.revision);
     }
     for await (const [batch, bytes] of readBatches(this.#client, missing)) {
       if (bytes === undefined || this.#stopping.signal.aborted) throw new MissedEvents();
@@ -249,7 +249,7 @@ export class Follower {
   }
 
   /** Watches the log's keys. Resolves if the follower cancels the watch, and rejects if it ends otherwise. */
-  #follow(startRevision: number): Promise<void> {
+  #watch(startRevision: number): Promise<void> {
     return new Promise((resolve, reject) => {
       let stream: GrpcStream | undefined;
       let isOver = false;
@@ -283,7 +283,7 @@ export class Follower {
   }
 
   #onWatchResponse(bytes: Buffer, startRevision: number): void {
-    const { canceled, cancelReason, events } = decode(WATCH_KEYS.answer, bytes);
+    const { canceled, cancelReason, events } = decode(WATCH_KEYS.response, bytes);
     if (canceled) {
       // The token may have expired: etcd reports that as a lack of permission.
       this.#client.forgetToken();
@@ -325,7 +325,7 @@ export class Follower {
 
   #deliver(batch: BatchName, revision: number, bytes: Uint8Array): void {
     const position = this.#seen.position;
-    this.#count(batch, revision);
+    this.#advancePast(batch, revision);
     this.#lastEventMs = monotonicMs();
     const append = this.expected.get(batch.key);
     this.expected.delete(batch.key);
@@ -334,7 +334,7 @@ export class Follower {
     this.#waiters.check();
   }
 
-  #count({ key, entries }: BatchName, revision: number): void {
+  #advancePast({ key, entries }: BatchName, revision: number): void {
     const { base, batches, position } = this.#seen;
     const [number, end] = [batches + 1, position + entries];
     this.#seen = { base, batches: number, position: end, key, revision };
@@ -344,10 +344,10 @@ export class Follower {
   #deliverProcesses(alive: ReadonlyMap<number, string>, revision: number): void {
     const known = this.#alive;
     this.#alive = alive;
-    const isSame =
+    const isUnchanged =
       known?.size === alive.size &&
-      [...alive].every(([one, published]) => known.get(one) === published);
-    if (isSame) return;
+      [...alive].every(([process, published]) => known.get(process) === published);
+    if (isUnchanged) return;
     this.#listener.processes(alive);
     this.#observer?.onProcesses(alive, revision);
   }
@@ -360,8 +360,8 @@ export class Follower {
    */
   #rebase(base: KnownBase | undefined, maySkip: boolean): void {
     const known = this.#seen.base;
-    const isOther = known.createRevision > 0 && base?.createRevision !== known.createRevision;
-    if (base === undefined || isOther) {
+    const isRecreated = known.createRevision > 0 && base?.createRevision !== known.createRevision;
+    if (base === undefined || isRecreated) {
       const text = `the log was deleted from etcd: prefix=${this.#client.keys.prefix}`;
       throw new TangoError('ERR_CLUSTER', text);
     }
@@ -385,7 +385,7 @@ export class Follower {
     this.#waiters.check();
   }
 
-  #has({ batches, base }: LogEnd): boolean {
+  #hasReached({ batches, base }: LogEnd): boolean {
     return this.#seen.batches >= batches && this.#seen.base.modRevision >= base;
   }
 
@@ -416,7 +416,7 @@ export class Follower {
       if (this.#endWatch === undefined || monotonicMs() - this.#lastEventMs < QUIET_MS) continue;
       const mark = await this.readMark({ keepsAlive: false }).catch(() => undefined);
       await unrefDelay(STALL_MS, signal);
-      if (mark !== undefined && !this.#has(mark)) this.#endWatch?.(true);
+      if (mark !== undefined && !this.#hasReached(mark)) this.#endWatch?.(true);
     }
   }
 }

@@ -79,11 +79,11 @@ export class GrpcConnection {
   call(path: string, request: Buffer, options: CallOptions): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       this.#silentSinceMs ??= monotonicMs();
-      let isLate = false;
-      let answer: Buffer | undefined;
+      let hasTimedOut = false;
+      let response: Buffer | undefined;
       let stream: GrpcStream | undefined;
       const timer = setTimeout(() => {
-        isLate = true;
+        hasTimedOut = true;
         const text = `no response within ${Math.round(options.timeoutMs)} ms`;
         reject(new EtcdFailure(stream === undefined ? 'unsent' : 'unknown', text));
         stream?.cancel();
@@ -93,14 +93,14 @@ export class GrpcConnection {
       const ended = (failure: EtcdFailure | undefined): void => {
         clearTimeout(timer);
         if (failure !== undefined) reject(failure);
-        else if (answer !== undefined) resolve(answer);
+        else if (response !== undefined) resolve(response);
         else reject(new EtcdFailure('unknown', 'empty response'));
       };
-      const listener = { message: (bytes: Buffer) => void (answer = bytes), ended };
+      const listener = { message: (bytes: Buffer) => void (response = bytes), ended };
       this.#ready
         .then(() => {
           // The call has already been reported as unsent, so it must not be sent now.
-          if (isLate) return;
+          if (hasTimedOut) return;
           stream = this.#send(path, request, options.token, listener, true);
         })
         .catch(ended);
@@ -128,7 +128,7 @@ export class GrpcConnection {
     request: Buffer,
     token: string | undefined,
     listener: StreamListener,
-    isLast = false,
+    isUnary = false,
   ): GrpcStream {
     const headers = {
       ':method': 'POST',
@@ -144,7 +144,7 @@ export class GrpcConnection {
       const head = Buffer.alloc(FRAME_HEAD_BYTES);
       head.writeUInt32BE(request.length, 1);
       stream.write(Buffer.concat([head, request]));
-      if (isLast) stream.end();
+      if (isUnary) stream.end();
       const onData = (): void => {
         this.#silentSinceMs = undefined;
       };
@@ -181,7 +181,7 @@ function receive(stream: http2.ClientHttp2Stream, listener: StreamListener): () 
   let error: Error | undefined;
   let isCancelled = false;
   for (const event of ['response', 'trailers'])
-    stream.on(event, (more) => Object.assign(headers, more));
+    stream.on(event, (received) => Object.assign(headers, received));
   stream.on('data', (bytes: Buffer) => {
     parts.push(bytes);
     length += bytes.length;

@@ -14,7 +14,7 @@ import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, Target } from './etcd-mess
 
 /** The number of renewals per lease period. */
 const RENEWALS = 3;
-const LEAVE_MS = 500;
+const LEAVE_TIMEOUT_MS = 500;
 const BACKGROUND = { keepsAlive: false };
 
 interface MemberListener {
@@ -23,8 +23,8 @@ interface MemberListener {
    * Called once the expired incarnation can make no more changes. Resolves when all its changes have been
    * seen.
    */
-  ending(): Promise<void>;
-  /** Called after ending(). Everything that follows belongs to the next incarnation. */
+  waitForLastChanges(): Promise<void>;
+  /** Called after waitForLastChanges(). Everything that follows belongs to the next incarnation. */
   leaseExpired(): void;
 }
 
@@ -40,7 +40,7 @@ export class Membership {
    */
   #lease: Lease;
   /** The revision at which the current or most recent incarnation began. */
-  #since: number;
+  #liveRevision: number;
   #hasExpired = false;
   /** True between incarnations, once the listener has been notified that the last one has ended. */
   #isRejoining = false;
@@ -51,13 +51,13 @@ export class Membership {
     leaseMs: number,
     process: number,
     lease: Lease,
-    since: number,
+    liveRevision: number,
   ) {
     this.#client = client;
     this.#leaseMs = leaseMs;
     this.process = process;
     this.#lease = lease;
-    this.#since = since;
+    this.#liveRevision = liveRevision;
   }
 
   /**
@@ -68,13 +68,13 @@ export class Membership {
   static async resume(client: EtcdClient, leaseMs: number, process: number): Promise<Membership> {
     const key = client.keys.live(process);
     const [known] = (await client.transact({ success: [{ range: { key } }] })).found;
-    const own = known && (await renewLease(client, known.lease));
-    if (own !== undefined) {
-      return new Membership(client, leaseMs, process, own, known!.createRevision);
+    const renewed = known && (await renewLease(client, known.lease));
+    if (renewed !== undefined) {
+      return new Membership(client, leaseMs, process, renewed, known!.createRevision);
     }
     const lease = await grantLease(client, leaseMs);
-    const since = await beginIncarnation(client, process, lease.id);
-    return new Membership(client, leaseMs, process, lease, since);
+    const liveRevision = await beginIncarnation(client, process, lease.id);
+    return new Membership(client, leaseMs, process, lease, liveRevision);
   }
 
   start(listener: MemberListener): void {
@@ -87,22 +87,23 @@ export class Membership {
    * Returns the revision at which the current incarnation began. Between incarnations, waits for the next
    * one.
    */
-  async since(timeoutMs: number, isHeld = true): Promise<number> {
-    if (await this.#changes.once(() => !this.#isRejoining, timeoutMs, isHeld)) return this.#since;
+  async liveRevision(timeoutMs: number, keepsAlive = true): Promise<number> {
+    if (await this.#changes.once(() => !this.#isRejoining, timeoutMs, keepsAlive))
+      return this.#liveRevision;
     const text = 'the lease of this process expired, and the process has not rejoined yet';
     throw new EtcdFailure('unsent', text);
   }
 
   /** Stores `text` in this process's `live` key. Rejects if the process is considered dead. */
   async publish(text: string): Promise<void> {
-    const since = await this.since(this.#client.timeoutMs, false);
+    const liveRevision = await this.liveRevision(this.#client.timeoutMs, false);
     const key = this.#client.keys.live(this.process);
     const request = {
-      compare: [{ target: Target.CREATE, key, createRevision: since }],
+      compare: [{ target: Target.CREATE, key, createRevision: liveRevision }],
       success: [{ put: { key, value: Buffer.from(text), lease: this.#lease.id } }],
     };
     if ((await this.#client.transact(request, BACKGROUND)).succeeded) return;
-    this.ended(since);
+    this.reportExpired(liveRevision);
     throw leaseExpiredFailure(false);
   }
 
@@ -110,11 +111,12 @@ export class Membership {
    * Reports the processes that were alive at `revision`. If this process is missing, its lease has expired.
    */
   onProcesses(alive: ReadonlyMap<number, string>, revision: number): void {
-    if (revision >= this.#since && !alive.has(this.process)) this.ended(this.#since);
+    if (revision >= this.#liveRevision && !alive.has(this.process))
+      this.reportExpired(this.#liveRevision);
   }
 
-  ended(since: number): void {
-    if (since !== this.#since) return;
+  reportExpired(liveRevision: number): void {
+    if (liveRevision !== this.#liveRevision) return;
     this.#hasExpired = true;
     this.#changes.check();
   }
@@ -126,7 +128,9 @@ export class Membership {
   async leave(error: Error): Promise<void> {
     this.#hasLeft = true;
     this.#changes.fail(error);
-    await revokeLease(this.#client, this.#lease.id, { timeoutMs: LEAVE_MS }).catch(() => {});
+    await revokeLease(this.#client, this.#lease.id, { timeoutMs: LEAVE_TIMEOUT_MS }).catch(
+      () => {},
+    );
   }
 
   async #keepAlive(): Promise<void> {
@@ -158,17 +162,22 @@ export class Membership {
     if (!this.#isRejoining) {
       // The lease may still exist if only the key was deleted.
       await revokeLease(this.#client, this.#lease.id, BACKGROUND);
-      await this.#listener.ending();
+      await this.#listener.waitForLastChanges();
       this.#isRejoining = true;
       this.#listener.leaseExpired();
     }
     // Reuse the lease across attempts: an earlier attempt may have created the key, and lost the response.
     this.#lease = await renewOrGrantLease(this.#client, this.#lease.id, this.#leaseMs, BACKGROUND);
     if (this.#hasLeft) return;
-    const since = await beginIncarnation(this.#client, this.process, this.#lease.id, BACKGROUND);
+    const liveRevision = await beginIncarnation(
+      this.#client,
+      this.process,
+      this.#lease.id,
+      BACKGROUND,
+    );
     // leave() has revoked the lease in the meantime, which also deletes the key.
     if (this.#hasLeft) return;
-    this.#since = since;
+    this.#liveRevision = liveRevision;
     this.#hasExpired = this.#isRejoining = false;
     this.#listener.aliveUntil(this.#lease.untilMs);
     this.#changes.check();
@@ -181,15 +190,15 @@ async function beginIncarnation(
   lease: number,
   requestOptions?: RequestOptions,
 ): Promise<number> {
-  const since = await claimNumber(client, process, lease, requestOptions);
-  if (since === undefined)
+  const liveRevision = await claimNumber(client, process, lease, requestOptions);
+  if (liveRevision === undefined)
     throw new EtcdFailure('refused', `the process number is in use: process=${process}`);
-  return since;
+  return liveRevision;
 }
 
 const PROCESS_MAX = 32_767;
 /** How much faster than the local clock etcd's clock may run, as a fraction. */
-const DRIFT = 0.02;
+const CLOCK_DRIFT = 0.02;
 const RANDOM_MAX = 2 ** 47;
 
 interface Lease {
@@ -216,12 +225,12 @@ async function grantLease(
   const sentMs = monotonicMs();
   const id = randomNumber();
   const request = { ttl: Math.ceil(leaseMs / 1000), id };
-  const answer = await client
+  const response = await client
     .call(LEASE_GRANT, request, requestOptions)
     .catch((failure: EtcdFailure) => {
       if (!failure.message.includes('lease already exists')) throw failure;
     });
-  if (answer !== undefined) return leaseOf(id, sentMs, answer.ttl);
+  if (response !== undefined) return leaseOf(id, sentMs, response.ttl);
   // The id is random, so the lease comes from an earlier attempt whose response was lost.
   return renewOrGrantLease(client, id, leaseMs, requestOptions);
 }
@@ -267,7 +276,7 @@ async function revokeLease(
  */
 function leaseOf(id: number, sentMs: number, ttl: number): Lease {
   const ms = ttl * 1000;
-  return { id, ms, untilMs: sentMs + ms * (1 - DRIFT) };
+  return { id, ms, untilMs: sentMs + ms * (1 - CLOCK_DRIFT) };
 }
 
 /** Reserves a process number that no other live process has. The reservation lasts for one lease period. */

@@ -60,11 +60,11 @@ export type ShapeCheck = (shape: ClusterShape, willChange: boolean) => void;
  */
 export async function openPrefix(
   client: EtcdClient,
-  first: ClusterShape,
+  initialShape: ClusterShape,
   given: GivenSizes,
   check: ShapeCheck,
 ): Promise<ClusterShape> {
-  const { entryBytesMax, logBytes, backpointers, chains = 1 } = first;
+  const { entryBytesMax, logBytes, backpointers, chains = 1 } = initialShape;
   let meta = await readMeta(client, given);
   if (meta === undefined) {
     const shape = { entryBytesMax, logBytes, backpointers, chains };

@@ -74,7 +74,7 @@ const VARINT = 0;
 const DELIMITED = 2;
 /** The sizes in bytes of the fixed-width wire types. */
 const FIXED: Readonly<Record<number, number>> = { 1: 8, 5: 4 };
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 export function encode<F extends Fields>(fields: F, given: MessageGiven<F>): Buffer {
   return Buffer.concat(partsOf(fields, given));
@@ -89,12 +89,12 @@ function partsOf(fields: Fields, given: Readonly<Record<string, unknown>>): Uint
   for (const [name, field] of Object.entries(fields)) {
     const value = given[name];
     if (value === undefined) continue;
-    for (const one of field.isMany ? (value as unknown[]) : [value]) {
+    for (const element of field.isMany ? (value as unknown[]) : [value]) {
       if (field.kind === 'int' || field.kind === 'bool') {
-        parts.push(varint(field.number * 8 + VARINT), varint(Number(one)));
+        parts.push(varint(field.number * 8 + VARINT), varint(Number(element)));
         continue;
       }
-      const inner = partsOfOne(field, one);
+      const inner = partsOfDelimited(field, element);
       const length = inner.reduce((sum, part) => sum + part.length, 0);
       parts.push(varint(field.number * 8 + DELIMITED), varint(length), ...inner);
     }
@@ -102,7 +102,7 @@ function partsOf(fields: Fields, given: Readonly<Record<string, unknown>>): Uint
   return parts;
 }
 
-function partsOfOne(field: Field<unknown>, value: unknown): Uint8Array[] {
+function partsOfDelimited(field: Field<unknown>, value: unknown): Uint8Array[] {
   if (field.kind === 'text') return [Buffer.from(value as string)];
   if (field.kind === 'bytes') return [value as Uint8Array];
   return partsOf(field.of!, value as Record<string, unknown>);
@@ -115,7 +115,7 @@ function varint(value: number): Uint8Array {
   return Uint8Array.from(out);
 }
 
-const ABSENT = { int: 0, bool: false, text: '', bytes: NOTHING, message: undefined } as const;
+const ABSENT = { int: 0, bool: false, text: '', bytes: EMPTY, message: undefined } as const;
 
 /**
  * Decodes a message. An absent field is 0, false or empty, or undefined if it is a nested message. Unknown

@@ -29,23 +29,23 @@ export class Trimmer {
   }
 
   async #trim(position: Position): Promise<void> {
-    const { modRevision: before } = this.#follower.base;
-    let isOurs = false;
-    while (!isOurs) {
+    const { modRevision: previousTrimRevision } = this.#follower.base;
+    let hasAdvanced = false;
+    while (!hasAdvanced) {
       const last = this.#lastBelow(position);
       if (last === undefined) return;
-      isOurs = await this.#advanceBase(last);
+      hasAdvanced = await this.#advanceBase(last);
     }
     await this.#deleteTrimmed();
-    await this.#compact(before);
+    await this.#compact(previousTrimRevision);
   }
 
   /** Returns the last untrimmed batch that lies entirely below `position`. */
   #lastBelow(position: Position): BatchLocation | undefined {
     let last: BatchLocation | undefined;
-    for (const place of this.#follower.locations.values()) {
-      if (place.end > position) break;
-      last = place;
+    for (const location of this.#follower.locations.values()) {
+      if (location.end > position) break;
+      last = location;
     }
     return last !== undefined && last.number > this.#follower.base.batches ? last : undefined;
   }
@@ -58,21 +58,21 @@ export class Trimmer {
     const { base: key } = this.#client.keys;
     const value = toValue({ revision, position: end, batches: number });
     const { modRevision } = this.#follower.base;
-    const answer = await this.#client.transact({
+    const response = await this.#client.transact({
       compare: this.#follower.guards,
       success: [{ put: { key, value } }],
       failure: [{ range: { key } }],
     });
-    const [found] = answer.found;
-    if (!answer.succeeded && found === undefined) {
+    const [found] = response.found;
+    if (!response.succeeded && found === undefined) {
       throw new EtcdFailure('refused', 'the log was deleted from etcd');
     }
-    if (!answer.succeeded && found!.modRevision <= modRevision)
+    if (!response.succeeded && found!.modRevision <= modRevision)
       throw this.#follower.divergedError();
-    const base = answer.succeeded ? answer.revision : found!.modRevision;
+    const base = response.succeeded ? response.revision : found!.modRevision;
     await this.#follower.reach({ batches: 0, base }, this.#client.timeoutMs);
     // If the value matches, an earlier attempt succeeded and its response was lost.
-    return answer.succeeded || value.equals(found!.value);
+    return response.succeeded || value.equals(found!.value);
   }
 
   async #deleteTrimmed(): Promise<void> {
@@ -80,15 +80,15 @@ export class Trimmer {
     const keys: string[] = [];
     for (const [key, { number }] of locations) if (number <= base.batches) keys.push(key);
     for (let i = 0; i < keys.length; i += OPERATIONS_MAX) {
-      const some = keys.slice(i, i + OPERATIONS_MAX);
-      const ends = await splitIfTooLarge(some, async (keys) => {
+      const group = keys.slice(i, i + OPERATIONS_MAX);
+      const successes = await splitIfTooLarge(group, async (keys) => {
         const success = keys.map((key) => ({ delete: { key } }));
         return [(await this.#client.transact({ compare, success })).succeeded];
       });
       // Another process has trimmed further, and will delete these batches too.
-      if (ends.includes(false)) return;
+      if (successes.includes(false)) return;
       // Remove them here, because the watch may miss the deletions.
-      for (const key of some) locations.delete(key);
+      for (const key of group) locations.delete(key);
     }
   }
 

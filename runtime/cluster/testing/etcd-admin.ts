@@ -13,7 +13,7 @@ import {
 } from '../etcd/protobuf.ts';
 
 function method<Request extends Fields>(path: string, request: Request): Method<Request, Fields> {
-  return { path: `/etcdserverpb.${path}`, request, answer: {} };
+  return { path: `/etcdserverpb.${path}`, request, response: {} };
 }
 
 /** With `physical`, etcd replies only after the space has been freed. */

@@ -12,10 +12,10 @@ export interface Reply {
 }
 
 export function replyTo<Answer extends Fields>(
-  { answer }: Method<Fields, Answer>,
+  { response }: Method<Fields, Answer>,
   given: MessageGiven<Answer>,
 ): Reply {
-  return { message: encode(answer, given) };
+  return { message: encode(response, given) };
 }
 
 export class FakeMember {

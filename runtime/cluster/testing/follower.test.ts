@@ -21,9 +21,9 @@ class LossyClient extends EtcdClient {
 
   override open: EtcdClient['open'] = (method, request, listener) => {
     const message = (bytes: Buffer): void => {
-      const watched = decode(WATCH_KEYS.answer, bytes);
+      const watched = decode(WATCH_KEYS.response, bytes);
       const events = watched.events.filter(({ kv }) => !this.misses(kv!.modRevision));
-      listener.message(encode(WATCH_KEYS.answer, { ...watched, events }));
+      listener.message(encode(WATCH_KEYS.response, { ...watched, events }));
     };
     return EtcdClient.prototype.open.call(this, method, request, { ...listener, message });
   };

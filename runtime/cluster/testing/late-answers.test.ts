@@ -157,13 +157,13 @@ if (ETCD_VERSION === undefined) {
     const events: string[] = [];
     membership.start({
       aliveUntil: () => {},
-      ending: () => {
+      waitForLastChanges: () => {
         events.push('ending');
         return Promise.reject(new TangoError('ERR_CLUSTER', 'the log was deleted from etcd'));
       },
       leaseExpired: () => events.push('lapsed'),
     });
-    membership.ended(await membership.since(1000));
+    membership.reportExpired(await membership.liveRevision(1000));
     await until('its session has ended', () => events.length > 0);
     await membership.leave(new Error('closed'));
     assert.equal([events, await admin.keys(`${prefix}/log/live/`)], [['ending'], []]);

@@ -65,21 +65,21 @@ class Page {
     const described = new Map<string, Reflection>();
     const keyOf = (member: DeclarationReflection): string => `${placeOf(member)} ${member.name}`;
     for (const { title, exports } of chapters) {
-      for (const owner of exports) {
-        if (owner.isReference()) {
-          this.#originals.set(owner, owner.getTargetReflection());
+      for (const exported of exports) {
+        if (exported.isReference()) {
+          this.#originals.set(exported, exported.getTargetReflection());
           continue;
         }
-        this.#headings.set(owner, exportHeading(owner, title));
-        if (isPlainData(owner)) continue;
-        const members = membersOf(owner);
+        this.#headings.set(exported, exportHeading(exported, title));
+        if (isPlainData(exported)) continue;
+        const members = membersOf(exported);
         const shared = members.filter((member) => described.has(keyOf(member)));
         for (const member of members) {
           const original = described.get(keyOf(member));
           if (original === undefined) described.set(keyOf(member), member);
           if (original && shared.length >= SHARED_MEMBERS_MIN)
             this.#originals.set(member, original);
-          else this.#headings.set(member, memberHeading(owner, member));
+          else this.#headings.set(member, memberHeading(exported, member));
         }
       }
     }
@@ -94,22 +94,22 @@ class Page {
 
   render(introduction: string): string {
     const index = this.#chapters.map(({ title, exports }) => {
-      const names = exports.map((owner) => this.#link(owner)).join(', ');
+      const names = exports.map((exported) => this.#link(exported)).join(', ');
       return `- **[${title}](#${anchorOf(title)})**: ${names}`;
     });
     const chapters = this.#chapters.flatMap(({ title, exports }) => [
       `## ${title}`,
-      ...exports.flatMap((owner) => this.#section(owner)),
+      ...exports.flatMap((exported) => this.#section(exported)),
     ]);
     return `${[NOTICE, introduction, index.join('\n'), ...chapters].join('\n\n')}\n`;
   }
 
-  #section(owner: DeclarationReflection): string[] {
-    if (owner.isReference()) return [`Also exports ${this.#link(owner)}.`];
-    const start = [`### ${this.#headings.get(owner)}`, ...describe(owner, this.links)];
-    const members = membersOf(owner);
+  #section(exported: DeclarationReflection): string[] {
+    if (exported.isReference()) return [`Also exports ${this.#link(exported)}.`];
+    const start = [`### ${this.#headings.get(exported)}`, ...describe(exported, this.links)];
+    const members = membersOf(exported);
     if (members.length === 0) return start;
-    if (isPlainData(owner))
+    if (isPlainData(exported))
       return [...start, members.map((field) => this.#field(field)).join('\n')];
     const index = `Members: ${members.map((member) => this.#link(member)).join(', ')}`;
     const entries = members
@@ -130,26 +130,26 @@ class Page {
 }
 
 /** Results and statistics list their fields. Options and calls get a heading each. */
-function isPlainData(owner: DeclarationReflection): boolean {
-  const hasCalls = membersOf(owner).some(({ signatures }) => signatures !== undefined);
-  return !hasCalls && !owner.name.endsWith('Options');
+function isPlainData(exported: DeclarationReflection): boolean {
+  const hasCalls = membersOf(exported).some(({ signatures }) => signatures !== undefined);
+  return !hasCalls && !exported.name.endsWith('Options');
 }
 
-function exportHeading(owner: DeclarationReflection, chapter: string): string {
-  if (owner.kindOf(ReflectionKind.Function)) {
+function exportHeading(exported: DeclarationReflection, chapter: string): string {
+  if (exported.kindOf(ReflectionKind.Function)) {
     // Several adapters export a function of the same name.
     const from = chapter.startsWith('tangolog/') ? ` from ${chapter}` : '';
-    return `\`${owner.name}${parameterNames(owner)}\`${from}`;
+    return `\`${exported.name}${parameterNames(exported)}\`${from}`;
   }
-  return `${owner.kindOf(ReflectionKind.Class) ? 'Class' : 'Type'} \`${owner.name}\``;
+  return `${exported.kindOf(ReflectionKind.Class) ? 'Class' : 'Type'} \`${exported.name}\``;
 }
 
-function memberHeading(owner: DeclarationReflection, member: DeclarationReflection): string {
+function memberHeading(exported: DeclarationReflection, member: DeclarationReflection): string {
   const parameters = parameterNames(member);
-  if (member.kindOf(ReflectionKind.Constructor)) return `\`new ${owner.name}${parameters}\``;
-  const usesTypeName = member.flags.isStatic || owner.name.endsWith('Options');
+  if (member.kindOf(ReflectionKind.Constructor)) return `\`new ${exported.name}${parameters}\``;
+  const usesTypeName = member.flags.isStatic || exported.name.endsWith('Options');
   const name = memberName(member).replace(/^(?!\[)/, '.');
-  return `\`${usesTypeName ? owner.name : instanceName(owner.name)}${name}${parameters}\``;
+  return `\`${usesTypeName ? exported.name : instanceName(exported.name)}${name}${parameters}\``;
 }
 
 /** Returns the anchor that GitHub generates for a heading. */

@@ -98,12 +98,12 @@ function expandComputedAliases(typedoc: Application): void {
  * Returns the members that the reference shows, including inherited members. Protected members count
  * only in an abstract class, because users extend no other class.
  */
-export function membersOf(owner: DeclarationReflection): DeclarationReflection[] {
+export function membersOf(exported: DeclarationReflection): DeclarationReflection[] {
   const isShown = ({ flags, name }: DeclarationReflection): boolean => {
     if (PRIVATE_SYMBOL.test(name) || (flags.isStatic && TYPE_HOOKS.has(name))) return false;
-    return !flags.isProtected || owner.flags.isAbstract;
+    return !flags.isProtected || exported.flags.isAbstract;
   };
-  return (owner.children ?? []).filter(isShown);
+  return (exported.children ?? []).filter(isShown);
 }
 
 /** Returns the parts of a declaration that carry doc comments: its overloads, its getter, or itself. */
@@ -131,10 +131,10 @@ export function documentables(modules: readonly ApiModule[]): Documentable[] {
       if (!found.has(key)) found.set(key, { name, place, comment: commentOf(part) });
     }
   };
-  for (const owner of modules.flatMap(({ exports }) => exports)) {
-    if (owner.isReference()) continue;
-    add(owner.name, owner);
-    for (const member of membersOf(owner)) add(`${owner.name}.${member.name}`, member);
+  for (const exported of modules.flatMap(({ exports }) => exports)) {
+    if (exported.isReference()) continue;
+    add(exported.name, exported);
+    for (const member of membersOf(exported)) add(`${exported.name}.${member.name}`, member);
   }
   return [...found.values()];
 }
