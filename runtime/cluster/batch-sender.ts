@@ -4,7 +4,8 @@
  *   request ──▶ queue ──▶ batch ──▶ cluster ──▶ this process's copy of the log ──▶ reply
  *
  * Several batches can be in flight at once, but at most one of them contains entries of a given thread.
- * That preserves the order of each thread's entries.
+ * That preserves the order of each thread's entries. An entry's `writer` and a request's `tenant` are both
+ * the incarnation of the sending thread.
  */
 import { clientThreadOf } from '../../actors/actor-ids.ts';
 import { nominalBytes } from '../../actors/log-memory.ts';
@@ -23,12 +24,17 @@ import { type PendingRequest, type Replies, requestOf } from './replies.ts';
 /** The maximum number of batches in flight. Each batch has to wait for the cluster's disks. */
 const BATCHES_MAX = 8;
 /**
- * The maximum size of a batch, as a fraction of the log's size. With more data in flight, the log could
- * fill up before any process had played the checkpoint that frees space.
+ * The maximum size of a batch as a fraction of the log's size, although two entries of the largest size are
+ * always within this limit. With more data in flight, the log could fill up before any process had played
+ * the checkpoint that frees space.
  */
 const BATCH_SHARE = 1 / 256;
+/** Sequence numbers wrap around at this value in keyOf(). */
 const SEQUENCE_MODULUS = 2 ** 21;
-/** An entry times out this much later than the call to the cluster, whose error is more informative. */
+/**
+ * An entry times out this much later than the call to the cluster, so that the caller gets that call's more
+ * informative error.
+ */
 const TIMEOUT_MARGIN_MS = 100;
 
 interface PendingEntry {
@@ -63,7 +69,10 @@ export class BatchSender {
    */
   #bytesMax = Number.POSITIVE_INFINITY;
 
-  /** @param flushReplies Called when replies are waiting to be flushed outside the actor's own step. */
+  /**
+   * @param flushReplies Delivers replies that were sent outside the gateway's message handlers, such as
+   *   from a promise callback. The actor's host does not flush those by itself.
+   */
   constructor(client: LogClient, replies: Replies, flushReplies: () => void) {
     this.#client = client;
     this.#replies = replies;
@@ -75,11 +84,13 @@ export class BatchSender {
     return this.#inFlight.size === 0;
   }
 
+  /** Starts sending. Entries that arrive earlier wait in the queue. */
   begin(log: BatchLog): void {
     this.#log = log;
     this.send();
   }
 
+  /** Fails the queued entries, and all later entries, with `error`. */
   end(error: unknown): void {
     this.#failure = { error };
     this.#fail(this.#queue, error);
@@ -144,6 +155,7 @@ export class BatchSender {
     this.#queue.push(pending);
   }
 
+  /** Forms batches from the queue and sends them, until BATCHES_MAX batches are in flight. */
   send(): void {
     while (this.#log !== undefined && this.#inFlight.size < BATCHES_MAX) {
       const { sizes, usage } = this.#client.memory;
@@ -170,9 +182,10 @@ export class BatchSender {
   }
 
   /**
-   * Copies the entry out of the sending thread's staging memory. Returns 'dead' if the thread has exited,
-   * or undefined if the storage unit has been replaced. The copy and the checks happen in one flight,
-   * because the memory can be reused once the thread has exited.
+   * Copies the entry out of the storage unit where the sending thread has staged it. append() in
+   * gateway-calls.ts describes the message's fields. Returns 'dead' if the thread has exited, or undefined
+   * if the storage unit has been replaced. The copy and the checks happen in one flight
+   * (protocol.md#flight), because the memory can be reused once the thread has exited.
    */
   #entryOf(message: Message, sequence: number): ClusterEntry | 'dead' | undefined {
     const { from, tenant, position, value, extra, extraCount } = message;
@@ -236,8 +249,8 @@ export class BatchSender {
   }
 
   /**
-   * Adds a position to a timeout error. The entry may be in the log or may still arrive, but not below the
-   * current tail.
+   * Adds `position` to a timeout error. That field signals that the entry may be in the log or may
+   * still arrive. The position is the current tail, a lower bound for the entry's position.
    */
   #withPosition(error: unknown): unknown {
     if (!(error instanceof TangoError) || error.code !== 'ERR_TIMEOUT') return error;

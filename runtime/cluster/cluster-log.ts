@@ -14,8 +14,8 @@ export interface ClusterShape {
   readonly logBytes: number;
   readonly backpointers: number;
   /**
-   * The number of chains of storage units, each of which holds `logBytes`. It is shared because whatever
-   * fits into one process has to fit into all of them. Defaults to 1.
+   * The number of chains of storage units, each of which holds `logBytes`. All processes use the same
+   * number, because each has to hold the whole log. Defaults to 1.
    */
   readonly chains?: number;
   /** For a migrated log, how many process numbers had been used before the migration. */
@@ -36,10 +36,11 @@ export interface ClusterListener {
    */
   batch(position: Position, entries: number, bytes: Uint8Array, own: OwnBatch | undefined): void;
   /**
-   * Resolves once the listener can accept more batches. Only catching up waits for it; new batches do not.
+   * Resolves once the listener can accept more batches. The log waits for it only while it reads batches
+   * that it has missed. Batches that arrive as they are appended are delivered without waiting.
    */
   ready?(): Promise<void>;
-  /** Reports that everything below `position` has been trimmed. The listener has already received it. */
+  /** Reports that everything below `position` has been trimmed. Those batches were delivered earlier. */
   trimmed(position: Position): void;
   /**
    * Reports that the next batch starts at `position`, because the batches before it were trimmed before the
@@ -69,8 +70,8 @@ export interface ClusterListener {
    */
   leaseExpired(): void;
   /**
-   * Reports that the log cannot continue: it was sealed or replaced, or its prefix was deleted. This is the
-   * last call.
+   * Reports that the log cannot continue: it was deleted, restored to an earlier state or damaged, or it
+   * has data of a later format. This is the last call.
    */
   ended(error: Error): void;
 }

@@ -4,10 +4,10 @@
  * without padding:
  *
  *    0 +---------------------------------------------------------------+
- *      | payload bytes (32 bit) · streams (16 bit) · kind (8 bit) · 0  |
+ *      | payload length (32 bit) · stream count (16) · kind (8) · 0    |
  *    8 | writer: incarnation (32 bit), sequence number (double)        |
  *   20 +---------------------------------------------------------------+
- *      | streams, 32 bit each · payload                                |
+ *      | stream ids, 32 bit each · payload                             |
  *      +---------------------------------------------------------------+
  */
 import { TRIM_BYTES } from '../../actors/known-entries.ts';

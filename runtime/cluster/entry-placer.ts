@@ -5,8 +5,8 @@
  *
  *   get the stream headers for the tail ──▶ write the head ──▶ … ──▶ last replica ──▶ advance the tail
  *
- * If the gateway's thread dies partway, its successor starts again with the same entry. If a new sequencer
- * is built in the meantime, it finds the entry on the head of the chain, and counts it.
+ * If the gateway's thread dies partway, its replacement starts again with the same entry. If a new
+ * sequencer is built in the meantime, it finds the entry on the head of the chain, and starts above it.
  */
 import { MessageType } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -28,6 +28,7 @@ export class EntryPlacer {
   readonly #client: LogClient;
   readonly #freeSpace: () => Procedure<void>;
 
+  /** @param freeSpace Tries to free space when the copy is full. The entry is then placed again. */
   constructor(client: LogClient, freeSpace: () => Procedure<void>) {
     this.#client = client;
     this.#freeSpace = freeSpace;
@@ -36,8 +37,8 @@ export class EntryPlacer {
   /**
    * Places the entry, and returns once every thread can read it.
    *
-   * @param position The log's tail. If it is below the tail, the entry is already there and nothing
-   *   happens.
+   * @param position The entry's position, which must not be above the copy's tail. If it is below the tail,
+   *   the entry is already there and nothing happens.
    */
   *place(position: Position, entry: ClusterEntry): Procedure<void> {
     const backoff = new RepairBackoff(this.#client);
@@ -62,8 +63,8 @@ export class EntryPlacer {
     const headers = yield* this.#headers(entry.streams);
     if (headers === undefined) return false;
     const { lanes, paced } = this.#client;
-    // The simulator's paced mode skips the fast path, because each memory access has to be a separate
-    // event.
+    // A `paced` client, which only the simulator uses, skips the fast path, because each memory access has
+    // to be a separate event.
     if (!paced && lanes.place(position, entry, headers)) return true;
     const chain = new Chain(this.#client, position);
     const staging = this.#client.staging(chain.units[0]);
@@ -81,7 +82,10 @@ export class EntryPlacer {
     }
   }
 
-  /** Returns the stream headers for an entry at the tail, or undefined if the sequencer is unavailable. */
+  /**
+   * Returns the stream headers, which hold the backpointers, for an entry at the tail. Returns undefined if
+   * the sequencer is unavailable.
+   */
   *#headers(streams: readonly number[]): Procedure<Int32Array | undefined> {
     if (streams.length === 0) return NO_HEADERS;
     const parts: Int32Array[] = [];

@@ -1,4 +1,7 @@
-/** Encodes an error, with the code and message of its cause, as JSON in the extra words of a message. */
+/**
+ * Encodes an error as JSON in `extra`, the variable-length part of a message. Only the code, the message,
+ * the position, and the code and message of the cause are preserved.
+ */
 import { EXTRA_WORDS_MAX } from '../../actors/message.ts';
 import { type PlainTangoError, TangoError } from '../../common/tango-error.ts';
 

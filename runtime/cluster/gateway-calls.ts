@@ -1,6 +1,7 @@
 /**
- * The requests that a thread sends to its process's gateway. To append, the thread stages the payload in a
- * storage unit's memory, and the gateway copies it from there. The staged payload is never published.
+ * The requests that a thread sends to its process's gateway (docs/internals/messages.md). To append, the
+ * thread stages the payload in a storage unit's memory, and the gateway copies it from there. No slot ever
+ * refers to the staged payload. `extra` is the variable-length part of a message.
  */
 import { clientActor, type UnitId } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
@@ -32,8 +33,12 @@ export const GATEWAY_STARTING = 50;
  */
 export const APPEND_WORDS = 5;
 
-/** The retry interval while the gateway's thread is being replaced. */
+/**
+ * The retry interval while the gateway's thread has died, and its replacement (the successor) has not
+ * started.
+ */
 const SUCCESSOR_RETRY_MS = 5;
+/** The retry interval after GATEWAY_STARTING. */
 const STARTING_RETRY_MS = 20;
 
 interface StagedPayload {
@@ -54,6 +59,10 @@ export function gatewayOf(client: LogClient): GatewayCalls {
   };
 }
 
+/**
+ * Sends GATEWAY_APPEND. The message reuses the general fields: `position` is the payload's length, `value`
+ * is the reference to the staged payload, and `extra` holds the streams followed by APPEND_WORDS words.
+ */
 function append(
   client: LogClient,
   { payload, streams, kind }: AppendRequest,
@@ -128,7 +137,8 @@ function* sendIdempotent(client: LogClient, type: MessageType, position = 0): Pr
     } catch (error) {
       if (!(error instanceof TangoError) || error.code !== 'ERR_ACTOR_EXITED') throw error;
     }
-    // A client that is leaving the log also gets ERR_ACTOR_EXITED. The pause is what ends its procedure.
+    // A client that is leaving the log also gets ERR_ACTOR_EXITED. Its procedure ends at this pause, so it
+    // does not retry forever.
     yield* pauseForGateway(deadline, SUCCESSOR_RETRY_MS);
   }
 }
@@ -138,7 +148,8 @@ function deadlineOf(client: LogAccess): Deadline {
 }
 
 /**
- * Pauses before a retry, or throws ERR_TIMEOUT. The caller enforces the deadline while there is no gateway.
+ * Pauses before a retry, or throws ERR_TIMEOUT if the deadline has passed. The sending thread has to check
+ * the deadline here, because no running gateway has the request.
  */
 function* pauseForGateway(deadline: Deadline, pauseMs: number): Procedure<void> {
   if (deadline.passed) {

@@ -4,9 +4,9 @@
  *
  *   threads ──"append"──▶ batches ──▶ cluster ──▶ batches of all processes, in one order ──▶ log ──▶ threads
  *
- * Every process therefore assigns the same positions. Threads take no tokens, so there are no holes.
- * Whatever happens to the gateway's thread, the copy is a prefix of the cluster's log, and a successor
- * continues from its tail.
+ * Every process therefore assigns the same positions. Threads do not get positions from the sequencer, so
+ * there are no holes. If the gateway's thread dies, the copy is still a prefix of the cluster's log, and
+ * the replacement gateway (the successor) continues from the copy's tail.
  */
 
 import type { Actor, ActorContext } from '../../actors/actor.ts';
@@ -40,6 +40,7 @@ import { SurvivorPublisher } from './survivor-publisher.ts';
 const TIMER_SEND = -1;
 const TIMER_TRIM = -2;
 const TIMER_PLACE = -3;
+/** Periodically fails overdue appends, and publishes the live threads. */
 const TIMER_POLL = -4;
 /** The delay before retrying a trim that a thread's hold has blocked, or a procedure that has failed. */
 const RETRY_MS = 20;
@@ -90,7 +91,7 @@ export class Gateway implements Actor, ClusterListener {
   readonly role = 'gateway';
   readonly #client: LogClient;
   readonly #wake: () => void;
-  /** See ClusterMembership. */
+  /** True if this process applies its own `logBytes`, because the shared log has no limit. */
   readonly #hasOwnLimit: boolean;
   readonly #replies = new Replies();
   readonly #sender: BatchSender;
@@ -111,7 +112,10 @@ export class Gateway implements Actor, ClusterListener {
   /** Calls that wait for the tail to reach a position. */
   readonly #waiting = new Conditions();
 
-  /** @param wake Wakes the thread, and flushes the messages that were sent outside the actor's own steps. */
+  /**
+   * @param wake Wakes the thread and flushes its messages. Code that runs outside receive() and onTimer(),
+   *   such as a promise callback, must call it.
+   */
   constructor(client: LogClient, wake: () => void, hasOwnLimit = false) {
     this.#client = client;
     this.#hasOwnLimit = hasOwnLimit;
@@ -131,7 +135,8 @@ export class Gateway implements Actor, ClusterListener {
     // If the process was without a gateway for so long that its lease may have expired, end its sessions
     // BEFORE other processes see it alive again.
     if (this.#client.memory.processes?.isCutOff()) this.leaseExpired();
-    // Start with the last entry: the previous gateway may have died before it applied a trim in that entry.
+    // Start with the copy's last entry. If it is a trim entry (see trimEntryOf()), the previous gateway may
+    // have died before it applied the trim.
     const tail = this.#client.tail();
     const end = await log.follow(this, Math.max(0, tail - 1)).catch((error: unknown) => {
       throw this.#endError ?? error;
@@ -154,7 +159,7 @@ export class Gateway implements Actor, ClusterListener {
   receive(message: Message, context: ActorContext): void {
     const { type, extra, extraCount } = message;
     const isRequest = type >= MessageType.GATEWAY_APPEND;
-    // The request was meant for a previous gateway. See ask() in gateway-calls.ts.
+    // The request was meant for a previous gateway. See sendRequest() in gateway-calls.ts.
     if (isRequest && extra[extraCount - 1] !== this.#client.incarnation) return;
     switch (type) {
       case MessageType.GATEWAY_APPEND:
@@ -240,6 +245,7 @@ export class Gateway implements Actor, ClusterListener {
     this.#client.memory.processes?.setSafeUntil(untilMs);
   }
 
+  /** Ends the session of every thread, because other processes may have released what they held. */
   leaseExpired(): void {
     const { threads, views } = this.#client.memory;
     for (let thread = 0; thread < threads.count; thread++) {
@@ -253,7 +259,10 @@ export class Gateway implements Actor, ClusterListener {
     this.#sender.end(error);
   }
 
-  /** Ends the log in this process, because the cluster has data that this version cannot interpret. */
+  /**
+   * Stops following the log and fails all changes, because the cluster has data that this version cannot
+   * interpret.
+   */
   #endAtUnknownFormat(error: UnknownFormatError): void {
     this.ended(error);
     this.#waiting.fail(error);
@@ -267,6 +276,10 @@ export class Gateway implements Actor, ClusterListener {
     this.#client.context.after(this.#survivors.pollMs, TIMER_POLL);
   }
 
+  /**
+   * Runs `perform` for a trim or sync request, and replies with its result. A retry of a request that is in
+   * progress only replaces the request to which the reply is addressed.
+   */
   #replyAsync(
     message: Message,
     perform: (log: ClusterLog, request: PendingRequest) => Promise<Position>,
@@ -291,7 +304,7 @@ export class Gateway implements Actor, ClusterListener {
       .then(this.#wake);
   }
 
-  /** Trims the cluster's log, and then this process's copy as far as the holds of its threads allow. */
+  /** Trims the cluster's log, and then this process's copy as far as its holds and pins allow. */
   async #trimFor(log: ClusterLog, position: Position): Promise<Position> {
     await log.trim(position);
     await this.#run(this.#follower.trim());

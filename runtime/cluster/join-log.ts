@@ -37,9 +37,9 @@ export function checkClustered(options: OpenOptions): void {
 }
 
 /**
- * Joins the log, and allocates this process's memory for it. The options, the allocation and the signal are
- * checked BEFORE the log is created, upgraded or given a higher limit, so that a failure leaves etcd
- * unchanged. After such a change the signal is ignored.
+ * Joins the log, and allocates this process's memory for it. The options are validated, the abort signal is
+ * checked and the memory is allocated BEFORE the log is created, upgraded or given a higher limit, so that
+ * a failure in these steps leaves the log unchanged. After such a change the signal is ignored.
  */
 export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
   const { etcd, sessionTimeoutMs, ...local } = checkCommonOptions(options);
@@ -59,7 +59,7 @@ export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
     const logBytes = Math.min(limit, local.logBytes);
     const sizes = { logBytes, entryBytesMax, backpointers, storageUnits: chains * replicas };
     const checked = checkOpenOptions({ ...options, ...sizes, signal });
-    // This callback runs again if another process changed the log first. The memory is reused if it fits.
+    // This callback runs again if the log changes. The memory is reused if the sizes are the same.
     if (!isDeepStrictEqual(prepared?.sizes, sizes)) {
       prepared = { sizes, buffers: allocateOrAdvise(checked) };
     }

@@ -17,6 +17,7 @@ import { EntryPlacer } from './entry-placer.ts';
 
 /** The polling interval while the copy is full, and is waiting for threads to release their holds. */
 const FULL_POLL_MS = 5;
+/** The retry interval while another thread holds the sequencer's lock. */
 const LOCK_RETRY_MS = 0.05;
 /** If the copy has been full for this long, it is trimmed regardless of holds and pins. */
 const STUCK_MS = 1000;
@@ -36,8 +37,8 @@ interface ReceivedBatch {
 }
 
 /**
- * Returns whether the copy has the batch's entries from `position` on. Entries that are trimmed or beyond
- * the tail count as matching.
+ * Returns whether the payloads in the copy, from `position` on, equal the payloads of the batch. A position
+ * that is trimmed or not below the tail counts as matching.
  */
 export function isInLog(client: LogClient, position: Position, bytes: Uint8Array): boolean {
   let at = position;
@@ -58,8 +59,9 @@ export class LogFollower {
   /** The callers of ready() that are waiting for the backlog to shrink. */
   readonly #waiting: (() => void)[] = [];
   readonly #placed: (position: Position, own: OwnBatch | undefined) => void;
+  /** The position below which the cluster's log has been trimmed. */
   #trimmedTo: Position = 0;
-  /** The trims of the cluster's log that have not been applied to this copy yet, in ascending order. */
+  /** The trims of the cluster's log that #advanceUnpinned() has not accepted yet, in ascending order. */
   readonly #pendingTrims = new Queue<Position>();
   /** The copy may be trimmed up to this position regardless of pins. */
   #unpinnedTo: Position = 0;
@@ -91,11 +93,14 @@ export class LogFollower {
     this.#pendingTrims.add(position);
   }
 
-  /** Builds the sequencer. Must be called once, before the first placeBacklog(). */
+  /**
+   * Builds the sequencer's state from the copy if necessary. Call it once, before the first placeBacklog().
+   */
   *begin(): Procedure<void> {
     yield* buildSequencer(this.#client, new Deadline(this.#client));
   }
 
+  /** Writes the received batches into the copy, in order, until none is left. */
   *placeBacklog(): Procedure<void> {
     const slice = new TimeSlice(this.#client.context, 16);
     for (let next = this.#backlog.first; next !== undefined; next = this.#backlog.first) {
@@ -146,9 +151,9 @@ export class LogFollower {
   }
 
   /**
-   * Admits the pending trims at or below the lowest pin, or all of them if the log is near its limit. The
-   * copy must not be trimmed to the pin itself, because commits above the pin may depend on entries below
-   * it.
+   * Advances #unpinnedTo to the last pending trim at or below the lowest pin, or to the last pending trim
+   * of all if the log is near its limit. The copy is trimmed only where the cluster's log was trimmed, and
+   * not at the pin itself, because commits above the pin may depend on entries below it.
    */
   #advanceUnpinned(): void {
     const { memory, space } = this.#client;
@@ -164,13 +169,13 @@ export class LogFollower {
   }
 
   /**
-   * Tries to free space in a full copy by trimming. A thread may keep its hold until its own change
-   * arrives, and that change may be the entry that does not fit. Holds are therefore overridden after
-   * STUCK_MS, and the thread then recovers from a checkpoint.
+   * Tries to free space in a full copy by applying the cluster's trims. A thread may keep its hold until
+   * its own change arrives, and that change may be the entry that does not fit. Holds and pins are
+   * therefore ignored after STUCK_MS, and the thread then recovers from a checkpoint.
    */
   *#freeSpace(): Procedure<void> {
-    // Lift the back-pressure, because the trim that frees space comes after all the batches still to be
-    // read.
+    // Resume reading from etcd despite the backlog, because the trim that frees space is delivered only
+    // after all the batches that are still to be read.
     this.#resumeReading();
     const tail = this.#client.tail();
     const now = this.#client.context.now();

@@ -4,7 +4,9 @@
  *   copy while threads keep appending ──▶ block appends ──▶ copy the rest ──▶ the copy becomes the log
  *
  * Appends are blocked by holding the sequencer's lock. The other threads wait, and continue if the
- * migration fails.
+ * migration fails. If it succeeds, the lock is never released.
+ *
+ * A log on disk also gets a marker file (StoreMove), which records that the copy may have become the log.
  */
 import { randomUUID } from 'node:crypto';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
@@ -29,14 +31,22 @@ import { checkEtcdOptions, type EtcdOptions } from './etcd/etcd-options.ts';
 import { checkClustered } from './join-log.ts';
 import { checkFitsCluster, limitAfterMigration } from './migration-limits.ts';
 
+/** The limits of one batch of the copy. A larger entry forms a batch of its own. */
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_ENTRIES = 4096;
-/** Appends are blocked once at most this many positions remain, so that other threads wait only briefly. */
+/**
+ * Appends are blocked once at most this many positions remain to be copied, so that other threads wait only
+ * briefly. They are blocked earlier if the copy is not catching up.
+ */
 const FINAL_POSITIONS_MAX = 1000;
+/** The retry interval while another thread holds the sequencer's lock. */
 const LOCK_RETRY_MS = 0.05;
 /** The retry interval while etcd does not respond to the final step. */
 const RETRY_MS = 100;
-/** Placeholders for positions without an entry. The cluster stores both in the same way. */
+/**
+ * Placeholders for positions without an entry. The cluster stores both in the same way. TRIMMED is a
+ * separate object so that entriesFrom() can recognize it.
+ */
 const JUNK: ClusterEntry = {
   kind: EntryKind.SYSTEM,
   writer: 0,
@@ -57,8 +67,8 @@ export function needsMigration(directory: string, etcd: EtcdOptions): boolean {
 
 /**
  * Migrates the log, and resolves to the options that open it in the cluster. From then on no thread can
- * append to the source. Rejects only if the migration has certainly failed, in which case all threads
- * continue with the source, or if the log was closed in the meantime.
+ * append to the source. If the call rejects, the migration has certainly failed, and all threads continue
+ * with the source. The exception is a log that was closed in the meantime, whose outcome is unknown.
  */
 export async function migrate(
   log: LogToCopy,
@@ -89,7 +99,7 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMo
   let held = sequencer.trimMark();
   holds.hold(held);
   try {
-    // Read the mark again: a trim may have started before the hold was visible.
+    // Read the trim mark again: a trim may have started before the hold was visible.
     const first = sequencer.trimMark();
     let next = first;
     /** Positions that were already trimmed when they were copied. */
@@ -99,7 +109,7 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMo
       checkFitsCluster(client, first);
       while (next < end) {
         const entries = await log.run(entriesFrom(client, next, end, trimmed));
-        // AFTER the entries were read. The application's own trims ignore the hold.
+        // Check for a trim AFTER the entries were read, because log.trimPrefix() ignores the hold.
         if (sequencer.trimMark() > next) throw overtakenError();
         await splitIfTooLarge(entries, async (batch) => {
           await copy.append(batch.length, encodeEntries(batch));
@@ -134,8 +144,8 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMo
       marker?.begin();
       await copy.complete(shape, first, () => log.run(pause(RETRY_MS)));
     } catch (error) {
-      // A closing log may no longer own the directory. The marker then stays, and the next open asks the
-      // cluster.
+      // A closing log may no longer own the directory. The marker then stays, and the next open() checks in
+      // etcd whether the copy has become the log.
       if (!threads.closed()) marker?.cancel();
       sequencer.unlock();
       throw error;
@@ -145,7 +155,10 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMo
   }
 }
 
-/** Throws if a single entry was trimmed after it had been copied, since it would reappear in the cluster. */
+/**
+ * Throws if log.trim() has trimmed a position that was already copied, since its entry would reappear in
+ * the cluster.
+ */
 function* checkNoneTrimmedSince(client: LogClient, trimmed: readonly Position[]): Procedure<void> {
   const from = client.memory.sequencer.trimMark();
   const known = trimmed.filter((position) => position >= from).length;

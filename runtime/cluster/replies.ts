@@ -14,12 +14,14 @@ export interface PendingRequest extends RequestHead {
   readonly sequence: number;
 }
 
+/** Copies the request's fields. sendRequest() in gateway-calls.ts puts the sequence number into `extra`. */
 export function requestOf(message: Message): PendingRequest {
   const { type, from, to, operation, tenant, epoch, position, extra, extraCount } = message;
   const sequence = joinWords(extra[extraCount - 3], extra[extraCount - 2]);
   return { type, from, to, operation, tenant, epoch, position, sequence };
 }
 
+/** The message type of each reply is the type of its request plus one. */
 export class Replies {
   readonly #reply = new Message();
   #context: ActorContext | undefined;
@@ -34,6 +36,7 @@ export class Replies {
     this.#context?.send(this.#reply);
   }
 
+  /** Replies with an outcome that carries no error, such as GATEWAY_STARTING. */
   rejected(request: PendingRequest, outcome: number): void {
     this.#context?.send(this.#reply.replyTo(request, request.type + 1, outcome));
   }

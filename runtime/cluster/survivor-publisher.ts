@@ -1,9 +1,9 @@
 /**
- * Publishes which threads of this process have exited, and which have lost their session because they
- * stalled. The gateway detects both. Other processes release what such a thread held only after it has been
- * published.
+ * Publishes the live threads of this process (the survivors) and their current sessions. Other processes
+ * learn from this report that a thread has exited, or has lost its session because it stalled. They release
+ * the thread's locks and ephemeral nodes only then.
  *
- *   the session ends in the view table ──▶ the thread's last entries reach the log ──▶ publish
+ *   the thread exits or its session ends ──▶ the thread's last entries reach the log ──▶ publish
  */
 import { TangoError } from '../../common/tango-error.ts';
 import type { LivenessReport } from '../../shared-memory/process-table.ts';
@@ -23,14 +23,14 @@ export class SurvivorPublisher {
   readonly #oldestPendingMs: () => number;
   readonly #stalls: StallDetector;
   #published = '';
+  /** A report that waits to be published, and the time at which it was made. */
   #unpublished: { readonly text: string; readonly ms: number } | undefined;
   #isPublishing = false;
   #retryAtMs = 0;
 
   /**
    * @param oldestPendingMs Returns the arrival time of the oldest entry that is not in the log yet, or
-   * Infinity
-   *   if there is no such entry.
+   *   Infinity if there is no such entry.
    */
   constructor(client: LogClient, oldestPendingMs: () => number) {
     this.#client = client;
@@ -48,6 +48,7 @@ export class SurvivorPublisher {
     if (this.#unpublished?.text === text) this.#unpublished = undefined;
   }
 
+  /** Ends the sessions of stalled threads, and publishes the report if it has changed. */
   poll(log: ClusterLog): void {
     const { memory, context } = this.#client;
     // No thread has ever had a session, so there is nothing to release.
@@ -60,8 +61,8 @@ export class SurvivorPublisher {
       if (text !== this.#published) this.#unpublished = { text, ms: context.now() };
       return;
     }
-    // The gateway received the last entries of those threads within one polling interval. Wait until these
-    // entries have reached the cluster.
+    // The last entries of a thread that the report declares ended reach the gateway within one polling
+    // interval after the report was made. Wait until these entries have reached the cluster.
     if (this.#oldestPendingMs() <= report.ms + this.pollMs) return;
     this.#unpublished = undefined;
     void this.#publish(log, report.text);
@@ -80,8 +81,8 @@ export class SurvivorPublisher {
 
   #survivors(): LivenessReport {
     const { threads, views } = this.#client.memory;
-    // Read this FIRST. One thread assigns the indexes, in order, so every incarnation up to `upTo` already
-    // has its index.
+    // Read `upTo`, the highest incarnation that has used a session, FIRST. The owner assigns thread indexes
+    // in the order of the incarnations, so the loop below finds every live thread up to `upTo`.
     const upTo = views.users();
     const living: [number, number][] = [];
     for (let thread = 0; thread < threads.count; thread++) {

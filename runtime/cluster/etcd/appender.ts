@@ -1,11 +1,11 @@
 /**
- * Appends each batch exactly once, however often its request is sent.
+ * Appends each batch at most once, however often its request is sent.
  *
  * A transaction creates the batch's key only if the key does not exist, so a repeated attempt changes
  * nothing. A trim deletes the key, however, and an attempt that arrived after the trim would create it
- * again. The transaction therefore also requires that the log's base and the last batch seen by this
- * process are unchanged. If they are not, the process follows the log up to the trim, and then knows
- * whether the batch was appended.
+ * again. The transaction therefore also requires that the log's base is unchanged (Follower.guards). If the
+ * base has changed, the process follows the log up to the trim. It then knows whether the batch was
+ * appended, unless batches were trimmed before it saw them.
  *
  * The transaction also requires that the process still has the `live` key that it had when the append
  * began. Once other processes consider it dead, none of its earlier appends can take effect.
@@ -36,6 +36,7 @@ export class Appender {
    * restore.
    */
   readonly #writerId = randomNumber();
+  /** The number of batches that this appender has started to append. */
   #number = 0;
 
   constructor(client: EtcdClient, follower: Follower, membership: Membership) {
@@ -114,6 +115,10 @@ export class Appender {
       : this.#follower.readMark({ timeoutMs }).catch(throwUnknownOutcome);
   }
 
+  /**
+   * Runs the transaction that appends the batch. If a condition fails, the result says how far to follow
+   * the log before deciding whether to resend.
+   */
   async #send(
     key: string,
     value: Uint8Array,
@@ -144,6 +149,7 @@ export class Appender {
     const [storedHead, storedBase, storedLive, storedBatch] = found;
     if (storedBase === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
     const liveRevision = storedLive?.createRevision ?? 0;
+    // Of the conditions, only the last batch seen can have failed, so etcd has been restored.
     if (
       storedBatch === undefined &&
       liveRevision === expectedLiveRevision &&

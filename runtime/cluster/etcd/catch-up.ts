@@ -21,6 +21,7 @@ const READ_AHEAD = 2;
 
 export type KeyValue = Message<typeof KEY_VALUE>;
 
+/** The base, with the revisions at which its key was last modified and created. */
 export interface KnownBase extends Base {
   readonly modRevision: number;
   readonly createRevision: number;
@@ -58,7 +59,7 @@ export function baseOf({ value, createRevision, modRevision }: KeyValue): KnownB
 }
 
 /**
- * Reads the log's metadata and the names of its batches.
+ * Reads the base, the live processes, the limit and the keys of the batches, but not their contents.
  *
  * @param seenBatches The number of batches that the caller has seen since the log was created.
  */
@@ -133,7 +134,8 @@ export async function continuesFrom(client: EtcdClient, seen: SeenLog): Promise<
   const { keys } = client;
   const last = { key: seen.key ?? keys.base, keysOnly: true };
   const success = [{ range: { key: keys.base } }, { range: last }];
-  // This unused branch forces an up-to-date read. See readLinearizable().
+  // This branch never runs, but a transaction that could write is never served from stale state. See
+  // readLinearizable().
   const failure = [{ delete: { key: keys.copy } }];
   const { found } = await client.transact({ success, failure }, { keepsAlive: false });
   // The follower reports a deleted log with a more specific error.
@@ -154,7 +156,8 @@ interface KeysRead {
 /**
  * Reads keys linearizably, so that the result reflects every write that etcd has acknowledged. Some
  * versions of etcd serve a plain read from stale state after a member has stalled. For those versions the
- * read is wrapped in a transaction that could write, which has to go through etcd's Raft log.
+ * read is wrapped in a transaction that could write, which has to go through etcd's Raft log. If etcd is
+ * out of space and rejects that transaction, a plain read is used after all.
  */
 export async function readLinearizable(
   client: EtcdClient,
@@ -175,7 +178,10 @@ export async function readLinearizable(
   }
 }
 
-/** The end of the log in etcd at one moment. A follower that has reached it has seen all earlier changes. */
+/**
+ * A mark: the end of the log in etcd at one moment. A follower that has reached it has seen all earlier
+ * batches and trims.
+ */
 export interface LogEnd {
   /** The number of batches ever appended, including trimmed ones. */
   readonly batches: number;

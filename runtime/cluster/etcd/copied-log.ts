@@ -4,7 +4,9 @@
  * point, a process can therefore look up the copy by name, and learn whether the source or the copy is
  * authoritative.
  *
- *   copy ──▶ batches, in order ──▶ meta, base, origin        (runtime/cluster/README.md)
+ *   put `copy` ──▶ put the batches, in order ──▶ put `meta`, the base and `origin`, and delete `copy`
+ *
+ * runtime/cluster/README.md describes these keys.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
@@ -76,10 +78,10 @@ export class CopiedLog {
   }
 
   /**
-   * Turns the copy into the log, with its first entry at position `first`. If the call rejects, the copy
-   * never becomes the log. To guarantee that when the outcome of the transaction is unknown, the call keeps
-   * trying to remove the copy until etcd responds, and calls `wait` between attempts. The outcome stays
-   * unknown only if `wait` rejects.
+   * Turns the copy into the log, with its first entry at position `first`. If the transaction's outcome is
+   * unknown, the call keeps trying to delete the copy until etcd responds, and calls `wait` between
+   * attempts. A rejection therefore means that the copy never becomes the log, unless `wait` itself has
+   * rejected: then the outcome is unknown.
    */
   async complete(shape: ClusterShape, first: Position, wait: () => Promise<void>): Promise<void> {
     const { meta, base, origin, copy } = this.#client.keys;
@@ -100,6 +102,7 @@ export class CopiedLog {
     }
   }
 
+  /** Calls discard() until etcd responds. Resolves to true if the copy has become the log. */
   async #resolveOutcome(wait: () => Promise<void>): Promise<boolean> {
     for (;;) {
       try {
@@ -112,8 +115,8 @@ export class CopiedLog {
   }
 
   /**
-   * Deletes the copy unless it has become the log, and resolves to true if it has. Works even if etcd is
-   * out of space.
+   * Deletes the copy unless it has become the log. Resolves to true if it has become the log. Works even if
+   * etcd is out of space.
    */
   async discard(requestOptions?: RequestOptions): Promise<boolean> {
     const success = [{ delete: this.#client.keys.all }];
@@ -142,7 +145,10 @@ export class CopiedLog {
     return this.#name.equals(found[0]?.value ?? EMPTY) ? 'log' : 'gone';
   }
 
-  /** Requires that the copy has all its batches. After a restore, etcd may have only some of them. */
+  /**
+   * Returns comparisons that require the copy to have all its batches. After a restore, etcd may have only
+   * some of them.
+   */
   #hasAllBatches(batches: number): Comparison[] {
     const { head: key } = this.#client.keys;
     return [this.#isThisAttempt, { target: Target.VERSION, key, version: batches }];

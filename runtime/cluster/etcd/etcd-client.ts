@@ -20,13 +20,15 @@ export interface RequestOptions {
 export type Transaction = MessageGiven<typeof TXN.request>;
 
 /**
- * The first attempt gets this share of the timeout, but at least FIRST_MS. The next attempt goes to another
- * member, and gets NEXT_SHARE times as long. Short attempts pay off because etcd elects a new leader in a
- * second or two, but lets requests that the old leader had accepted wait for seven seconds.
+ * The first attempt gets this share of the call's timeout, but at least FIRST_ATTEMPT_MS_MIN. After an
+ * attempt times out, the next attempt goes to another member, and gets ATTEMPT_GROWTH times as long. Short
+ * attempts pay off because etcd elects a new leader in a second or two, but lets requests that the old
+ * leader had accepted wait for seven seconds.
  */
 const FIRST_ATTEMPT_SHARE = 0.05;
 const FIRST_ATTEMPT_MS_MIN = 500;
 const ATTEMPT_GROWTH = 1.5;
+/** The first pause between attempts. It doubles after each round through the endpoints. */
 const PAUSE_MS = 10;
 const PAUSE_MS_MAX = 500;
 
@@ -46,8 +48,8 @@ export class EtcdClient {
   #token: Promise<string | undefined> | undefined;
   #isClosed = false;
   /**
-   * The latency of the last response. Attempts get at least this long, since retries would slow etcd
-   * further.
+   * The latency of the last response. A call's first attempt gets longer than this, because retries would
+   * add load to a slow etcd.
    */
   #latencyMs = 0;
 
@@ -101,7 +103,10 @@ export class EtcdClient {
     }
   }
 
-  /** Runs a transaction. `found` has one element per operation: the first key that it read, if any. */
+  /**
+   * Runs a transaction. `found` has one element per operation of the branch that ran: the first key that
+   * the operation read, if any.
+   */
   async transact(request: Transaction, requestOptions?: RequestOptions) {
     const { succeeded, header, responses } = await this.call(TXN, request, requestOptions);
     const found = responses.map(({ range }) => range?.kvs[0]);
@@ -132,7 +137,7 @@ export class EtcdClient {
     }
   }
 
-  /** Records a failure of the endpoint, so that the other members are tried first. */
+  /** Records a failure of the endpoint, and switches to another endpoint if there is one. */
   avoid(endpoint: Endpoint): void {
     const { endpoints } = this.#options;
     this.#failedMs.set(endpoint, monotonicMs());

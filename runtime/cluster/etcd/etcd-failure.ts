@@ -1,6 +1,7 @@
 /** Classifies the failures of calls to etcd: whether to retry, and whether the change may have been made. */
 import { TangoError } from '../../../common/tango-error.ts';
 
+/** The gRPC status codes that this client uses. */
 export const Status = {
   OK: 0,
   UNKNOWN: 2,
@@ -14,7 +15,8 @@ export const Status = {
  * What became of a failed request:
  *
  * - 'unsent': it was never sent.
- * - 'refused': etcd rejected it, and changed nothing.
+ * - 'refused': etcd rejected it, and changed nothing. The exception is the put that fills etcd's quota,
+ *   which takes effect although it is rejected (see isOutOfSpace).
  * - 'unknown': it may have taken effect, or may still take effect.
  */
 type Outcome = 'unsent' | 'refused' | 'unknown';
@@ -58,6 +60,7 @@ export class EtcdFailure extends Error {
     return this.#rejection === 'login' || this.#rejection === 'stale';
   }
 
+  /** Whether another member may do better, so that the client should switch endpoints. */
   get isMemberFault(): boolean {
     return this.outcome !== 'refused' || this.#rejection === 'elsewhere';
   }
@@ -114,7 +117,7 @@ const UNUSABLE_ENDPOINT_CODES =
   /^(ERR_SSL_|ERR_TLS_|ERR_HTTP2_ERROR|CERT_|UNABLE_TO_|DEPTH_ZERO_|SELF_SIGNED_|HOSTNAME_|INVALID_)/;
 
 /**
- * Why etcd rejected a request. In each case nothing was changed.
+ * Why etcd rejected a request. Nothing was changed, except by the put that fills the quota.
  *
  * - 'refused': a retry would fail in the same way.
  * - 'elsewhere': another member may accept the request, or this member may accept it later.
@@ -140,8 +143,8 @@ const REJECTION_MESSAGES: Readonly<Record<Rejection, readonly string[]>> = {
     'invalid client api version',
     'mvcc: required revision has been compacted',
     'mvcc: required revision is a future revision',
-    // etcd also returns this for the put that filled it, so the caller must check whether the put took
-    // effect.
+    // etcd also returns this for the put that filled its quota, so the caller must check whether the put
+    // took effect.
     'mvcc: database space exceeded',
     'requested lease not found',
     'lease already exists',

@@ -22,7 +22,9 @@ import { Trimmer } from './trimmer.ts';
 
 /** By default etcd accepts requests of up to 1.5 MiB. Part of that is left for keys and comparisons. */
 const BATCH_BYTES_MAX = 1.5 * 1024 * 1024 - 64 * 1024;
+/** How long close() waits for the appends in flight. */
 const CLOSE_MS = 1000;
+/** How long a failed migration tries to delete its partial copy. */
 const DISCARD_TIMEOUT_MS = 1000;
 
 export interface ClusterOptions {
@@ -59,6 +61,7 @@ export function joinCluster(
   });
 }
 
+/** Opens the log as the process that joinCluster() has registered, and takes over its lease. */
 export function openClusterLog(
   { etcd, sessionTimeoutMs }: ClusterOptions,
   process: number,
@@ -79,8 +82,8 @@ export function openClusterLog(
 }
 
 /**
- * Copies a log into etcd, unless it has already been copied: see CopiedLog. If the call rejects, the copy
- * never becomes the log.
+ * Copies a log into etcd, unless it has already been copied. `copy` appends the batches and completes the
+ * copy. See CopiedLog.complete() for what a rejection guarantees.
  */
 export function copyLog(
   etcd: EtcdOptions,

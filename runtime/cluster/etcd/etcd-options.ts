@@ -11,8 +11,9 @@ import { TangoError } from '../../../common/tango-error.ts';
 /** The etcd cluster that stores a log, and how to connect to it. See docs/operations/etcd.md. */
 export interface EtcdOptions {
   /**
-   * The addresses of 1 to 64 members of the cluster, as `host:port` or as URLs. An `https://` URL uses TLS.
-   * The members are tried in turn, so list all of them. Learners may be included.
+   * The addresses of 1 to 64 members of the cluster, as `host:port` or as URLs. An `https://` URL uses TLS,
+   * and so does `host:port` if `ca` or `cert` is given. If a member fails, another listed member is tried,
+   * so list all of them. etcd's non-voting members (learners) may be included.
    */
   readonly endpoints: readonly string[];
   /**

@@ -49,8 +49,8 @@ export interface OwnAppend {
 }
 
 /**
- * Receives the events that EtcdLog itself needs. `revision` is the revision at which the processes were
- * alive.
+ * Receives the events that EtcdLog itself needs. `revision` is the etcd revision at which `alive` was
+ * current.
  */
 interface Observer {
   onProcesses(alive: ReadonlyMap<number, string>, revision: number): void;
@@ -58,13 +58,16 @@ interface Observer {
 }
 
 /**
- * If a caller is waiting for data that etcd has, and the watch is silent for this long, try another member.
+ * If a caller is waiting for data that etcd has, and the watch is silent for this long, the follower
+ * switches to another member.
  */
 const STALL_MS = 500;
 /** After this long without an event, the follower checks that the watch has not missed anything. */
 const QUIET_MS = 5000;
+/** The pause before the watch is restarted. It doubles while restarts deliver no event. */
 const PAUSE_MS = 20;
 const PAUSE_MS_MAX = 2000;
+/** The base until the first read of the log. */
 const NO_BASE: KnownBase = { ...FIRST_BASE, modRevision: 0, createRevision: 0 };
 
 /**
@@ -73,6 +76,7 @@ const NO_BASE: KnownBase = { ...FIRST_BASE, modRevision: 0, createRevision: 0 };
 class MissedEvents extends Error {}
 
 export class Follower {
+  /** The batches that have been seen and are still in etcd, by key and in log order. Trimmer uses them. */
   locations = new Map<string, BatchLocation>();
   /** The appends of this process that have not been seen in the log yet, by batch key. */
   readonly expected = new Map<string, OwnAppend>();
@@ -83,7 +87,7 @@ export class Follower {
   #listener!: ClusterListener;
   /** The listener already has every batch that ends at or below this position. */
   #from: Position = 0;
-  /** The prefix of the log that has been delivered to the listener or skipped. */
+  /** The part of the log that has been delivered to the listener or skipped. */
   #seen: SeenLog = { base: NO_BASE, batches: 0, position: 0, key: undefined, revision: 0 };
   /** The last put of `head`, which gives the number of the batch with the same revision. */
   #announced = { revision: 0, number: 0 };
@@ -111,7 +115,7 @@ export class Follower {
   }
 
   /**
-   * The comparisons that guard every change to the log. They fail if the log has been trimmed since the
+   * The comparisons that guard every append and trim. They fail if the log has been trimmed since the
    * follower last saw its base, or if etcd was restored to a different history.
    */
   get guards(): Comparison[] {
@@ -148,8 +152,8 @@ export class Follower {
   }
 
   /**
-   * Resolves once everything up to the mark has been delivered. It compares batch counts rather than
-   * revisions, because a watch may skip batches and continue.
+   * Resolves once everything up to the mark has been delivered, and rejects after `timeoutMs`. It compares
+   * batch counts rather than revisions, because a watch may skip batches and continue.
    */
   async reach(mark: LogEnd, timeoutMs: number, keepsAlive = true): Promise<void> {
     const reached = this.#waiters.once(() => this.#hasReached(mark), timeoutMs, keepsAlive);
@@ -213,6 +217,7 @@ export class Follower {
     return revision;
   }
 
+  /** Delivers the stored batches that have not been seen. `batches` is the number ever appended. */
   async #deliverMissing(stored: readonly StoredBatch[], batches: number): Promise<void> {
     const missing = stored.filter(({ revision }) => revision > this.#seen.revision);
     this.#rebuildLocations(stored.slice(0, stored.length - missing.length));
@@ -334,6 +339,7 @@ export class Follower {
     this.#waiters.check();
   }
 
+  /** Adds the batch to the part of the log that has been seen, without delivering it. */
   #advancePast({ key, entries }: BatchName, revision: number): void {
     const { base, batches, position } = this.#seen;
     const [number, end] = [batches + 1, position + entries];
@@ -395,6 +401,7 @@ export class Follower {
     this.#listener.ended(error);
   }
 
+  /** While a caller waits in reach(), switches to another member whenever the watch is silent. */
   async #checkForStall(): Promise<void> {
     this.#isCheckingStall = true;
     while (this.#waiters.hasWaiters) {

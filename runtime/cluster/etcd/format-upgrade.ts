@@ -3,8 +3,8 @@
  *
  * Processes of format 1 read `meta` only when they join, so a new format number does not stop running
  * processes. The upgrade is therefore rejected while any such process is alive. A process that has lost its
- * lease, or is still joining, is stopped by the renaming of the base key: the log appears deleted to it,
- * and it stops before it reads a later batch.
+ * lease, or is still joining, is stopped by the renaming of the base key: the log appears deleted to
+ * that process, which stops before it reads a later batch.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { KeyValue } from './catch-up.ts';

@@ -2,7 +2,8 @@
  * A minimal gRPC connection to one member of an etcd cluster. Each call is an HTTP/2 stream that carries
  * messages with a five-byte prefix, and ends with a status.
  *
- * The connection never keeps the process alive. A @grpc/grpc-js connection does so while any call is open,
+ * Neither the connection nor a watch keeps the process alive. Only a pending unary call with `keepsAlive`
+ * does. The package @grpc/grpc-js is not used because it keeps the process alive while any call is open,
  * and a watch is a call that never ends.
  */
 import * as http2 from 'node:http2';
@@ -19,6 +20,7 @@ const WINDOW_BYTES = 8 * 1024 * 1024;
  */
 const MEMORY_MB_MAX = 1000;
 const FRAME_HEAD_BYTES = 5;
+/** When a call times out, the connection is closed if it has received nothing for this long. */
 const SILENCE_MS = 1000;
 
 export interface CallOptions {
@@ -27,7 +29,10 @@ export interface CallOptions {
   readonly timeoutMs: number;
 }
 
-/** Receives the messages of a call, in order. `ended` is called exactly once, and last. */
+/**
+ * Receives the messages of a call, in order. Unless the call is cancelled, `ended` is called exactly once,
+ * and last.
+ */
 export interface StreamListener {
   message(bytes: Buffer): void;
   ended(failure: EtcdFailure | undefined): void;
@@ -44,7 +49,10 @@ export class GrpcConnection {
   readonly #session: http2.ClientHttp2Session;
   readonly #ready: Promise<void>;
   #failure: unknown;
-  /** When a call started waiting, if nothing has been received since then. */
+  /**
+   * The time at which the first call since the last received data began, or undefined if there was no such
+   * call.
+   */
   #silentSinceMs: number | undefined;
 
   constructor(endpoint: Endpoint) {

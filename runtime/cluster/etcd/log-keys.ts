@@ -22,8 +22,8 @@ export interface Meta extends ClusterShape {
 }
 
 /**
- * The stored form of Meta. JSON cannot represent Infinity, so `logBytes` is always finite, as in a store's
- * header.
+ * The stored form of Meta. JSON cannot represent Infinity, so `logBytes` is always finite, and `hasLimit`
+ * says whether it is a limit.
  */
 interface MetaJson extends Partial<Meta> {
   readonly hasLimit?: boolean;
@@ -55,6 +55,7 @@ export class LogKeys {
   readonly processCounter: string;
   /** Exists only while a log is being copied to this prefix. */
   readonly copy: string;
+  /** The name of the log that a migration has copied to this prefix. */
   readonly origin: string;
   /** Put with every batch, so its etcd version is the number of batches ever appended. */
   readonly head: string;

@@ -1,8 +1,10 @@
 /**
  * Maintains this process's membership in the log. The process is alive as long as its `live` key exists,
  * which is tied to an etcd lease. Membership renews the lease. If the lease expires anyway, the process
- * rejoins with a new key under the same number. The period from one creation of the key to its deletion is
- * an incarnation.
+ * rejoins by creating the key again, under the same process number.
+ *
+ * In this file, an incarnation is the period from one creation of the key to its deletion. It is identified
+ * by the key's creation revision, `liveRevision`, and is unrelated to the incarnation of a thread.
  */
 import { randomInt } from 'node:crypto';
 import { Conditions } from '../../../actors/conditions.ts';
@@ -15,6 +17,7 @@ import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, Target } from './etcd-mess
 /** The number of renewals per lease period. */
 const RENEWALS = 3;
 const LEAVE_TIMEOUT_MS = 500;
+/** The options of a request that does not keep the process alive. */
 const BACKGROUND = { keepsAlive: false };
 
 interface MemberListener {
@@ -35,8 +38,8 @@ export class Membership {
   readonly #changes = new Conditions();
   #hasLeft = false;
   /**
-   * The lease of the current incarnation. Between incarnations, it becomes the next lease once that is
-   * granted.
+   * The lease of the current incarnation. Between incarnations, it is the expired lease until a new lease
+   * is granted.
    */
   #lease: Lease;
   /** The revision at which the current or most recent incarnation began. */
@@ -115,6 +118,7 @@ export class Membership {
       this.reportExpired(this.#liveRevision);
   }
 
+  /** Makes the process rejoin, unless the incarnation that began at `liveRevision` is already replaced. */
   reportExpired(liveRevision: number): void {
     if (liveRevision !== this.#liveRevision) return;
     this.#hasExpired = true;
@@ -166,7 +170,7 @@ export class Membership {
       this.#isRejoining = true;
       this.#listener.leaseExpired();
     }
-    // Reuse the lease across attempts: an earlier attempt may have created the key, and lost the response.
+    // Reuse the lease across attempts: an earlier attempt whose response was lost may have created the key.
     this.#lease = await renewOrGrantLease(this.#client, this.#lease.id, this.#leaseMs, BACKGROUND);
     if (this.#hasLeft) return;
     const liveRevision = await beginIncarnation(
@@ -196,6 +200,7 @@ async function beginIncarnation(
   return liveRevision;
 }
 
+/** The highest process number. The numbers fit into the high bits of a thread's incarnation. */
 const PROCESS_MAX = 32_767;
 /** How much faster than the local clock etcd's clock may run, as a fraction. */
 const CLOCK_DRIFT = 0.02;

@@ -1,4 +1,4 @@
-/** Creates a log under a prefix, or verifies that the prefix holds a compatible log. */
+/** Creates a log under a key prefix, or verifies that the prefix holds a compatible log. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ClusterShape, GivenSizes } from '../cluster-log.ts';
 import type { EtcdClient } from './etcd-client.ts';
@@ -16,6 +16,7 @@ import {
 
 /** The version of the keys and their values, as described in runtime/cluster/README.md. */
 export const FORMAT = 2;
+/** The sizes that can never change once the log exists. */
 const FIXED_SIZES = ['entryBytesMax', 'backpointers', 'chains'] as const;
 /** The first version of etcd that can split a watch response into fragments. */
 const VERSION_MIN = [3, 4] as const;
@@ -24,7 +25,7 @@ const FRESH_PATCHES: Readonly<Record<number, number>> = { 4: 42, 5: 28, 6: 9 };
 
 /**
  * Throws ERR_UNSUPPORTED if etcd is too old. Call it BEFORE reading the log, because it also sets
- * `client.mayReadStale`.
+ * `client.mayReadStale`. Does nothing if the etcd user may not read the version.
  */
 export async function checkVersion(client: EtcdClient): Promise<void> {
   const status = await client.call(STATUS, {}).catch((failure: EtcdFailure) => {
@@ -54,9 +55,9 @@ interface StoredMeta {
 export type ShapeCheck = (shape: ClusterShape, willChange: boolean) => void;
 
 /**
- * Returns the log's shape. Creates the log if the prefix is empty, upgrades a log of an earlier format, and
- * raises the limit if `given` has a larger one. Throws, BEFORE it writes anything, if the prefix holds
- * other data, if the log's sizes conflict with `given`, or if `check` throws.
+ * Returns the log's shape. Creates the log with `initialShape` if the prefix is empty, upgrades a log of an
+ * earlier format, and raises the limit if `given` has a larger one. Throws, BEFORE it writes anything, if
+ * the prefix holds other data, if the log's sizes conflict with `given`, or if `check` throws.
  */
 export async function openPrefix(
   client: EtcdClient,
@@ -73,7 +74,8 @@ export async function openPrefix(
     // The log was created in the meantime, by another process or by an attempt whose response was lost.
     meta = await readMeta(client, given);
   }
-  // Both changes are conditional on the revision of `meta`. The next iteration reads the result.
+  // The upgrade and the new limit take effect only if `meta` is unchanged. The next iteration reads the
+  // result.
   for (; meta !== undefined; meta = await readMeta(client, given)) {
     const { format, shape, modRevision } = meta;
     const wanted = { ...shape, logBytes: Math.max(shape.logBytes, given.logBytes ?? 0) };

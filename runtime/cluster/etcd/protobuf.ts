@@ -31,8 +31,8 @@ export type MessageGiven<F extends Fields> = {
 };
 
 /**
- * A 64-bit integer, represented as a number. Omit fields with etcd's random ids, which would lose
- * precision.
+ * A 64-bit integer, represented as a number. Do not declare fields that hold ids which etcd has chosen at
+ * random, because they would lose precision.
  */
 export function int(number: number): Field<number> {
   return { number, kind: 'int' };
@@ -70,6 +70,7 @@ export function messages<F extends Fields>(
   return { number, kind: 'message', isMany: true, of };
 }
 
+/** The wire types of integers, and of fields that are prefixed with their length. */
 const VARINT = 0;
 const DELIMITED = 2;
 /** The sizes in bytes of the fixed-width wire types. */

@@ -1,6 +1,6 @@
 /**
- * Trims the log in etcd. A trim first advances `base`, and then deletes the batches below it, including any
- * that other processes have left behind.
+ * Trims the log in etcd. A trim first advances the base. It then deletes the batches before the base,
+ * including any that other processes have left behind, and compacts etcd's history up to the previous trim.
  */
 import type { Position } from '../../log/log-entry.ts';
 import { OPERATIONS_MAX, splitIfTooLarge } from './catch-up.ts';
@@ -51,8 +51,8 @@ export class Trimmer {
   }
 
   /**
-   * Advances the base past the batch. Returns false if another process has trimmed in the meantime, once
-   * the follower has seen that trim.
+   * Advances the base past the batch, and waits until the follower has seen the new base. Returns false if
+   * another process has changed the base first.
    */
   async #advanceBase({ revision, end, number }: BatchLocation): Promise<boolean> {
     const { base: key } = this.#client.keys;
@@ -87,7 +87,7 @@ export class Trimmer {
       });
       // Another process has trimmed further, and will delete these batches too.
       if (successes.includes(false)) return;
-      // Remove them here, because the watch may miss the deletions.
+      // Remove the batches from `locations` here, because the watch may miss the deletions.
       for (const key of group) locations.delete(key);
     }
   }
