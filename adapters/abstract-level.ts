@@ -34,6 +34,7 @@ interface WriteOptions {
 /** False for abstract-level 1, whose private methods use callbacks. */
 const IS_SUPPORTED = types.isAsyncFunction(Reflect.get(AbstractLevel.prototype, '_put'));
 
+/** The features that the database reports in `db.supports`, which abstract-level calls the manifest. */
 const MANIFEST = {
   encodings: { buffer: true },
   has: 'has' in AbstractLevel.prototype,
@@ -58,8 +59,8 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
    * Creates a Level database that is stored in a sorted map. Closing the database leaves the log open.
    *
    * `db.supports.permanence` is true if the log is on disk or in etcd. `db.supports.implicitSnapshots` is
-   * true unless the log is in etcd and `stale` is off. If you pass a promise of the map, both flags are
-   * always true, because the manifest is fixed before the log is known.
+   * true unless the log is in etcd and `stale` is false. If you pass a promise of the map, both flags are
+   * always true, because `db.supports` is fixed before the log is known.
    *
    * @param map A sorted map, or a promise of one. If the promise yields anything else, opening fails.
    * @param options The options of abstract-level, and `stale`. `createIfMissing` and `errorIfExists` have
@@ -162,6 +163,7 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
     return snapshot ? access.readNow(() => read(snapshot)) : access.read(() => read(access.map));
   }
 
+  /** Calls `changes`. With Level's `sync` option, the changes that it starts wait until they are durable. */
   #withSyncOption<T>({ sync }: WriteOptions, changes: () => T): T {
     return sync ? this.#access.log.withDurability('commit', changes) : changes();
   }

@@ -46,8 +46,8 @@ export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
 }
 
 /**
- * A storage adapter for Keyv 4 and 5. Keyv implements `setMany` and `deleteMany` with single calls, which
- * share a log entry.
+ * A storage adapter for Keyv 4 and 5. It has no `setMany` or `deleteMany`, so Keyv calls `set` or `delete`
+ * for each key, and those changes are appended together.
  */
 class TangoCacheStore extends CacheStore {
   /**
@@ -74,6 +74,7 @@ function checkVersion(): void {
     // createKeyv() reports a missing package, and store() does not need it.
     return;
   }
+  // Only cache-manager 5 and older export `caching`.
   if (!('caching' in installed)) return;
   const text = 'tangolog/cache-manager supports cache-manager 6 and 7, but 5 or older is installed';
   throw new TangoError('ERR_UNSUPPORTED', text);

@@ -1,4 +1,11 @@
-/** The base class of the stores for all versions of keyv. Each namespace is a key range of a sorted map. */
+/**
+ * The base class of the stores for all versions of keyv. Each namespace is a key range of a sorted map.
+ *
+ * A Keyv instance writes its namespace into its store, and passes neither its namespace nor its version to
+ * the store's methods. If two instances shared a store, the first would silently use the namespace of the
+ * second. The store therefore detects each instance, and its version, from the properties that the Keyv
+ * constructor accesses, and rejects sharing that it cannot support.
+ */
 import { EventEmitter } from 'node:events';
 import { TangoError, type TangoSortedMap } from '../index.ts';
 import { MapAccess } from './map-access.ts';
@@ -11,14 +18,20 @@ export type CacheMap = GivenSortedMap<CacheKey, unknown>;
 /** Keyv requires an EventEmitter. The store emits nothing: a failed call rejects, and Keyv reports that. */
 export abstract class CacheStore extends EventEmitter {
   readonly #access: MapAccess<CacheKey, unknown, TangoSortedMap<CacheKey, unknown>>;
-  /** Keyv 4 and 5 iterate only over stores whose dialect they know. */
+  /**
+   * Keyv 4 and 5 offer `iterator()` only for stores whose dialect they know, so this store claims SQLite's.
+   */
   readonly #opts = { dialect: 'sqlite', url: '' };
   #namespace: string | undefined;
-  /** The previous namespace. It is remembered until `opts` is read or the current task ends. */
+  /**
+   * The namespace before the latest assignment. It is remembered until `opts` is read or the next microtask
+   * runs, so that `opts` can recognize the constructor of a Keyv 4 or 5.
+   */
   #replaced: { readonly namespace: string | undefined } | undefined;
   /**
-   * The namespaces of the Keyv 4 or 5 instances that share this store, or empty if they do not differ.
-   * These versions prefix each key with its namespace, which identifies the range that the key belongs to.
+   * The namespaces of the Keyv 4 or 5 instances that share this store. It is empty unless there are several
+   * different namespaces. These versions prefix each key with its namespace, which identifies the range
+   * that the key belongs to.
    */
   #sharedBy: readonly string[] = [];
   /** Whether `namespace` has been assigned. Keyv 4 and 5 always assign it. */
@@ -50,14 +63,17 @@ export abstract class CacheStore extends EventEmitter {
 
   /**
    * The connection settings that Keyv 4 and 5 expect. Their constructors assign `namespace` and then read
-   * this property, which is how the store detects these versions.
+   * this property, which is how the store detects these versions. Throws `ERR_UNSUPPORTED` if the new Keyv
+   * cannot share the store with an existing Keyv.
    */
   get opts(): { dialect: string; url: string } {
     const replaced = this.#replaced;
     this.#replaced = undefined;
     const existingKeyvs = this.keyvs();
     const hasKeyv6 = existingKeyvs > this.olderKeyvs;
-    // If no error listener was added, a Keyv 6 made the assignment and the application is reading `opts`.
+    // No Keyv 4 or 5 is being constructed if `namespace` was not just assigned. The same is true if the
+    // store has a Keyv 6 and has gained no error listener: that Keyv made the assignment, and the
+    // application is reading `opts`.
     if (replaced === undefined || (hasKeyv6 && this.listenerCount('error') <= existingKeyvs))
       return this.#opts;
     const namespaces = [...new Set([...this.#sharedBy, replaced.namespace, this.#namespace])];
@@ -110,7 +126,10 @@ export abstract class CacheStore extends EventEmitter {
     await this.#access.track(this.#access.map.clear(this.#range()));
   }
 
-  /** Yields the keys and values of the namespace from one snapshot. */
+  /**
+   * Yields the keys and values of the namespace from one snapshot. If Keyv instances with different
+   * namespaces share the store, it is the namespace that was assigned last.
+   */
   async *iterator<Value>(): AsyncGenerator<[string, Awaited<Value>], void> {
     const access = this.#access;
     const range = this.#range();
@@ -129,8 +148,8 @@ export abstract class CacheStore extends EventEmitter {
   }
 
   /**
-   * Stores a value for `leftMs` milliseconds, or without expiry if `leftMs` is undefined. A value that has
-   * already expired deletes the previous value.
+   * Stores a value for `leftMs` milliseconds, or without expiry if `leftMs` is undefined. If `leftMs` is
+   * zero or negative, the key is deleted instead.
    */
   protected async put(key: string, value: unknown, leftMs: number | undefined): Promise<boolean> {
     if (leftMs !== undefined && leftMs <= 0) await this.delete(key);
@@ -141,8 +160,8 @@ export abstract class CacheStore extends EventEmitter {
     return true;
   }
 
-  // cache-manager 5 calls the following methods on its store, while later versions need a Keyv. They reject
-  // with an error that says so, and are protected because they are not part of the store's interface.
+  // cache-manager 5, which is not supported, calls the following methods on its store. They reject with an
+  // error that explains this, and are protected because they are not part of the store's interface.
 
   protected async del(): Promise<never> {
     throw outsideKeyvError();

@@ -30,7 +30,7 @@ class TangoRateLimitStore implements Store {
   /** Always false, because all threads share the counts. */
   readonly localKeys = false;
   readonly #counts: HitCounts;
-  /** The package's default, until it calls init(). */
+  /** The length of the window. It has the package's default value until the package calls init(). */
   #windowMs = 60_000;
 
   constructor(counts: HitCounts) {

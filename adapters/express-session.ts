@@ -38,10 +38,10 @@ class TangoSessionStore extends Store {
   }
 
   /**
-   * Stores the session's cookie and renews its deadline, without changing the stored data or reviving a
-   * destroyed session. For the cookie, the latest touch or save wins. If the session lasts at least another
-   * minute, nothing is written while the cookie's settings are unchanged and its expiry stays within the
-   * same second.
+   * Stores the session's cookie and renews the session's expiry, without changing the stored data or
+   * reviving a destroyed session. For the cookie, the latest touch or save wins. Nothing is written if the
+   * cookie's settings are unchanged, and the new expiry is at least a minute away and in the same second as
+   * the stored expiry.
    */
   override touch(id: string, session: SessionData, callback?: Callback): void {
     callBack(callback, () => this.#sessions.touch(id, session));

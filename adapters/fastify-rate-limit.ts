@@ -23,7 +23,9 @@ interface Limit {
   readonly routeInfo?: { readonly method?: string | string[]; readonly url?: string };
 }
 
+/** The result that the plugin expects from the store. */
 interface State {
+  /** The number of hits in the current window. */
   readonly current: number;
   /** Milliseconds until the window ends. */
   readonly ttl: number;
@@ -68,6 +70,10 @@ class LimitStore implements FastifyRateLimitStore {
     this.#scope = scope;
   }
 
+  /**
+   * Counts a hit. The meaning of the last two arguments depends on the plugin's version: see
+   * incrArguments().
+   */
   incr(client: string, callback: Callback<State>, third: number, fourth: number): void {
     const { windowMs, max } = incrArguments(this.#limit, third, fourth);
     this.#respond(client, callback, (before, now) => {
@@ -88,7 +94,10 @@ class LimitStore implements FastifyRateLimitStore {
     this.#respond(client, callback, refundHit);
   }
 
-  /** Creates the store for a route or group. Every thread derives the same key scope for it. */
+  /**
+   * Creates the store for a route or group. Its keys get the same scope in every thread, provided that all
+   * threads create limits of the same name (see nameOf()) in the same order.
+   */
   child(limit: object): LimitStore {
     const name = nameOf(limit);
     const nth = (this.#children.get(name) ?? 0) + 1;
@@ -122,12 +131,16 @@ function incrArguments(
     return { windowMs: third, max: fourth ?? Number.POSITIVE_INFINITY };
   }
   if (typeof max === 'number') return { windowMs: timeWindow, max };
-  // A computed `max` may equal `ban` or `timeWindow`. Only version 9 sets absent callbacks to null.
+  // `max` is a function, and its result may equal `ban` or `timeWindow`, so the arguments alone may not
+  // reveal the version. Only version 9 sets absent callbacks to null.
   const isVersion9 = third !== timeWindow || [onBanReach, onExceeding, onExceeded].includes(null);
   return { windowMs: timeWindow, max: isVersion9 ? third : (fourth ?? third) };
 }
 
-/** Names a limit by its route, or by its numbers if it comes from `createRateLimit` or `rateLimit`. */
+/**
+ * Names a limit by its route. A limit from `createRateLimit` or `rateLimit` has no route, and is named by
+ * its `max` and `timeWindow`.
+ */
 function nameOf({ routeInfo, max, timeWindow }: Limit): string {
   if (routeInfo?.url !== undefined) return `${routeInfo.method} ${routeInfo.url}`;
   return [max, timeWindow].map((value) => (typeof value === 'number' ? value : '*')).join('/');

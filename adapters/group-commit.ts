@@ -6,7 +6,10 @@
 import { TangoError } from '../index.ts';
 import type { AdapterLog } from './maps.ts';
 
-/** Limits the size of a group, which has to fit in one transaction. */
+/**
+ * Limits the size of a group, which has to fit in one transaction. Each call counts as the length of its
+ * key plus CHARACTERS_PER_CALL.
+ */
 const CHARACTERS_MAX = 4096;
 const CHARACTERS_PER_CALL = 16;
 
@@ -30,7 +33,10 @@ export class GroupCommit {
     this.#log = log;
   }
 
-  /** Runs `callback` atomically, and resolves to its result. `callback` changes only `key`, and may run again. */
+  /**
+   * Runs `callback` atomically, and resolves to its result. `callback` must change only `key`, and may run
+   * more than once.
+   */
   run<T>(key: string, callback: () => T): Promise<T> {
     // A call within the application's transaction is part of that transaction.
     if (this.#log.isInTransaction()) return new Promise((resolve) => resolve(callback()));
@@ -58,6 +64,7 @@ export class GroupCommit {
     try {
       const results = await this.#log.transact(() => {
         if (this.#open === group) this.closeGroup();
+        // The flag stays set only if a callback throws.
         hasThrown = true;
         const all = calls.map(({ callback }) => callback());
         hasThrown = false;

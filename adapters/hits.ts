@@ -13,7 +13,10 @@ export interface Hits {
 /** A key's current window, or undefined if it has none. */
 type Window = Hits | undefined;
 
-/** Computes the new window, or returns `hits` itself if nothing changes. It may run more than once. */
+/**
+ * Computes a key's new window. Returns `hits` itself if nothing changes, or undefined to delete the key. It
+ * may run more than once.
+ */
 export type Step<T extends Window = Window> = (hits: Window, now: number) => T;
 
 export class HitCounts {

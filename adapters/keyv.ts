@@ -6,7 +6,7 @@ import type { StoreOptions } from './options.ts';
 
 export type { StoreOptions };
 
-/** A smaller `expires` would be a date before 2001, so the caller has passed a duration. */
+/** A smaller `expiry` would be a date in 2001 or earlier, so the caller has passed a duration. */
 const EXPIRES_MIN = 1e12;
 
 /**
@@ -27,14 +27,14 @@ export function store(map: CacheMap, options?: StoreOptions): keyv.KeyvStorageAd
 }
 
 class TangoKeyvStore extends CacheStore {
-  // The types of Node 20 describe these two more loosely than keyv accepts.
+  // The types of Node 20 describe these two methods more loosely than keyv accepts.
   declare listeners: keyv.KeyvStorageAdapter['listeners'];
   declare rawListeners: keyv.KeyvStorageAdapter['rawListeners'];
   #capabilityReads = 0;
   /** True once cache-manager has called get() on this store as if it were a Keyv. */
   #isInCacheManager = false;
 
-  /** Only Keyv 6 reads this. */
+  /** Only Keyv 6 reads this property, so the reads are counted to detect its instances (see keyvs()). */
   get capabilities(): keyv.KeyvStorageCapability {
     if (this.olderKeyvs > 0) throw sharedStoreError();
     this.#capabilityReads++;
@@ -44,13 +44,15 @@ class TangoKeyvStore extends CacheStore {
 
   override get opts(): { dialect: string; url: string } {
     const opts = super.opts;
-    // Older versions have other signatures for these methods, and fall back to single calls without them.
+    // Keyv 4 and 5 have other signatures for these methods. Without them, they call set() or delete() for
+    // each key.
     if (this.olderKeyvs > 0) Object.assign(this, { setMany: undefined, deleteMany: undefined });
     return opts;
   }
 
   override async get<Value>(key: string, options?: { raw?: boolean }): Promise<Value | undefined> {
-    // wrap() of cache-manager ignores this error, but reports the error of the set() that follows.
+    // cache-manager passes `raw` to what it takes for a Keyv. Its wrap() ignores an error from get(), but
+    // reports the error of the set() that follows.
     if (options?.raw === true && this.keyvs() === 0) this.#isInCacheManager = true;
     if (this.#isInCacheManager) throw outsideKeyvError();
     return super.get(key);

@@ -90,8 +90,8 @@ export class LevelIterator<Database> extends level.AbstractIterator<Database, Bu
 }
 
 /**
- * Opens a range. In a cluster it uses a transaction, which runs after this thread's earlier writes and
- * before its later writes, and does not block.
+ * Opens a range. If the read has to sync with a cluster, it uses a transaction, which runs after this
+ * thread's earlier writes and before its later writes, and does not block.
  */
 function entriesOf(
   { map, log, needsSync }: LevelAccess,
@@ -118,7 +118,10 @@ function abortError({ reason: cause }: AbortSignal): Error {
   return Object.assign(error, { name: 'AbortError', code: 'LEVEL_ABORTED' });
 }
 
-/** AbstractSnapshot, whose declared type lacks the constructor's options. Unused before version 3. */
+/**
+ * AbstractSnapshot, retyped because its declared type lacks the constructor's options. abstract-level 2 has
+ * no such class and never creates a snapshot, so `Object` stands in for it.
+ */
 const Snapshot: new (options: object) => level.AbstractSnapshot = level.AbstractSnapshot ?? Object;
 
 /**

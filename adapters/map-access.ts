@@ -1,6 +1,6 @@
 /**
- * Linearizable access to a store's map. Within one process, every read of a map is linearizable. In a
- * cluster, a read first waits for one round trip to etcd.
+ * Linearizable access to a store's map. Without a cluster, every read of a map is linearizable. In a
+ * cluster, a read first waits for one round trip to etcd, unless the store has the `stale` option.
  */
 import { TangoMap } from '../index.ts';
 import type { AdapterLog, AnyMap } from './maps.ts';
@@ -12,7 +12,10 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
   readonly map: M;
   readonly log: AdapterLog;
   readonly #stale: boolean;
-  /** Reads wait for this write: in a cluster, even its own thread sees it only after etcd acknowledges it. */
+  /**
+   * The store's latest write. Reads wait for it, because in a cluster even the writing thread sees a write
+   * only after etcd has acknowledged it.
+   */
   #lastWrite: Promise<void> = RESOLVED;
   /** The round trip in progress, and the round trip that will follow it. */
   #currentSync: Promise<unknown> | undefined;
@@ -46,12 +49,15 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
     return Promise.all([this.#sync(), this.#lastWrite]).then(read);
   }
 
-  /** Like read(), but blocks the thread for the round trip. */
+  /** Like read(), but synchronous. With needsSync, it blocks the thread for the round trip. */
   readSync<T>(read: () => T): T {
     return this.needsSync ? this.log.transactSync(read) : read();
   }
 
-  /** Returns `write`. Reads that start later see its effect, even if the caller does not await it. */
+  /**
+   * Returns `write`. Reads that start later see its effect even if the caller does not await it, except for
+   * `stale` reads in a cluster.
+   */
   track<T>(write: Promise<T>): Promise<T> {
     if (this.isClustered) this.#lastWrite = write.then(ignore, ignore);
     return write;

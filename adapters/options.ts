@@ -5,8 +5,8 @@ import { invalid } from './maps.ts';
 export interface StoreOptions {
   /**
    * With etcd, answers reads from this process's memory without a round trip to the cluster. A read may
-   * then miss a recent change from another process. Has no effect without etcd.
-   * @default `false`
+   * then miss a recent change from another process, or a change from this process that has not completed
+   * yet. Has no effect without etcd.
    */
   readonly stale?: boolean | undefined;
 }

@@ -1,4 +1,4 @@
-/** The part of a map that belongs to one session store or limit store: the keys with its prefix. */
+/** The part of a map that belongs to one session store or rate-limit store: the keys with its prefix. */
 import { GroupCommit } from './group-commit.ts';
 import { MapAccess } from './map-access.ts';
 import type { AnyMap } from './maps.ts';
@@ -25,7 +25,7 @@ export class PrefixedKeys<V> extends MapAccess<string, V> {
     return this.track(change());
   }
 
-  /** Runs `callback` atomically, in order with the other changes. `callback` changes only `key`. */
+  /** Runs `callback` atomically, in order with the other changes. `callback` must change only `key`. */
   update<T>(key: string, callback: () => T): Promise<T> {
     return this.track(this.#commits.run(key, callback));
   }

@@ -1,4 +1,8 @@
-/** The storage of both session stores: JSON under the session id, until the session's cookie expires. */
+/**
+ * The storage of both session stores: JSON under the session id. A session's deadline is the expiry time of
+ * its map entry. It is the expiry of the session's cookie or, if the cookie has none, `ttlMs` after the
+ * last save or touch.
+ */
 import { checkMap, type GivenMap, ttlOf } from './maps.ts';
 import { checkOptions, type SessionStoreOptions } from './options.ts';
 import { PrefixedKeys } from './prefixed-keys.ts';
@@ -12,6 +16,7 @@ interface WebSession {
 }
 
 const MINUTE_MS = 60_000;
+/** Matches the value of a cookie's `expires` field in JSON text. */
 const EXPIRES = /(?<="expires":)"[^"]*"/;
 
 export class WebSessions<Session extends WebSession> {
@@ -121,7 +126,7 @@ export class WebSessions<Session extends WebSession> {
 
 /**
  * Returns true if the stored deadline need not be renewed. Cookies expire on whole seconds, so the many
- * requests of one page need only one touch.
+ * requests of one page need only one touch. A deadline less than a minute away is always renewed exactly.
  */
 function isDeadlineCurrent(stored: number, wanted: number): boolean {
   const isSameSecond = Math.floor(stored / 1000) === Math.floor(wanted / 1000);

@@ -18,6 +18,10 @@ export function invalid(name: string, value: unknown, expected: string): TangoEr
   return new TangoError('ERR_INVALID_ARGUMENT', text);
 }
 
+/**
+ * Returns `value` if it is an integer from `min` to `max`, inclusive. Throws ERR_INVALID_ARGUMENT
+ * otherwise.
+ */
 export function checkInteger(name: string, value: unknown, min: number, max: number): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < min || value > max) {
     throw invalid(name, value, `an integer from ${min} to ${max}`);
@@ -54,7 +58,10 @@ export function checkFunction(name: string, value: unknown): void {
   if (typeof value !== 'function') throw invalid(name, value, 'a function');
 }
 
-/** Throws ERR_INVALID_ARGUMENT if `options` has an unknown key, and suggests the most similar known key. */
+/**
+ * Throws ERR_INVALID_ARGUMENT if `options` is not an object or has an unknown key, and suggests the most
+ * similar known key. `what` names the call or option in the message.
+ */
 export function checkKeys(what: string, options: unknown, known: readonly string[]): void {
   if (typeof options !== 'object' || options === null) {
     throw invalid('options', options, 'an object');

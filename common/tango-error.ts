@@ -42,11 +42,12 @@ const CODES = [
  * - `ERR_UNSUPPORTED`: The call is not possible in this context or runtime, or the data has a newer format.
  * - `ERR_CLOSED`: The log or pool is closed.
  * - `ERR_ABORTED`: The call's signal was aborted. `cause` is the signal's reason.
- * - `ERR_TIMEOUT`: No reply arrived in time. If `position` is set, the change may be in the log.
+ * - `ERR_TIMEOUT`: No reply arrived in time. If `position` is set, the change may be in the log. For the
+ *   other cases in which a failed call may have taken effect, see docs/reference/errors.md.
  * - `ERR_ACTOR_EXITED`: The threads that served the operation, or the thread of a pool's task, exited.
  *
  * Limits:
- * - `ERR_LOG_FULL`: The change would exceed the log's size limit, or there are no spare units to add.
+ * - `ERR_LOG_FULL`: The change would exceed the log's size limit, or no spare storage unit is left.
  * - `ERR_ENTRY_TOO_LARGE`: A payload or a change exceeds its maximum size.
  * - `ERR_TOO_MANY_STREAMS`: An entry, a transaction or the log has too many streams or objects.
  * - `ERR_TOO_MANY_THREADS`: No more threads can attach to the log.
@@ -58,12 +59,13 @@ const CODES = [
  * - `ERR_DISK_FAILED`: A disk operation failed, or the open store was deleted or replaced.
  * - `ERR_LOCKED`: The directory is already in use.
  * - `ERR_CORRUPT`: Stored data is damaged or lost, or an object's `apply()` or `restore()` failed.
- * - `ERR_CLUSTER`: The etcd cluster is unreachable or rejected a request, or the log there was replaced.
+ * - `ERR_CLUSTER`: The etcd cluster is unreachable, rejected a request, or was restored from a snapshot, or
+ *   the log was deleted from it.
  *
  * The log:
  * - `ERR_UNWRITTEN`: The position or the ledger entry has not been written.
  * - `ERR_TRIMMED`: The required entries were trimmed, or the ledger was deleted.
- * - `ERR_SEALED`: The ledger is sealed or has another writer, or no projection followed a sealed epoch.
+ * - `ERR_SEALED`: The ledger is sealed or has another writer, or a reconfiguration of the log timed out.
  * - `ERR_WRITTEN`: Reserved; this version does not use it.
  *
  * Objects and transactions:
@@ -114,7 +116,7 @@ export interface PlainTangoError extends TangoErrorDetails {
 }
 
 /**
- * The class of all errors that tangolog throws or rejects with. Use `code` to distinguish them. An error
+ * The class of the errors that tangolog throws or rejects with. Use `code` to distinguish them. An error
  * that your own code throws, for example in a transaction function, is passed on unchanged.
  */
 export class TangoError extends Error {
@@ -165,7 +167,9 @@ export class TangoError extends Error {
   }
 
   /**
-   * Restores a TangoError that was sent from another thread, with its class, code and details.
+   * Restores a TangoError that was sent from another thread, with its class, code and details. From a
+   * structured clone, `key` is restored only if it is a boolean, a finite number, or a string of at most
+   * 256 characters.
    *
    * @param value A TangoError, the result of its `toJSON()`, or a structured clone of it.
    * @returns The restored error. Any other value is wrapped in an error with the code `ERR_ACTOR_EXITED`,
@@ -220,8 +224,8 @@ export function stackOf(error: { readonly stack?: unknown }): string | undefined
 }
 
 /**
- * Fixes the `name` of a class that the bundler may rename, either because two classes share the name or
- * because the class refers to itself.
+ * Sets the `name` of a class explicitly. The bundler may otherwise rename the class, either because two
+ * classes share the name or because the class refers to itself.
  */
 export function setClassName(named: object, name: string): void {
   Object.defineProperty(named, 'name', { value: name });

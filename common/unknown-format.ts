@@ -26,7 +26,10 @@ export function unknownFormat(
   return new UnknownFormatError(`${text}: ${which}`, details);
 }
 
-/** Throws ERR_UNSUPPORTED unless `value` is an object whose fields are all among `known`. */
+/**
+ * Throws ERR_UNSUPPORTED unless `value` is an object whose fields are all among `known`. Here and in the
+ * checks below, `what` is the kind of data and `type` names its type; both appear only in the message.
+ */
 export function checkStoredFields(
   what: string,
   type: string,
