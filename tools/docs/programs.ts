@@ -8,11 +8,11 @@
  *     console.log(users.get(1));    // { city: 'Rome' }
  *     ```
  *
- * If a program does not import tangolog, the main exports are imported for it. It also gets an open log
- * named `tango`, unless it declares that variable.
+ * If a program neither imports tangolog nor calls `require`, the main exports are imported for it. Such a
+ * program also gets an open log named `tango`, unless it declares that variable.
  *
  * A comment after a `console.log` call is a claim: a line that the program must print. In a claim, `…`
- * matches any text. A `//` line in the setup code adds another claim.
+ * matches any text. A `//` line in the setup code adds a claim for a line that is printed after those.
  *
  * A first line such as `// tasks.mjs` names the program's file. A file that another program of the page
  * loads is not run separately.
@@ -21,7 +21,8 @@
  *
  *  - `endless`: the program never exits, like a server or a change feed.
  *  - `node-22.12`: the program needs at least that version of Node.
- *  - `peer`: the program needs another store. bench/stores/guides.test.ts runs it.
+ *  - `peer`: the program needs another database, such as lmdb. It gets no imports or log added, and only
+ *    bench/stores/guides.test.ts runs it.
  *  - `joined`: fences with this mark and the same first line form one program.
  */
 export interface Program {
@@ -37,6 +38,7 @@ export interface Program {
   readonly isEndless: boolean;
   /** The oldest version of Node that runs the program, such as `22.12`. */
   readonly since: string;
+  /** Whether the fence has the mark `peer`. */
   readonly needsPeer: boolean;
 }
 
@@ -89,8 +91,8 @@ export function programsOf(page: string): Program[] {
 }
 
 /**
- * Returns the programs that run on their own: no other program loads them, they need no peer, and this
- * version of Node supports them.
+ * Returns the programs that run on their own: no other program loads them, they have no `peer` mark, and
+ * this version of Node supports them.
  */
 export function runnable(programs: readonly Program[]): Program[] {
   const isLoaded = ({ name }: Program): boolean =>
@@ -123,6 +125,7 @@ export function unmetClaim(claims: readonly string[], output: string): string | 
   });
 }
 
+/** Matches a quoted address with etcd's client port. */
 const ETCD_MEMBER = /'[\w.-]+:2379'/g;
 const ADDRESS = /\b\d+(?:\.\d+){3}\b|\b[a-z]+:\/\/[^/'"`\s]+|'[\w.-]+:\d+'/g;
 const LOOPBACK = /^(?:[a-z]+:\/\/|')?(?:127\.0\.0\.1|localhost)\b/;

@@ -26,7 +26,8 @@ export const ROOT = findRoot(here);
 const require = createRequire(import.meta.url);
 
 /**
- * Adds a test to `tests` for each program of the given pages.
+ * Adds a test to `tests` for each selected program of the given pages. If etcd is not installed, the test of
+ * a program that needs it passes without running the program.
  *
  * @param paths The pages, relative to the root of the repository.
  * @param select Selects the programs of a page that are run.

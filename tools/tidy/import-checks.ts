@@ -28,7 +28,7 @@ export const FOLDERS = [
 /** Examples are written like user programs, so they may import only the public API. */
 const EXAMPLES = 'examples/';
 /**
- * Adapters may import the library only through index.js. The build bundles the library into that file, so
+ * Adapters may import the library only through index.ts. The build bundles the library into that file, so
  * any other import would load a second copy of its classes.
  */
 const ADAPTERS = 'adapters/';
@@ -44,6 +44,10 @@ const TEST_FOLDERS: readonly string[] = [
   'tango-objects/testing/',
   'runtime/cluster/testing/',
 ];
+/**
+ * Files that are in use although no source file imports them. isEntryPoint() adds tests, workers,
+ * benchmarks and examples.
+ */
 const ENTRY_POINTS: ReadonlySet<string> = new Set([
   INDEX,
   'bench/tangolog.ts',
@@ -51,6 +55,7 @@ const ENTRY_POINTS: ReadonlySet<string> = new Set([
   'tools/test-runner/run-tests.ts',
 ]);
 
+/** Checks that every relative import names an existing file, and follows the order of FOLDERS. */
 export function* checkImportDirection(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     if (path === TIDY_TEST) continue;
@@ -217,6 +222,7 @@ export function checkIndex(tree: SourceTree): Finding[] {
   return [{ path: INDEX, line, what: `code in ${INDEX}`, instead }];
 }
 
+/** Checks that only tests and the files in TEST_FOLDERS import TEST_PACKAGES. */
 export function* checkTestPackages(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     if (isTest(path) || TEST_FOLDERS.some((folder) => path.startsWith(folder))) continue;

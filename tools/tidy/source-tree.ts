@@ -8,11 +8,14 @@ import { dirname, join, relative, sep } from 'node:path';
 /** Paths are relative to the root, and use `/` as the separator. */
 export type SourceTree = ReadonlyMap<string, string>;
 
+/** A violation of a rule. */
 export interface Finding {
   readonly path: string;
   /** The line number, starting at 1. */
   readonly line: number;
+  /** Describes the violation. */
   readonly what: string;
+  /** Says what to do instead. */
   readonly instead: string;
 }
 
@@ -23,7 +26,7 @@ export interface Import {
 
 const SKIPPED_FOLDERS: ReadonlySet<string> = new Set(['node_modules', 'dist', 'coverage']);
 
-/** Reads every .ts and .md file below `root`, except in hidden folders. */
+/** Reads every .ts and .md file below `root`, except in hidden folders and SKIPPED_FOLDERS. */
 export function readSourceTree(root: string): SourceTree {
   const tree = new Map<string, string>();
   const visit = (folder: string): void => {

@@ -39,8 +39,9 @@ const TIMER = /(?<![\w$.#])(?:globalThis\.)?set(?:Timeout|Interval|Immediate)\b/
 const RANDOM = /\bMath\.random\b/g;
 
 /**
- * Checks that the clock, timers, randomness and the file system are injected through constructors. Tests,
- * worker entry points and the `allowed` files may use the real ones.
+ * Checks that library code uses no ambient effects: the clock, timers, randomness and the file system must
+ * be injected through constructors. Tests, worker entry points and the `allowed` files are exempt. In
+ * shared-memory/, only the clock and timers are checked.
  */
 export function* checkAmbientEffects(
   tree: SourceTree,
@@ -74,13 +75,15 @@ export function* checkAmbientEffects(
 }
 
 const REAL_TIME = 'shared-memory/real-time.ts';
+/** Globals that fake timers replace. They are allowed if the file imports the same name from REAL_TIME. */
 const FAKEABLE_GLOBAL =
   /(?<![\w$.#])((?:set|clear)(?:Timeout|Interval|Immediate)|queueMicrotask|performance)\b/g;
+/** Members of globals that fake timers affect. They are never allowed. */
 const FAKEABLE_MEMBER = /\bprocess\.(?:nextTick|hrtime)\b|\bAbortSignal\.timeout\b/g;
 
 /**
- * Checks that timers and clocks are imported from real-time.ts, where a test framework's fakes cannot
- * replace them.
+ * Checks that library code imports timers and clocks from real-time.ts, where a test framework's fakes
+ * cannot replace them.
  */
 export function* checkRealTime(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
@@ -110,6 +113,7 @@ export function* checkRealTime(tree: SourceTree): Iterable<Finding> {
   }
 }
 
+/** Checks the lengths of files, lines and functions. */
 export function* checkSizes(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     const text = tree.get(path) ?? '';
@@ -132,7 +136,10 @@ export function* checkSizes(tree: SourceTree): Iterable<Finding> {
   }
 }
 
-/** Counts the lines of API reference comments, which do not count toward the length of a file. */
+/**
+ * Counts the lines of doc comments with `@default`, `@example` or `@throws`, which do not count toward the
+ * length of a file.
+ */
 function referenceLines(text: string): number {
   const comments = text.match(/\/\*\*[\s\S]*?\*\//g) ?? [];
   const reference = comments.filter((comment) => /@(?:default|example|throws)\b/.test(comment));
@@ -196,7 +203,7 @@ export function* checkMarkers(tree: SourceTree): Iterable<Finding> {
  */
 export function* checkWorkerEntries(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
-    // These files start child processes, which are not terminated the way threads are.
+    // The workers of the test runner run as child processes, which are not terminated the way threads are.
     if (!/-worker\.ts$/.test(path) || path.startsWith('tools/test-runner/')) continue;
     for (const { line } of matchesIn(
       tree.get(path) ?? '',

@@ -1,4 +1,7 @@
-/** The order of the API reference. An export that no chapter lists appears under "Other types". */
+/**
+ * The chapters of the API reference, in order. Each title maps to the names of its exports, separated by
+ * whitespace. An export that no chapter lists appears under "Other types".
+ */
 export const CHAPTERS: Readonly<Record<string, string>> = {
   'Opening a log':
     'open OpenOptions attach AttachOptions EtcdOptions Durability LinkKind TangoHandle',

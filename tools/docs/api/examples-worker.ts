@@ -1,4 +1,7 @@
-/** Imports the files named on the command line in order, each in an empty working directory. */
+/**
+ * Imports the files named on the command line in order, each in an empty working directory. After each file
+ * it prints `@@ passed` or `@@ failed`, which run-examples.ts reads.
+ */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

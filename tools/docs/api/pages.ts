@@ -25,7 +25,10 @@ const ADAPTERS_INTRODUCTION = `# Adapter API reference
 
 This page lists what each adapter exports. The [adapter guide](../guides/adapters.md) shows how to use them.`;
 
-/** A type that shares at least this many members with an earlier type links to them. */
+/**
+ * If a type has at least this many members that an earlier type has already described, such as inherited
+ * methods, it links to those descriptions instead of repeating them.
+ */
 const SHARED_MEMBERS_MIN = 6;
 
 /** Returns the text of each page, by its path from the root of the repository. */
@@ -129,7 +132,10 @@ class Page {
   }
 }
 
-/** Results and statistics list their fields. Options and calls get a heading each. */
+/**
+ * Returns true for an export without methods that is not an options type, such as a result or statistics.
+ * Its fields are rendered as a list. The members of every other export get a heading each.
+ */
 function isPlainData(exported: DeclarationReflection): boolean {
   const hasCalls = membersOf(exported).some(({ signatures }) => signatures !== undefined);
   return !hasCalls && !exported.name.endsWith('Options');

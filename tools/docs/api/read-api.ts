@@ -117,6 +117,7 @@ export function commentOf(part: DeclarationReflection | SignatureReflection): Co
   return part.comment ?? (part.isSignature() ? part.parent.comment : undefined);
 }
 
+/** Returns the declaration's `file:line`, or '' if it has no source. */
 export function placeOf({ sources }: DeclarationReflection | SignatureReflection): string {
   return sources === undefined ? '' : `${sources[0].fileName}:${sources[0].line}`;
 }
