@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module';
 import type * as cacheManager from 'cache-manager';
 import { TangoError } from '../index.ts';
-import { type CacheMap, CacheStore, outsideKeyv } from './cache-store.ts';
+import { type CacheMap, CacheStore, outsideKeyvError } from './cache-store.ts';
 import type { StoreOptions } from './options.ts';
 
 type Keyv = cacheManager.Cache['stores'][number];
@@ -39,15 +39,15 @@ export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
  */
 export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
   const { stale, ...keyvOptions } = { ...options };
-  const own = store(map, { stale });
+  const cacheStore = store(map, { stale });
   checkVersion();
   const keyv = createRequire(require.resolve('cache-manager'))('keyv');
-  return new (keyv.Keyv ?? keyv.default)({ ...keyvOptions, store: own });
+  return new (keyv.Keyv ?? keyv.default)({ ...keyvOptions, store: cacheStore });
 }
 
 /**
- * A storage adapter for Keyv 4 and 5. Keyv implements `setMany` and `deleteMany` with single calls, which
- * share a log entry.
+ * A storage adapter for Keyv 4 and 5. It has no `setMany` or `deleteMany`, so Keyv calls `set` or `delete`
+ * for each key, and those changes are appended together.
  */
 class TangoCacheStore extends CacheStore {
   /**
@@ -61,7 +61,7 @@ class TangoCacheStore extends CacheStore {
     if (this.hasNamespace) return this.put(key, value, ttlMs || undefined);
     // This throws synchronously, because wrap() of cache-manager 5 ignores a rejected promise.
     checkVersion();
-    return Promise.reject(outsideKeyv());
+    return Promise.reject(outsideKeyvError());
   }
 }
 
@@ -74,6 +74,7 @@ function checkVersion(): void {
     // createKeyv() reports a missing package, and store() does not need it.
     return;
   }
+  // Only cache-manager 5 and older export `caching`.
   if (!('caching' in installed)) return;
   const text = 'tangolog/cache-manager supports cache-manager 6 and 7, but 5 or older is installed';
   throw new TangoError('ERR_UNSUPPORTED', text);

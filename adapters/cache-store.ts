@@ -1,4 +1,11 @@
-/** The base class of the stores for all versions of keyv. Each namespace is a key range of a sorted map. */
+/**
+ * The base class of the stores for all versions of keyv. Each namespace is a key range of a sorted map.
+ *
+ * A Keyv instance writes its namespace into its store, and passes neither its namespace nor its version to
+ * the store's methods. If two instances shared a store, the first would silently use the namespace of the
+ * second. The store therefore detects each instance, and its version, from the properties that the Keyv
+ * constructor accesses, and rejects sharing that it cannot support.
+ */
 import { EventEmitter } from 'node:events';
 import { TangoError, type TangoSortedMap } from '../index.ts';
 import { MapAccess } from './map-access.ts';
@@ -11,14 +18,20 @@ export type CacheMap = GivenSortedMap<CacheKey, unknown>;
 /** Keyv requires an EventEmitter. The store emits nothing: a failed call rejects, and Keyv reports that. */
 export abstract class CacheStore extends EventEmitter {
   readonly #access: MapAccess<CacheKey, unknown, TangoSortedMap<CacheKey, unknown>>;
-  /** Keyv 4 and 5 iterate only over stores whose dialect they know. */
+  /**
+   * Keyv 4 and 5 offer `iterator()` only for stores whose dialect they know, so this store claims SQLite's.
+   */
   readonly #opts = { dialect: 'sqlite', url: '' };
   #namespace: string | undefined;
-  /** The previous namespace. It is remembered until `opts` is read or the current task ends. */
+  /**
+   * The namespace before the latest assignment. It is remembered until `opts` is read or the next microtask
+   * runs, so that `opts` can recognize the constructor of a Keyv 4 or 5.
+   */
   #replaced: { readonly namespace: string | undefined } | undefined;
   /**
-   * The namespaces of the Keyv 4 or 5 instances that share this store, or empty if they do not differ.
-   * These versions prefix each key with its namespace, which identifies the range that the key belongs to.
+   * The namespaces of the Keyv 4 or 5 instances that share this store. It is empty unless there are several
+   * different namespaces. These versions prefix each key with its namespace, which identifies the range
+   * that the key belongs to.
    */
   #sharedBy: readonly string[] = [];
   /** Whether `namespace` has been assigned. Keyv 4 and 5 always assign it. */
@@ -41,7 +54,7 @@ export abstract class CacheStore extends EventEmitter {
   /** Throws ERR_UNSUPPORTED if the change would also move another Keyv 6 to the new namespace. */
   set namespace(namespace: string | undefined) {
     const isShared = this.olderKeyvs === 0 && this.keyvs() > 1;
-    if (isShared && namespace !== this.#namespace) throw sharedStore();
+    if (isShared && namespace !== this.#namespace) throw sharedStoreError();
     this.#replaced = { namespace: this.#namespace };
     void Promise.resolve().then(() => (this.#replaced = undefined));
     this.#namespace = namespace;
@@ -50,22 +63,25 @@ export abstract class CacheStore extends EventEmitter {
 
   /**
    * The connection settings that Keyv 4 and 5 expect. Their constructors assign `namespace` and then read
-   * this property, which is how the store detects these versions.
+   * this property, which is how the store detects these versions. Throws `ERR_UNSUPPORTED` if the new Keyv
+   * cannot share the store with an existing Keyv.
    */
   get opts(): { dialect: string; url: string } {
     const replaced = this.#replaced;
     this.#replaced = undefined;
-    const others = this.keyvs();
-    const hasKeyv6 = others > this.olderKeyvs;
-    // If no error listener was added, a Keyv 6 made the assignment and the application is reading `opts`.
-    if (replaced === undefined || (hasKeyv6 && this.listenerCount('error') <= others))
+    const existingKeyvs = this.keyvs();
+    const hasKeyv6 = existingKeyvs > this.olderKeyvs;
+    // No Keyv 4 or 5 is being constructed if `namespace` was not just assigned. The same is true if the
+    // store has a Keyv 6 and has gained no error listener: that Keyv made the assignment, and the
+    // application is reading `opts`.
+    if (replaced === undefined || (hasKeyv6 && this.listenerCount('error') <= existingKeyvs))
       return this.#opts;
     const namespaces = [...new Set([...this.#sharedBy, replaced.namespace, this.#namespace])];
-    const isShared = others > 0 && namespaces.length > 1;
+    const isShared = existingKeyvs > 0 && namespaces.length > 1;
     if (!hasKeyv6 && isShared && areUnambiguous(namespaces)) this.#sharedBy = namespaces;
     else if (hasKeyv6 || isShared) {
       this.#namespace = replaced.namespace;
-      throw sharedStore();
+      throw sharedStoreError();
     }
     this.olderKeyvs++;
     return this.#opts;
@@ -73,26 +89,26 @@ export abstract class CacheStore extends EventEmitter {
 
   /** Resolves to the value of a key, or undefined if it is absent or has expired. */
   async get<Value>(key: string): Promise<Value | undefined> {
-    const own = this.#keyOf(key);
-    return this.#access.read(() => this.#access.map.get(own) as Value | undefined);
+    const mapKey = this.#keyOf(key);
+    return this.#access.read(() => this.#access.map.get(mapKey) as Value | undefined);
   }
 
   /** Resolves to the values of several keys, read from one snapshot. */
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    const own = keys.map((key) => this.#keyOf(key));
-    return this.#access.read(() => this.#access.map.getMany(own) as (Value | undefined)[]);
+    const mapKeys = keys.map((key) => this.#keyOf(key));
+    return this.#access.read(() => this.#access.map.getMany(mapKeys) as (Value | undefined)[]);
   }
 
   /** Resolves to true if the key is present. */
   async has(key: string): Promise<boolean> {
-    const own = this.#keyOf(key);
-    return this.#access.read(() => this.#access.map.has(own));
+    const mapKey = this.#keyOf(key);
+    return this.#access.read(() => this.#access.map.has(mapKey));
   }
 
   /** Resolves to whether each of the keys is present. */
   async hasMany(keys: string[]): Promise<boolean[]> {
-    const own = keys.map((key) => this.#keyOf(key));
-    return this.#access.read(() => own.map((key) => this.#access.map.has(key)));
+    const mapKeys = keys.map((key) => this.#keyOf(key));
+    return this.#access.read(() => mapKeys.map((key) => this.#access.map.has(key)));
   }
 
   /** Deletes a key. Resolves to true if it was present. */
@@ -106,11 +122,14 @@ export abstract class CacheStore extends EventEmitter {
    */
   async clear(): Promise<void> {
     // Keyv does not pass the namespace to clear.
-    if (this.#sharedBy.length > 0) throw sharedStore();
+    if (this.#sharedBy.length > 0) throw sharedStoreError();
     await this.#access.track(this.#access.map.clear(this.#range()));
   }
 
-  /** Yields the keys and values of the namespace from one snapshot. */
+  /**
+   * Yields the keys and values of the namespace from one snapshot. If Keyv instances with different
+   * namespaces share the store, it is the namespace that was assigned last.
+   */
   async *iterator<Value>(): AsyncGenerator<[string, Awaited<Value>], void> {
     const access = this.#access;
     const range = this.#range();
@@ -129,8 +148,8 @@ export abstract class CacheStore extends EventEmitter {
   }
 
   /**
-   * Stores a value for `leftMs` milliseconds, or without expiry if `leftMs` is undefined. A value that has
-   * already expired deletes the previous value.
+   * Stores a value for `leftMs` milliseconds, or without expiry if `leftMs` is undefined. If `leftMs` is
+   * zero or negative, the key is deleted instead.
    */
   protected async put(key: string, value: unknown, leftMs: number | undefined): Promise<boolean> {
     if (leftMs !== undefined && leftMs <= 0) await this.delete(key);
@@ -141,41 +160,41 @@ export abstract class CacheStore extends EventEmitter {
     return true;
   }
 
-  // cache-manager 5 calls the following methods on its store, while later versions need a Keyv. They reject
-  // with an error that says so, and are protected because they are not part of the store's interface.
+  // cache-manager 5, which is not supported, calls the following methods on its store. They reject with an
+  // error that explains this, and are protected because they are not part of the store's interface.
 
   protected async del(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async reset(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async mget(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async mset(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async mdel(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async keys(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   protected async ttl(): Promise<never> {
-    throw outsideKeyv();
+    throw outsideKeyvError();
   }
 
   #keyOf(key: string): CacheKey {
     if (this.#sharedBy.length === 0) return [this.#namespace ?? '', key];
-    const namespace = this.#sharedBy.find((one) => key.startsWith(`${one}:`));
-    if (namespace === undefined) throw sharedStore();
+    const namespace = this.#sharedBy.find((name) => key.startsWith(`${name}:`));
+    if (namespace === undefined) throw sharedStoreError();
     return [namespace, key];
   }
 
@@ -187,12 +206,12 @@ export abstract class CacheStore extends EventEmitter {
 /** Returns true if no key can start with more than one of these namespaces. */
 function areUnambiguous(namespaces: (string | undefined)[]): namespaces is string[] {
   return namespaces.every(
-    (one) => one && !namespaces.some((other) => other?.startsWith(`${one}:`)),
+    (name) => name && !namespaces.some((other) => other?.startsWith(`${name}:`)),
   );
 }
 
 /** Creates the error for a store that is used directly by cache-manager, or by an unsupported Keyv. */
-export function outsideKeyv(): TangoError {
+export function outsideKeyvError(): TangoError {
   const text =
     'this store must be used through a Keyv. For cache-manager 6 or 7 (5 is not supported), pass ' +
     'createKeyv(map) from tangolog/cache-manager to createCache. For keyv 4, 5 or 6, pass store(map) from ' +
@@ -200,7 +219,7 @@ export function outsideKeyv(): TangoError {
   return new TangoError('ERR_UNSUPPORTED', text);
 }
 
-export function sharedStore(): TangoError {
+export function sharedStoreError(): TangoError {
   const text =
     'this call is not supported on a store shared by Keyv instances with different namespaces or versions: ' +
     'call store(map) once for each Keyv; the stores can share the map';

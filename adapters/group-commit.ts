@@ -6,12 +6,15 @@
 import { TangoError } from '../index.ts';
 import type { AdapterLog } from './maps.ts';
 
-/** Limits the size of a group, which has to fit in one transaction. */
+/**
+ * Limits the size of a group, which has to fit in one transaction. Each call counts as the length of its
+ * key plus CHARACTERS_PER_CALL.
+ */
 const CHARACTERS_MAX = 4096;
 const CHARACTERS_PER_CALL = 16;
 
 interface Call {
-  readonly body: () => unknown;
+  readonly callback: () => unknown;
   resolve(result: unknown): void;
   reject(error: unknown): void;
 }
@@ -30,12 +33,15 @@ export class GroupCommit {
     this.#log = log;
   }
 
-  /** Runs `body` atomically, and resolves to its result. `body` changes only `key`, and may run again. */
-  run<T>(key: string, body: () => T): Promise<T> {
+  /**
+   * Runs `callback` atomically, and resolves to its result. `callback` must change only `key`, and may run
+   * more than once.
+   */
+  run<T>(key: string, callback: () => T): Promise<T> {
     // A call within the application's transaction is part of that transaction.
-    if (this.#log.isInTransaction()) return new Promise((resolve) => resolve(body()));
+    if (this.#log.isInTransaction()) return new Promise((resolve) => resolve(callback()));
     return new Promise((resolve, reject) => {
-      const call = { body, resolve, reject };
+      const call = { callback, resolve, reject };
       const characters = CHARACTERS_PER_CALL + key.length;
       if (this.#open !== undefined && this.#open.characters + characters <= CHARACTERS_MAX) {
         this.#open.calls.push(call);
@@ -58,8 +64,9 @@ export class GroupCommit {
     try {
       const results = await this.#log.transact(() => {
         if (this.#open === group) this.closeGroup();
+        // The flag stays set only if a callback throws.
         hasThrown = true;
-        const all = calls.map(({ body }) => body());
+        const all = calls.map(({ callback }) => callback());
         hasThrown = false;
         return all;
       });

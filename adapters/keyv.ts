@@ -1,12 +1,12 @@
 /** `tangolog/keyv`: a storage adapter for keyv 4, 5 and 6. */
 // A named import would fail to load with keyv 4 or 5.
 import * as keyv from 'keyv';
-import { type CacheMap, CacheStore, outsideKeyv, sharedStore } from './cache-store.ts';
+import { type CacheMap, CacheStore, outsideKeyvError, sharedStoreError } from './cache-store.ts';
 import type { StoreOptions } from './options.ts';
 
 export type { StoreOptions };
 
-/** A smaller `expires` would be a date before 2001, so the caller has passed a duration. */
+/** A smaller `expiry` would be a date in 2001 or earlier, so the caller has passed a duration. */
 const EXPIRES_MIN = 1e12;
 
 /**
@@ -27,16 +27,16 @@ export function store(map: CacheMap, options?: StoreOptions): keyv.KeyvStorageAd
 }
 
 class TangoKeyvStore extends CacheStore {
-  // The types of Node 20 describe these two more loosely than keyv accepts.
+  // The types of Node 20 describe these two methods more loosely than keyv accepts.
   declare listeners: keyv.KeyvStorageAdapter['listeners'];
   declare rawListeners: keyv.KeyvStorageAdapter['rawListeners'];
   #capabilityReads = 0;
   /** True once cache-manager has called get() on this store as if it were a Keyv. */
   #isInCacheManager = false;
 
-  /** Only Keyv 6 reads this. */
+  /** Only Keyv 6 reads this property, so the reads are counted to detect its instances (see keyvs()). */
   get capabilities(): keyv.KeyvStorageCapability {
-    if (this.olderKeyvs > 0) throw sharedStore();
+    if (this.olderKeyvs > 0) throw sharedStoreError();
     this.#capabilityReads++;
     // The Keyv 6 may belong to another package, while the program has installed an older version.
     return keyv.keyvStorageCapability?.(this) ?? { expires: true };
@@ -44,29 +44,31 @@ class TangoKeyvStore extends CacheStore {
 
   override get opts(): { dialect: string; url: string } {
     const opts = super.opts;
-    // Older versions have other signatures for these methods, and fall back to single calls without them.
+    // Keyv 4 and 5 have other signatures for these methods. Without them, they call set() or delete() for
+    // each key.
     if (this.olderKeyvs > 0) Object.assign(this, { setMany: undefined, deleteMany: undefined });
     return opts;
   }
 
   override async get<Value>(key: string, options?: { raw?: boolean }): Promise<Value | undefined> {
-    // wrap() of cache-manager ignores this error, but reports the error of the set() that follows.
+    // cache-manager passes `raw` to what it takes for a Keyv. Its wrap() ignores an error from get(), but
+    // reports the error of the set() that follows.
     if (options?.raw === true && this.keyvs() === 0) this.#isInCacheManager = true;
-    if (this.#isInCacheManager) throw outsideKeyv();
+    if (this.#isInCacheManager) throw outsideKeyvError();
     return super.get(key);
   }
 
   /** `expiry` is a timestamp in Keyv 6, and a duration in milliseconds in older versions. */
   async set(key: string, value: unknown, expiry?: number): Promise<boolean> {
     if (this.olderKeyvs > 0) return this.put(key, value, expiry || undefined);
-    if (this.#isInCacheManager) throw outsideKeyv();
+    if (this.#isInCacheManager) throw outsideKeyvError();
     if (typeof expiry !== 'number') return this.put(key, value, undefined);
-    if (expiry < EXPIRES_MIN && this.keyvs() === 0) throw outsideKeyv();
+    if (expiry < EXPIRES_MIN && this.keyvs() === 0) throw outsideKeyvError();
     return this.put(key, value, expiry - Date.now());
   }
 
   async setMany(entries: keyv.KeyvStorageEntry<unknown>[]): Promise<boolean[]> {
-    if (this.keyvs() === 0 && entries.some((entry) => 'ttl' in entry)) throw outsideKeyv();
+    if (this.keyvs() === 0 && entries.some((entry) => 'ttl' in entry)) throw outsideKeyvError();
     return Promise.all(entries.map(({ key, value, expires }) => this.set(key, value, expires)));
   }
 

@@ -90,8 +90,8 @@ export class LevelIterator<Database> extends level.AbstractIterator<Database, Bu
 }
 
 /**
- * Opens a range. In a cluster it uses a transaction, which runs after this thread's earlier writes and
- * before its later writes, and does not block.
+ * Opens a range. If the read has to sync with a cluster, it uses a transaction, which runs after this
+ * thread's earlier writes and before its later writes, and does not block.
  */
 function entriesOf(
   { map, log, needsSync }: LevelAccess,
@@ -118,7 +118,10 @@ function abortError({ reason: cause }: AbortSignal): Error {
   return Object.assign(error, { name: 'AbortError', code: 'LEVEL_ABORTED' });
 }
 
-/** AbstractSnapshot, whose declared type lacks the constructor's options. Unused before version 3. */
+/**
+ * AbstractSnapshot, retyped because its declared type lacks the constructor's options. abstract-level 2 has
+ * no such class and never creates a snapshot, so `Object` stands in for it.
+ */
 const Snapshot: new (options: object) => level.AbstractSnapshot = level.AbstractSnapshot ?? Object;
 
 /**
@@ -126,15 +129,18 @@ const Snapshot: new (options: object) => level.AbstractSnapshot = level.Abstract
  * them, in O(log n).
  */
 export class LevelSnapshot extends Snapshot {
-  readonly #up: Entries;
-  readonly #down: Entries;
+  readonly #ascending: Entries;
+  readonly #descending: Entries;
 
   /** In a cluster this blocks for a round trip, because an async snapshot could include later writes. */
   constructor({ map, log }: LevelAccess, options: object) {
-    const [up, down] = log.transactSync(() => [map.range(), map.range({ reverse: true })]);
+    const [ascending, descending] = log.transactSync(() => [
+      map.range(),
+      map.range({ reverse: true }),
+    ]);
     super(options);
-    this.#up = up;
-    this.#down = down;
+    this.#ascending = ascending;
+    this.#descending = descending;
   }
 
   get(key: string): Buffer | undefined {
@@ -151,7 +157,7 @@ export class LevelSnapshot extends Snapshot {
 
   range(bounds: Bounds): Entries {
     const { gt, gte = '', lt, lte = ABOVE_ALL_KEYS, reverse } = bounds;
-    const shared = reverse ? this.#down : this.#up;
+    const shared = reverse ? this.#descending : this.#ascending;
     // `after` is an exclusive start: the range's bound at first, and then the last key returned. Other
     // readers move `shared`, so every step seeks again.
     let after = reverse ? lt : gt;

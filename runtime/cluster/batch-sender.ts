@@ -4,7 +4,8 @@
  *   request ──▶ queue ──▶ batch ──▶ cluster ──▶ this process's copy of the log ──▶ reply
  *
  * Several batches can be in flight at once, but at most one of them contains entries of a given thread.
- * That preserves the order of each thread's entries.
+ * That preserves the order of each thread's entries. An entry's `writer` and a request's `tenant` are both
+ * the incarnation of the sending thread.
  */
 import { clientThreadOf } from '../../actors/actor-ids.ts';
 import { nominalBytes } from '../../actors/log-memory.ts';
@@ -23,12 +24,17 @@ import { type PendingRequest, type Replies, requestOf } from './replies.ts';
 /** The maximum number of batches in flight. Each batch has to wait for the cluster's disks. */
 const BATCHES_MAX = 8;
 /**
- * The maximum size of a batch, as a fraction of the log's size. With more data in flight, the log could
- * fill up before any process had played the checkpoint that frees space.
+ * The maximum size of a batch as a fraction of the log's size, although two entries of the largest size are
+ * always within this limit. With more data in flight, the log could fill up before any process had played
+ * the checkpoint that frees space.
  */
 const BATCH_SHARE = 1 / 256;
-const SEQUENCES = 2 ** 21;
-/** An entry times out this much later than the call to the cluster, whose error is more informative. */
+/** Sequence numbers wrap around at this value in keyOf(). */
+const SEQUENCE_MODULUS = 2 ** 21;
+/**
+ * An entry times out this much later than the call to the cluster, so that the caller gets that call's more
+ * informative error.
+ */
 const TIMEOUT_MARGIN_MS = 100;
 
 interface PendingEntry {
@@ -63,11 +69,14 @@ export class BatchSender {
    */
   #bytesMax = Number.POSITIVE_INFINITY;
 
-  /** @param answered Called when replies are waiting to be flushed outside the actor's own step. */
-  constructor(client: LogClient, answers: Replies, answered: () => void) {
+  /**
+   * @param flushReplies Delivers replies that were sent outside the gateway's message handlers, such as
+   *   from a promise callback. The actor's host does not flush those by itself.
+   */
+  constructor(client: LogClient, replies: Replies, flushReplies: () => void) {
     this.#client = client;
-    this.#replies = answers;
-    this.#flushReplies = answered;
+    this.#replies = replies;
+    this.#flushReplies = flushReplies;
   }
 
   /** True if no batch is in flight. The next entry is then sent at once instead of waiting for more. */
@@ -75,11 +84,13 @@ export class BatchSender {
     return this.#inFlight.size === 0;
   }
 
+  /** Starts sending. Entries that arrive earlier wait in the queue. */
   begin(log: BatchLog): void {
     this.#log = log;
     this.send();
   }
 
+  /** Fails the queued entries, and all later entries, with `error`. */
   end(error: unknown): void {
     this.#failure = { error };
     this.#fail(this.#queue, error);
@@ -104,14 +115,14 @@ export class BatchSender {
   expireOverdue(): void {
     const { context, times } = this.#client;
     const endMs = context.now() - (times.clusterMs ?? times.operationMs) - TIMEOUT_MARGIN_MS;
-    const late: PendingEntry[] = [];
-    for (const one of this.#pending.values()) {
-      if (one.sinceMs > endMs) break;
-      late.push(one);
+    const overdue: PendingEntry[] = [];
+    for (const pending of this.#pending.values()) {
+      if (pending.sinceMs > endMs) break;
+      overdue.push(pending);
     }
-    if (late.length === 0) return;
+    if (overdue.length === 0) return;
     const unsent = new Set(this.#queue.filter(({ sinceMs }) => sinceMs <= endMs));
-    this.#queue = this.#queue.filter((one) => !unsent.has(one));
+    this.#queue = this.#queue.filter((pending) => !unsent.has(pending));
     this.#fail(
       [...unsent],
       new TangoError(
@@ -121,7 +132,7 @@ export class BatchSender {
     );
     const text =
       'etcd did not respond in time; the change may have been made, or may still be made';
-    this.#fail(late, this.#withPosition(new TangoError('ERR_TIMEOUT', text)));
+    this.#fail(overdue, this.#withPosition(new TangoError('ERR_TIMEOUT', text)));
   }
 
   /** Queues a thread's append request, unless it is a retry. Call send() to form and send the batches. */
@@ -133,16 +144,18 @@ export class BatchSender {
       known.request = request;
       return;
     }
-    const end = this.#resultsByWriter.get(request.tenant)?.find(request.sequence) ?? this.#failure;
-    if (end !== undefined) return this.#reply(request, end);
+    const result =
+      this.#resultsByWriter.get(request.tenant)?.find(request.sequence) ?? this.#failure;
+    if (result !== undefined) return this.#reply(request, result);
     const entry = this.#entryOf(message, request.sequence);
     if (entry === 'dead') return;
     if (entry === undefined) return this.#replies.rejected(request, PAYLOAD_GONE);
-    const waiting = { entry, request, sinceMs: this.#client.context.now() };
-    this.#pending.set(key, waiting);
-    this.#queue.push(waiting);
+    const pending = { entry, request, sinceMs: this.#client.context.now() };
+    this.#pending.set(key, pending);
+    this.#queue.push(pending);
   }
 
+  /** Forms batches from the queue and sends them, until BATCHES_MAX batches are in flight. */
   send(): void {
     while (this.#log !== undefined && this.#inFlight.size < BATCHES_MAX) {
       const { sizes, usage } = this.#client.memory;
@@ -165,13 +178,14 @@ export class BatchSender {
 
   /** Acknowledges the batch's entries. They are in this process's copy of the log, starting at `position`. */
   onPlaced(batch: OwnBatch, position: Position): void {
-    for (const [i, one] of (batch as Batch).entries()) this.#finish(one, position + i);
+    for (const [i, pending] of (batch as Batch).entries()) this.#finish(pending, position + i);
   }
 
   /**
-   * Copies the entry out of the sending thread's staging memory. Returns 'dead' if the thread has exited,
-   * or undefined if the storage unit has been replaced. The copy and the checks happen in one flight,
-   * because the memory can be reused once the thread has exited.
+   * Copies the entry out of the storage unit where the sending thread has staged it. append() in
+   * gateway-calls.ts describes the message's fields. Returns 'dead' if the thread has exited, or undefined
+   * if the storage unit has been replaced. The copy and the checks happen in one flight
+   * (protocol.md#flight), because the memory can be reused once the thread has exited.
    */
   #entryOf(message: Message, sequence: number): ClusterEntry | 'dead' | undefined {
     const { from, tenant, position, value, extra, extraCount } = message;
@@ -201,19 +215,19 @@ export class BatchSender {
    */
   #takeBatch(bytesMax: number): Batch {
     const batch: PendingEntry[] = [];
-    const left: PendingEntry[] = [];
+    const remaining: PendingEntry[] = [];
     const blockedWriters = new Set(this.#busyWriters);
     let bytes = 0;
-    for (const one of this.#queue) {
-      const { writer, payload, streams } = one.entry;
+    for (const pending of this.#queue) {
+      const { writer, payload, streams } = pending.entry;
       bytes += clusterEntryBytes(payload.length, streams.length);
-      const isNext = !blockedWriters.has(writer) && (bytes <= bytesMax || batch.length === 0);
-      (isNext ? batch : left).push(one);
-      if (isNext) continue;
+      const isIncluded = !blockedWriters.has(writer) && (bytes <= bytesMax || batch.length === 0);
+      (isIncluded ? batch : remaining).push(pending);
+      if (isIncluded) continue;
       bytes -= clusterEntryBytes(payload.length, streams.length);
       blockedWriters.add(writer);
     }
-    this.#queue = left;
+    this.#queue = remaining;
     return batch;
   }
 
@@ -235,8 +249,8 @@ export class BatchSender {
   }
 
   /**
-   * Adds a position to a timeout error. The entry may be in the log or may still arrive, but not below the
-   * current tail.
+   * Adds `position` to a timeout error. That field signals that the entry may be in the log or may
+   * still arrive. The position is the current tail, a lower bound for the entry's position.
    */
   #withPosition(error: unknown): unknown {
     if (!(error instanceof TangoError) || error.code !== 'ERR_TIMEOUT') return error;
@@ -245,29 +259,29 @@ export class BatchSender {
   }
 
   #fail(batch: Batch, error: unknown): void {
-    for (const one of batch) this.#finish(one, { error });
+    for (const pending of batch) this.#finish(pending, { error });
     this.#flushReplies();
   }
 
-  #finish({ entry, request }: PendingEntry, end: AppendResult): void {
+  #finish({ entry, request }: PendingEntry, result: AppendResult): void {
     const { writer, sequence } = entry;
     // The entry may have timed out earlier.
     if (!this.#pending.delete(keyOf(writer, sequence))) return;
-    this.#reply(request, end);
-    this.#resultsOf(writer).add(sequence, end);
+    this.#reply(request, result);
+    this.#resultsOf(writer).add(sequence, result);
   }
 
-  #reply(request: PendingRequest, end: AppendResult): void {
-    if (typeof end === 'number') this.#replies.done(request, end);
-    else this.#replies.failed(request, end.error);
+  #reply(request: PendingRequest, result: AppendResult): void {
+    if (typeof result === 'number') this.#replies.done(request, result);
+    else this.#replies.failed(request, result.error);
   }
 
   #resultsOf(writer: number): RecentResults {
     const known = this.#resultsByWriter.get(writer);
     if (known !== undefined) return known;
     const { threads } = this.#client.memory;
-    for (const one of this.#resultsByWriter.keys()) {
-      if (!threads.isAlive(one)) this.#resultsByWriter.delete(one);
+    for (const other of this.#resultsByWriter.keys()) {
+      if (!threads.isAlive(other)) this.#resultsByWriter.delete(other);
     }
     const created = new RecentResults();
     this.#resultsByWriter.set(writer, created);
@@ -286,26 +300,26 @@ class RecentResults {
   #latest = new Map<number, AppendResult>();
   #earlier = new Map<number, AppendResult>();
 
-  add(sequence: number, end: AppendResult): void {
+  add(sequence: number, result: AppendResult): void {
     if (this.#latest.size === PROCEDURES_MAX) {
       this.#earlier = this.#latest;
       this.#latest = new Map();
     }
-    this.#latest.set(sequence, end);
+    this.#latest.set(sequence, result);
   }
 
   /** Returns the stored result, and marks it as recent, because the thread may have sent another retry. */
   find(sequence: number): AppendResult | undefined {
-    const end = this.#latest.get(sequence) ?? this.#earlier.get(sequence);
-    if (end !== undefined) this.add(sequence, end);
-    return end;
+    const result = this.#latest.get(sequence) ?? this.#earlier.get(sequence);
+    if (result !== undefined) this.add(sequence, result);
+    return result;
   }
 }
 
 /**
  * Returns the key of an append that is in flight or has just finished. The sequence number wraps, which is
- * safe because a thread has far fewer than SEQUENCES appends in flight.
+ * safe because a thread has far fewer than SEQUENCE_MODULUS appends in flight.
  */
 function keyOf(writer: number, sequence: number): number {
-  return writer * SEQUENCES + (sequence % SEQUENCES);
+  return writer * SEQUENCE_MODULUS + (sequence % SEQUENCE_MODULUS);
 }

@@ -5,8 +5,8 @@
  *
  *   get the stream headers for the tail ──▶ write the head ──▶ … ──▶ last replica ──▶ advance the tail
  *
- * If the gateway's thread dies partway, its successor starts again with the same entry. If a new sequencer
- * is built in the meantime, it finds the entry on the head of the chain, and counts it.
+ * If the gateway's thread dies partway, its replacement starts again with the same entry. If a new
+ * sequencer is built in the meantime, it finds the entry on the head of the chain, and starts above it.
  */
 import { MessageType } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -28,6 +28,7 @@ export class EntryPlacer {
   readonly #client: LogClient;
   readonly #freeSpace: () => Procedure<void>;
 
+  /** @param freeSpace Tries to free space when the copy is full. The entry is then placed again. */
   constructor(client: LogClient, freeSpace: () => Procedure<void>) {
     this.#client = client;
     this.#freeSpace = freeSpace;
@@ -36,17 +37,17 @@ export class EntryPlacer {
   /**
    * Places the entry, and returns once every thread can read it.
    *
-   * @param position The log's tail. If it is below the tail, the entry is already there and nothing
-   *   happens.
+   * @param position The entry's position, which must not be above the copy's tail. If it is below the tail,
+   *   the entry is already there and nothing happens.
    */
   *place(position: Position, entry: ClusterEntry): Procedure<void> {
-    const patience = new RepairBackoff(this.#client);
+    const backoff = new RepairBackoff(this.#client);
     while (this.#client.tail() <= position) {
       try {
         const isWritten = yield* this.#write(position, entry);
         if (isWritten && (yield* this.#grant(position, entry.streams))) {
           this.#client.space.add(entry.payload.length, entry.streams.length);
-        } else yield* patience.pause();
+        } else yield* backoff.pause();
       } catch (error) {
         if (!(error instanceof TangoError) || error.code !== 'ERR_LOG_FULL') throw error;
         yield* this.#freeSpace();
@@ -62,11 +63,11 @@ export class EntryPlacer {
     const headers = yield* this.#headers(entry.streams);
     if (headers === undefined) return false;
     const { lanes, paced } = this.#client;
-    // The simulator's paced mode skips the fast path, because each memory access has to be a separate
-    // event.
+    // A `paced` client, which only the simulator uses, skips the fast path, because each memory access has
+    // to be a separate event.
     if (!paced && lanes.place(position, entry, headers)) return true;
     const chain = new Chain(this.#client, position);
-    const place = this.#client.staging(chain.units[0]);
+    const staging = this.#client.staging(chain.units[0]);
     const offset = this.#stage(chain, entry, headers);
     try {
       const head = yield* chain.request(0, MessageType.UNIT_WRITE, offset >>> REFERENCE_SHIFT);
@@ -77,16 +78,19 @@ export class EntryPlacer {
       // The head may have been removed from the chain while it had the only copy of the entry.
       return new PositionReader(this.#client).at(position) === 'entry';
     } finally {
-      place.settle(offset);
+      staging.settle(offset);
     }
   }
 
-  /** Returns the stream headers for an entry at the tail, or undefined if the sequencer is unavailable. */
+  /**
+   * Returns the stream headers, which hold the backpointers, for an entry at the tail. Returns undefined if
+   * the sequencer is unavailable.
+   */
   *#headers(streams: readonly number[]): Procedure<Int32Array | undefined> {
     if (streams.length === 0) return NO_HEADERS;
     const parts: Int32Array[] = [];
     for (const stream of streams) {
-      const { outcome, extra } = yield* this.#ask(MessageType.SEQUENCER_TAILS, [stream]);
+      const { outcome, extra } = yield* this.#callSequencer(MessageType.SEQUENCER_TAILS, [stream]);
       if (outcome !== SlotOutcome.OK) return undefined;
       parts.push(extra);
     }
@@ -103,10 +107,10 @@ export class EntryPlacer {
   ): number {
     const client = this.#client;
     const { backpointers } = client.memory.sizes;
-    const place = client.staging(head);
-    const offset = place.take(entryFootprint(payload.length, streams.length, backpointers));
+    const staging = client.staging(head);
+    const offset = staging.take(entryFootprint(payload.length, streams.length, backpointers));
     if (offset === 0) {
-      place.yield();
+      staging.yield();
       throw fullError(position);
     }
     const header = {
@@ -121,20 +125,20 @@ export class EntryPlacer {
     const { words, bytes } = client.memory.unit(head);
     bytes.set(client.scratch.align(payload), offset + payloadOffset(headers.length));
     stageHeader(words, offset, header, headers, headers.length);
-    place.willPublish(offset, address);
+    staging.willPublish(offset, address);
     return offset;
   }
 
   /** Advances the tail past the entry. Returns false if the sequencer is unavailable. */
   *#grant(position: Position, streams: readonly number[]): Procedure<boolean> {
-    const answer = yield* this.#ask(MessageType.SEQUENCER_NEXT, streams);
-    if (answer.outcome === SlotOutcome.FULL) throw fullError(position);
-    if (answer.outcome !== SlotOutcome.OK) return false;
-    assert(answer.position === position, 'only the gateway advances the tail');
+    const reply = yield* this.#callSequencer(MessageType.SEQUENCER_NEXT, streams);
+    if (reply.outcome === SlotOutcome.FULL) throw fullError(position);
+    if (reply.outcome !== SlotOutcome.OK) return false;
+    assert(reply.position === position, 'only the gateway advances the tail');
     return true;
   }
 
-  #ask(type: MessageType, extra: readonly number[]): Procedure<Answer> {
+  #callSequencer(type: MessageType, extra: readonly number[]): Procedure<Answer> {
     const { map } = this.#client;
     return call({ to: map.sequencer, type, epoch: map.epoch, extra });
   }

@@ -4,9 +4,9 @@
  *
  *   threads ──"append"──▶ batches ──▶ cluster ──▶ batches of all processes, in one order ──▶ log ──▶ threads
  *
- * Every process therefore assigns the same positions. Threads take no tokens, so there are no holes.
- * Whatever happens to the gateway's thread, the copy is a prefix of the cluster's log, and a successor
- * continues from its tail.
+ * Every process therefore assigns the same positions. Threads do not get positions from the sequencer, so
+ * there are no holes. If the gateway's thread dies, the copy is still a prefix of the cluster's log, and
+ * the replacement gateway (the successor) continues from the copy's tail.
  */
 
 import type { Actor, ActorContext } from '../../actors/actor.ts';
@@ -40,6 +40,7 @@ import { SurvivorPublisher } from './survivor-publisher.ts';
 const TIMER_SEND = -1;
 const TIMER_TRIM = -2;
 const TIMER_PLACE = -3;
+/** Periodically fails overdue appends, and publishes the live threads. */
 const TIMER_POLL = -4;
 /** The delay before retrying a trim that a thread's hold has blocked, or a procedure that has failed. */
 const RETRY_MS = 20;
@@ -80,8 +81,8 @@ export function gatewayOn(
     watched: opened.then((log) => gateway.begin(log)),
     finish,
     servesIo: true,
-    hosted: (one) => {
-      host = one;
+    hosted: (actorHost) => {
+      host = actorHost;
     },
   };
 }
@@ -90,7 +91,7 @@ export class Gateway implements Actor, ClusterListener {
   readonly role = 'gateway';
   readonly #client: LogClient;
   readonly #wake: () => void;
-  /** See ClusterMembership. */
+  /** True if this process applies its own `logBytes`, because the shared log has no limit. */
   readonly #hasOwnLimit: boolean;
   readonly #replies = new Replies();
   readonly #sender: BatchSender;
@@ -111,7 +112,10 @@ export class Gateway implements Actor, ClusterListener {
   /** Calls that wait for the tail to reach a position. */
   readonly #waiting = new Conditions();
 
-  /** @param wake Wakes the thread, and flushes the messages that were sent outside the actor's own steps. */
+  /**
+   * @param wake Wakes the thread and flushes its messages. Code that runs outside receive() and onTimer(),
+   *   such as a promise callback, must call it.
+   */
   constructor(client: LogClient, wake: () => void, hasOwnLimit = false) {
     this.#client = client;
     this.#hasOwnLimit = hasOwnLimit;
@@ -131,7 +135,8 @@ export class Gateway implements Actor, ClusterListener {
     // If the process was without a gateway for so long that its lease may have expired, end its sessions
     // BEFORE other processes see it alive again.
     if (this.#client.memory.processes?.isCutOff()) this.leaseExpired();
-    // Start with the last entry: the previous gateway may have died before it applied a trim in that entry.
+    // Start with the copy's last entry. If it is a trim entry (see trimEntryOf()), the previous gateway may
+    // have died before it applied the trim.
     const tail = this.#client.tail();
     const end = await log.follow(this, Math.max(0, tail - 1)).catch((error: unknown) => {
       throw this.#endError ?? error;
@@ -141,7 +146,7 @@ export class Gateway implements Actor, ClusterListener {
       this.ended(new TangoError('ERR_CLUSTER', text));
       return log.close();
     }
-    await this.#reached(end);
+    await this.#waitForTail(end);
     this.#sender.begin(log);
   }
 
@@ -154,7 +159,7 @@ export class Gateway implements Actor, ClusterListener {
   receive(message: Message, context: ActorContext): void {
     const { type, extra, extraCount } = message;
     const isRequest = type >= MessageType.GATEWAY_APPEND;
-    // The request was meant for a previous gateway. See ask() in gateway-calls.ts.
+    // The request was meant for a previous gateway. See sendRequest() in gateway-calls.ts.
     if (isRequest && extra[extraCount - 1] !== this.#client.incarnation) return;
     switch (type) {
       case MessageType.GATEWAY_APPEND:
@@ -167,7 +172,7 @@ export class Gateway implements Actor, ClusterListener {
       case MessageType.GATEWAY_TRIM:
         return this.#replyAsync(message, (log, { position }) => this.#trimFor(log, position));
       case MessageType.GATEWAY_SYNC:
-        return this.#replyAsync(message, async (log) => this.#reached(await log.sync()));
+        return this.#replyAsync(message, async (log) => this.#waitForTail(await log.sync()));
       default:
         return this.#client.receive(message);
     }
@@ -220,7 +225,7 @@ export class Gateway implements Actor, ClusterListener {
     for (const [process, published] of alive) {
       const survivors: LivenessReport | undefined =
         published === '' ? undefined : JSON.parse(published);
-      const field = Object.keys(survivors ?? {}).find((one) => !SURVIVORS_FIELDS.includes(one));
+      const field = Object.keys(survivors ?? {}).find((name) => !SURVIVORS_FIELDS.includes(name));
       if (field !== undefined) {
         return this.#endAtUnknownFormat(
           unknownFormat('value in etcd', `type=live, field=${field}`),
@@ -240,6 +245,7 @@ export class Gateway implements Actor, ClusterListener {
     this.#client.memory.processes?.setSafeUntil(untilMs);
   }
 
+  /** Ends the session of every thread, because other processes may have released what they held. */
   leaseExpired(): void {
     const { threads, views } = this.#client.memory;
     for (let thread = 0; thread < threads.count; thread++) {
@@ -253,7 +259,10 @@ export class Gateway implements Actor, ClusterListener {
     this.#sender.end(error);
   }
 
-  /** Ends the log in this process, because the cluster has data that this version cannot interpret. */
+  /**
+   * Stops following the log and fails all changes, because the cluster has data that this version cannot
+   * interpret.
+   */
   #endAtUnknownFormat(error: UnknownFormatError): void {
     this.ended(error);
     this.#waiting.fail(error);
@@ -267,9 +276,13 @@ export class Gateway implements Actor, ClusterListener {
     this.#client.context.after(this.#survivors.pollMs, TIMER_POLL);
   }
 
+  /**
+   * Runs `perform` for a trim or sync request, and replies with its result. A retry of a request that is in
+   * progress only replaces the request to which the reply is addressed.
+   */
   #replyAsync(
     message: Message,
-    ask: (log: ClusterLog, one: PendingRequest) => Promise<Position>,
+    perform: (log: ClusterLog, request: PendingRequest) => Promise<Position>,
   ): void {
     const log = this.#log;
     const pendingRequest = requestOf(message);
@@ -278,27 +291,27 @@ export class Gateway implements Actor, ClusterListener {
     const isKnown = this.#requests.has(key);
     this.#requests.set(key, pendingRequest);
     if (isKnown) return;
-    const take = (): PendingRequest => {
+    const takeLatestRequest = (): PendingRequest => {
       const latest = this.#requests.get(key) ?? pendingRequest;
       this.#requests.delete(key);
       return latest;
     };
-    ask(log, pendingRequest)
+    perform(log, pendingRequest)
       .then(
-        (position) => this.#replies.done(take(), position),
-        (error) => this.#replies.failed(take(), this.#endError ?? error),
+        (position) => this.#replies.done(takeLatestRequest(), position),
+        (error) => this.#replies.failed(takeLatestRequest(), this.#endError ?? error),
       )
       .then(this.#wake);
   }
 
-  /** Trims the cluster's log, and then this process's copy as far as the holds of its threads allow. */
+  /** Trims the cluster's log, and then this process's copy as far as its holds and pins allow. */
   async #trimFor(log: ClusterLog, position: Position): Promise<Position> {
     await log.trim(position);
     await this.#run(this.#follower.trim());
     return position;
   }
 
-  async #reached(position: Position): Promise<Position> {
+  async #waitForTail(position: Position): Promise<Position> {
     await this.#waiting.once(() => this.#client.tail() >= position);
     return position;
   }

@@ -37,35 +37,43 @@ export function checkClustered(options: OpenOptions): void {
 }
 
 /**
- * Joins the log, and allocates this process's memory for it. The options, the allocation and the signal are
- * checked BEFORE the log is created, upgraded or given a higher limit, so that a failure leaves etcd
- * unchanged. After such a change the signal is ignored.
+ * Joins the log, and allocates this process's memory for it. The options are validated, the abort signal is
+ * checked and the memory is allocated BEFORE the log is created, upgraded or given a higher limit, so that
+ * a failure in these steps leaves the log unchanged. After such a change the signal is ignored.
  */
 export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
-  const { etcd, sessionTimeoutMs, ...usual } = checkCommonOptions(options);
-  const { replicas } = usual;
-  const own = usual.storageUnits / replicas;
-  const given = { ...options, chains: options.storageUnits === undefined ? undefined : own };
-  const first = { ...usual, chains: own };
+  const { etcd, sessionTimeoutMs, ...local } = checkCommonOptions(options);
+  const { replicas } = local;
+  const localChains = local.storageUnits / replicas;
+  const given = {
+    ...options,
+    chains: options.storageUnits === undefined ? undefined : localChains,
+  };
+  const initialShape = { ...local, chains: localChains };
   let { signal } = options;
   let prepared: { readonly sizes: OpenOptions; readonly buffers: LogBuffers } | undefined;
   const prepare: ShapeCheck = (
     { logBytes: limit, entryBytesMax, backpointers, chains = 1 },
     willChange,
   ) => {
-    const logBytes = Math.min(limit, usual.logBytes);
+    const logBytes = Math.min(limit, local.logBytes);
     const sizes = { logBytes, entryBytesMax, backpointers, storageUnits: chains * replicas };
     const checked = checkOpenOptions({ ...options, ...sizes, signal });
-    // This callback runs again if another process changed the log first. The memory is reused if it fits.
+    // This callback runs again if the log changes. The memory is reused if the sizes are the same.
     if (!isDeepStrictEqual(prepared?.sizes, sizes)) {
       prepared = { sizes, buffers: allocateOrAdvise(checked) };
     }
     if (willChange) signal = undefined;
   };
-  const { process, shape } = await joinCluster({ etcd, sessionTimeoutMs }, first, given, prepare);
+  const { process, shape } = await joinCluster(
+    { etcd, sessionTimeoutMs },
+    initialShape,
+    given,
+    prepare,
+  );
   assert(prepared !== undefined, 'a process that has joined has prepared its memory');
   return {
-    cluster: { etcd, sessionTimeoutMs, process, hasOwnLimit: usual.logBytes < shape.logBytes },
+    cluster: { etcd, sessionTimeoutMs, process, hasOwnLimit: local.logBytes < shape.logBytes },
     options: { ...options, ...prepared.sizes, signal },
     buffers: prepared.buffers,
     firstIncarnation: firstIncarnation(processAfter(shape.processesBefore ?? 0, process)),

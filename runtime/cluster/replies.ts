@@ -14,12 +14,14 @@ export interface PendingRequest extends RequestHead {
   readonly sequence: number;
 }
 
+/** Copies the request's fields. sendRequest() in gateway-calls.ts puts the sequence number into `extra`. */
 export function requestOf(message: Message): PendingRequest {
   const { type, from, to, operation, tenant, epoch, position, extra, extraCount } = message;
   const sequence = joinWords(extra[extraCount - 3], extra[extraCount - 2]);
   return { type, from, to, operation, tenant, epoch, position, sequence };
 }
 
+/** The message type of each reply is the type of its request plus one. */
 export class Replies {
   readonly #reply = new Message();
   #context: ActorContext | undefined;
@@ -28,18 +30,19 @@ export class Replies {
     this.#context = context;
   }
 
-  done(asked: PendingRequest, position: Position): void {
-    this.#reply.replyTo(asked, asked.type + 1, SlotOutcome.OK);
+  done(request: PendingRequest, position: Position): void {
+    this.#reply.replyTo(request, request.type + 1, SlotOutcome.OK);
     this.#reply.position = position;
     this.#context?.send(this.#reply);
   }
 
-  rejected(asked: PendingRequest, outcome: number): void {
-    this.#context?.send(this.#reply.replyTo(asked, asked.type + 1, outcome));
+  /** Replies with an outcome that carries no error, such as GATEWAY_STARTING. */
+  rejected(request: PendingRequest, outcome: number): void {
+    this.#context?.send(this.#reply.replyTo(request, request.type + 1, outcome));
   }
 
-  failed(asked: PendingRequest, error: unknown): void {
-    this.#reply.replyTo(asked, asked.type + 1, GATEWAY_FAILED);
+  failed(request: PendingRequest, error: unknown): void {
+    this.#reply.replyTo(request, request.type + 1, GATEWAY_FAILED);
     this.#reply.extraCount = encodeError(error, this.#reply.extra);
     this.#context?.send(this.#reply);
   }

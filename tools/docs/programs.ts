@@ -8,11 +8,11 @@
  *     console.log(users.get(1));    // { city: 'Rome' }
  *     ```
  *
- * If a program does not import tangolog, the main exports are imported for it. It also gets an open log
- * named `tango`, unless it declares that variable.
+ * If a program neither imports tangolog nor calls `require`, the main exports are imported for it. Such a
+ * program also gets an open log named `tango`, unless it declares that variable.
  *
  * A comment after a `console.log` call is a claim: a line that the program must print. In a claim, `…`
- * matches any text. A `//` line in the setup code adds another claim.
+ * matches any text. A `//` line in the setup code adds a claim for a line that is printed after those.
  *
  * A first line such as `// tasks.mjs` names the program's file. A file that another program of the page
  * loads is not run separately.
@@ -21,7 +21,8 @@
  *
  *  - `endless`: the program never exits, like a server or a change feed.
  *  - `node-22.12`: the program needs at least that version of Node.
- *  - `peer`: the program needs another store. bench/stores/guides.test.ts runs it.
+ *  - `peer`: the program needs another database, such as lmdb. It gets no imports or log added, and only
+ *    bench/stores/guides.test.ts runs it.
  *  - `joined`: fences with this mark and the same first line form one program.
  */
 export interface Program {
@@ -37,11 +38,12 @@ export interface Program {
   readonly isEndless: boolean;
   /** The oldest version of Node that runs the program, such as `22.12`. */
   readonly since: string;
+  /** Whether the fence has the mark `peer`. */
   readonly needsPeer: boolean;
 }
 
 /** Matches a claim in the setup code. */
-const MORE_CLAIMS = /^ *\/\/ (.+)\n?/gm;
+const SETUP_CLAIM = /^ *\/\/ (.+)\n?/gm;
 const FENCE = /^(?:<!--((?:(?!-->)[\s\S])*)-->\n)?```(\S+)(.*)\n([\s\S]*?)^```$/gm;
 const FILE_NAME = /^\/\/ ([\w-]+\.[cm]?[jt]s)\n/;
 const CLAIM = /\bconsole\.log\(.*\);? *\/\/ (.+)$/gm;
@@ -49,36 +51,36 @@ const CLAIM = /\bconsole\.log\(.*\);? *\/\/ (.+)$/gm;
 export function programsOf(page: string): Program[] {
   const programs: Program[] = [];
   /** Maps the first line of each `joined` program to its index in `programs`. */
-  const begun = new Map<string, number>();
+  const joinedIndexes = new Map<string, number>();
   for (const match of page.matchAll(FENCE)) {
-    const [all, around = '', language, marks, body] = match;
+    const [all, setupComment = '', language, marks, body] = match;
     if (language !== 'js' && language !== 'ts') continue;
     const start = match.index + all.length - body.length - '```'.length;
     const line = page.slice(0, start).split('\n').length - 1;
-    const hidden = around
-      .replace(MORE_CLAIMS, '')
+    const setup = setupComment
+      .replace(SETUP_CLAIM, '')
       .trim()
       .replace(/\s*\n\s*/g, ' ');
-    const claims = [...body.matchAll(CLAIM), ...around.matchAll(MORE_CLAIMS)].map(([, claim]) =>
-      claim.trim(),
+    const claims = [...body.matchAll(CLAIM), ...setupComment.matchAll(SETUP_CLAIM)].map(
+      ([, claim]) => claim.trim(),
     );
     if (marks.includes(' joined')) {
       const [label] = body.split('\n');
-      const at = begun.get(label);
+      const at = joinedIndexes.get(label);
       if (at !== undefined) {
         const before = programs[at];
         const gap = '\n'.repeat(line + 1 - before.text.split('\n').length);
-        const text = `${before.text}${hidden}${gap}${body}`;
+        const text = `${before.text}${setup}${gap}${body}`;
         programs[at] = { ...before, text, claims: [...before.claims, ...claims] };
         continue;
       }
-      begun.set(label, programs.length);
+      joinedIndexes.set(label, programs.length);
     }
     const needsPeer = marks.includes(' peer');
     programs.push({
       line,
       name: FILE_NAME.exec(body)?.[1] ?? `line-${line}.m${language}`,
-      text: `${needsPeer ? hidden : surroundings(hidden, body)}${'\n'.repeat(line)}${body}`,
+      text: `${needsPeer ? setup : preambleOf(setup, body)}${'\n'.repeat(line)}${body}`,
       claims,
       needsPeer,
       isEndless: marks.includes(' endless'),
@@ -89,24 +91,26 @@ export function programsOf(page: string): Program[] {
 }
 
 /**
- * Returns the programs that run on their own: no other program loads them, they need no peer, and this
- * version of Node supports them.
+ * Returns the programs that run on their own: no other program loads them, they have no `peer` mark, and
+ * this version of Node supports them.
  */
 export function runnable(programs: readonly Program[]): Program[] {
   const isLoaded = ({ name }: Program): boolean =>
     programs.some(({ text }) => text.includes(`'./${name.replace(/\.[cm]?[jt]s$/, '')}.`));
-  const isOld = ({ since }: Program): boolean =>
+  const needsNewerNode = ({ since }: Program): boolean =>
     since.localeCompare(process.versions.node, undefined, { numeric: true }) > 0;
-  return programs.filter((program) => !isLoaded(program) && !isOld(program) && !program.needsPeer);
+  return programs.filter(
+    (program) => !isLoaded(program) && !needsNewerNode(program) && !program.needsPeer,
+  );
 }
 
 /** Returns the imports and the setup code of a program, as a single line. */
-function surroundings(own: string, body: string): string {
-  const written = `${own}\n${body}`;
-  if (/\bfrom 'tangolog'|\brequire\(/.test(written)) return own;
+function preambleOf(setup: string, body: string): string {
+  const written = `${setup}\n${body}`;
+  if (/\bfrom 'tangolog'|\brequire\(/.test(written)) return setup;
   const names = "import { attach, open, TangoError, TangoObject } from 'tangolog';";
   const opens = /\b(?:const|let) tango\b/.test(written) ? '' : ' const tango = await open();';
-  return `${names}${opens} ${own}`;
+  return `${names}${opens} ${setup}`;
 }
 
 /** Returns the first claim that is missing from the output. Claims must match whole lines, in order. */
@@ -121,6 +125,7 @@ export function unmetClaim(claims: readonly string[], output: string): string | 
   });
 }
 
+/** Matches a quoted address with etcd's client port. */
 const ETCD_MEMBER = /'[\w.-]+:2379'/g;
 const ADDRESS = /\b\d+(?:\.\d+){3}\b|\b[a-z]+:\/\/[^/'"`\s]+|'[\w.-]+:\d+'/g;
 const LOOPBACK = /^(?:[a-z]+:\/\/|')?(?:127\.0\.0\.1|localhost)\b/;

@@ -1,11 +1,11 @@
 /**
- * Appends each batch exactly once, however often its request is sent.
+ * Appends each batch at most once, however often its request is sent.
  *
  * A transaction creates the batch's key only if the key does not exist, so a repeated attempt changes
  * nothing. A trim deletes the key, however, and an attempt that arrived after the trim would create it
- * again. The transaction therefore also requires that the log's base and the last batch seen by this
- * process are unchanged. If they are not, the process follows the log up to the trim, and then knows
- * whether the batch was appended.
+ * again. The transaction therefore also requires that the log's base is unchanged (Follower.guards). If the
+ * base has changed, the process follows the log up to the trim. It then knows whether the batch was
+ * appended, unless batches were trimmed before it saw them.
  *
  * The transaction also requires that the process still has the `live` key that it had when the append
  * began. Once other processes consider it dead, none of its earlier appends can take effect.
@@ -36,6 +36,7 @@ export class Appender {
    * restore.
    */
   readonly #writerId = randomNumber();
+  /** The number of batches that this appender has started to append. */
   #number = 0;
 
   constructor(client: EtcdClient, follower: Follower, membership: Membership) {
@@ -71,24 +72,27 @@ export class Appender {
   async #sendUntilSeen(key: string, bytes: Uint8Array, append: OwnAppend): Promise<void> {
     const endMs = monotonicMs() + this.#client.timeoutMs;
     const leftMs = (): number => endMs - monotonicMs();
-    const since = await this.#membership.since(leftMs());
+    const expectedLiveRevision = await this.#membership.liveRevision(leftMs());
     while (!append.isSettled) {
       if (leftMs() <= 0)
         throw new EtcdFailure(
           'refused',
           'the append timed out because the log was trimmed repeatedly',
         );
-      const { mark, liveRevision } = await this.#send(key, bytes, since, leftMs()).catch(
-        async (failure: EtcdFailure) => {
-          const mark = failure.isOutOfSpace ? await this.#markAfter(key, leftMs()) : undefined;
-          if (mark === undefined) throw failure;
-          return { mark, liveRevision: since };
-        },
-      );
-      await this.#follower.reach(mark, leftMs()).catch(unknown);
+      const { mark, liveRevision } = await this.#send(
+        key,
+        bytes,
+        expectedLiveRevision,
+        leftMs(),
+      ).catch(async (failure: EtcdFailure) => {
+        const mark = failure.isOutOfSpace ? await this.#markIfStored(key, leftMs()) : undefined;
+        if (mark === undefined) throw failure;
+        return { mark, liveRevision: expectedLiveRevision };
+      });
+      await this.#follower.reach(mark, leftMs()).catch(throwUnknownOutcome);
       if (append.isSettled) return;
-      if (liveRevision !== since) {
-        this.#membership.ended(since);
+      if (liveRevision !== expectedLiveRevision) {
+        this.#membership.reportExpired(expectedLiveRevision);
         throw leaseExpiredFailure(append.mayBeSkipped);
       }
       if (append.mayBeSkipped) {
@@ -102,17 +106,23 @@ export class Appender {
    * because etcd reports that it is out of space even for the put that filled it, and that put has taken
    * effect.
    */
-  async #markAfter(key: string, timeoutMs: number): Promise<LogEnd | undefined> {
+  async #markIfStored(key: string, timeoutMs: number): Promise<LogEnd | undefined> {
     const keys = await readLinearizable(this.#client, { key, keysOnly: true }, { timeoutMs }).catch(
-      unknown,
+      throwUnknownOutcome,
     );
-    return keys.length === 0 ? undefined : this.#follower.readMark({ timeoutMs }).catch(unknown);
+    return keys.length === 0
+      ? undefined
+      : this.#follower.readMark({ timeoutMs }).catch(throwUnknownOutcome);
   }
 
+  /**
+   * Runs the transaction that appends the batch. If a condition fails, the result says how far to follow
+   * the log before deciding whether to resend.
+   */
   async #send(
     key: string,
     value: Uint8Array,
-    since: number,
+    expectedLiveRevision: number,
     timeoutMs: number,
   ): Promise<SendResult> {
     const { keys } = this.#client;
@@ -122,29 +132,39 @@ export class Appender {
     const compare = [
       { target: Target.CREATE, key, createRevision: 0 },
       ...this.#follower.guards,
-      { target: Target.CREATE, key: live, createRevision: since },
+      { target: Target.CREATE, key: live, createRevision: expectedLiveRevision },
     ];
     // `head` is put first, so that followers learn the batch's number before they receive the batch.
     const success = [{ put: { key: head } }, { put: { key, value } }, { range: { key: head } }];
-    const failure = [head, base, live, key].map((one) => ({ range: { key: one, keysOnly: true } }));
+    const failure = [head, base, live, key].map((name) => ({
+      range: { key: name, keysOnly: true },
+    }));
     const request = { compare, success, failure };
     const { succeeded, revision, found } = await this.#client.transact(request, { timeoutMs });
     if (succeeded) {
       const number = found[2]!.version;
       this.#follower.appended(key, revision, number, value);
-      return { mark: { batches: number, base: 0 }, liveRevision: since };
+      return { mark: { batches: number, base: 0 }, liveRevision: expectedLiveRevision };
     }
-    const [last, trim, member, own] = found;
-    if (trim === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
-    const liveRevision = member?.createRevision ?? 0;
-    if (own === undefined && liveRevision === since && trim.modRevision <= modRevision) {
+    const [storedHead, storedBase, storedLive, storedBatch] = found;
+    if (storedBase === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
+    const liveRevision = storedLive?.createRevision ?? 0;
+    // Of the conditions, only the last batch seen can have failed, so etcd has been restored.
+    if (
+      storedBatch === undefined &&
+      liveRevision === expectedLiveRevision &&
+      storedBase.modRevision <= modRevision
+    ) {
       const cause = this.#follower.divergedError();
       throw new EtcdFailure('refused', cause.message, cause);
     }
-    return { mark: { batches: last?.version ?? 0, base: trim.modRevision }, liveRevision };
+    return {
+      mark: { batches: storedHead?.version ?? 0, base: storedBase.modRevision },
+      liveRevision,
+    };
   }
 }
 
-function unknown(error: Error): never {
+function throwUnknownOutcome(error: Error): never {
   throw new EtcdFailure('unknown', error.message, error);
 }

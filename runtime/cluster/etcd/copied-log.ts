@@ -4,7 +4,9 @@
  * point, a process can therefore look up the copy by name, and learn whether the source or the copy is
  * authoritative.
  *
- *   copy ──▶ batches, in order ──▶ meta, base, origin        (runtime/cluster/README.md)
+ *   put `copy` ──▶ put the batches, in order ──▶ put `meta`, the base and `origin`, and delete `copy`
+ *
+ * runtime/cluster/README.md describes these keys.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
@@ -16,18 +18,18 @@ import { encodeMeta, FIRST_BASE, toValue } from './log-keys.ts';
 import { checkVersion, FORMAT, foreignPrefixError } from './prefix.ts';
 
 const COPY_WRITER_ID = 0;
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 export class CopiedLog {
   readonly #client: EtcdClient;
   /** The revision at which this attempt began. Every write requires it, which fences off earlier attempts. */
-  readonly #since: number;
+  readonly #beginRevision: number;
   readonly #name: Buffer;
   #batches = 0;
 
-  private constructor(client: EtcdClient, since: number, name: string) {
+  private constructor(client: EtcdClient, beginRevision: number, name: string) {
     this.#client = client;
-    this.#since = since;
+    this.#beginRevision = beginRevision;
     this.#name = Buffer.from(name);
   }
 
@@ -67,7 +69,7 @@ export class CopiedLog {
         ...this.#hasAllBatches(this.#batches),
         { target: Target.CREATE, key, createRevision: 0 },
       ],
-      success: [{ put: { key: keys.head, value: NOTHING } }, { put: { key, value: bytes } }],
+      success: [{ put: { key: keys.head, value: EMPTY } }, { put: { key, value: bytes } }],
       failure: [{ range: { key, keysOnly: true } }],
     });
     // If the key exists, an earlier attempt succeeded and its response was lost.
@@ -76,10 +78,10 @@ export class CopiedLog {
   }
 
   /**
-   * Turns the copy into the log, with its first entry at position `first`. If the call rejects, the copy
-   * never becomes the log. To guarantee that when the outcome of the transaction is unknown, the call keeps
-   * trying to remove the copy until etcd responds, and calls `wait` between attempts. The outcome stays
-   * unknown only if `wait` rejects.
+   * Turns the copy into the log, with its first entry at position `first`. If the transaction's outcome is
+   * unknown, the call keeps trying to delete the copy until etcd responds, and calls `wait` between
+   * attempts. A rejection therefore means that the copy never becomes the log, unless `wait` itself has
+   * rejected: then the outcome is unknown.
    */
   async complete(shape: ClusterShape, first: Position, wait: () => Promise<void>): Promise<void> {
     const { meta, base, origin, copy } = this.#client.keys;
@@ -91,7 +93,7 @@ export class CopiedLog {
     ];
     try {
       const compare = this.#hasAllBatches(this.#batches);
-      if ((await this.#end({ compare, success })) === 'gone') throw replacedError();
+      if ((await this.#completeOrDelete({ compare, success })) === 'gone') throw replacedError();
     } catch (error) {
       if (!(error instanceof EtcdFailure)) throw error;
       // etcd may report that it is out of space even though it has applied the transaction.
@@ -100,6 +102,7 @@ export class CopiedLog {
     }
   }
 
+  /** Calls discard() until etcd responds. Resolves to true if the copy has become the log. */
   async #resolveOutcome(wait: () => Promise<void>): Promise<boolean> {
     for (;;) {
       try {
@@ -112,33 +115,51 @@ export class CopiedLog {
   }
 
   /**
-   * Deletes the copy unless it has become the log, and resolves to true if it has. Works even if etcd is
-   * out of space.
+   * Deletes the copy unless it has become the log. Resolves to true if it has become the log. Works even if
+   * etcd is out of space.
    */
-  async discard(patience?: RequestOptions): Promise<boolean> {
+  async discard(requestOptions?: RequestOptions): Promise<boolean> {
     const success = [{ delete: this.#client.keys.all }];
-    return (await this.#end({ compare: [this.#isThisAttempt], success }, patience)) === 'log';
+    return (
+      (await this.#completeOrDelete(
+        { compare: [this.#isThisAttempt], success },
+        requestOptions,
+      )) === 'log'
+    );
   }
 
   /**
    * Runs a transaction that completes or deletes the copy. Returns 'ended' if it succeeded, 'log' if the
    * copy had already become the log, and 'gone' if the copy no longer exists.
    */
-  async #end(change: Transaction, patience?: RequestOptions): Promise<'ended' | 'log' | 'gone'> {
+  async #completeOrDelete(
+    change: Transaction,
+    requestOptions?: RequestOptions,
+  ): Promise<'ended' | 'log' | 'gone'> {
     const failure = [{ range: { key: this.#client.keys.origin } }];
-    const { succeeded, found } = await this.#client.transact({ ...change, failure }, patience);
+    const { succeeded, found } = await this.#client.transact(
+      { ...change, failure },
+      requestOptions,
+    );
     if (succeeded) return 'ended';
-    return this.#name.equals(found[0]?.value ?? NOTHING) ? 'log' : 'gone';
+    return this.#name.equals(found[0]?.value ?? EMPTY) ? 'log' : 'gone';
   }
 
-  /** Requires that the copy has all its batches. After a restore, etcd may have only some of them. */
+  /**
+   * Returns comparisons that require the copy to have all its batches. After a restore, etcd may have only
+   * some of them.
+   */
   #hasAllBatches(batches: number): Comparison[] {
     const { head: key } = this.#client.keys;
     return [this.#isThisAttempt, { target: Target.VERSION, key, version: batches }];
   }
 
   get #isThisAttempt(): Comparison {
-    return { target: Target.CREATE, key: this.#client.keys.copy, createRevision: this.#since };
+    return {
+      target: Target.CREATE,
+      key: this.#client.keys.copy,
+      createRevision: this.#beginRevision,
+    };
   }
 }
 

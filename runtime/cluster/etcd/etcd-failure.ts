@@ -1,6 +1,7 @@
 /** Classifies the failures of calls to etcd: whether to retry, and whether the change may have been made. */
 import { TangoError } from '../../../common/tango-error.ts';
 
+/** The gRPC status codes that this client uses. */
 export const Status = {
   OK: 0,
   UNKNOWN: 2,
@@ -14,7 +15,8 @@ export const Status = {
  * What became of a failed request:
  *
  * - 'unsent': it was never sent.
- * - 'refused': etcd rejected it, and changed nothing.
+ * - 'refused': etcd rejected it, and changed nothing. The exception is the put that fills etcd's quota,
+ *   which takes effect although it is rejected (see isOutOfSpace).
  * - 'unknown': it may have taken effect, or may still take effect.
  */
 type Outcome = 'unsent' | 'refused' | 'unknown';
@@ -44,8 +46,10 @@ export class EtcdFailure extends Error {
    */
   isRetryable(hasLogin: boolean): boolean {
     if (this.outcome !== 'refused') return true;
-    const verdict = this.#rejection;
-    return verdict === 'elsewhere' || verdict === 'stale' || (verdict === 'login' && hasLogin);
+    const rejection = this.#rejection;
+    return (
+      rejection === 'elsewhere' || rejection === 'stale' || (rejection === 'login' && hasLogin)
+    );
   }
 
   /**
@@ -56,6 +60,7 @@ export class EtcdFailure extends Error {
     return this.#rejection === 'login' || this.#rejection === 'stale';
   }
 
+  /** Whether another member may do better, so that the client should switch endpoints. */
   get isMemberFault(): boolean {
     return this.outcome !== 'refused' || this.#rejection === 'elsewhere';
   }
@@ -112,7 +117,7 @@ const UNUSABLE_ENDPOINT_CODES =
   /^(ERR_SSL_|ERR_TLS_|ERR_HTTP2_ERROR|CERT_|UNABLE_TO_|DEPTH_ZERO_|SELF_SIGNED_|HOSTNAME_|INVALID_)/;
 
 /**
- * Why etcd rejected a request. In each case nothing was changed.
+ * Why etcd rejected a request. Nothing was changed, except by the put that fills the quota.
  *
  * - 'refused': a retry would fail in the same way.
  * - 'elsewhere': another member may accept the request, or this member may accept it later.
@@ -121,7 +126,7 @@ const UNUSABLE_ENDPOINT_CODES =
  */
 type Rejection = 'refused' | 'elsewhere' | 'login' | 'stale';
 
-const PREFIX = 'etcdserver: ';
+const MESSAGE_PREFIX = 'etcdserver: ';
 
 /**
  * All messages with which etcd 3.4 and later rejects the requests of a log. Failures are classified by
@@ -129,7 +134,7 @@ const PREFIX = 'etcdserver: ';
  * the request and from a member whose leader died after the request took effect. Some rejections have the
  * status UNKNOWN, and versions of etcd use different statuses for the same message.
  */
-const TEXTS: Readonly<Record<Rejection, readonly string[]>> = {
+const REJECTION_MESSAGES: Readonly<Record<Rejection, readonly string[]>> = {
   refused: [
     'key is not provided',
     'key not found',
@@ -138,8 +143,8 @@ const TEXTS: Readonly<Record<Rejection, readonly string[]>> = {
     'invalid client api version',
     'mvcc: required revision has been compacted',
     'mvcc: required revision is a future revision',
-    // etcd also returns this for the put that filled it, so the caller must check whether the put took
-    // effect.
+    // etcd also returns this for the put that filled its quota, so the caller must check whether the put
+    // took effect.
     'mvcc: database space exceeded',
     'requested lease not found',
     'lease already exists',
@@ -168,8 +173,8 @@ const TEXTS: Readonly<Record<Rejection, readonly string[]>> = {
 const REJECTIONS = new Map<string, Rejection>([
   // From the Raft library, when there is no leader to accept the proposal.
   ['raft proposal dropped', 'elsewhere'],
-  ...Object.entries(TEXTS).flatMap(([verdict, texts]) =>
-    texts.map((text) => [PREFIX + text, verdict as Rejection] as const),
+  ...Object.entries(REJECTION_MESSAGES).flatMap(([rejection, texts]) =>
+    texts.map((text) => [MESSAGE_PREFIX + text, rejection as Rejection] as const),
   ),
 ]);
 

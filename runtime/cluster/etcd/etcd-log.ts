@@ -22,7 +22,9 @@ import { Trimmer } from './trimmer.ts';
 
 /** By default etcd accepts requests of up to 1.5 MiB. Part of that is left for keys and comparisons. */
 const BATCH_BYTES_MAX = 1.5 * 1024 * 1024 - 64 * 1024;
+/** How long close() waits for the appends in flight. */
 const CLOSE_MS = 1000;
+/** How long a failed migration tries to delete its partial copy. */
 const DISCARD_TIMEOUT_MS = 1000;
 
 export interface ClusterOptions {
@@ -42,23 +44,24 @@ export interface Joined {
 
 /**
  * Joins the log and reserves a process number. If there is no log yet, creates one with the sizes in
- * `first`. See openPrefix() for how `given` is applied to an existing log.
+ * `initialShape`. See openPrefix() for how `given` is applied to an existing log.
  */
 export function joinCluster(
   { etcd, sessionTimeoutMs }: ClusterOptions,
-  first: ClusterShape,
-  given: GivenSizes = first,
+  initialShape: ClusterShape,
+  given: GivenSizes = initialShape,
   check: ShapeCheck = () => {},
 ): Promise<Joined> {
   return withClient(etcd, async (client) => {
     await checkVersion(client);
-    const shape = await openPrefix(client, first, given, check);
+    const shape = await openPrefix(client, initialShape, given, check);
     const process = await reserveProcessNumber(client, sessionTimeoutMs);
     client.close();
     return { process, shape };
   });
 }
 
+/** Opens the log as the process that joinCluster() has registered, and takes over its lease. */
 export function openClusterLog(
   { etcd, sessionTimeoutMs }: ClusterOptions,
   process: number,
@@ -79,8 +82,8 @@ export function openClusterLog(
 }
 
 /**
- * Copies a log into etcd, unless it has already been copied: see CopiedLog. If the call rejects, the copy
- * never becomes the log.
+ * Copies a log into etcd, unless it has already been copied. `copy` appends the batches and completes the
+ * copy. See CopiedLog.complete() for what a rejection guarantees.
  */
 export function copyLog(
   etcd: EtcdOptions,
@@ -104,7 +107,10 @@ export function copyLog(
 }
 
 /** Calls `use` with a new client. If `use` fails, the client is closed here. Otherwise `use` owns it. */
-async function withClient<T>(etcd: EtcdOptions, use: (one: EtcdClient) => Promise<T>): Promise<T> {
+async function withClient<T>(
+  etcd: EtcdOptions,
+  use: (client: EtcdClient) => Promise<T>,
+): Promise<T> {
   const client = new EtcdClient(checkEtcdOptions(etcd));
   return use(client).catch((error: unknown) => {
     client.close();
@@ -142,7 +148,7 @@ class EtcdLog implements ClusterLog {
   follow(listener: ClusterListener, from: Position = 0): Promise<Position> {
     this.#membership.start({
       aliveUntil: (untilMs) => listener.aliveUntil(untilMs),
-      ending: async () => {
+      waitForLastChanges: async () => {
         const mark = await this.#follower.readMark({ keepsAlive: false });
         await this.#follower.reach(mark, this.#client.timeoutMs, false);
       },

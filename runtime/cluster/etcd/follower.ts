@@ -20,7 +20,7 @@ import {
   readBatches,
   readContents,
   readMark,
-  type SeenPrefix,
+  type SeenLog,
   type StoredBatch,
 } from './catch-up.ts';
 import type { EtcdClient, RequestOptions } from './etcd-client.ts';
@@ -49,8 +49,8 @@ export interface OwnAppend {
 }
 
 /**
- * Receives the events that EtcdLog itself needs. `revision` is the revision at which the processes were
- * alive.
+ * Receives the events that EtcdLog itself needs. `revision` is the etcd revision at which `alive` was
+ * current.
  */
 interface Observer {
   onProcesses(alive: ReadonlyMap<number, string>, revision: number): void;
@@ -58,13 +58,16 @@ interface Observer {
 }
 
 /**
- * If a caller is waiting for data that etcd has, and the watch is silent for this long, try another member.
+ * If a caller is waiting for data that etcd has, and the watch is silent for this long, the follower
+ * switches to another member.
  */
 const STALL_MS = 500;
 /** After this long without an event, the follower checks that the watch has not missed anything. */
 const QUIET_MS = 5000;
+/** The pause before the watch is restarted. It doubles while restarts deliver no event. */
 const PAUSE_MS = 20;
 const PAUSE_MS_MAX = 2000;
+/** The base until the first read of the log. */
 const NO_BASE: KnownBase = { ...FIRST_BASE, modRevision: 0, createRevision: 0 };
 
 /**
@@ -73,6 +76,7 @@ const NO_BASE: KnownBase = { ...FIRST_BASE, modRevision: 0, createRevision: 0 };
 class MissedEvents extends Error {}
 
 export class Follower {
+  /** The batches that have been seen and are still in etcd, by key and in log order. Trimmer uses them. */
   locations = new Map<string, BatchLocation>();
   /** The appends of this process that have not been seen in the log yet, by batch key. */
   readonly expected = new Map<string, OwnAppend>();
@@ -83,8 +87,8 @@ export class Follower {
   #listener!: ClusterListener;
   /** The listener already has every batch that ends at or below this position. */
   #from: Position = 0;
-  /** The prefix of the log that has been delivered to the listener or skipped. */
-  #seen: SeenPrefix = { base: NO_BASE, batches: 0, position: 0, key: undefined, revision: 0 };
+  /** The part of the log that has been delivered to the listener or skipped. */
+  #seen: SeenLog = { base: NO_BASE, batches: 0, position: 0, key: undefined, revision: 0 };
   /** The last put of `head`, which gives the number of the batch with the same revision. */
   #announced = { revision: 0, number: 0 };
   #alive: ReadonlyMap<number, string> | undefined;
@@ -111,26 +115,26 @@ export class Follower {
   }
 
   /**
-   * The comparisons that guard every change to the log. They fail if the log has been trimmed since the
+   * The comparisons that guard every append and trim. They fail if the log has been trimmed since the
    * follower last saw its base, or if etcd was restored to a different history.
    */
   get guards(): Comparison[] {
     const { base: key } = this.#client.keys;
     const { base, batches, key: last, revision } = this.#seen;
-    const begins = { target: Target.MOD, key, modRevision: base.modRevision };
-    if (last === undefined || batches <= base.batches) return [begins];
-    return [begins, { target: Target.CREATE, key: last, createRevision: revision }];
+    const baseIsUnchanged = { target: Target.MOD, key, modRevision: base.modRevision };
+    if (last === undefined || batches <= base.batches) return [baseIsUnchanged];
+    return [baseIsUnchanged, { target: Target.CREATE, key: last, createRevision: revision }];
   }
 
   /**
    * Reads the current end of the log. Rejects if the log is not a continuation of what has been delivered.
    */
-  async readMark(patience: RequestOptions): Promise<LogEnd> {
+  async readMark(requestOptions: RequestOptions): Promise<LogEnd> {
     const { batches, base } = this.#seen;
-    const mark = await readMark(this.#client, patience);
+    const mark = await readMark(this.#client, requestOptions);
     if (mark.batches >= batches && mark.base >= base.modRevision) return mark;
     await this.#checkHistory();
-    return this.readMark(patience);
+    return this.readMark(requestOptions);
   }
 
   divergedError(): TangoError {
@@ -148,11 +152,11 @@ export class Follower {
   }
 
   /**
-   * Resolves once everything up to the mark has been delivered. It compares batch counts rather than
-   * revisions, because a watch may skip batches and continue.
+   * Resolves once everything up to the mark has been delivered, and rejects after `timeoutMs`. It compares
+   * batch counts rather than revisions, because a watch may skip batches and continue.
    */
-  async reach(mark: LogEnd, timeoutMs: number, isHeld = true): Promise<void> {
-    const reached = this.#waiters.once(() => this.#has(mark), timeoutMs, isHeld);
+  async reach(mark: LogEnd, timeoutMs: number, keepsAlive = true): Promise<void> {
+    const reached = this.#waiters.once(() => this.#hasReached(mark), timeoutMs, keepsAlive);
     if (!this.#isCheckingStall) void this.#checkForStall();
     if (await reached) return;
     throw new EtcdFailure('unknown', 'etcd has the data, but did not deliver it in time');
@@ -184,7 +188,7 @@ export class Follower {
     for (let failures = 0; !signal.aborted; failures++) {
       const sinceMs = monotonicMs();
       try {
-        await this.#follow((await this.#catchUp()) + 1);
+        await this.#watch((await this.#catchUp()) + 1);
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof TangoError) return this.#end(error);
@@ -213,6 +217,7 @@ export class Follower {
     return revision;
   }
 
+  /** Delivers the stored batches that have not been seen. `batches` is the number ever appended. */
   async #deliverMissing(stored: readonly StoredBatch[], batches: number): Promise<void> {
     const missing = stored.filter(({ revision }) => revision > this.#seen.revision);
     this.#rebuildLocations(stored.slice(0, stored.length - missing.length));
@@ -222,7 +227,7 @@ export class Follower {
     }
     while (missing.length > 0 && this.#seen.position + missing[0].entries <= this.#from) {
       const next = missing.shift()!;
-      this.#count(next, next.revision);
+      this.#advancePast(next, next.revision);
     }
     for await (const [batch, bytes] of readBatches(this.#client, missing)) {
       if (bytes === undefined || this.#stopping.signal.aborted) throw new MissedEvents();
@@ -249,7 +254,7 @@ export class Follower {
   }
 
   /** Watches the log's keys. Resolves if the follower cancels the watch, and rejects if it ends otherwise. */
-  #follow(startRevision: number): Promise<void> {
+  #watch(startRevision: number): Promise<void> {
     return new Promise((resolve, reject) => {
       let stream: GrpcStream | undefined;
       let isOver = false;
@@ -283,7 +288,7 @@ export class Follower {
   }
 
   #onWatchResponse(bytes: Buffer, startRevision: number): void {
-    const { canceled, cancelReason, events } = decode(WATCH_KEYS.answer, bytes);
+    const { canceled, cancelReason, events } = decode(WATCH_KEYS.response, bytes);
     if (canceled) {
       // The token may have expired: etcd reports that as a lack of permission.
       this.#client.forgetToken();
@@ -325,7 +330,7 @@ export class Follower {
 
   #deliver(batch: BatchName, revision: number, bytes: Uint8Array): void {
     const position = this.#seen.position;
-    this.#count(batch, revision);
+    this.#advancePast(batch, revision);
     this.#lastEventMs = monotonicMs();
     const append = this.expected.get(batch.key);
     this.expected.delete(batch.key);
@@ -334,7 +339,8 @@ export class Follower {
     this.#waiters.check();
   }
 
-  #count({ key, entries }: BatchName, revision: number): void {
+  /** Adds the batch to the part of the log that has been seen, without delivering it. */
+  #advancePast({ key, entries }: BatchName, revision: number): void {
     const { base, batches, position } = this.#seen;
     const [number, end] = [batches + 1, position + entries];
     this.#seen = { base, batches: number, position: end, key, revision };
@@ -344,10 +350,10 @@ export class Follower {
   #deliverProcesses(alive: ReadonlyMap<number, string>, revision: number): void {
     const known = this.#alive;
     this.#alive = alive;
-    const isSame =
+    const isUnchanged =
       known?.size === alive.size &&
-      [...alive].every(([one, published]) => known.get(one) === published);
-    if (isSame) return;
+      [...alive].every(([process, published]) => known.get(process) === published);
+    if (isUnchanged) return;
     this.#listener.processes(alive);
     this.#observer?.onProcesses(alive, revision);
   }
@@ -360,8 +366,8 @@ export class Follower {
    */
   #rebase(base: KnownBase | undefined, maySkip: boolean): void {
     const known = this.#seen.base;
-    const isOther = known.createRevision > 0 && base?.createRevision !== known.createRevision;
-    if (base === undefined || isOther) {
+    const isRecreated = known.createRevision > 0 && base?.createRevision !== known.createRevision;
+    if (base === undefined || isRecreated) {
       const text = `the log was deleted from etcd: prefix=${this.#client.keys.prefix}`;
       throw new TangoError('ERR_CLUSTER', text);
     }
@@ -385,7 +391,7 @@ export class Follower {
     this.#waiters.check();
   }
 
-  #has({ batches, base }: LogEnd): boolean {
+  #hasReached({ batches, base }: LogEnd): boolean {
     return this.#seen.batches >= batches && this.#seen.base.modRevision >= base;
   }
 
@@ -395,6 +401,7 @@ export class Follower {
     this.#listener.ended(error);
   }
 
+  /** While a caller waits in reach(), switches to another member whenever the watch is silent. */
   async #checkForStall(): Promise<void> {
     this.#isCheckingStall = true;
     while (this.#waiters.hasWaiters) {
@@ -416,7 +423,7 @@ export class Follower {
       if (this.#endWatch === undefined || monotonicMs() - this.#lastEventMs < QUIET_MS) continue;
       const mark = await this.readMark({ keepsAlive: false }).catch(() => undefined);
       await unrefDelay(STALL_MS, signal);
-      if (mark !== undefined && !this.#has(mark)) this.#endWatch?.(true);
+      if (mark !== undefined && !this.#hasReached(mark)) this.#endWatch?.(true);
     }
   }
 }

@@ -3,8 +3,8 @@
  *
  * Processes of format 1 read `meta` only when they join, so a new format number does not stop running
  * processes. The upgrade is therefore rejected while any such process is alive. A process that has lost its
- * lease, or is still joining, is stopped by the renaming of the base key: the log appears deleted to it,
- * and it stops before it reads a later batch.
+ * lease, or is still joining, is stopped by the renaming of the base key: the log appears deleted to
+ * that process, which stops before it reads a later batch.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { KeyValue } from './catch-up.ts';
@@ -33,7 +33,7 @@ export async function upgradeFormat(
     ],
     success: [
       { put: { key: keys.meta, value: encodeMeta(meta) } },
-      ...(base === undefined ? [] : renaming(client, base)),
+      ...(base === undefined ? [] : baseRenameOperations(client, base)),
     ],
     failure: [{ range: { key: keys.meta } }, { range: { ...keys.liveKeys, keysOnly: true } }],
   });
@@ -51,7 +51,7 @@ export async function upgradeFormat(
  * upgrade also counts as a trimmed batch. A follower that has missed it finds a gap before the next batch,
  * and reads the keys again.
  */
-function renaming({ keys }: EtcdClient, { value }: KeyValue) {
+function baseRenameOperations({ keys }: EtcdClient, { value }: KeyValue) {
   const base = fromValue<Base>(value);
   return [
     { delete: { key: keys.baseOfFormat1 } },

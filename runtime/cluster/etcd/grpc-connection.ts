@@ -2,7 +2,8 @@
  * A minimal gRPC connection to one member of an etcd cluster. Each call is an HTTP/2 stream that carries
  * messages with a five-byte prefix, and ends with a status.
  *
- * The connection never keeps the process alive. A @grpc/grpc-js connection does so while any call is open,
+ * Neither the connection nor a watch keeps the process alive. Only a pending unary call with `keepsAlive`
+ * does. The package @grpc/grpc-js is not used because it keeps the process alive while any call is open,
  * and a watch is a call that never ends.
  */
 import * as http2 from 'node:http2';
@@ -19,6 +20,7 @@ const WINDOW_BYTES = 8 * 1024 * 1024;
  */
 const MEMORY_MB_MAX = 1000;
 const FRAME_HEAD_BYTES = 5;
+/** When a call times out, the connection is closed if it has received nothing for this long. */
 const SILENCE_MS = 1000;
 
 export interface CallOptions {
@@ -27,7 +29,10 @@ export interface CallOptions {
   readonly timeoutMs: number;
 }
 
-/** Receives the messages of a call, in order. `ended` is called exactly once, and last. */
+/**
+ * Receives the messages of a call, in order. Unless the call is cancelled, `ended` is called exactly once,
+ * and last.
+ */
 export interface StreamListener {
   message(bytes: Buffer): void;
   ended(failure: EtcdFailure | undefined): void;
@@ -44,7 +49,10 @@ export class GrpcConnection {
   readonly #session: http2.ClientHttp2Session;
   readonly #ready: Promise<void>;
   #failure: unknown;
-  /** When a call started waiting, if nothing has been received since then. */
+  /**
+   * The time at which the first call since the last received data began, or undefined if there was no such
+   * call.
+   */
   #silentSinceMs: number | undefined;
 
   constructor(endpoint: Endpoint) {
@@ -79,11 +87,11 @@ export class GrpcConnection {
   call(path: string, request: Buffer, options: CallOptions): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       this.#silentSinceMs ??= monotonicMs();
-      let isLate = false;
-      let answer: Buffer | undefined;
+      let hasTimedOut = false;
+      let response: Buffer | undefined;
       let stream: GrpcStream | undefined;
       const timer = setTimeout(() => {
-        isLate = true;
+        hasTimedOut = true;
         const text = `no response within ${Math.round(options.timeoutMs)} ms`;
         reject(new EtcdFailure(stream === undefined ? 'unsent' : 'unknown', text));
         stream?.cancel();
@@ -93,14 +101,14 @@ export class GrpcConnection {
       const ended = (failure: EtcdFailure | undefined): void => {
         clearTimeout(timer);
         if (failure !== undefined) reject(failure);
-        else if (answer !== undefined) resolve(answer);
+        else if (response !== undefined) resolve(response);
         else reject(new EtcdFailure('unknown', 'empty response'));
       };
-      const listener = { message: (bytes: Buffer) => void (answer = bytes), ended };
+      const listener = { message: (bytes: Buffer) => void (response = bytes), ended };
       this.#ready
         .then(() => {
           // The call has already been reported as unsent, so it must not be sent now.
-          if (isLate) return;
+          if (hasTimedOut) return;
           stream = this.#send(path, request, options.token, listener, true);
         })
         .catch(ended);
@@ -128,7 +136,7 @@ export class GrpcConnection {
     request: Buffer,
     token: string | undefined,
     listener: StreamListener,
-    isLast = false,
+    isUnary = false,
   ): GrpcStream {
     const headers = {
       ':method': 'POST',
@@ -144,7 +152,7 @@ export class GrpcConnection {
       const head = Buffer.alloc(FRAME_HEAD_BYTES);
       head.writeUInt32BE(request.length, 1);
       stream.write(Buffer.concat([head, request]));
-      if (isLast) stream.end();
+      if (isUnary) stream.end();
       const onData = (): void => {
         this.#silentSinceMs = undefined;
       };
@@ -181,7 +189,7 @@ function receive(stream: http2.ClientHttp2Stream, listener: StreamListener): () 
   let error: Error | undefined;
   let isCancelled = false;
   for (const event of ['response', 'trailers'])
-    stream.on(event, (more) => Object.assign(headers, more));
+    stream.on(event, (received) => Object.assign(headers, received));
   stream.on('data', (bytes: Buffer) => {
     parts.push(bytes);
     length += bytes.length;
