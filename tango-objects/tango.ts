@@ -15,7 +15,7 @@ import type { Change, ChangesOptions } from '../runtime/objects/history/change-f
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
 import type { MigrateOptions } from '../runtime/options/call-options.ts';
 import type { OpenOptions } from '../runtime/options/open-options.ts';
-import { Tango as TangoOfLog } from '../runtime/tango.ts';
+import { Tango as RuntimeTango } from '../runtime/tango.ts';
 import type { TangoHandle, TangoParts } from '../runtime/tango-handle.ts';
 import { createMembers, type PoolMembers, stopMembers } from '../shared-memory/pool-members.ts';
 import { inRootContext } from '../shared-memory/real-time.ts';
@@ -69,7 +69,7 @@ export interface ExportOptions {
  * as {@link map} and {@link queue} create the object if it does not exist, and fail like {@link object}. A
  * name has one type until the object is dropped. See docs/guides/objects.md.
  */
-export class Tango extends TangoOfLog {
+export class Tango extends RuntimeTango {
   static {
     setClassName(Tango, 'Tango');
   }
@@ -312,12 +312,12 @@ export class Tango extends TangoOfLog {
   }
 
   async *#export(names: ReadonlySet<string> | undefined): AsyncIterable<string> {
-    const { exportOpenLog: runningExport } = await timeSliced(
+    const { exportOpenLog } = await timeSliced(
       inRootContext(() => import('./export/running-export.ts')),
     );
     this.world.openState.check();
     await this.settled();
-    yield* runningExport(this.world, names);
+    yield* exportOpenLog(this.world, names);
   }
 
   /**

@@ -36,7 +36,7 @@ export class EndedSessions {
       return;
     }
     const dead = incarnationOf(session);
-    for (const one of this.#ended) if (incarnationOf(one) === dead) this.#ended.delete(one);
+    for (const ended of this.#ended) if (incarnationOf(ended) === dead) this.#ended.delete(ended);
   }
 
   /**

@@ -6,19 +6,19 @@ import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';
 
 /** Compares two values like util.isDeepStrictEqual, except that 0 equals -0 at the top level. */
-export function isSame(one: unknown, other: unknown): boolean {
-  return matcherFor(other)(one);
+export function isSame(actual: unknown, expected: unknown): boolean {
+  return matcherFor(expected)(actual);
 }
 
-/** Returns a function that compares its argument with `other`. Faster than repeated isSame() calls. */
-export function matcherFor(other: unknown): (one: unknown) => boolean {
-  const repeated = repeatedIn(other);
-  return (one) => {
-    if (one === other) return true;
+/** Returns a function that compares its argument with `expected`. Faster than repeated isSame() calls. */
+export function matcherFor(expected: unknown): (actual: unknown) => boolean {
+  const repeated = repeatedIn(expected);
+  return (actual) => {
+    if (actual === expected) return true;
     // isDeepStrictEqual visits an object once per path to it. That is linear only if no object occurs
     // twice, and can be exponential otherwise.
-    if (repeated.size === 0) return isDeepStrictEqual(one, other);
-    return new Comparison(repeated).isSame(one, other);
+    if (repeated.size === 0) return isDeepStrictEqual(actual, expected);
+    return new Comparison(repeated).isEqual(actual, expected);
   };
 }
 
@@ -39,7 +39,7 @@ export function roundTrip(value: unknown): unknown {
 /** The memoized comparison of two objects, finished or in progress. */
 interface Pair {
   /** The result, or undefined if it has to be computed (again). */
-  isSame: boolean | undefined;
+  isEqual: boolean | undefined;
   /** Whether another comparison has relied on this result, which may have been provisional. */
   isAssumed: boolean;
 }
@@ -49,83 +49,84 @@ interface Pair {
  */
 class Comparison {
   readonly #repeated: ReadonlySet<object>;
-  /** The memoized pairs, keyed first by the repeated object in `other` and then by the object in `one`. */
+  /** The memoized pairs, keyed first by the repeated object in `expected` and then by the object in `actual`. */
   readonly #memo = new Map<object, Map<object, Pair>>();
   /** The pairs in the order in which their comparisons started. */
   readonly #pairs: Pair[] = [];
 
-  /** @param repeated The objects that occur more than once in `other`. */
+  /** @param repeated The objects that occur more than once in `expected`. */
   constructor(repeated: ReadonlySet<object>) {
     this.#repeated = repeated;
   }
 
-  isSame(one: unknown, other: unknown): boolean {
-    if (!isObject(one) || !isObject(other)) return Object.is(one, other);
-    if (!this.#repeated.has(other)) return this.#hasSameContent(one, other);
-    const pair = this.#pairOf(one, other);
-    if (pair.isSame !== undefined) {
+  isEqual(actual: unknown, expected: unknown): boolean {
+    if (!isObject(actual) || !isObject(expected)) return Object.is(actual, expected);
+    if (!this.#repeated.has(expected)) return this.#hasSameContent(actual, expected);
+    const pair = this.#pairOf(actual, expected);
+    if (pair.isEqual !== undefined) {
       pair.isAssumed = true;
-      return pair.isSame;
+      return pair.isEqual;
     }
     // To handle cycles, assume that the pair is equal while comparing its contents. If that turns out to be
     // wrong, discard the results that were computed under the assumption.
-    pair.isSame = true;
+    pair.isEqual = true;
     pair.isAssumed = false;
     const next = this.#pairs.push(pair);
-    pair.isSame = this.#hasSameContent(one, other);
-    if (!pair.isSame && pair.isAssumed) {
-      for (const later of this.#pairs.splice(next)) later.isSame = undefined;
+    pair.isEqual = this.#hasSameContent(actual, expected);
+    if (!pair.isEqual && pair.isAssumed) {
+      for (const later of this.#pairs.splice(next)) later.isEqual = undefined;
     }
-    return pair.isSame;
+    return pair.isEqual;
   }
 
-  #pairOf(one: object, other: object): Pair {
-    let pairs = this.#memo.get(other);
-    if (pairs === undefined) this.#memo.set(other, (pairs = new Map()));
-    let pair = pairs.get(one);
-    if (pair === undefined) pairs.set(one, (pair = { isSame: undefined, isAssumed: false }));
+  #pairOf(actual: object, expected: object): Pair {
+    let pairs = this.#memo.get(expected);
+    if (pairs === undefined) this.#memo.set(expected, (pairs = new Map()));
+    let pair = pairs.get(actual);
+    if (pair === undefined) pairs.set(actual, (pair = { isEqual: undefined, isAssumed: false }));
     return pair;
   }
 
-  #hasSameContent(one: object, other: object): boolean {
-    const found = classOf(one);
-    if (found !== classOf(other)) return false;
-    switch (found) {
+  #hasSameContent(actual: object, expected: object): boolean {
+    const className = classOf(actual);
+    if (className !== classOf(expected)) return false;
+    switch (className) {
       case 'Object':
       case 'Array':
-        return this.#hasSameProperties(one, other);
+        return this.#hasSameProperties(actual, expected);
       case 'Map':
-        return this.#hasSameEntries(one as Entries, other as Entries);
+        return this.#hasSameEntries(actual as Entries, expected as Entries);
       case 'Set':
-        return this.#hasSameEntries(entriesOf(one), entriesOf(other));
+        return this.#hasSameEntries(entriesOf(actual), entriesOf(expected));
       default:
-        return isDeepStrictEqual(one, other);
+        return isDeepStrictEqual(actual, expected);
     }
   }
 
-  #hasSameProperties(one: object, other: object): boolean {
-    const names = Object.keys(one);
-    if (names.length !== Object.keys(other).length) return false;
+  #hasSameProperties(actual: object, expected: object): boolean {
+    const names = Object.keys(actual);
+    if (names.length !== Object.keys(expected).length) return false;
     // Sparse arrays can have the same keys but different lengths.
-    if (Array.isArray(one) && one.length !== (other as unknown[]).length) return false;
-    const [ones, others] = [one, other] as Record<string, unknown>[];
+    if (Array.isArray(actual) && actual.length !== (expected as unknown[]).length) return false;
+    const [actualFields, expectedFields] = [actual, expected] as Record<string, unknown>[];
     return names.every(
-      (name) => Object.hasOwn(other, name) && this.isSame(ones[name], others[name]),
+      (name) =>
+        Object.hasOwn(expected, name) && this.isEqual(actualFields[name], expectedFields[name]),
     );
   }
 
   /** Compares the entries of two maps, ignoring their order. */
-  #hasSameEntries(one: Entries, other: Entries): boolean {
-    if (one.size !== other.size) return false;
-    const unmatched: (Entry | undefined)[] = [...other].filter(([key]) => isObject(key));
+  #hasSameEntries(actual: Entries, expected: Entries): boolean {
+    if (actual.size !== expected.size) return false;
+    const unmatched: (Entry | undefined)[] = [...expected].filter(([key]) => isObject(key));
     let next = 0;
-    for (const [key, value] of one) {
+    for (const [key, value] of actual) {
       if (!isObject(key)) {
-        if (other.has(key) && this.isSame(value, other.get(key))) continue;
+        if (expected.has(key) && this.isEqual(value, expected.get(key))) continue;
         return false;
       }
       const matches = (entry: Entry | undefined): boolean =>
-        entry !== undefined && this.isSame(key, entry[0]) && this.isSame(value, entry[1]);
+        entry !== undefined && this.isEqual(key, entry[0]) && this.isEqual(value, entry[1]);
       // Try the same position first, because the order usually matches.
       const at = matches(unmatched[next]) ? next : unmatched.findIndex(matches);
       if (at < 0) return false;
@@ -140,7 +141,7 @@ type Entry = readonly [key: unknown, value: unknown];
 type Entries = ReadonlyMap<unknown, unknown>;
 
 function entriesOf(set: object): Entries {
-  return new Map(Array.from(set as Set<unknown>, (one) => [one, undefined]));
+  return new Map(Array.from(set as Set<unknown>, (member) => [member, undefined]));
 }
 
 function isObject(value: unknown): value is object {

@@ -34,6 +34,6 @@ export function stateRestorer<Element, Heads extends unknown[]>(
 }
 
 /** A lazy Array.prototype.map for iterables. */
-export function* mapLazily<T, U>(all: Iterable<T>, convert: (one: T) => U): Iterable<U> {
-  for (const one of all) yield convert(one);
+export function* mapLazily<T, U>(items: Iterable<T>, convert: (item: T) => U): Iterable<U> {
+  for (const item of items) yield convert(item);
 }

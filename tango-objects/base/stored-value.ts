@@ -59,8 +59,8 @@ function tryFreeze(value: object, ancestors: object[]): boolean {
   if (Object.isFrozen(value)) return true;
   if (!isPlain(value) || ancestors.includes(value)) return false;
   ancestors.push(value);
-  for (const one of Object.values(value)) {
-    if (isObject(one) && !tryFreeze(one, ancestors)) return false;
+  for (const child of Object.values(value)) {
+    if (isObject(child) && !tryFreeze(child, ancestors)) return false;
   }
   ancestors.pop();
   Object.freeze(value);
@@ -99,18 +99,19 @@ function deepCopy(value: object, copies: Copies): object {
     const copy = (Array.isArray(value) ? value.slice() : { ...value }) as Record<string, unknown>;
     copies.add(value, copy);
     for (const name in copy) {
-      const one = copy[name];
-      if (isObject(one)) copy[name] = deepCopy(one, copies);
+      const child = copy[name];
+      if (isObject(child)) copy[name] = deepCopy(child, copies);
     }
     return copy;
   }
-  const copyChild = (one: unknown): unknown => (isObject(one) ? deepCopy(one, copies) : one);
+  const copyChild = (child: unknown): unknown =>
+    isObject(child) ? deepCopy(child, copies) : child;
   const copy = emptyCopyOf(value);
   copies.add(value, copy);
   if (value instanceof Map)
-    for (const [key, one] of value)
-      (copy as Map<unknown, unknown>).set(copyChild(key), copyChild(one));
-  if (value instanceof Set) for (const one of value) (copy as Set<unknown>).add(copyChild(one));
+    for (const [key, child] of value)
+      (copy as Map<unknown, unknown>).set(copyChild(key), copyChild(child));
+  if (value instanceof Set) for (const child of value) (copy as Set<unknown>).add(copyChild(child));
   return copy;
 }
 

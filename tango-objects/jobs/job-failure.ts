@@ -13,7 +13,12 @@ const PARTS_MAX = 16;
 const FINAL_PARTS = 4;
 const NO_TEXT = 'an error without a text';
 const STANDARD_FIELDS = ['name', 'message', 'stack', 'cause', 'errors', 'error', 'suppressed'];
-const INSPECT = { depth: 3, breakLength: Infinity, maxArrayLength: 20, maxStringLength: 500 };
+const INSPECT_OPTIONS = {
+  depth: 3,
+  breakLength: Infinity,
+  maxArrayLength: 20,
+  maxStringLength: 500,
+};
 
 interface Part {
   /** How the value is related to the error before it. */
@@ -74,7 +79,8 @@ function partsOf(thrown: unknown): Part[] {
 
 function nestedIn(value: unknown): Part[] {
   const errors = tryRead(() => (fieldOf(value, 'errors') as unknown[]).slice(0, VISITED_MAX));
-  const nested = tryRead(() => errors!.map((one) => ({ label: 'includes ', value: one }))) ?? [];
+  const nested =
+    tryRead(() => errors!.map((error) => ({ label: 'includes ', value: error }))) ?? [];
   // A SuppressedError, from a disposal that failed, has `error` and `suppressed`.
   if (tryRead(() => isError(value))) {
     nested.push({ label: 'includes ', value: fieldOf(value, 'error') });
@@ -102,22 +108,22 @@ function describeError(error: Error): string {
   }
   const [name, message] = [fieldOf(error, 'name') ?? 'Error', fieldOf(error, 'message') ?? ''];
   const text = `${describeField(name)}: ${describeField(message)}`;
-  return Object.keys(fields).length === 0 ? text : `${text} ${inspect(fields, INSPECT)}`;
+  return Object.keys(fields).length === 0 ? text : `${text} ${inspect(fields, INSPECT_OPTIONS)}`;
 }
 
 /** Describes a value that is not an Error. Its message comes first, so that truncation cannot remove it. */
 function describeValue(value: unknown): string {
   if (typeof value !== 'object' || value === null) return String(value);
   if (Object.getPrototypeOf(value) === null && Reflect.ownKeys(value).length === 0) return NO_TEXT;
-  const own = Array.isArray(value) ? undefined : tryRead(() => String(value));
-  if (own !== undefined && !own.startsWith('[object ')) return own;
+  const customText = Array.isArray(value) ? undefined : tryRead(() => String(value));
+  if (customText !== undefined && !customText.startsWith('[object ')) return customText;
   const message = fieldOf(value, 'message');
-  const fields = tryRead(() => inspect(value, INSPECT)) ?? NO_TEXT;
+  const fields = tryRead(() => inspect(value, INSPECT_OPTIONS)) ?? NO_TEXT;
   return typeof message === 'string' ? `${message} ${fields}` : fields;
 }
 
 function describeField(field: unknown): string {
-  return typeof field === 'string' ? field : inspect(field, INSPECT);
+  return typeof field === 'string' ? field : inspect(field, INSPECT_OPTIONS);
 }
 
 /** Also recognizes errors from another realm. */

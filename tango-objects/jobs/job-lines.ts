@@ -17,7 +17,7 @@ import {
 } from '../export/class-lines.ts';
 import { checkJob, checkKey, FIELD_NAMES } from './job-options.ts';
 import { blankTerms } from './job-terms.ts';
-import type { SavedJob, SavedSuccessor } from './saved-jobs.ts';
+import type { SavedJob, SavedSpec } from './saved-jobs.ts';
 import type { TangoJobs } from './tango-jobs.ts';
 
 const PROGRESS_FIELDS = [
@@ -46,7 +46,7 @@ function fieldsOf(job: SavedJob<unknown>): Fields {
   const { key, dueAt, plannedAt, attempt, error, isFailed: failed, isIsolated: isolated } = job;
   // `wasReleased` matters only when a schedule changes, so it is exported only for repeating jobs.
   const interrupted = job.wasReleased && job.terms.everyMs !== undefined;
-  const next = job.next && successorFields(job.next);
+  const next = job.next && specFields(job.next);
   const progress = { plannedAt, attempt, error, interrupted, failed, isolated, next };
   const defaults = {
     plannedAt: dueAt,
@@ -55,11 +55,11 @@ function fieldsOf(job: SavedJob<unknown>): Fields {
     failed: false,
     isolated: false,
   };
-  return { key, ...successorFields(job), ...withoutDefaults(progress, defaults) };
+  return { key, ...specFields(job), ...withoutDefaults(progress, defaults) };
 }
 
 /** `isImmediate` is left out: an imported job is due by its `dueAt`. */
-function successorFields({ data, dueAt, terms }: SavedSuccessor<unknown>): Fields {
+function specFields({ data, dueAt, terms }: SavedSpec<unknown>): Fields {
   const options = Object.fromEntries(FIELD_NAMES.map((name) => [name, terms[name]]));
   return { data, dueAt, ...withoutDefaults(options, { ...checkJob({}) }) };
 }
@@ -73,15 +73,15 @@ function jobOf(fields: Fields): SavedJob<unknown> {
   checkFields(fields, ['key', 'data', 'dueAt'], [...FIELD_NAMES, ...PROGRESS_FIELDS]);
   const { key, error } = fields;
   checkKey(key);
-  const own = successorOf(key, fields);
+  const spec = specOf(key, fields);
   if (typeof (error ?? '') !== 'string') throw new LineError('"error" must be a string');
   const isFailed = flagOf(fields, 'failed');
-  const next = fields.next === undefined ? undefined : nextOf(key, fields.next);
+  const next = fields.next === undefined ? undefined : successorOf(key, fields.next);
   if (isFailed && next !== undefined) throw new LineError('a failed job must not have "next"');
   return {
-    ...own,
+    ...spec,
     key,
-    plannedAt: timeOf(fields, 'plannedAt', own.dueAt),
+    plannedAt: timeOf(fields, 'plannedAt', spec.dueAt),
     attempt: countOf(fields, 'attempt', 0),
     error: error as string | undefined,
     wasReleased: flagOf(fields, 'interrupted'),
@@ -91,13 +91,13 @@ function jobOf(fields: Fields): SavedJob<unknown> {
   };
 }
 
-function nextOf(key: string, next: unknown): SavedSuccessor<unknown> {
+function successorOf(key: string, next: unknown): SavedSpec<unknown> {
   if (typeof next !== 'object' || next === null) throw new LineError('"next" must be an object');
   checkFields(next as Fields, ['data', 'dueAt'], FIELD_NAMES);
-  return successorOf(key, next as Fields);
+  return specOf(key, next as Fields);
 }
 
-function successorOf(key: string, fields: Fields): SavedSuccessor<unknown> {
+function specOf(key: string, fields: Fields): SavedSpec<unknown> {
   const options = FIELD_NAMES.map((name) => [name, fields[name]]);
   const { key: _, ...terms } = checkJob({ key, ...Object.fromEntries(options) });
   if (terms.delayMs !== undefined && terms.everyMs === undefined) {

@@ -5,7 +5,7 @@ import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 
 const RETRY_MS = 500;
 /** The codes of errors after which the same change would fail again. */
-const PERMANENT: ReadonlySet<string> = new Set([
+const PERMANENT_CODES: ReadonlySet<string> = new Set([
   'ERR_CLOSED',
   'ERR_CORRUPT',
   'ERR_DISK_FAILED',
@@ -21,7 +21,7 @@ export function codeOf(error: unknown): string | undefined {
 
 /** False for a transient error, such as a full log or an unreachable cluster. */
 export function isPermanent(error: unknown): boolean {
-  return !(error instanceof TangoError) || PERMANENT.has(error.code);
+  return !(error instanceof TangoError) || PERMANENT_CODES.has(error.code);
 }
 
 /** Retries the change until it is in the log, because the job stays with this thread until then. */

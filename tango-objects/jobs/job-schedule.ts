@@ -68,20 +68,21 @@ export function replaceWaitingJob<T>(
 ): JobEntry<T> {
   const { data, terms, dueAt } = added;
   const { everyMs, delayMs = 0 } = terms;
-  const at = (due: number, plannedAt = due): JobEntry<T> => {
+  const replacedAt = (due: number, plannedAt = due): JobEntry<T> => {
     return { ...job, data, terms, dueAt: due, plannedAt };
   };
-  if (everyMs === undefined) return at(Math.min(job.dueAt, dueAt), Math.min(job.plannedAt, dueAt));
+  if (everyMs === undefined)
+    return replacedAt(Math.min(job.dueAt, dueAt), Math.min(job.plannedAt, dueAt));
   if (isSameSchedule(job.terms, terms)) {
     // Only a clock that was ahead can have planned a run this far in the future.
     const isTooLate = !hasBegun && job.dueAt > now + Math.max(everyMs, delayMs);
-    return isTooLate ? at(now + everyMs) : at(job.dueAt, job.plannedAt);
+    return isTooLate ? replacedAt(now + everyMs) : replacedAt(job.dueAt, job.plannedAt);
   }
   // A delay that is computed at each start, such as "until 03:00", must not skip a run that was missed.
   const isMissed = job.dueAt <= now && (job.terms.everyMs ?? everyMs) === everyMs;
   // The pending run stays, and the new schedule determines the run after it.
-  if ((hasBegun || isMissed) && job.dueAt < dueAt) return at(job.dueAt, dueAt - everyMs);
-  return at(dueAt);
+  if ((hasBegun || isMissed) && job.dueAt < dueAt) return replacedAt(job.dueAt, dueAt - everyMs);
+  return replacedAt(dueAt);
 }
 
 /**

@@ -50,8 +50,8 @@ export function* encodeStates<T>(
 
 export function encodeJob<T>(job: JobEntry<T>): unknown[] {
   const { key, number, attempt, worker, next, error, failure, wasReleased, isolation } = job;
-  const own = encodeNext(job, job.plannedAt);
-  const state = [key, number, attempt, worker, error, failure, own, next && encodeNext(next)];
+  const own = encodeSpec(job, job.plannedAt);
+  const state = [key, number, attempt, worker, error, failure, own, next && encodeSpec(next)];
   if (isolation === undefined) return wasReleased ? [...state, true] : state;
   return [...state, wasReleased, isolation.sharedCrashes, isolation.hasJoined];
 }
@@ -66,7 +66,7 @@ export function decodeState<T>(state: unknown): DecodedState<T> {
   return { added, failures, paused: decodePairs(paused) };
 }
 
-function encodeNext<T>({ data, terms, dueAt }: JobSpec<T>, plannedAt?: number): unknown[] {
+function encodeSpec<T>({ data, terms, dueAt }: JobSpec<T>, plannedAt?: number): unknown[] {
   const list: unknown[] = [contentOf(data), dueAt];
   for (const name of COMMON_FIELDS) list.push(terms[name]);
   if (plannedAt !== undefined) list.push(plannedAt);
@@ -85,20 +85,20 @@ function decodeJob<T>(state: readonly unknown[]): JobEntry<T> {
     throw unknownData('state', `marks=${types}`);
   }
   return {
-    ...newJob(key, number, decodeNext<T>(own, COMMON_LENGTH + 1)),
+    ...newJob(key, number, decodeSpec<T>(own, COMMON_LENGTH + 1)),
     plannedAt: own[COMMON_LENGTH],
     attempt,
     worker,
     error,
     failure,
-    next: next === undefined ? undefined : decodeNext<T>(next, COMMON_LENGTH),
+    next: next === undefined ? undefined : decodeSpec<T>(next, COMMON_LENGTH),
     wasReleased,
     isolation: sharedCrashes === undefined ? undefined : { sharedCrashes, hasJoined },
   };
 }
 
 /** @param delayIndex The index of `delayMs`, which is the first optional field. */
-function decodeNext<T>(list: readonly unknown[], delayIndex: number): JobSpec<T> {
+function decodeSpec<T>(list: readonly unknown[], delayIndex: number): JobSpec<T> {
   checkList('options', list, delayIndex + OPTIONAL_FIELDS.length);
   const [data, dueAt] = list as [T, number];
   const terms = blankTerms();
@@ -118,7 +118,7 @@ function decodeFlags(state: unknown): Map<number, number> {
 }
 
 function decodePairs(list: unknown): Map<number, number> {
-  const isList = Array.isArray(list) && list.every((one) => typeof one === 'number');
+  const isList = Array.isArray(list) && list.every((item) => typeof item === 'number');
   if (!isList || list.length % 2 !== 0) throw unknownData('state', 'threads=unpaired');
   const pairs = new Map<number, number>();
   for (let i = 0; i < list.length; i += 2) pairs.set(list[i], list[i + 1]);

@@ -118,7 +118,7 @@ export class JobTable<T> {
 
   /** The sessions under which jobs are running. A thread may have several. */
   workers(): SessionId[] {
-    return [...this.#running.keys()].sort((one, other) => one - other);
+    return [...this.#running.keys()].sort((a, b) => a - b);
   }
 
   /** The sorted keys of the jobs that the thread is running. */
@@ -132,7 +132,7 @@ export class JobTable<T> {
   }
 
   pause(first: number, last: number): void {
-    const others = [...this.#paused].filter(([one]) => one !== first);
+    const others = [...this.#paused].filter(([start]) => start !== first);
     this.#paused = new Map([...others, [first, last] as const].slice(-PAUSES_MAX));
   }
 
@@ -161,8 +161,8 @@ export class JobTable<T> {
   }
 
   /** Returns a job with the next sequence number. The job is not in the table until set() is called. */
-  create(key: string, next: JobSpec<T>): JobEntry<T> {
-    return newJob(key, ++this.#added, next);
+  create(key: string, spec: JobSpec<T>): JobEntry<T> {
+    return newJob(key, ++this.#added, spec);
   }
 
   /** Adds the job, or replaces the job with its key. */
@@ -287,19 +287,19 @@ export class JobTable<T> {
   }
 }
 
-/** Returns true if `one` sorts before `other` in a JobQueue. */
-function precedes<T>(one: JobEntry<T>, other: JobEntry<T>): boolean {
-  const order = other.terms.priority - one.terms.priority || one.dueAt - other.dueAt;
-  return (order || one.number - other.number) < 0;
+/** Returns true if `job` sorts before `other` in a JobQueue. */
+function precedes<T>(job: JobEntry<T>, other: JobEntry<T>): boolean {
+  const order = other.terms.priority - job.terms.priority || job.dueAt - other.dueAt;
+  return (order || job.number - other.number) < 0;
 }
 
 /** Merges two sorted sequences lazily. */
 function* merge<T>(
-  some: Iterable<JobEntry<T>>,
+  jobs: Iterable<JobEntry<T>>,
   others: Generator<JobEntry<T>, undefined>,
 ): Iterable<JobEntry<T>> {
   let other = others.next().value;
-  for (const job of some) {
+  for (const job of jobs) {
     for (; other !== undefined && precedes(other, job); other = others.next().value) yield other;
     yield job;
   }

@@ -55,10 +55,10 @@ export function appendFields(
  * Returns true if two jobs can share one terms object. 0 and -0 count as different, because they are encoded
  * differently and every thread has to write the same checkpoint.
  */
-export function isSameTerms(one: JobTerms, other: JobTerms): boolean {
-  if (one === other) return true;
-  for (const name of FIELD_NAMES) if (!Object.is(one[name], other[name])) return false;
-  return one.isImmediate === other.isImmediate;
+export function isSameTerms(a: JobTerms, b: JobTerms): boolean {
+  if (a === b) return true;
+  for (const name of FIELD_NAMES) if (!Object.is(a[name], b[name])) return false;
+  return a.isImmediate === b.isImmediate;
 }
 
 /** Returns a lookup key. Different terms may have the same key, so confirm a match with isSameTerms(). */

@@ -8,7 +8,7 @@ import { whenAborted } from '../../runtime/log/abort.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
 import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
-import type { Attempt, RunJob, RunningJobs } from './running-jobs.ts';
+import type { Attempt, JobHandler, RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
 
 /** The longest delay that setTimeout() supports. */
@@ -37,10 +37,10 @@ export class JobWorkers<T> {
   }
 
   /** Resolves once `signal` is aborted or the log is closed, and the current job has ended. */
-  async work(run: RunJob<T>, signal: AbortSignal): Promise<void> {
+  async work(handler: JobHandler<T>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        await this.#jobs.run(await this.#next(signal), run, signal);
+        await this.#jobs.run(await this.#next(signal), handler, signal);
       } catch (error) {
         // Reported even after an abort, because the result of the last job may not be durable.
         if (codeOf(error) === 'ERR_DISK_FAILED') throw error;

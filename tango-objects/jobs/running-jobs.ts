@@ -50,12 +50,12 @@ export interface JobsContext<T> {
   changeSync<R>(operation: Operation<T>, durability?: 'later'): R;
 }
 
-export type RunJob<T> = (job: Job<T>) => unknown;
+export type JobHandler<T> = (job: Job<T>) => unknown;
 
 /** One attempt of this thread at a job, from the take until its result is recorded. */
 export interface Attempt<T> {
   readonly entry: JobEntry<T>;
-  readonly run: Run;
+  readonly id: Run;
   readonly slot: Slot;
   readonly controller: AbortController;
   /** In the state 'lost', the signal is aborted and the function's result is ignored. */
@@ -117,7 +117,7 @@ export class RunningJobs<T> implements SlotOwner {
     if (entry === undefined) return undefined;
     if (entry.isolation !== undefined) slot.extendHold(entry.isolation.sharedCrashes);
     const controller = new AbortController();
-    const attempt: Attempt<T> = { entry, run: runOf(entry), slot, controller, state: 'running' };
+    const attempt: Attempt<T> = { entry, id: runOf(entry), slot, controller, state: 'running' };
     // The key may have been deleted, added and taken again since the last check.
     const previous = this.#running.get(entry.key);
     this.#attempts.add(attempt);
@@ -128,8 +128,8 @@ export class RunningJobs<T> implements SlotOwner {
     return attempt;
   }
 
-  /** Calls `run`, unless the job is already lost, and records the result. `stop` is the signal of `work`. */
-  async run(attempt: Attempt<T>, run: RunJob<T>, stop: AbortSignal): Promise<void> {
+  /** Calls `handler`, unless the job is already lost, and records the result. `stop` is the signal of `work`. */
+  async run(attempt: Attempt<T>, handler: JobHandler<T>, stop: AbortSignal): Promise<void> {
     try {
       const flagging = attempt.state === 'running' ? attempt.slot.start() : undefined;
       if (flagging !== undefined) await flagging;
@@ -137,7 +137,7 @@ export class RunningJobs<T> implements SlotOwner {
       if (!this.#check(attempt)) return;
       if (stop.aborted) return await this.#record(attempt, RELEASE);
       try {
-        await run(this.#jobOf(attempt));
+        await handler(this.#jobOf(attempt));
       } catch (error) {
         if (isCausedBy(stop, error)) return await this.#record(attempt, RELEASE);
         return await this.#recordError(attempt, error);
@@ -149,11 +149,11 @@ export class RunningJobs<T> implements SlotOwner {
   }
 
   /** Marks an attempt as finished. Called from apply(), but not for a speculative change. */
-  finished(run: Run): void {
-    const attempt = this.#running.get(run[0]);
-    if (attempt?.run.every((part, i) => part === run[i]) !== true) return;
+  finished(id: Run): void {
+    const attempt = this.#running.get(id[0]);
+    if (attempt?.id.every((part, i) => part === id[i]) !== true) return;
     attempt.state = 'finished';
-    this.#running.delete(run[0]);
+    this.#running.delete(id[0]);
   }
 
   /** Schedules a check of these jobs (by default all). Called from apply() when they may have been lost. */
@@ -187,8 +187,7 @@ export class RunningJobs<T> implements SlotOwner {
       table().keysOf(thread).length > 0 || [...table().flaggedThreads()].includes(thread);
     if (this.isBusy || isKnown) {
       // Released one by one, so that change feeds name the jobs. LEAVE also covers takes still in flight.
-      for (const { run } of this.#running.values())
-        change([RELEASE, ...run, now()]).catch(() => {});
+      for (const { id } of this.#running.values()) change([RELEASE, ...id, now()]).catch(() => {});
       change([LEAVE, thread, now()]).catch(() => {});
     }
     this.abortAll(closedError());
@@ -229,7 +228,7 @@ export class RunningJobs<T> implements SlotOwner {
     const completion = (): Operation<T> => {
       // The log alone cannot reject this: the thread may have retaken the job with the same attempt number.
       if (attempt.state === 'lost') throw controller.signal.reason;
-      return [COMPLETE, ...attempt.run, now()];
+      return [COMPLETE, ...attempt.id, now()];
     };
     let reads = 0;
     return new Job(attempt.entry, {
@@ -251,7 +250,7 @@ export class RunningJobs<T> implements SlotOwner {
   /** Aborts the attempt if this thread has lost it. Returns whether it is still running. */
   #check(attempt: Attempt<T>): boolean {
     if (attempt.state === 'running' && this.#checkThread()) {
-      const isLost = this.#context.table().runningJob(attempt.run) === undefined;
+      const isLost = this.#context.table().runningJob(attempt.id) === undefined;
       if (isLost && attempt.state === 'running') this.#lose(attempt, lostError(attempt.entry.key));
     }
     return attempt.state === 'running';
@@ -306,15 +305,15 @@ export class RunningJobs<T> implements SlotOwner {
   async #record(attempt: Attempt<T>, code: typeof COMPLETE | typeof RELEASE): Promise<void> {
     const { change, now } = this.#context;
     if (attempt.state !== 'running') return;
-    await untilRecorded(() => change([code, ...attempt.run, now()]));
+    await untilRecorded(() => change([code, ...attempt.id, now()]));
   }
 
   async #recordError(attempt: Attempt<T>, error: unknown): Promise<void> {
     const { name, change, now } = this.#context;
-    const { entry, run } = attempt;
+    const { entry, id } = attempt;
     const text = errorText(error);
     if (attempt.state === 'running') {
-      const wasRunning = await untilRecorded(() => change([REJECT, ...run, now(), text]));
+      const wasRunning = await untilRecorded(() => change([REJECT, ...id, now(), text]));
       if (wasRunning) return publishFailure(name, entry, retriesLeftOf(entry), error);
     }
     if (attempt.state !== 'finished' || isCausedBy(attempt.controller.signal, error)) return;

@@ -4,13 +4,13 @@ import { NEW_ISOLATION } from './job-entry.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobTerms } from './job-terms.ts';
 
-export interface SavedSuccessor<T> {
+export interface SavedSpec<T> {
   readonly data: T;
   readonly terms: JobTerms;
   readonly dueAt: number;
 }
 
-export interface SavedJob<T> extends SavedSuccessor<T> {
+export interface SavedJob<T> extends SavedSpec<T> {
   readonly key: string;
   readonly plannedAt: number;
   readonly attempt: number;
@@ -18,7 +18,7 @@ export interface SavedJob<T> extends SavedSuccessor<T> {
   readonly wasReleased: boolean;
   readonly isFailed: boolean;
   readonly isIsolated: boolean;
-  readonly next: SavedSuccessor<T> | undefined;
+  readonly next: SavedSpec<T> | undefined;
 }
 
 /** Yields all jobs, waiting jobs first. A running job is saved as a waiting job whose attempt has counted. */

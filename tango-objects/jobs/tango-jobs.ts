@@ -63,8 +63,8 @@ import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 /** The conflict key of operations that name no job. */
 const TAKE_CONFLICT_KEY = 'taking';
 /** The conflict key of a job, which never equals TAKING. */
-const keyOf = (key: string): string => `job ${key}`;
-const WORKERS_MAX = 10_000;
+const conflictKeyOfJob = (key: string): string => `job ${key}`;
+const CONCURRENCY_MAX = 10_000;
 const STATES = ['waiting', 'running', 'failed'] as const;
 
 /** A job, as {@link TangoJobs.list} returns it. */
@@ -214,7 +214,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    */
   addSync(data: T, options: JobOptions = {}): string {
     const operation = this.#operationOf(data, options);
-    this.writeSync(operation, [keyOf(operation[1])]);
+    this.writeSync(operation, [conflictKeyOfJob(operation[1])]);
     return operation[1];
   }
 
@@ -227,13 +227,13 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    */
   delete(key: string): Promise<boolean> {
     checkKey(key);
-    return this.change([DELETE, key], [keyOf(key)]);
+    return this.change([DELETE, key], [conflictKeyOfJob(key)]);
   }
 
   /** Removes a job and returns true if it existed. Blocks outside a transaction. See {@link delete}. */
   deleteSync(key: string): boolean {
     checkKey(key);
-    return this.changeSync([DELETE, key], [keyOf(key)]);
+    return this.changeSync([DELETE, key], [conflictKeyOfJob(key)]);
   }
 
   /**
@@ -443,14 +443,14 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   async #add(data: T, options: JobOptions): Promise<string> {
     const operation = this.#operationOf(data, options);
-    await this.write(operation, [keyOf(operation[1])]);
+    await this.write(operation, [conflictKeyOfJob(operation[1])]);
     return operation[1];
   }
 
   async #work(run: (job: Job<T>) => unknown, options: WorkOptions): Promise<void> {
     checkFunction('run', run);
     checkKeys('work', options, ['concurrency', 'signal']);
-    const concurrency = checkInteger('concurrency', options.concurrency ?? 1, 1, WORKERS_MAX);
+    const concurrency = checkInteger('concurrency', options.concurrency ?? 1, 1, CONCURRENCY_MAX);
     const signal = checkSignal(options.signal);
     if (this.#sessions === undefined) throw readOnlyError(this.name);
     // Recover crashed jobs first: an isolated job needs an idle thread, and this thread is still idle.
@@ -469,10 +469,10 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
         stop.abort();
       }
     };
-    const all = Array.from({ length: concurrency }, work);
-    await Promise.allSettled(all);
+    const loops = Array.from({ length: concurrency }, work);
+    await Promise.allSettled(loops);
     unsubscribe();
-    await Promise.all(all);
+    await Promise.all(loops);
   }
 
   async #drain(options: { readonly timeoutMs?: number | undefined }): Promise<void> {
@@ -516,7 +516,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /** Returns the threads to which the log assigns jobs: either the dead threads or the live threads. */
   #workingThreads(isDead: boolean): number[] {
-    const workers = this.#table.workers().filter((one) => this.#sessions?.isDead(one) === isDead);
+    const workers = this.#table
+      .workers()
+      .filter((worker) => this.#sessions?.isDead(worker) === isDead);
     return [...new Set(workers.map(incarnationOf))];
   }
 
@@ -531,8 +533,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 /** Returns the conflict keys of an operation. An empty list conflicts with the whole object. */
 function conflictKeysOf(operation: Operation<unknown>): string[] {
   if (operation[0] === LEAVE) return [];
-  if (operation[0] === RECOVER) return [TAKE_CONFLICT_KEY, ...operation[3].map(keyOf)];
-  return [typeof operation[1] === 'string' ? keyOf(operation[1]) : TAKE_CONFLICT_KEY];
+  if (operation[0] === RECOVER) return [TAKE_CONFLICT_KEY, ...operation[3].map(conflictKeyOfJob)];
+  return [typeof operation[1] === 'string' ? conflictKeyOfJob(operation[1]) : TAKE_CONFLICT_KEY];
 }
 
 function readOnlyError(object: string): TangoError {

@@ -47,7 +47,7 @@ const waitingOrdinary = new Set<object>();
  * thread runs its first isolated job alone.
  */
 const batch = { caller: undefined as object | undefined, remaining: 0 };
-let survived = 0;
+let survivedCount = 0;
 let ordinaryPhaseEndsMs = 0;
 let watchesExit = false;
 
@@ -65,12 +65,12 @@ export class Slot {
     this.kind = kind;
     this.#holdMs = kind === 'ordinary' ? WAIT_MS : HOLD_MS;
     if (kind !== 'isolated') batch.remaining = 0;
-    else batch.remaining = slots.size === 0 ? survived : batch.remaining - 1;
+    else batch.remaining = slots.size === 0 ? survivedCount : batch.remaining - 1;
     slots.add(this);
     if (kind !== 'ordinary') isolatedSlots.add(this);
-    count(reserved, owner, 1);
+    addToCount(reserved, owner, 1);
     // Flag BEFORE the take: after a crash, one jobs object cannot see that another object had a job here.
-    if (reserved.size > 1) for (const one of reserved.keys()) void one.flagConcurrent();
+    if (reserved.size > 1) for (const slotOwner of reserved.keys()) void slotOwner.flagConcurrent();
   }
 
   get isHolding(): boolean {
@@ -88,7 +88,7 @@ export class Slot {
   start(): Promise<unknown> | undefined {
     const isAlone = started.size === 0;
     this.#isStarted = true;
-    count(started, this.#owner, 1);
+    addToCount(started, this.#owner, 1);
     watchExit();
     if (isAlone) return undefined;
     const flags = [...started.keys()].flatMap((owner) => owner.flagConcurrent() ?? []);
@@ -98,13 +98,13 @@ export class Slot {
   /** Frees the slot. May be called more than once. */
   release(): void {
     if (!slots.delete(this)) return;
-    count(reserved, this.#owner, -1);
-    if (this.#isStarted) count(started, this.#owner, -1);
+    addToCount(reserved, this.#owner, -1);
+    if (this.#isStarted) addToCount(started, this.#owner, -1);
     if (this.kind === 'ordinary') return;
     isolatedSlots.delete(this);
     batch.remaining = 0;
     if (!this.#isStarted) return;
-    survived++;
+    survivedCount++;
     const now = performance.now();
     ordinaryPhaseEndsMs =
       now + Math.max(ORDINARY_PHASE_MS_MIN, Math.min(now - this.#reservedMs, HOLD_MS));
@@ -158,7 +158,7 @@ function isOrdinaryPhase(): boolean {
   return performance.now() < ordinaryPhaseEndsMs;
 }
 
-function count(counts: Map<SlotOwner, number>, owner: SlotOwner, change: 1 | -1): void {
+function addToCount(counts: Map<SlotOwner, number>, owner: SlotOwner, change: 1 | -1): void {
   const total = (counts.get(owner) ?? 0) + change;
   if (total === 0) counts.delete(owner);
   else counts.set(owner, total);

@@ -88,11 +88,11 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): ListChange {
     OPERATIONS.check(operation);
-    const one = operation as Operation<unknown>;
-    if (one[0] === APPEND) return { append: one.slice(1) };
-    if (one[0] === CLEAR) return { clear: true };
-    if (one[0] === DELETE) return { delete: one[1] };
-    const [kind, index, value] = one;
+    const checked = operation as Operation<unknown>;
+    if (checked[0] === APPEND) return { append: checked.slice(1) };
+    if (checked[0] === CLEAR) return { clear: true };
+    if (checked[0] === DELETE) return { delete: checked[1] };
+    const [kind, index, value] = checked;
     return kind === SET ? { set: index, value } : { insert: index, value };
   }
 
@@ -336,14 +336,14 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   protected override tryOut(): Undo {
     const elements = this.#elements;
-    const end = this.#speculativeFrom;
+    const outerFrom = this.#speculativeFrom;
     const iterators = this.#iterators;
     this.#elements = elements.fork();
-    if (end === Number.POSITIVE_INFINITY) this.#speculativeFrom = elements.length;
+    if (outerFrom === Number.POSITIVE_INFINITY) this.#speculativeFrom = elements.length;
     return nestable(() => {
       // An iterator created during speculation shares nodes with the old tree too, so fork that tree.
       this.#elements = this.#iterators === iterators ? elements : elements.fork();
-      this.#speculativeFrom = end;
+      this.#speculativeFrom = outerFrom;
     });
   }
 

@@ -250,12 +250,12 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   protected override tryOut(): Undo {
     const head = this.#head;
     const tail = this.#tail;
-    const speculativeTail = this.#speculativeFrom;
-    this.#speculativeFrom = Math.min(speculativeTail, tail);
+    const outerFrom = this.#speculativeFrom;
+    this.#speculativeFrom = Math.min(outerFrom, tail);
     return nestable(() => {
       this.#elements.length = tail - this.#first;
       this.#head = head;
-      this.#speculativeFrom = speculativeTail;
+      this.#speculativeFrom = outerFrom;
     });
   }
 
@@ -283,8 +283,8 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
       let claim: Promise<Shifted<T>>;
       try {
         // Wait for an element that no other call in this thread has claimed.
-        const isFree = () => this.#tail > Math.max(this.#head, this.#claimed) || undefined;
-        await this.until(() => this.query(isFree), signal);
+        const hasUnclaimed = () => this.#tail > Math.max(this.#head, this.#claimed) || undefined;
+        await this.until(() => this.query(hasUnclaimed), signal);
         claim = this.#claim();
       } finally {
         this.#takers.release();

@@ -82,7 +82,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
    *
    * @throws `ERR_INVALID_ARGUMENT` if `callback` is not a function.
    */
-  forEach(callback: (value: T, same: T, set: this) => void, thisArg?: unknown): void {
+  forEach(callback: (value: T, sameValue: T, set: this) => void, thisArg?: unknown): void {
     checkFunction('callback', callback);
     for (const value of this.values()) callback.call(thisArg, value, value, this);
   }
