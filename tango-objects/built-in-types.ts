@@ -1,4 +1,4 @@
-/** The list of built-in object types. Code that handles all types reads this list and names no class. */
+/** The descriptors of the built-in object types, for the code that handles all types alike. */
 import type { TypeDescriptor } from './base/type-descriptor.ts';
 import { counterDescriptor } from './counter/counter-descriptor.ts';
 import { jobsDescriptor } from './jobs/jobs-descriptor.ts';

@@ -37,8 +37,8 @@ export function openMap<K, V>(
 }
 
 /**
- * Opens a lock. All locks are stored in one object, so openLockWithOptions() applies the options, not
- * object().
+ * Opens a lock. `options` are not passed to object(), because all locks are stored in one object and the
+ * options belong to a single lock.
  */
 export function openLock(
   from: ObjectOpener,

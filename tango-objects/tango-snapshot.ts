@@ -121,7 +121,7 @@ export class TangoSnapshot {
     return openObject(this, TangoLedgers, name, options);
   }
 
-  /** Opens the namespace as it was at the snapshot's position. It has no sessions or watches. */
+  /** Opens the namespace as it was at the snapshot's position. It cannot be watched. */
   namespace<T = unknown>(name: string, options?: ObjectOptions): Promise<TangoNamespace<T>> {
     return openObject<TangoNamespace<T>>(this, TangoNamespace, name, options);
   }
@@ -135,8 +135,8 @@ export class TangoSnapshot {
    * Releases the snapshot. Calling it again has no effect.
    *
    * If `historyBytes` is set, the log retains the entries that a snapshot needs until this call, or until
-   * the snapshot and its objects are garbage-collected. Afterwards, opening an object or reading a value
-   * that is stored in the log may fail with `ERR_TRIMMED`.
+   * the snapshot and its objects are garbage-collected, unless the log runs out of space. Afterwards,
+   * opening an object or reading a value that is stored in the log may fail with `ERR_TRIMMED`.
    */
   close(): void {
     this.#snapshot.close();

@@ -56,7 +56,7 @@ const DRAIN_MS_MAX = 5000;
 export interface ExportOptions {
   /**
    * The names of the objects to export.
-   * @default All objects.
+   * @default All objects. Locks are never exported.
    */
   readonly objects?: readonly string[] | undefined;
 }
@@ -76,7 +76,7 @@ export class Tango extends RuntimeTango {
 
   readonly #pools = new Set<Pick<TangoPool, 'maxThreads' | 'stats' | 'close' | 'stopJobs'>>();
   #closing: Promise<void> | undefined;
-  /** The threads that were attached when this thread closed the log as its owner. */
+  /** The threads that were attached when this thread, as the owner, closed the log. Used by migrate(). */
   #threadsAtClose: readonly number[] = [];
 
   /** @internal Use `open` or `attach`. */
@@ -144,8 +144,9 @@ export class Tango extends RuntimeTango {
    * thread. Calling it again is safe.
    *
    * It first closes this thread's pools, whose tasks get five seconds to finish. Then it rejects new
-   * operations with `ERR_CLOSED`, waits for the operations in progress, and releases all resources. It also
-   * waits until changes made with `durability: 'later'` are on disk, however slow the disk is.
+   * operations with `ERR_CLOSED`, gives the operations in progress up to five seconds, and releases all
+   * resources. Jobs that are running in the affected threads are aborted and requeued. The call also waits
+   * until changes made with `durability: 'later'` are on disk, however slow the disk is.
    *
    * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the last changes could not be written. The log is
    *   closed anyway.
@@ -153,8 +154,8 @@ export class Tango extends RuntimeTango {
   override close(): Promise<void> {
     if (this.#closing === undefined && this.#pools.size === 0) return this.#closeLog();
     this.#closing ??= inRootContext(async () => {
-      // Stop the job workers BEFORE the pools close. Otherwise a job that awaits a task would fail, and a
-      // task that works on jobs would use up its five seconds instead of returning.
+      // Stop the jobs BEFORE the pools close. Otherwise a job that awaits a pool task would fail and lose
+      // an attempt, and a task that awaits work() would use up its five seconds instead of returning.
       stopBeforePools(this.world);
       for (const pool of this.#pools) void pool.stopJobs();
       await Promise.all([...this.#pools].map((pool) => pool.close({ timeoutMs: DRAIN_MS_MAX })));
@@ -175,7 +176,8 @@ export class Tango extends RuntimeTango {
       cancel();
       throw error;
     });
-    // Also covers the threads and objects that were added during the migration.
+    // Release the old threads' jobs in the new log. Unlike prepareMigration(), this includes the threads
+    // and jobs objects that were added during the migration.
     await stopThreads(next.world, this.#threadsAtClose);
     return next;
   }
@@ -227,8 +229,8 @@ export class Tango extends RuntimeTango {
   }
 
   /**
-   * Opens a lock, without acquiring it. Locks have their own namespace, so a lock and a map may have the
-   * same name. See {@link TangoLock}.
+   * Opens a lock, without acquiring it. The names of locks are separate from the names of other objects, so
+   * a lock and a map may have the same name. See {@link TangoLock}.
    *
    * @throws `ERR_INVALID_ARGUMENT` if the name or an option is invalid.
    */
@@ -290,8 +292,8 @@ export class Tango extends RuntimeTango {
    * break. See docs/operations/store-tools.md.
    *
    * The lines come from one consistent snapshot, which is taken after the iteration starts and before the
-   * first line. Other calls and threads continue meanwhile, however slowly the lines are read. Invalid
-   * options throw immediately; the other errors reject the iteration before its first line.
+   * first line. A slow reader of the lines does not delay other calls or threads. Invalid options throw
+   * immediately; the other errors reject the iteration before its first line.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or a named object does not exist.
    * @throws `ERR_UNSUPPORTED` if an object of a custom class refers to positions in the log.
@@ -341,10 +343,11 @@ export class Tango extends RuntimeTango {
    * Returns a feed of committed changes in log order. Each change is delivered once, and the updates of a
    * transaction are delivered together. The feed never skips a change silently. See docs/guides/history.md.
    *
-   * The feed starts at `from` (inclusive), by default the tail. If `from` is beyond the tail, it waits
-   * until the log gets there. To resume after a change, pass `{ position, index: index + 1 }` as `from`.
-   * Without `to` (exclusive), the feed continues until you leave the loop or close the log. A waiting feed
-   * keeps the thread alive.
+   * The feed starts at `from` (inclusive), by default the tail (the next free position). If `from` is
+   * beyond the tail, it waits until the log gets there. To resume after a change, read its `position` and
+   * `index`, and pass them as `from` in the form `{ position, index: index + 1 }`. Without `to`
+   * (exclusive), the feed continues until you leave the loop or close the log. A waiting feed keeps the
+   * thread alive.
    *
    * @typeParam O The type of the operations, such as `MapChange<string, User>`.
    * @throws `ERR_INVALID_ARGUMENT`, immediately, if an option is invalid.

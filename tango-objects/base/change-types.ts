@@ -1,5 +1,6 @@
 /**
- * The operations that change feeds report for each object type: `tango.changes<MapChange<string, User>>()`.
+ * The forms in which change feeds report the operations of maps, sets, registers, lists, queues and
+ * ledgers. Use them as in `tango.changes<MapChange<string, User>>()`.
  */
 import type { RangeOptions } from '../map/key-range.ts';
 
@@ -14,8 +15,9 @@ import type { RangeOptions } from '../map/key-range.ts';
  * - `{ delete: key }`: A key was deleted. `expired: true` is present if the entry expired.
  * - `{ clear: true }`: All keys were deleted.
  * - `{ clearRange: options }`: A range of a sorted map was deleted. With `offset` or `limit`, `now` is the
- *   caller's time, and entries with `expiresAt <= now` count towards neither option. Such entries are
- *   deleted too if they come after the last skipped entry and before the limit is reached.
+ *   caller's time, and entries with `expiresAt <= now` count towards neither option. Those expired entries
+ *   are still deleted if they lie between the last entry that `offset` skips and the point where `limit` is
+ *   reached.
  */
 export type MapChange<K = unknown, V = unknown> =
   | { readonly set: K; readonly value: V; readonly ifAbsent?: true; readonly expiresAt?: number }
@@ -29,7 +31,7 @@ export type MapChange<K = unknown, V = unknown> =
   | { readonly delete: K; readonly expired?: true }
   | {
       readonly clearRange: RangeOptions<K>;
-      /** The caller's time, if the range has `offset` or `limit`. Both skip entries that were due by then. */
+      /** The caller's time, if the range has `offset` or `limit`. Neither counts entries expired by then. */
       readonly now?: number;
     }
   | { readonly clear: true };
@@ -41,16 +43,16 @@ export type SetChange<T = unknown> =
   | { readonly clear: true };
 
 /**
- * An operation on a register, as {@link Tango.changes} reports it.
- * `expected` is present for `compareAndSet`.
+ * An operation on a register, as {@link Tango.changes} reports it. `expected` is present for
+ * `compareAndSet`, which is reported if it reached the log, whether or not the comparison succeeded.
  */
 export type RegisterChange<T = unknown> =
   | { readonly set: T }
   | { readonly set: T; readonly expected: T | undefined };
 
 /**
- * An operation on a list, as {@link Tango.changes} reports it.
- * `set`, `insert` and `delete` hold the index.
+ * An operation on a list, as {@link Tango.changes} reports it. `set`, `insert` and `delete` hold the index.
+ * An operation that reached the log is reported even if its index was out of bounds there.
  */
 export type ListChange<T = unknown> =
   | { readonly append: readonly T[] }

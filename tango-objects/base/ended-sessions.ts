@@ -13,7 +13,7 @@ export class EndedSessions {
   readonly #own: OwnSession | undefined;
   #ended = new Set<SessionId>();
 
-  /** @param own This thread's session, which is notified when it has ended. Undefined in a read-only view. */
+  /** @param own Notified if one of this thread's sessions ends. Undefined in a read-only view. */
   constructor(own: OwnSession | undefined) {
     this.#own = own;
   }

@@ -1,6 +1,6 @@
 /**
- * Keeps a view playing the log while calls in this thread wait for apply() to wake them. Views normally
- * advance only on reads, and a waiting thread may not be reading.
+ * Keeps a view playing the log while calls in this thread wait for apply() to wake them. A view normally
+ * catches up when it is read, and a waiting thread may not be reading.
  */
 import { inRootContext } from '../../shared-memory/real-time.ts';
 

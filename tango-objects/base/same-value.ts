@@ -23,8 +23,9 @@ export function matcherFor(expected: unknown): (actual: unknown) => boolean {
 }
 
 /**
- * Encodes and decodes a value, which gives a copy in this realm, exactly as the log would return it.
- * Returns undefined if the value cannot be encoded.
+ * Encodes and decodes a value, so that it can be compared with values from the log. The copy has the
+ * prototypes that decoding gives, even if the original came from another realm. Returns undefined for an
+ * object that cannot be encoded. Any other type of value is returned as it is.
  */
 export function roundTrip(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
@@ -49,7 +50,7 @@ interface Pair {
  */
 class Comparison {
   readonly #repeated: ReadonlySet<object>;
-  /** The memoized pairs, keyed first by the repeated object in `expected` and then by the object in `actual`. */
+  /** The memoized pairs, keyed by the repeated object in `expected`, then by the object in `actual`. */
   readonly #memo = new Map<object, Map<object, Pair>>();
   /** The pairs in the order in which their comparisons started. */
   readonly #pairs: Pair[] = [];

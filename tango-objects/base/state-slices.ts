@@ -1,6 +1,6 @@
 /**
- * The checkpoint layout of the built-in objects. A checkpoint is a sequence of slices: first one slice for
- * each header value (a "head"), then slices that each hold an array of elements.
+ * The checkpoint layout that most built-in collections share. A state is a sequence of slices: first one
+ * slice for each header value (`heads`), then slices that each hold an array of elements.
  */
 import { checkStoredArray } from '../../common/unknown-format.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -15,7 +15,10 @@ export function frozenState(heads: readonly unknown[], elements: Iterable<unknow
   return { slices: slices() };
 }
 
-/** Reads the slices that frozenState() wrote. Calls `take` for each element, then `end` with the heads. */
+/**
+ * Returns a reader for the slices that frozenState() wrote. It calls `take` for each element, and then
+ * `end` with the `headCount` header values. `type` names the object type in errors.
+ */
 export function stateRestorer<Element, Heads extends unknown[]>(
   type: string,
   headCount: Heads['length'],

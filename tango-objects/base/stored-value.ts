@@ -6,7 +6,7 @@
 import { types } from 'node:util';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 
-/** A value as a view stores it: deeply frozen, or wrapped in Held if it cannot be frozen. */
+/** A value as a view stores it: deeply frozen, or wrapped in Unfreezable if it cannot be frozen. */
 export type Stored<T> = T | Unfreezable<T>;
 
 class Unfreezable<T> {
@@ -36,7 +36,7 @@ export function contentOf<T>(stored: Stored<T>): T {
   return stored instanceof Unfreezable ? stored.content : stored;
 }
 
-/** Returns a mutable deep copy, for a caller that has removed the value or is about to replace it. */
+/** Returns a deep copy that the caller may modify, such as a removed element or the data of a job. */
 export function mutableCopyOf<T>(stored: Stored<T>): T {
   return copyOf(contentOf(stored));
 }
@@ -89,9 +89,11 @@ class Copies {
   }
 }
 
+/** The maximum length of `Copies.#first`: 16 pairs. */
 const LINEAR_SEARCH_MAX = 2 * 16;
 
 function deepCopy(value: object, copies: Copies): object {
+  // A Date is not recorded in `copies`, so a Date that occurs twice becomes two Dates.
   if (value instanceof Date) return new Date(value.getTime());
   const known = copies.of(value);
   if (known !== undefined) return known;

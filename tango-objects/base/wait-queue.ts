@@ -9,7 +9,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** A counting semaphore. acquire() acquires a slot and release() releases it. */
+/** A counting semaphore. With the default of one slot, it is a mutex. */
 export class WaitQueue {
   readonly #waiting = new Queue<Waiter>();
   /** The number of slots in use. */
@@ -41,7 +41,7 @@ export class WaitQueue {
       const waiter = { resolve, reject };
       const node = isRetry ? this.#waiting.addFirst(waiter) : this.#waiting.add(waiter);
       unsubscribe = whenAborted(signal, () => {
-        // If the caller is no longer queued, it has just been given a slot and checks the signal itself.
+        // A caller that is no longer queued was just given a slot, and must check the signal itself.
         if (this.#waiting.delete(node)) reject(abortedError(signal as AbortSignal));
       });
     });

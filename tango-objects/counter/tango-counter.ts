@@ -32,7 +32,10 @@ export class TangoCounter extends ReplicatedObject<number> {
 
   #value = 0;
 
-  /** The current value. Like every read, it is synchronous and linearizable. */
+  /**
+   * The current value. Like every read, it is synchronous and sees every completed change. With etcd, await
+   * {@link Tango.sync} first to see the latest changes of other processes.
+   */
   get value(): number {
     return this.query(() => this.#value);
   }
@@ -105,7 +108,7 @@ export class TangoCounter extends ReplicatedObject<number> {
     return sum;
   }
 
-  /** @internal The state never grows: the value needs at most nine bytes. */
+  /** @internal Counts as no growth, because the encoded value never needs more than nine bytes. */
   protected [GROWTH_OF](): number {
     return 0;
   }

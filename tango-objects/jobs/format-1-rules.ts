@@ -1,7 +1,7 @@
 /**
- * Replays the operations that only format 1 wrote. Stored logs depend on every detail here, including the
- * faults that the operations of format 2 correct. This file shares no rule with job-rules.ts, and must not
- * change its behaviour.
+ * Replays the operations that only format 1 wrote (see job-operation.ts). Existing logs must replay to
+ * exactly the same states, so the behaviour here must never change, even where format 2 corrects a fault.
+ * That is why this file shares no code with job-rules.ts.
  */
 import { toStored } from '../base/stored-value.ts';
 import type { JobEntry, JobSpec } from './job-entry.ts';
@@ -45,6 +45,7 @@ function add<T>(table: JobTable<T>, key: string, next: JobSpec<T>): void {
     table.set({ ...job, ...mergeJobs(job, next), plannedAt: Math.min(job.plannedAt, next.dueAt) });
 }
 
+/** Removes a job that has finished or failed permanently, and adds its repetition or successor. */
 function end<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
   const { key, data, terms, plannedAt, next } = job;
   const { everyMs } = terms;
@@ -72,6 +73,7 @@ function requeue<T>(table: JobTable<T>, job: JobEntry<T>): void {
   table.set({ ...job, ...added, worker: undefined, next: undefined });
 }
 
+/** Returns the newer data and terms with the earlier of the two due times. */
 function mergeJobs<T>(
   before: JobSpec<T> | undefined,
   { data, terms, dueAt }: JobSpec<T>,

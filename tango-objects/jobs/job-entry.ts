@@ -1,6 +1,16 @@
 /**
- * The jobs of a JobTable. An entry is replaced, never mutated, because undo records and checkpoints in
+ * The jobs of a JobTable. An entry is replaced, never mutated, because the undo log and checkpoints in
  * progress share it.
+ *
+ * The vocabulary of this folder (docs/guides/jobs.md describes the behaviour):
+ *
+ *   take      To assign the next due job to a thread, which starts an attempt.
+ *   worker    The session id under which a thread took a job. The job belongs to the thread, not the session.
+ *   run       One occurrence of a job, with all its attempts. (The type `Run` identifies a single attempt.)
+ *   release   To requeue a running job without counting its attempt.
+ *   terms     The options that are stored with a job. They are unrelated to session terms.
+ *   isolated  Suspected of crashing its thread, and therefore run apart from ordinary jobs.
+ *   shared    Said of a crash that interrupted several jobs, so that its cause is unknown.
  */
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { Stored } from '../base/stored-value.ts';
@@ -21,7 +31,7 @@ export interface JobSpec<T> {
 
 /** The state of a job that is suspected of crashing its thread, and therefore runs alone if possible. */
 export interface Isolation {
-  /** How many of the job's isolated attempts ended in a crash while other jobs ran in the thread. */
+  /** How many of the job's isolated attempts ended in a shared crash. */
   readonly sharedCrashes: number;
   /** True if the latest attempt started beside other jobs, because the thread did not become idle. */
   readonly hasJoined: boolean;
@@ -35,16 +45,17 @@ export interface JobEntry<T> extends JobSpec<T> {
   readonly number: number;
   /** The original due time, which retries do not change. Repetitions are scheduled from this time. */
   readonly plannedAt: number;
-  /** How many times a thread has taken the job. */
+  /** How many times the job was taken, minus the attempts that were released. */
   readonly attempt: number;
   /** The session of the thread that is running the job, or undefined if the job is not running. */
   readonly worker: SessionId | undefined;
+  /** The successor: see JobSpec. */
   readonly next: JobSpec<T> | undefined;
   /** Why the last attempt failed. */
   readonly error: string | undefined;
   /** The job's sequence number among the failed jobs, or undefined if it has not failed permanently. */
   readonly failure: number | undefined;
-  /** An attempt was interrupted and not counted, so the run has begun even if `attempt` is 0. */
+  /** True if an attempt was released, so the run has begun even if `attempt` is 0. */
   readonly wasReleased: boolean;
   readonly isolation: Isolation | undefined;
 }
@@ -72,25 +83,30 @@ export function newJob<T>(
   };
 }
 
+/** The maximum number of entries in a node of the tree. */
 const TREE_WIDTH = 64;
 /** The maximum number of distinct terms that get an index. Jobs with other terms are stored as objects. */
 const TERMS_MAX = 4096;
+/** From this job number on, the packed number would not be a safe integer. */
 const NUMBER_MAX = 2 ** 53 / TERMS_MAX;
+/** The `version` of a row whose value is a JobEntry object. */
 const UNPACKED = -1;
 
 /**
- * Jobs by key. There may be millions of jobs that have never been taken, so each of them is packed into the
- * three columns of a sorted tree's row instead of being a JobEntry object:
+ * Jobs by key. There may be millions of jobs that have never been taken, so they are not stored as JobEntry
+ * objects. Each is packed into a row of SortedEntries, whose three columns are named for their use in maps:
  *
  *                  value       version                                   deadline
  *    never taken   data        number * TERMS_MAX + index of its terms   dueAt
- *    any other     the entry   WHOLE
+ *    any other     the entry   UNPACKED                                  unused
  */
 export class JobEntries<T> {
   readonly #rows = new SortedEntries<string, unknown>(compareKeys, TREE_WIDTH);
   /** The terms by index. Append-only, since a checkpoint may still read older rows. Not replicated state. */
   readonly #terms: JobTerms[] = [];
+  /** Maps each termsKey() to an index in #terms. */
   readonly #indexes = new Map<string, number>();
+  /** The index that was last looked up. Consecutive jobs usually have equal terms. */
   #lastIndex = 0;
   /** Caches the entry that was last read or set. Each step of a job reads its entry several times. */
   #recent: JobEntry<T> | undefined;
@@ -145,6 +161,7 @@ export class JobEntries<T> {
     return newJob(key, Math.floor(version / TERMS_MAX), { data: value as Stored<T>, terms, dueAt });
   }
 
+  /** Returns the index of these terms, adding them if they are new, or undefined if they get no index. */
   #indexOf(terms: JobTerms): number | undefined {
     const all = this.#terms;
     if (all.length > 0 && isSameTerms(all[this.#lastIndex], terms)) return this.#lastIndex;

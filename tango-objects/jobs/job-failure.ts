@@ -6,12 +6,13 @@ import type { JobEntry } from './job-entry.ts';
 /** Limits in characters: for one error without its causes, and for the whole text. */
 const PART_LENGTH_MAX = 1000;
 const TEXT_LENGTH_MAX = 4000;
-/** How many nested errors are read, and how many are shown. */
+/** How many errors are read, and how many of them are shown. A part is one error without its causes. */
 const VISITED_MAX = 1000;
 const PARTS_MAX = 16;
-/** The root cause comes last, so the final parts are always shown. */
+/** How many of the last parts are shown when others are omitted. The root cause comes last. */
 const FINAL_PARTS = 4;
 const NO_TEXT = 'an error without a text';
+/** The properties that describeError() does not list as extra fields. */
 const STANDARD_FIELDS = ['name', 'message', 'stack', 'cause', 'errors', 'error', 'suppressed'];
 const INSPECT_OPTIONS = {
   depth: 3,
@@ -21,7 +22,7 @@ const INSPECT_OPTIONS = {
 };
 
 interface Part {
-  /** How the value is related to the error before it. */
+  /** The prefix of its line, such as "caused by ". */
   readonly label: string;
   readonly value: unknown;
 }
@@ -96,8 +97,8 @@ function describe(value: unknown): string {
 }
 
 /**
- * Includes only primitive fields such as `code`, because the errors of HTTP clients refer to request
- * objects that contain credentials.
+ * Returns the name, the message and primitive fields such as `code`. Fields that are objects are omitted,
+ * because the errors of HTTP clients refer to request objects that contain credentials.
  */
 function describeError(error: Error): string {
   const fields: Record<string, unknown> = {};
@@ -111,7 +112,10 @@ function describeError(error: Error): string {
   return Object.keys(fields).length === 0 ? text : `${text} ${inspect(fields, INSPECT_OPTIONS)}`;
 }
 
-/** Describes a value that is not an Error. Its message comes first, so that truncation cannot remove it. */
+/**
+ * Describes a value that is not an Error. Its `message`, if any, comes first, so that truncation cannot
+ * remove it.
+ */
 function describeValue(value: unknown): string {
   if (typeof value !== 'object' || value === null) return String(value);
   if (Object.getPrototypeOf(value) === null && Reflect.ownKeys(value).length === 0) return NO_TEXT;

@@ -1,6 +1,6 @@
 /**
- * The export format of jobs, one line per job. A running job is exported as waiting, because no thread of
- * the new store is running it.
+ * The export format of jobs, one line per job. A running job is exported as waiting, because no thread is
+ * running it in the store that imports it.
  *
  *     {"key":"order 7","data":{…},"dueAt":1767225600000,"retries":3}
  *     {"key":"order 8","data":{…},"dueAt":1767225600000,"attempt":11,"failed":true}
@@ -20,6 +20,7 @@ import { blankTerms } from './job-terms.ts';
 import type { SavedJob, SavedSpec } from './saved-jobs.ts';
 import type { TangoJobs } from './tango-jobs.ts';
 
+/** The optional fields of a line that record the job's progress, as opposed to its options. */
 const PROGRESS_FIELDS = [
   'plannedAt',
   'attempt',
@@ -58,7 +59,7 @@ function fieldsOf(job: SavedJob<unknown>): Fields {
   return { key, ...specFields(job), ...withoutDefaults(progress, defaults) };
 }
 
-/** `isImmediate` is left out: an imported job is due by its `dueAt`. */
+/** Omits `isImmediate`, so an imported job is due only once its `dueAt` has passed. */
 function specFields({ data, dueAt, terms }: SavedSpec<unknown>): Fields {
   const options = Object.fromEntries(FIELD_NAMES.map((name) => [name, terms[name]]));
   return { data, dueAt, ...withoutDefaults(options, { ...checkJob({}) }) };

@@ -1,6 +1,10 @@
 /**
- * The operations of a TangoJobs, as the log stores them. `now` is the caller's clock. The meaning of a code
- * never changes: new behaviour gets a new code, and the old code is still replayed (format-1-rules.ts).
+ * The operations of a TangoJobs, as the log stores them. `now` is the `Date.now()` of the thread that wrote
+ * the operation. The meaning of a code never changes: new behaviour gets a new code, and the old code is
+ * still replayed (format-1-rules.ts).
+ *
+ * In this folder, "format 1" means the encoding of jobs in stores that are labelled format 1. The current
+ * encoding is "format 2". See docs/reference/format.md.
  */
 import { type UnknownFormatError, unknownFormat } from '../../common/unknown-format.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
@@ -8,8 +12,7 @@ import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { type JobFields, SUBMIT_FIELDS } from './job-options.ts';
 import { appendFields } from './job-terms.ts';
 
-// Format 1. Of these codes, only TAKE, DELETE and PAUSE are still written. job-rules.ts applies these
-// three.
+// Format 1. Only TAKE, DELETE and PAUSE are still written, and job-rules.ts applies them.
 export const ADD = 0;
 export const TAKE = 1;
 export const FINISH = 2;
@@ -17,20 +20,31 @@ export const FAIL = 3;
 export const GIVE_BACK = 4;
 export const DELETE = 5;
 export const END_WORKER = 6;
+/** Written by drain(): the threads in a range take no more jobs. */
 export const PAUSE = 7;
-// Format 2. REJECT records a failed attempt, RELEASE requeues a job without counting the attempt, and
-// LATE_ERROR records an error thrown after finish(). STOP_THREADS and LEAVE release all jobs of other
-// threads and of the writing thread, respectively. RECOVER handles the jobs of a dead thread.
+
+// Format 2.
+/** Adds a job. */
 export const SUBMIT = 8;
+/** Like TAKE, which takes the next due ordinary job, but for an isolated job. */
 export const TAKE_ISOLATED = 9;
+/** Finishes a job. */
 export const COMPLETE = 10;
+/** Records a failed attempt. */
 export const REJECT = 11;
+/** Requeues a job without counting its attempt. */
 export const RELEASE = 12;
+/** Records an error that was thrown after finish(). */
 export const LATE_ERROR = 13;
+/** Sets a ThreadFlag. */
 export const FLAG_THREADS = 14;
+/** Releases the jobs of these threads and flags the threads as STOPPED, unless they are flagged CRASHED. */
 export const STOP_THREADS = 15;
+/** Releases the jobs of the writing thread, which is closing the log, and removes its flags. */
 export const LEAVE = 16;
+/** Retries, releases or fails the jobs of a dead thread. */
 export const RECOVER = 17;
+/** Removes a ThreadFlag. */
 export const UNFLAG_THREADS = 18;
 
 /** How many jobs of a dead thread are recovered in one change. */
@@ -66,9 +80,9 @@ const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
 
 /** Bits that record what the log knows about a thread, until the thread's exit is recorded. */
 export const ThreadFlag = {
-  /** The thread has run several jobs at once, so a crash cannot be attributed to one job. */
+  /** The thread has run several jobs at once, or died with other threads, so its crash counts as shared. */
   CONCURRENT: 1,
-  /** The thread is about to be terminated on purpose, so its exit costs no attempt. */
+  /** drain() timed out while the thread was running jobs, so its exit costs no attempt. */
   ENDING: 2,
   /** The thread's jobs were released, and it takes no more jobs. */
   STOPPED: 4,
@@ -80,7 +94,10 @@ export const ThreadFlag = {
 export type ThreadFlag = (typeof ThreadFlag)[keyof typeof ThreadFlag];
 const ALL_FLAGS = 31;
 
-/** Identifies one attempt. A released attempt keeps its number, so the worker is part of the identity. */
+/**
+ * Identifies one attempt at a job. `number` is the job's sequence number. After a release, the next attempt
+ * has the same `attempt` again, so `worker` is needed to distinguish attempts of different threads.
+ */
 export type Run = readonly [key: string, number, attempt: number, worker: SessionId];
 
 /** Format 1 identifies an attempt without its worker. */
@@ -136,11 +153,13 @@ export type Operation<T> =
   | readonly [typeof RECOVER, thread: number, now: number, keys: readonly string[]];
 
 /**
- * A change to a jobs object, as `tango.changes()` reports it. The first property names the kind of change:
+ * A change to a jobs object, as `tango.changes()` reports it. An operation that reached the log is reported
+ * even if it had no effect there. The first property names the kind of change:
  *
- *  - `add`, `finish`, `fail`, `delete`: the key of the job that was added, finished, failed or deleted.
- *  - `take`: a worker asked for the next job.
- *  - `giveBack`: the keys of jobs whose attempts were interrupted.
+ *  - `add`, `finish`, `fail`, `delete`: the key of the job that was added, was finished, had a failed
+ *    attempt, or was deleted.
+ *  - `take`: a thread asked for the next job.
+ *  - `giveBack`: the keys of jobs whose attempts were interrupted by an orderly stop or a crash.
  *  - `pause`: a process called `drain()`.
  *  - `stop`: threads that have stopped. Their running jobs are waiting again.
  *  - `threads`: threads whose bookkeeping has changed. No job is affected.

@@ -27,7 +27,8 @@ export interface JobOptions {
   readonly priority?: number | undefined;
   /**
    * How many times the job is retried after a failed attempt, from 0 to 1,000,000. Even with 0, an
-   * interrupted job runs again after a clean shutdown, or after a crash that is not known to be its fault.
+   * interrupted job runs again after an orderly stop, such as `close()`, or after a crash that another job
+   * may have caused.
    * @default `10`
    * @example
    * ```js
@@ -124,13 +125,13 @@ export function checkJob(options: JobOptions): CheckedOptions {
   return checked as CheckedOptions;
 }
 
-/** Throws ERR_INVALID_ARGUMENT. */
+/** Throws ERR_INVALID_ARGUMENT unless `key` is a valid job key. */
 export function checkKey(key: unknown): asserts key is string {
   if (typeof key === 'string' && key !== '' && key.length <= KEY_LENGTH_MAX) return;
   throw invalid('key', key, `a string of 1 to ${KEY_LENGTH_MAX} characters`);
 }
 
-/** Throws ERR_INVALID_ARGUMENT. */
+/** Throws ERR_INVALID_ARGUMENT unless `ms` is a number from `minimum` to Number.MAX_SAFE_INTEGER. */
 export function checkMs(name: string, ms: unknown, minimum = 0): void {
   if (typeof ms === 'number' && ms >= minimum && ms <= Number.MAX_SAFE_INTEGER) return;
   throw invalid(name, ms, `milliseconds, from ${minimum} on`);

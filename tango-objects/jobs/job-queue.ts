@@ -10,6 +10,7 @@ const PAGE_JOBS_MAX = 256;
 interface Page {
   readonly priority: number;
   readonly keys: string[];
+  /** The due time of each key. */
   readonly times: number[];
 }
 
@@ -108,8 +109,8 @@ function slicePage({ priority, keys, times }: Page, from: number, to?: number): 
 }
 
 /**
- * Returns the first index that fails the test, by binary search. The last index is probed first, because
- * most jobs belong at the end.
+ * Returns how many leading indexes pass `test`, which must fail for all later indexes. It is a binary
+ * search that probes the last index first, because most jobs belong at the end.
  */
 function countWhile(length: number, test: (index: number) => boolean): number {
   let low = 0;

@@ -1,8 +1,12 @@
-/** Decides which errors of the log a worker retries, and which errors make `work` reject. */
+/**
+ * Retries the log writes of `work`, and decides which of their errors are permanent. The retries of a
+ * failed job are unrelated: see job-rules.ts.
+ */
 import { TangoError } from '../../common/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 
+/** The pause before a failed write is retried. */
 const RETRY_MS = 500;
 /** The codes of errors after which the same change would fail again. */
 const PERMANENT_CODES: ReadonlySet<string> = new Set([
@@ -24,7 +28,10 @@ export function isPermanent(error: unknown): boolean {
   return !(error instanceof TangoError) || PERMANENT_CODES.has(error.code);
 }
 
-/** Retries the change until it is in the log, because the job stays with this thread until then. */
+/**
+ * Retries the change until it is in the log, because the job stays with this thread until then. Rejects at
+ * a permanent error.
+ */
 export async function untilRecorded<R>(change: () => Promise<R>): Promise<R> {
   for (;;) {
     try {
@@ -36,7 +43,7 @@ export async function untilRecorded<R>(change: () => Promise<R>): Promise<R> {
   }
 }
 
-/** Resolves early if the signal is aborted. Keeps the thread alive. */
+/** Resolves after RETRY_MS, or as soon as the signal is aborted. Keeps the thread alive. */
 export function pauseBeforeRetry(signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const unsubscribe = whenAborted(signal, () => {

@@ -44,11 +44,9 @@ import {
 import type { JobTable } from './job-table.ts';
 import { blankTerms } from './job-terms.ts';
 
+/** The stored error of an attempt that crashed. crash() also uses it to recognize a second crash in a row. */
 export const THREAD_ENDED = 'the thread that ran it has ended';
-/**
- * An isolated job that finds no idle thread fails permanently after this many shared crashes. A crash is
- * shared if other jobs were running too, so that its cause is unknown.
- */
+/** An isolated job that had to start beside other jobs fails permanently at this many shared crashes. */
 const SHARED_CRASHES_MAX = 5;
 
 /** An attempt that ended because its thread crashed. */
@@ -106,7 +104,7 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
   }
 }
 
-/** Returns false if applyOperation() would change nothing, in which case the operation is not appended. */
+/** Returns false only if applyOperation() would change nothing. The operation is then not appended. */
 export function hasEffect<T>(table: JobTable<T>, operation: Operation<T>): boolean {
   switch (operation[0]) {
     case TAKE:
@@ -156,7 +154,8 @@ function take<T>(
   if (operation[0] === TAKE_ISOLATED) {
     const [thread, hasJoined] = [incarnationOf(worker), operation[3]];
     isolation = { ...isolation!, hasJoined };
-    // The thread is idle. It sets the flag again before another job starts beside this job.
+    // The job is alone in its thread, so a crash now is its fault. The thread sets CONCURRENT again before
+    // it starts another job beside this job.
     if (!hasJoined && !table.runsIsolated(thread)) table.clearFlags(thread, ThreadFlag.CONCURRENT);
   }
   const taken = { ...job, worker, attempt: job.attempt + 1, isolation };
@@ -177,8 +176,8 @@ function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
 }
 
 /**
- * Marks a job as failed. A key has only one job, so if a successor or repetition follows, that job takes
- * the key and inherits the error.
+ * Marks a job as failed. A key has only one job, so if a successor or repetition follows, it replaces the
+ * failed job and inherits its error. If the following job repeats, it inherits the isolation too.
  */
 function failPermanently<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
   const next = followingJob(job, now);
@@ -203,7 +202,10 @@ function releaseAll<T>(table: JobTable<T>, thread: number, now: number): void {
   for (const key of table.keysOf(thread)) release(table, table.get(key)!, now);
 }
 
-/** Releases the threads' jobs. The STOPPED flag rejects any take that these threads have already sent. */
+/**
+ * Releases the threads' jobs. The STOPPED flag rejects their later takes, including takes in flight. Skips
+ * threads that have crashed, so that recover() counts their attempts.
+ */
 function stop<T>(table: JobTable<T>, threads: readonly number[], now: number): void {
   const stopped = threads.filter((thread) => !table.hasFlag(thread, ThreadFlag.CRASHED));
   for (const thread of stopped) releaseAll(table, thread, now);
@@ -218,7 +220,7 @@ function recover<T>(
   keys: readonly string[],
 ): CrashedAttempt<T>[] {
   const { length } = table.keysOf(thread);
-  // Stored as a flag, so that it still applies when a later RECOVER handles the thread's last job.
+  // Record the shared crash as a flag, because a later RECOVER may find only one of the jobs left.
   if (length > 1) table.addFlag([thread], ThreadFlag.CONCURRENT);
   const wasAlone = !table.hasFlag(thread, ThreadFlag.CONCURRENT);
   const wasOrderly =
@@ -235,12 +237,16 @@ function recover<T>(
 }
 
 /**
- * Returns how many retries the job has left. Most crashes are not caused by a job, so the first crash is an
- * ordinary failure, and the jobs are retried side by side. After a second crash in a row, a job is isolated.
- * A job that was not alone loses at most one retry, and not its last attempt: it is isolated instead.
+ * Ends an attempt whose thread crashed, and returns how many retries the job has left.
  *
- * A job that crashes every thread still fails. If it starts in an idle thread, it holds off other jobs for
- * longer after each shared crash, until it crashes alone. Otherwise it reaches SHARED_CRASHES_MAX.
+ * - Most crashes are not caused by a job, so a first crash is an ordinary failed attempt, and the job is
+ *   not isolated. The exception is a shared crash during the job's last attempt.
+ * - In that case, and from the second crash in a row, the job is isolated. The attempt counts only if the
+ *   job was alone. Otherwise it is released.
+ *
+ * A job that crashes every thread still fails in the end. If it starts in an idle thread, it blocks other
+ * jobs for longer after each shared crash (Slot.extendHold), until it crashes alone. If it finds no idle
+ * thread, it fails at SHARED_CRASHES_MAX.
  */
 function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: boolean): number {
   const retriesLeft = retriesLeftOf(job);

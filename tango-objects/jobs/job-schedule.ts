@@ -22,7 +22,7 @@ export function submittedJob<T>(
   const dueAt = now + (given ?? everyMs ?? 0);
   let delayMs: number | undefined;
   if (everyMs !== undefined) {
-    // Omitting the delay does not change the schedule.
+    // If the delay is omitted and the interval is unchanged, the stored delay and so the schedule remain.
     const before = (current?.next ?? current)?.terms;
     delayMs = given ?? (before?.everyMs === everyMs ? before.delayMs : undefined) ?? everyMs;
   }
@@ -31,7 +31,10 @@ export function submittedJob<T>(
   return { data: toStored(data), dueAt, terms };
 }
 
-/** Returns the job with `added` as its successor, which replaces any earlier successor. */
+/**
+ * Returns the job with `added` as its successor. If it replaces an earlier successor, a one-off `added`
+ * gets the earlier of the two due times, and an `added` with the same schedule retains the old due time.
+ */
 export function withSuccessor<T>(job: JobEntry<T>, added: JobSpec<T>): JobEntry<T> {
   const before = job.next;
   let { dueAt } = added;
@@ -44,8 +47,8 @@ export function withSuccessor<T>(job: JobEntry<T>, added: JobSpec<T>): JobEntry<
 
 /**
  * Merges the successor into a job that is waiting for another attempt. A successor that is already due
- * replaces the job, and so does a new version of a repeating job. Any other successor retains its due time
- * and waits for the job to end.
+ * replaces the job, and so does a repeating successor of a repeating job. Any other successor retains its
+ * due time and waits for the job to end.
  */
 export function mergeSuccessor<T>(job: JobEntry<T>, now: number): JobEntry<T> {
   const { next } = job;
@@ -74,13 +77,14 @@ export function replaceWaitingJob<T>(
   if (everyMs === undefined)
     return replacedAt(Math.min(job.dueAt, dueAt), Math.min(job.plannedAt, dueAt));
   if (isSameSchedule(job.terms, terms)) {
-    // Only a clock that was ahead can have planned a run this far in the future.
+    // Only a clock that was ahead can have planned a run this far in the future, so reschedule that run.
     const isTooLate = !hasBegun && job.dueAt > now + Math.max(everyMs, delayMs);
     return isTooLate ? replacedAt(now + everyMs) : replacedAt(job.dueAt, job.plannedAt);
   }
-  // A delay that is computed at each start, such as "until 03:00", must not skip a run that was missed.
+  // An application may compute `delayMs` at each startup, as in "until 03:00". The changed delay must not
+  // skip a run that is overdue.
   const isMissed = job.dueAt <= now && (job.terms.everyMs ?? everyMs) === everyMs;
-  // The pending run stays, and the new schedule determines the run after it.
+  // The pending run stays. Its `plannedAt` is set so that the run after it is due at the new `dueAt`.
   if ((hasBegun || isMissed) && job.dueAt < dueAt) return replacedAt(job.dueAt, dueAt - everyMs);
   return replacedAt(dueAt);
 }
@@ -105,7 +109,7 @@ export function backoffOf({ attempt, terms: { backoffMs } }: JobEntry<unknown>):
   return Math.min(doubled, Math.max(backoffMs, BACKOFF_MS_MAX));
 }
 
-/** A job from format 1 has no stored delay, so only its interval is compared. */
+/** Compares the interval and the delay. A job from format 1 has no stored delay, so any delay matches. */
 function isSameSchedule(before: JobTerms, added: JobTerms): boolean {
   return before.everyMs === added.everyMs && (before.delayMs ?? added.delayMs) === added.delayMs;
 }

@@ -1,7 +1,8 @@
 /**
- * Orderly stops of other threads. The stopping thread writes to every jobs object itself, without opening it,
- * because the threads that run the jobs may be blocked in a computation. Nothing here throws or rejects: if
- * a write fails, the jobs are recovered like those of a crashed thread.
+ * Orderly stops, which release the jobs of threads that are about to be closed or terminated. Those threads
+ * may be blocked in a computation, so the thread that initiates the stop writes the operation to every jobs
+ * object, without opening it. Nothing here throws or rejects: if a write fails, the jobs are recovered like
+ * the jobs of a crashed thread.
  */
 import { updateOf } from '../../runtime/objects/records/record-writer.ts';
 import { ANY_GENERATION } from '../../runtime/objects/sessions/own-session.ts';
@@ -17,8 +18,8 @@ import {
 import { TangoJobs } from './tango-jobs.ts';
 
 /**
- * Call BEFORE this thread closes the log. If it owns the log, the jobs of all other threads are released.
- * Returns the threads that the close will end, including this one.
+ * Call BEFORE this thread closes the log. If this thread is the owner, releases the jobs of the process's
+ * other threads, and returns all attached threads, including this thread. Otherwise returns an empty list.
  */
 export function stopAtClose(views: Views): number[] {
   const { client } = views;
@@ -29,15 +30,19 @@ export function stopAtClose(views: Views): number[] {
   return threads;
 }
 
-/** Call BEFORE close() ends this thread's pools. Releases the jobs of all threads that the close will end. */
+/**
+ * Call BEFORE close() closes this thread's pools. Releases the jobs of all attached threads if this thread
+ * is the owner, and otherwise only this thread's jobs.
+ */
 export function stopBeforePools(views: Views): void {
   const owned = ownedThreads(views);
   void stopThreads(views, owned.length > 0 ? owned : [views.client.incarnation]);
 }
 
 /**
- * Call BEFORE a migration: once the log has moved, the threads of this process can record nothing in it.
- * Returns the function to call if the migration fails, so that later crashes count again.
+ * Flags the attached threads as MIGRATING, so that their exit costs no attempt. Call it BEFORE a migration:
+ * once the log has moved, these threads can record nothing in it. Does nothing in a cluster. Returns the
+ * function to call if the migration fails, so that later crashes count again.
  */
 export function prepareMigration(views: Views): () => void {
   const threads = views.client.memory.capabilities.hasOtherProcesses ? [] : ownedThreads(views);
@@ -49,14 +54,15 @@ export function prepareMigration(views: Views): () => void {
 }
 
 /**
- * Call BEFORE the threads of a pool are terminated. Resolves to whether one of them may be running a job,
- * and so needs time to abort it.
+ * Releases the jobs of a pool's threads. Call it BEFORE they are terminated. Resolves to true if one of
+ * them may be running a job, and so needs time to abort it.
  */
 export async function stopPool(views: Views, members: readonly number[]): Promise<boolean> {
   if (jobsObjects(views).length === 0) return false;
   const { threads: threadTable, views: viewTable } = views.client.memory;
   const threads = members.filter((thread) => threadTable.isAlive(thread));
   await stopThreads(views, threads);
+  // Taking a job starts a thread's heartbeats, so a thread without a heartbeat has no job.
   for (let index = 0; index < threadTable.count; index++) {
     if (threads.includes(threadTable.tenant(index)) && hasHeartbeat(viewTable.beats(index)))
       return true;
@@ -64,7 +70,7 @@ export async function stopPool(views: Views, members: readonly number[]): Promis
   return false;
 }
 
-/** Releases the jobs of the threads, which take no more jobs. The writes are sent before this returns. */
+/** Releases the jobs of the threads, which take no more jobs. The writes are submitted synchronously. */
 export async function stopThreads(views: Views, threads: readonly number[]): Promise<void> {
   if (threads.length > 0) await writeToAll(views, [STOP_THREADS, threads, Date.now()]);
 }
@@ -72,6 +78,7 @@ export async function stopThreads(views: Views, threads: readonly number[]): Pro
 /** Returns all live attached threads if this thread owns the log, and an empty list otherwise. */
 function ownedThreads({ client, link }: Views): number[] {
   const { threads, sizes } = client.memory;
+  // The actor threads have the lowest indexes, and the owner has the next index.
   if (link.thread !== sizes.actorThreads) return [];
   const incarnations = Array.from({ length: threads.count }, (_, index) => threads.tenant(index));
   return incarnations.slice(sizes.actorThreads).filter((thread) => thread > 0);
@@ -80,7 +87,7 @@ function ownedThreads({ client, link }: Views): number[] {
 function writeToAll(views: Views, operation: Operation<unknown>): Promise<unknown> {
   const write = (object: number): Promise<unknown> =>
     new Promise((done, failed) => {
-      // Without keys, so that it conflicts with every transaction that finishes a job.
+      // The update has no conflict keys, so that it conflicts with every transaction that finishes a job.
       const update = updateOf(object, [], operation, () => 1);
       views.outbox.submit(update, false, { done, failed }, ANY_GENERATION);
       views.link.kick();

@@ -1,9 +1,10 @@
 /**
- * The elements of a JobTable's checkpoint. Parts marked `?` belong to format 2 and are written only when they
- * are set, so a state that format 1 can express is encoded exactly as format 1 encodes it.
+ * The elements of a JobTable's checkpoint. The names come from JobEntry and JobTable, and `own` is the
+ * JobSpec of the job itself. Parts marked `?` belong to format 2 and are written only when they are set, so
+ * a state that format 1 can express is encoded exactly as format 1 encodes it.
  *
- *   counters   [added, failures, first paused thread, last paused thread, …]
- *   flags?     { flags: [thread, its flags, …] }
+ *   counters   [added, failures, ...the first and last thread of each paused range]
+ *   flags?     { flags: [thread, its ThreadFlag bits, thread, its bits, …] }
  *   job        [key, number, attempt, worker, error, failure, own, next, ...marks]
  *     marks    wasReleased?, sharedCrashes?, hasJoined?
  *     own      [data, dueAt, priority, retries, backoffMs, everyMs, plannedAt, delayMs?]
@@ -29,6 +30,7 @@ export type DecodedState<T> =
   | { readonly flags: ReadonlyMap<number, number> }
   | { readonly job: JobEntry<T> };
 
+/** The length of a `job` element with all three marks. */
 export const JOB_LENGTH_MAX = 11;
 /** How many elements `own` and `next` have in common at their start. */
 export const COMMON_LENGTH = 6;
@@ -66,6 +68,7 @@ export function decodeState<T>(state: unknown): DecodedState<T> {
   return { added, failures, paused: decodePairs(paused) };
 }
 
+/** Encodes `own` if `plannedAt` is given, and otherwise `next`. */
 function encodeSpec<T>({ data, terms, dueAt }: JobSpec<T>, plannedAt?: number): unknown[] {
   const list: unknown[] = [contentOf(data), dueAt];
   for (const name of COMMON_FIELDS) list.push(terms[name]);

@@ -17,8 +17,8 @@ const FAILED_MAX = 1000;
 /** How many drained processes are remembered: more than a cluster has at once. */
 const PAUSES_MAX = 256;
 /**
- * The maximum number of flagged threads. A thread's flags are removed after it exits, if the object is
- * open.
+ * The maximum number of flagged threads. Beyond it, the oldest are forgotten. A limit is needed because a
+ * dead thread's flags are removed only while some thread has the object open.
  */
 const FLAGGED_MAX = 4096;
 
@@ -34,11 +34,14 @@ export class JobTable<T> {
   readonly #running = new Map<SessionId, Set<string>>();
   /** The thread of each isolated job that is running. */
   readonly #runningIsolated = new Map<string, number>();
+  /** The keys of failed jobs, by JobEntry.failure. */
   readonly #failed = new SortedEntries<number, string>();
+  /** The last sequence numbers given to an added job and to a failed job. */
   #added = 0;
   #failures = 0;
   /** Ranges of drained threads, which take no more jobs. Maps the first thread of a range to the last. */
   #paused: ReadonlyMap<number, number> = new Map();
+  /** The ThreadFlag bits of each thread. Like #paused, it is replaced on change, so it is cheap to save. */
   #flags: ReadonlyMap<number, number> = new Map();
   /** The undo log: the entry that each speculative change has replaced. Undefined outside tryOut(). */
   #undoLog: { readonly key: string; readonly before: JobEntry<T> | undefined }[] | undefined;
@@ -85,7 +88,10 @@ export class JobTable<T> {
     return Math.min(...queues.map((queue) => queue.firstDue()));
   }
 
-  /** Returns the earliest time at which next() finds a job for the thread, or Infinity if there is no job. */
+  /**
+   * Returns the earliest time at which next() finds a job for the thread: -Infinity if a job is due
+   * regardless of the clock, and Infinity if there is no job that the thread may take.
+   */
   dueAt(thread: number, isIsolated: boolean): number {
     if (!this.#mayTake(thread, isIsolated)) return Number.POSITIVE_INFINITY;
     if (isIsolated) return this.#isolated.firstDue();
@@ -131,6 +137,7 @@ export class JobTable<T> {
     return [...this.#runningIsolated.values()].includes(thread);
   }
 
+  /** Stops the threads from `first` to `last`, inclusive, from taking jobs. */
   pause(first: number, last: number): void {
     const others = [...this.#paused].filter(([start]) => start !== first);
     this.#paused = new Map([...others, [first, last] as const].slice(-PAUSES_MAX));
@@ -150,7 +157,7 @@ export class JobTable<T> {
     this.#flags = new Map([...flags].slice(-FLAGGED_MAX));
   }
 
-  /** Removes these flags, by default all. */
+  /** Removes the flags in `mask` from the thread, by default all flags. */
   clearFlags(thread: number, mask = ~0): void {
     if (!this.#flags.has(thread)) return;
     const flags = new Map(this.#flags);
@@ -160,7 +167,7 @@ export class JobTable<T> {
     this.#flags = flags;
   }
 
-  /** Returns a job with the next sequence number. The job is not in the table until set() is called. */
+  /** Allocates the next sequence number and returns a new job. Call set() to put the job in the table. */
   create(key: string, spec: JobSpec<T>): JobEntry<T> {
     return newJob(key, ++this.#added, spec);
   }
@@ -235,8 +242,8 @@ export class JobTable<T> {
   }
 
   /**
-   * Returns the queue of a waiting job. A job without a delay goes to `#immediate`, where it is always due,
-   * so a clock that is set back cannot stall it.
+   * Returns the queue of a waiting job. A job that was added without a delay waits for its first attempt in
+   * `#immediate`, where it is always due, so a clock that is set back cannot stall it.
    */
   #queueOf({ isolation, attempt, terms }: JobEntry<T>): JobQueue {
     if (isolation !== undefined) return this.#isolated;

@@ -4,7 +4,7 @@ import { FIELD_NAMES, type FieldName, type JobFields } from './job-options.ts';
 export interface JobTerms extends JobFields {
   /** The delay before the first run of a repeating job. Undefined for other jobs, and in format 1. */
   readonly delayMs: number | undefined;
-  /** The job does not repeat and was added without a delay, so it is due whatever the clock shows. */
+  /** True for a one-off job without a delay. Its first attempt is due whatever the clock shows. */
   readonly isImmediate: boolean;
 }
 

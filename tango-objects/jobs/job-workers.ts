@@ -36,7 +36,7 @@ export class JobWorkers<T> {
     this.#jobs = jobs;
   }
 
-  /** Resolves once `signal` is aborted or the log is closed, and the current job has ended. */
+  /** Runs one loop. Resolves once `signal` is aborted or the log is closed, and the current job has ended. */
   async work(handler: JobHandler<T>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
@@ -67,11 +67,13 @@ export class JobWorkers<T> {
         stopChoosing(this);
         this.#idleLoops.release();
       }
+      // Awaited AFTER leaving the head of the queue, so that the takes of several loops can overlap.
       const attempt = await taking;
       if (attempt !== undefined) return attempt;
     }
   }
 
+  /** Returns the kind of job to take now, or undefined. Has the side effects of chooseTake(). */
   #choose(): TakeKind | undefined {
     this.#jobs.checkOpen();
     const source = this.#source;

@@ -17,7 +17,11 @@ export class Job<T = unknown> {
   readonly key: string;
   /** The data that was passed to `add`. Each attempt gets its own copy. */
   readonly data: T;
-  /** The number of this attempt, starting at 1. An attempt interrupted by an orderly stop is not counted. */
+  /**
+   * The number of this attempt, starting at 1. An earlier attempt is not counted if an orderly stop, such
+   * as `close()`, interrupted it. An attempt that ended in a crash may not be counted either, if another
+   * job could have caused the crash. See docs/guides/jobs.md.
+   */
   readonly attempt: number;
   readonly #control: JobControl;
 
@@ -38,7 +42,8 @@ export class Job<T = unknown> {
    *  - `ERR_CLOSED`: the log or the thread's pool was closed.
    *
    * A computation that never awaits can poll `job.signal.aborted` outside a transaction. It must read
-   * `job.signal` each time, because reading the property checks the log.
+   * `job.signal` each time, because it is the repeated reading of this property that checks the log, about
+   * every 40 ms.
    */
   get signal(): AbortSignal {
     return this.#control.signal();
@@ -48,8 +53,8 @@ export class Job<T = unknown> {
    * Finishes the job before its function returns. In a transaction, the job is finished if and only if the
    * transaction commits, so the transaction's changes take effect exactly once.
    *
-   * @throws `ERR_SESSION_EXPIRED`, or the reason of {@link signal}, if this thread has lost the job. The
-   *   enclosing transaction then has no effect.
+   * @throws `ERR_SESSION_EXPIRED`, or the reason of {@link signal}, if this thread has lost the job or has
+   *   already finished it. The enclosing transaction then has no effect.
    */
   async finish(): Promise<void> {
     if (this.#control.isInBody()) return this.finishSync();
@@ -80,6 +85,7 @@ export class Job<T = unknown> {
   }
 }
 
+/** Returns the error for an attempt whose job no longer belongs to this thread. */
 export function lostError(key: string): TangoError {
   const text = `the job was deleted, or another thread has taken it: key=${JSON.stringify(key)}`;
   return new TangoError('ERR_SESSION_EXPIRED', text);

@@ -29,9 +29,12 @@ import { runOf } from './job-rules.ts';
 import type { JobTable } from './job-table.ts';
 import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 
-/** How often the log is read while jobs run. A subscription would slow down every writer. */
+/** How often the log is read while jobs run. Being woken at each append would slow down every writer. */
 const POLL_MS = 20;
-/** A function reads `job.signal` this many times to test it and subscribe. Further reads count as polling. */
+/**
+ * A job's function typically reads `job.signal` twice: to test `aborted`, and to add a listener. Further
+ * reads count as polling.
+ */
 const SUBSCRIPTION_READS = 2;
 const LATE_PREFIX = 'after the job had finished: ';
 
@@ -74,6 +77,7 @@ export class RunningJobs<T> implements SlotOwner {
   #isPolling = false;
   /** When the log was last checked. */
   #checkedMs = 0;
+  /** The write of the CONCURRENT flag, while it is in flight. */
   #flagging: Promise<void> | undefined;
 
   constructor(context: JobsContext<T>) {
@@ -128,7 +132,7 @@ export class RunningJobs<T> implements SlotOwner {
     return attempt;
   }
 
-  /** Calls `handler`, unless the job is already lost, and records the result. `stop` is the signal of `work`. */
+  /** Calls `handler` unless the job is lost, and records the result. `stop` is the signal of `work`. */
   async run(attempt: Attempt<T>, handler: JobHandler<T>, stop: AbortSignal): Promise<void> {
     try {
       const flagging = attempt.state === 'running' ? attempt.slot.start() : undefined;
@@ -165,7 +169,10 @@ export class RunningJobs<T> implements SlotOwner {
     }
   }
 
-  /** Releases the jobs that the log assigns to this thread but that nothing here runs. */
+  /**
+   * Releases the jobs that the log assigns to this thread but that have no attempt here. That can happen if
+   * a take reached the log although its caller got an error.
+   */
   releaseOrphans(): void {
     if (this.#taking > 0 || this.#context.sessions.isCutOff) return;
     const { table, thread, change, now } = this.#context;
@@ -223,7 +230,7 @@ export class RunningJobs<T> implements SlotOwner {
 
   #jobOf(attempt: Attempt<T>): Job<T> {
     const { isInBody, change, changeSync, now } = this.#context;
-    // Node creates `controller.signal` lazily, at the cost of a whole short job, so avoid reading it here.
+    // Avoid reading `controller.signal` here. Node creates it lazily, which costs as much as a short job.
     const { controller } = attempt;
     const completion = (): Operation<T> => {
       // The log alone cannot reject this: the thread may have retaken the job with the same attempt number.
@@ -233,9 +240,9 @@ export class RunningJobs<T> implements SlotOwner {
     let reads = 0;
     return new Job(attempt.entry, {
       signal: () => {
-        // Check the log only for a function that polls. Otherwise an abort between its test of `aborted`
-        // and its subscription would be missed. Never check in a transaction, where the view has
-        // uncommitted changes.
+        // Check the log only for a function that polls. A check at every read could abort the signal after
+        // the function has tested `aborted` and before it adds its listener, which would then never fire.
+        // Never check in a transaction, where the view has uncommitted changes.
         const isPolled =
           ++reads > SUBSCRIPTION_READS && performance.now() - this.#checkedMs > 2 * POLL_MS;
         if (isPolled && !isInBody()) this.#check(attempt);
@@ -256,7 +263,7 @@ export class RunningJobs<T> implements SlotOwner {
     return attempt.state === 'running';
   }
 
-  /** Reads the log. If this thread has lost all its jobs, aborts their attempts and returns false. */
+  /** Catches up with the log. If this thread has lost all its jobs, aborts them and returns false. */
   #checkThread(): boolean {
     this.#checkedMs = performance.now();
     try {

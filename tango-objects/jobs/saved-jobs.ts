@@ -4,6 +4,7 @@ import { NEW_ISOLATION } from './job-entry.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobTerms } from './job-terms.ts';
 
+/** A JobSpec whose data is a plain value instead of a Stored value. */
 export interface SavedSpec<T> {
   readonly data: T;
   readonly terms: JobTerms;
@@ -21,7 +22,7 @@ export interface SavedJob<T> extends SavedSpec<T> {
   readonly next: SavedSpec<T> | undefined;
 }
 
-/** Yields all jobs, waiting jobs first. A running job is saved as a waiting job whose attempt has counted. */
+/** Yields all jobs, waiting jobs first. A running job is saved as waiting, and its attempt counts. */
 export function* savedJobs<T>(table: JobTable<T>): Iterable<SavedJob<T>> {
   for (const state of ['waiting', 'running', 'failed'] as const) {
     for (const job of table.list(state)) {

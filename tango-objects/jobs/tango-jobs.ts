@@ -1,4 +1,7 @@
-/** TangoJobs, the public job queue. The state is in job-table.ts and the transitions are in job-rules.ts. */
+/**
+ * TangoJobs, the public job queue. The state is in job-table.ts, the transitions are in job-rules.ts, and
+ * job-entry.ts defines the vocabulary of this folder.
+ */
 
 import {
   checkFunction,
@@ -60,9 +63,9 @@ import { JobWorkers, TIMER_MS_MAX } from './job-workers.ts';
 import { RunningJobs } from './running-jobs.ts';
 import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 
-/** The conflict key of operations that name no job. */
+/** The conflict key of operations that name no job, such as a take. */
 const TAKE_CONFLICT_KEY = 'taking';
-/** The conflict key of a job, which never equals TAKING. */
+/** The conflict key of a job, which never equals TAKE_CONFLICT_KEY. */
 const conflictKeyOfJob = (key: string): string => `job ${key}`;
 const CONCURRENCY_MAX = 10_000;
 const STATES = ['waiting', 'running', 'failed'] as const;
@@ -73,13 +76,14 @@ export interface JobInfo<T> {
   readonly key: string;
   /** The data that was passed to `add`. */
   readonly data: T;
-  /** The number of attempts that have started. An attempt interrupted by an orderly stop is not counted. */
+  /** The number of attempts that have started and count against `retries`. See {@link Job.attempt}. */
   readonly attempt: number;
   /** The time at which the job is or was due, comparable with `Date.now()`. */
   readonly dueAt: number;
   /**
-   * Why the last attempt failed: the error and its causes, in at most 4,000 characters. Undefined if no
-   * attempt has failed. A repeating job retains the error until a run succeeds.
+   * Why the last attempt failed: the error and its causes, in at most 4,000 characters. Undefined if there
+   * is no error. A job that follows a permanently failed run under the same key, such as the next run of a
+   * repeating job, inherits the error.
    */
   readonly error: string | undefined;
 }
@@ -114,13 +118,15 @@ export interface WorkOptions {
  * A job queue that any thread of any process can work on. Open it with `tango.jobs(name)`.
  *
  * A job runs at least once, and the changes in the transaction that finishes it take effect exactly once. A
- * job belongs to the thread that took it until that thread exits, so there is no lease to renew. If the
- * job's function throws or its thread dies, the job is retried after a backoff. A job that has used up its
- * retries is marked as failed, and the last 1,000 failed jobs are retained.
+ * running job has no timeout and no lease to renew; {@link Job.signal} lists how a thread can lose it. If
+ * the job's function throws or its thread dies, the job is retried after a backoff. A job that has used up
+ * its retries fails permanently. The last 1,000 such jobs are retained, except where a repetition or a
+ * newer job takes over the key.
  *
- * Jobs run by priority, then by due time, which is measured with `Date.now()`. Adding, taking and finishing
- * a job cost O(log n). In a transaction, `add` conflicts with nothing, `finish` and `delete` conflict with
- * changes to the same job, and `list` and `stats` conflict with every change.
+ * Jobs run by priority, then by due time, which is measured with `Date.now()`. Jobs that are suspected of
+ * crashing their thread are scheduled separately. Adding, taking and finishing a job cost O(log n). In a
+ * transaction, `add` conflicts with nothing, `finish` and `delete` conflict with changes to the same job
+ * and with the orderly stop of a thread, and `list` and `stats` conflict with every change.
  *
  * See docs/guides/jobs.md, and {@link TangoObject} for the errors that every object can throw.
  *
@@ -185,13 +191,15 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   /**
    * Adds a job, and resolves to its key once the job is in the log.
    *
-   * Each key has at most one waiting job. If the key already has a job, the result depends on that job's
-   * state:
+   * Each key has at most one job in the waiting state. If the key already has a job, the result depends on
+   * that job's state:
    *
-   *  - Waiting: its data and options are replaced, and its attempt count is retained. Replacing a one-off
-   *    job never postpones it. A repeating job retains its next run unless `everyMs` or `delayMs`
-   *    has changed.
-   *  - Running: the new job waits until the running job has finished or failed permanently.
+   *  - Waiting: its data and options are replaced, and its attempt count is retained. If the new job does
+   *    not repeat, the earlier of the two due times applies. A repeating job retains its next run unless
+   *    `everyMs` or `delayMs` has changed.
+   *  - Running: the new job becomes its successor, which {@link list} does not show. The successor waits
+   *    until the job has finished or failed permanently, but replaces a retry if it is already due when an
+   *    attempt fails. Another `add` replaces the successor.
    *  - Failed: a new job replaces the failed one, and does not inherit its options. Use this to rerun a job.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or the data cannot be encoded.
@@ -223,7 +231,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * and a job that was added with the same key in the meantime is removed too.
    *
    * @returns True if the key had a job.
-   * @throws `ERR_INVALID_ARGUMENT` if the key is not a string of 1 to 1,024 characters.
+   * @throws `ERR_INVALID_ARGUMENT`, immediately, if the key is not a string of 1 to 1,024 characters.
    */
   delete(key: string): Promise<boolean> {
     checkKey(key);
@@ -262,8 +270,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * Takes jobs and calls `run` for each of them in this thread. A job is finished when `run` returns or its
    * promise resolves, and is retried later if `run` throws or rejects.
    *
-   * Resolves once `signal` is aborted or the log is closed, and the running jobs have ended. Until then the
-   * call keeps the thread alive. If the log or the disk is full, the call waits for free space.
+   * Resolves once `signal` is aborted or the log or the thread's pool is closed, and the running jobs have
+   * ended. Until then the call keeps the thread alive. If the log or the disk is full, the call waits for
+   * free space.
    *
    * @throws `ERR_DROPPED` if the object is dropped.
    * @throws `ERR_DISK_FAILED` or `ERR_CORRUPT` if the log can no longer be written or read.
@@ -329,7 +338,10 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return [];
   }
 
-  /** @internal Returns the first session of each thread whose death this object must be notified of. */
+  /**
+   * @internal Names one session of each thread that has jobs or flags here. These sessions need not have
+   *   ended: Sessions calls endSession() for each of them once its thread is dead.
+   */
   endedSessions(): Iterable<SessionId> {
     const workers = this.#table.workers().map(incarnationOf);
     return Array.from(new Set([...workers, ...this.#table.flaggedThreads()]), firstSessionOf);
@@ -340,7 +352,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     const thread = incarnationOf(session);
     // If several threads of one process have died, a job in any of them may have crashed the process.
     const dead = this.#workingThreads(true).filter((other) => isSameProcess(thread, other));
-    // An isolated job is still blamed for the crash, because isolation never stops other threads.
+    // An isolated job is not excused. Other threads keep running ordinary jobs during its isolation, so it
+    // might never be the only running job when it crashes the process.
     const excused = dead.filter((other) => !this.#table.runsIsolated(other));
     const isFlagged = (other: number): boolean => this.#table.hasFlag(other, ThreadFlag.CONCURRENT);
     if (dead.length > 1 && !excused.every(isFlagged)) {
@@ -355,7 +368,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     }
   }
 
-  /** @internal */
+  /** @internal This method and the next two implement SessionHolder. */
   isBusy(): boolean {
     return this.#running.isBusy;
   }
@@ -522,7 +535,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return [...new Set(workers.map(incarnationOf))];
   }
 
-  /** Writes a worker's operation. ANY_GENERATION lets it through even if the thread's session has expired. */
+  /** Writes an operation. With ANY_GENERATION, it is accepted even if this thread's session has expired. */
   #change<R>(operation: Operation<T>): Promise<R> {
     // Registers this object now, so that close() finds it while its first take is still in flight.
     if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) this.#sessions?.watch(this);

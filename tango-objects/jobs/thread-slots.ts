@@ -1,8 +1,8 @@
 /**
  * Schedules the jobs of this thread across all jobs objects and logs. A crash kills all these jobs, so an
  * isolated job (a job suspected of crashing its thread) has to run apart from all of them. The thread
- * alternates between a batch of isolated jobs and a phase of ordinary jobs. Every wait is bounded, because
- * a job may run for hours, or wait for another job.
+ * alternates between a batch of isolated jobs and a phase of ordinary jobs. A job blocks other jobs only
+ * for a limited time, because it may run for hours, or wait for a job that it blocks.
  */
 import { isMainThread } from 'node:worker_threads';
 import { performance } from '../../shared-memory/real-time.ts';
@@ -12,8 +12,8 @@ const HOLD_MS = 10_000;
 /** How long an isolated job waits for an ordinary job to end before it starts beside that job. */
 const WAIT_MS = 1000;
 /**
- * The minimum length of the ordinary phase, so that waiting callers notice it. Otherwise the phase lasts as
- * long as the batch before it.
+ * The ordinary phase lasts as long as the batch before it, but at most HOLD_MS and at least this long, so
+ * that waiting callers notice it.
  */
 const ORDINARY_PHASE_MS_MIN = 100;
 
@@ -38,7 +38,7 @@ const reserved = new Map<SlotOwner, number>();
 const started = new Map<SlotOwner, number>();
 /** The slots of isolated jobs, including joining jobs. */
 const isolatedSlots = new Set<Slot>();
-/** The callers that have a due isolated or ordinary job but may not take it yet. */
+/** The callers of chooseTake() that have a due isolated or ordinary job but may not take it yet. */
 const waitingIsolated = new Set<object>();
 const waitingOrdinary = new Set<object>();
 /**
@@ -47,11 +47,15 @@ const waitingOrdinary = new Set<object>();
  * thread runs its first isolated job alone.
  */
 const batch = { caller: undefined as object | undefined, remaining: 0 };
+/** How many isolated jobs have ended in this thread without crashing it. */
 let survivedCount = 0;
 let ordinaryPhaseEndsMs = 0;
 let watchesExit = false;
 
-/** A reservation for one job in this thread, from the request to take it until its function has ended. */
+/**
+ * A reservation for one job in this thread, from the request to take it until its result is recorded or the
+ * job is lost.
+ */
 export class Slot {
   readonly #owner: SlotOwner;
   readonly kind: TakeKind;
@@ -73,18 +77,26 @@ export class Slot {
     if (reserved.size > 1) for (const slotOwner of reserved.keys()) void slotOwner.flagConcurrent();
   }
 
+  /**
+   * True during the first WAIT_MS of an ordinary job, or the first HOLD_MS (see extendHold) of an isolated
+   * job. chooseIsolated() and mayTakeOrdinary() make other jobs wait during that time.
+   */
   get isHolding(): boolean {
     return performance.now() - this.#reservedMs < this.#holdMs;
   }
 
   /**
-   * Blocks other jobs for longer after each shared crash, so a job that crashes late finally does so alone.
+   * Sets how long the job blocks other jobs. The time doubles with each shared crash, so that a job that is
+   * slow to crash is eventually alone when it does.
    */
   extendHold(sharedCrashes: number): void {
     this.#holdMs = HOLD_MS * 2 ** sharedCrashes;
   }
 
-  /** Call BEFORE the job's function. If a promise is returned, the function must wait for it. */
+  /**
+   * Call BEFORE the job's function. If other jobs are running, flags the thread as concurrent. Await the
+   * returned promise, if any, before calling the function, so that the flag is in the log before a crash.
+   */
   start(): Promise<unknown> | undefined {
     const isAlone = started.size === 0;
     this.#isStarted = true;
@@ -112,8 +124,8 @@ export class Slot {
 }
 
 /**
- * Returns the kind of job that the caller may take now, or undefined if it has to wait. Call stopChoosing()
- * when the wait is over.
+ * Returns the kind of job that the caller may take now, or undefined if it has to wait. Registers the
+ * caller as waiting for any due job that it may not take yet, so call stopChoosing() when the wait is over.
  */
 export function chooseTake(
   caller: object,

@@ -54,7 +54,8 @@ type Operation<T> = AtIndex<T> | readonly [typeof APPEND, ...values: T[]] | read
 const END = 'end';
 
 /**
- * A longer slice counts as a read of the whole list, because a commit record lists every key that was read.
+ * The most elements of one slice() that a transaction records as separate conflict keys. A longer slice
+ * counts as a read of the whole list, because a commit record lists every key that was read.
  */
 const SLICE_KEYS_MAX = 64;
 
@@ -78,7 +79,8 @@ class OutOfBounds {
  *
  * Elements that you read are frozen, or copied if they cannot be frozen. Reading or changing one element is
  * O(log n), a slice of m elements is O(log n + m), and iteration is O(n). In a transaction, reading an
- * element conflicts with `set` of that element and with every `insert`, `delete` and `clear`; see
+ * element conflicts with `set` of that element and with every `insert`, `delete` and `clear`. A read of a
+ * negative index, or of an index beyond the end, also conflicts with `push` and `append`. See
  * docs/guides/objects.md for the other calls. {@link TangoObject} lists the errors that every object can
  * throw.
  */
@@ -97,8 +99,9 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   readonly #binding: ObjectBinding;
+  /** Copy-on-write: an iterator, checkpoint or rollback retains the tree, and the view uses a fork. */
   #elements = new CountedTree<Stored<T>>();
-  /** The index of the first speculatively appended element, or Infinity outside speculation. */
+  /** The list's length before the running transaction first changed it, or Infinity if it has not. */
   #speculativeFrom = Number.POSITIVE_INFINITY;
   /** The number of iterators created so far. tryOut() uses it to detect new iterators. */
   #iterators = 0;
@@ -111,7 +114,8 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   /**
    * Returns the element at `index`, or `undefined` if the index is out of bounds. A negative index counts
-   * from the end, so -1 is the last element. Like every read, it is synchronous and linearizable.
+   * from the end, so -1 is the last element. Like every read, it is synchronous and sees every completed
+   * change. With etcd, await {@link Tango.sync} first to see the latest changes of other processes.
    *
    * @throws `ERR_INVALID_ARGUMENT` if `index` is not an integer.
    */
@@ -147,7 +151,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   /**
    * Returns the index of the first element that equals `value`, or -1 if there is none. Values are compared
-   * by content, as by `util.isDeepStrictEqual`. O(n).
+   * by content, as by `util.isDeepStrictEqual`, except that the elements 0 and -0 are equal. O(n).
    */
   indexOf(value: T): number {
     const normalized = roundTrip(value);
@@ -405,8 +409,9 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   /**
-   * Brings the view up to date, and records the keys that a read of `index` depends on. An element that
-   * existed when the transaction began does not depend on END, because appends do not move it.
+   * Brings the view up to date, and records the keys that a read of `index` depends on. If `index` is not
+   * negative and its element existed when the transaction began, the read does not depend on END, because
+   * appends do not move the element.
    */
   #readElement(index: number): void {
     this.ready(index < 0 ? END : index);
@@ -417,6 +422,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     else if (index < 0 && length + index >= 0) this.ready(length + index);
   }
 
+  /** Brings the view up to date, and records the keys that a slice depends on. See #readElement(). */
   #readSlice(start: number, end: number | undefined): void {
     if (!this.#binding.isInBody()) return this.ready();
     this.ready(start < 0 || end === undefined || end < 0 ? END : start);
@@ -438,6 +444,7 @@ function clampIndex(index: number, length: number): number {
   return index < 0 ? Math.max(0, length + index) : Math.min(index, length);
 }
 
+/** Accepts every safe integer, including negative integers. */
 function checkAnyInteger(name: string, value: unknown): void {
   checkInteger(name, value, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
 }

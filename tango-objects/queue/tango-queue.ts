@@ -58,8 +58,8 @@ const COMPACT_MIN = 64;
  * must be retried after a failure, use {@link TangoJobs}. `push` and `shift` are O(1).
  *
  * In a transaction, `peek` and `shift` conflict with other shifts and with `clear`, but with `push` only if
- * the queue was empty. `length` and iteration conflict with every change. {@link TangoObject} lists the
- * errors that every object can throw.
+ * the queue was empty or the transaction had emptied it. `length` and iteration conflict with every change.
+ * {@link TangoObject} lists the errors that every object can throw.
  *
  * @example
  * ```js
@@ -81,13 +81,14 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   readonly #binding: ObjectBinding;
-  /** The elements from number #first on. The elements before #head have already been shifted. */
-  #elements: Stored<T | undefined>[] = [];
   /**
-   * Elements are numbered in push order. #first is the number of #elements[0], and #head is the number of
-   * the next element to shift.
+   * Elements are numbered in push order. The array holds the elements from number #first on, including
+   * those below #head, which have already been shifted.
    */
+  #elements: Stored<T | undefined>[] = [];
+  /** The number of #elements[0]. */
   #first = 0;
+  /** The number of the next element to shift. */
   #head = 0;
   /** The number of the first speculatively pushed element, or Infinity outside speculation. */
   #speculativeFrom = Number.POSITIVE_INFINITY;
@@ -95,7 +96,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   #iteratorLimit = 0;
   /** Makes this thread's take() calls claim elements one at a time, in order. */
   readonly #takers = new WaitQueue();
-  /** Elements below this number are already claimed by take() in this thread. */
+  /** For each element below this number, a take() in this thread has already sent a shift (a claim). */
   #claimed = 0;
 
   /** @internal Use `tango.queue`. */
@@ -106,7 +107,8 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /**
    * Returns the first element without removing it, or `undefined` if the queue is empty. The element is
-   * frozen, or copied if it cannot be frozen. Like every read, it is synchronous and linearizable.
+   * frozen, or copied if it cannot be frozen. Like every read, it is synchronous and sees every completed
+   * change. With etcd, await {@link Tango.sync} first to see the latest changes of other processes.
    */
   peek(): T | undefined {
     this.#readHead();
@@ -169,7 +171,8 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /**
    * Waits until the queue has an element, removes it, and resolves to it. Waiting keeps the thread alive.
-   * The calls of one thread are served roughly in order; between threads, the fastest wins.
+   * The calls of one thread are served roughly in order; between threads, the element goes to the removal
+   * that reaches the log first.
    *
    * Once the removal has been sent to the log, `signal` has no effect and the element is delivered. If the
    * thread dies or closes the log at that moment, the element is lost, as with {@link shift}.
@@ -219,7 +222,8 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     OPERATIONS.check(operation);
     if (operation[0] === PUSH) return elementsSize(operation.slice(1));
     if (operation[0] === CLEAR) return FREES_UNKNOWN;
-    // All shifts have the same conflict key, but each removes a different element.
+    // Each shift removes a different element, so skip the elements that earlier shifts in the same entry
+    // remove. The result includes the bytes that those shifts free.
     const [next, freed] = [this.#head + (earlier?.count ?? 0), earlier?.bytes ?? 0];
     if (next >= this.#tail) return Math.min(-freed, ALWAYS_ALLOWED);
     return -freed - elementSize(contentOf(this.#elements[next - this.#first]));
@@ -246,7 +250,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     });
   }
 
-  /** No slot is released during speculation, so a rollback only truncates the array and resets #head. */
+  /** Speculation never clears or compacts the array, so a rollback only truncates it and resets #head. */
   protected override tryOut(): Undo {
     const head = this.#head;
     const tail = this.#tail;
@@ -259,6 +263,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     });
   }
 
+  /** The number that the next pushed element gets. */
   get #tail(): number {
     return this.#first + this.#elements.length;
   }
@@ -294,9 +299,9 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     }
   }
 
-  /** Sends a shift to the log. Resolves to NOTHING if another thread was faster. */
+  /** Sends a shift to the log. Resolves to EMPTY if the queue is empty when the shift is applied. */
   async #claim(): Promise<Shifted<T>> {
-    // Never claim beyond the tail: the free element may have been shifted in the meantime.
+    // Never claim beyond the tail: the unclaimed element may have been shifted in the meantime.
     this.#claimed = Math.min(Math.max(this.#claimed, this.#head) + 1, this.#tail);
     try {
       return await this.change<Shifted<T>>([SHIFT], [HEAD]);
@@ -318,7 +323,10 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     return element;
   }
 
-  /** Compacts the array once half of it has been shifted, which keeps push and shift amortized O(1). */
+  /**
+   * Drops the shifted elements from the array if the queue is empty, or if they are at least half of the
+   * array and at least COMPACT_MIN. This keeps push and shift amortized O(1).
+   */
   #compact(): void {
     if (this.#speculativeFrom !== Number.POSITIVE_INFINITY) return;
     const released = this.#head - this.#first;

@@ -14,9 +14,9 @@ type Operation<T> = readonly [value: T] | readonly [value: T, expected: T | unde
 /**
  * A single value that all threads share. Open it with {@link Tango.register}.
  *
- * Every operation takes time proportional to the size of the value at most. In a transaction, `get` and
- * `compareAndSet` conflict with every change of the register, while `set` reads nothing.
- * {@link TangoObject} lists the errors that every object can throw.
+ * Every operation is at most linear in the size of the value. In a transaction, `get` and `compareAndSet`
+ * conflict with every change of the register, while `set` reads nothing. {@link TangoObject} lists the
+ * errors that every object can throw.
  */
 export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   static readonly typeName: string = 'register';
@@ -32,7 +32,8 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
 
   /**
    * Returns the value, or `undefined` if it has never been set. The value is frozen, or copied if it cannot
-   * be frozen. Like every read, it is synchronous and linearizable.
+   * be frozen. Like every read, it is synchronous and sees every completed change. With etcd, await
+   * {@link Tango.sync} first to see the latest changes of other processes.
    */
   get(): T | undefined {
     return this.query(() => forReader(this.#value));
@@ -54,7 +55,8 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
 
   /**
    * Atomically sets `value` if the register currently holds `expected`. Resolves to true if it did. Values
-   * are compared by content, as by `util.isDeepStrictEqual`.
+   * are compared by content, as by `util.isDeepStrictEqual`, except that a register that holds 0 also
+   * matches -0, and vice versa.
    *
    * @throws `ERR_INVALID_ARGUMENT` if either value cannot be encoded.
    * @example

@@ -34,8 +34,8 @@ type Operation<T> = readonly [typeof ADD | typeof DELETE, value: T] | readonly [
  * read are frozen, or copied if they cannot be frozen. In a transaction, `has`, `add` and `delete` conflict
  * only with changes of that value and with `clear`, while `size` and iteration conflict with every change.
  *
- * `has`, `size`, `add`, `delete` and `clear` are O(1). An object value is encoded on each use, in time
- * proportional to its size. {@link TangoObject} lists the errors that every object can throw.
+ * `has`, `size`, `add`, `delete` and `clear` are O(1). A value that is an object is encoded on each use, in
+ * time proportional to its size. {@link TangoObject} lists the errors that every object can throw.
  */
 export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'set';
@@ -50,7 +50,10 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
 
   readonly #members = new KeyedMap<T, undefined>();
 
-  /** Returns true if the set contains the value. Like every read, it is synchronous and linearizable. */
+  /**
+   * Returns true if the set contains the value. Like every read, it is synchronous and sees every completed
+   * change. With etcd, await {@link Tango.sync} first to see the latest changes of other processes.
+   */
   has(value: T): boolean {
     this.ready(value);
     return this.#members.has(value);
@@ -180,6 +183,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   #iterator<E>(pick: (value: T) => E): IterableIterator<E> {
     this.ready();
     const cursor = this.#members.cursor();
+    // advance() takes a time because maps use it to skip expired entries. A set has no deadlines.
     return new LazyIterator<E>(() =>
       cursor.advance(BEFORE_ALL_DEADLINES) ? pick(freezeOrCopy(cursor.key)) : END,
     );
