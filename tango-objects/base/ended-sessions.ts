@@ -13,7 +13,7 @@ export class EndedSessions {
   readonly #own: OwnSession | undefined;
   #ended = new Set<SessionId>();
 
-  /** @param own This thread's session, which is notified when it has ended. Undefined in a read-only view. */
+  /** @param own Notified if one of this thread's sessions ends. Undefined in a read-only view. */
   constructor(own: OwnSession | undefined) {
     this.#own = own;
   }
@@ -36,7 +36,7 @@ export class EndedSessions {
       return;
     }
     const dead = incarnationOf(session);
-    for (const one of this.#ended) if (incarnationOf(one) === dead) this.#ended.delete(one);
+    for (const ended of this.#ended) if (incarnationOf(ended) === dead) this.#ended.delete(ended);
   }
 
   /**

@@ -6,7 +6,7 @@
 import { types } from 'node:util';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 
-/** A value as a view stores it: deeply frozen, or wrapped in Held if it cannot be frozen. */
+/** A value as a view stores it: deeply frozen, or wrapped in Unfreezable if it cannot be frozen. */
 export type Stored<T> = T | Unfreezable<T>;
 
 class Unfreezable<T> {
@@ -36,7 +36,7 @@ export function contentOf<T>(stored: Stored<T>): T {
   return stored instanceof Unfreezable ? stored.content : stored;
 }
 
-/** Returns a mutable deep copy, for a caller that has removed the value or is about to replace it. */
+/** Returns a deep copy that the caller may modify, such as a removed element or the data of a job. */
 export function mutableCopyOf<T>(stored: Stored<T>): T {
   return copyOf(contentOf(stored));
 }
@@ -59,8 +59,8 @@ function tryFreeze(value: object, ancestors: object[]): boolean {
   if (Object.isFrozen(value)) return true;
   if (!isPlain(value) || ancestors.includes(value)) return false;
   ancestors.push(value);
-  for (const one of Object.values(value)) {
-    if (isObject(one) && !tryFreeze(one, ancestors)) return false;
+  for (const child of Object.values(value)) {
+    if (isObject(child) && !tryFreeze(child, ancestors)) return false;
   }
   ancestors.pop();
   Object.freeze(value);
@@ -89,9 +89,11 @@ class Copies {
   }
 }
 
+/** The maximum length of `Copies.#first`: 16 pairs. */
 const LINEAR_SEARCH_MAX = 2 * 16;
 
 function deepCopy(value: object, copies: Copies): object {
+  // A Date is not recorded in `copies`, so a Date that occurs twice becomes two Dates.
   if (value instanceof Date) return new Date(value.getTime());
   const known = copies.of(value);
   if (known !== undefined) return known;
@@ -99,18 +101,19 @@ function deepCopy(value: object, copies: Copies): object {
     const copy = (Array.isArray(value) ? value.slice() : { ...value }) as Record<string, unknown>;
     copies.add(value, copy);
     for (const name in copy) {
-      const one = copy[name];
-      if (isObject(one)) copy[name] = deepCopy(one, copies);
+      const child = copy[name];
+      if (isObject(child)) copy[name] = deepCopy(child, copies);
     }
     return copy;
   }
-  const copyChild = (one: unknown): unknown => (isObject(one) ? deepCopy(one, copies) : one);
+  const copyChild = (child: unknown): unknown =>
+    isObject(child) ? deepCopy(child, copies) : child;
   const copy = emptyCopyOf(value);
   copies.add(value, copy);
   if (value instanceof Map)
-    for (const [key, one] of value)
-      (copy as Map<unknown, unknown>).set(copyChild(key), copyChild(one));
-  if (value instanceof Set) for (const one of value) (copy as Set<unknown>).add(copyChild(one));
+    for (const [key, child] of value)
+      (copy as Map<unknown, unknown>).set(copyChild(key), copyChild(child));
+  if (value instanceof Set) for (const child of value) (copy as Set<unknown>).add(copyChild(child));
   return copy;
 }
 

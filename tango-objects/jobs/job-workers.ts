@@ -8,7 +8,7 @@ import { whenAborted } from '../../runtime/log/abort.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
 import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
-import type { Attempt, RunJob, RunningJobs } from './running-jobs.ts';
+import type { Attempt, JobHandler, RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
 
 /** The longest delay that setTimeout() supports. */
@@ -36,11 +36,11 @@ export class JobWorkers<T> {
     this.#jobs = jobs;
   }
 
-  /** Resolves once `signal` is aborted or the log is closed, and the current job has ended. */
-  async work(run: RunJob<T>, signal: AbortSignal): Promise<void> {
+  /** Runs one loop. Resolves once `signal` is aborted or the log is closed, and the current job has ended. */
+  async work(handler: JobHandler<T>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        await this.#jobs.run(await this.#next(signal), run, signal);
+        await this.#jobs.run(await this.#next(signal), handler, signal);
       } catch (error) {
         // Reported even after an abort, because the result of the last job may not be durable.
         if (codeOf(error) === 'ERR_DISK_FAILED') throw error;
@@ -67,11 +67,13 @@ export class JobWorkers<T> {
         stopChoosing(this);
         this.#idleLoops.release();
       }
+      // Awaited AFTER leaving the head of the queue, so that the takes of several loops can overlap.
       const attempt = await taking;
       if (attempt !== undefined) return attempt;
     }
   }
 
+  /** Returns the kind of job to take now, or undefined. Has the side effects of chooseTake(). */
   #choose(): TakeKind | undefined {
     this.#jobs.checkOpen();
     const source = this.#source;

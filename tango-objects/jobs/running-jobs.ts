@@ -29,9 +29,12 @@ import { runOf } from './job-rules.ts';
 import type { JobTable } from './job-table.ts';
 import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 
-/** How often the log is read while jobs run. A subscription would slow down every writer. */
+/** How often the log is read while jobs run. Being woken at each append would slow down every writer. */
 const POLL_MS = 20;
-/** A function reads `job.signal` this many times to test it and subscribe. Further reads count as polling. */
+/**
+ * A job's function typically reads `job.signal` twice: to test `aborted`, and to add a listener. Further
+ * reads count as polling.
+ */
 const SUBSCRIPTION_READS = 2;
 const LATE_PREFIX = 'after the job had finished: ';
 
@@ -50,12 +53,12 @@ export interface JobsContext<T> {
   changeSync<R>(operation: Operation<T>, durability?: 'later'): R;
 }
 
-export type RunJob<T> = (job: Job<T>) => unknown;
+export type JobHandler<T> = (job: Job<T>) => unknown;
 
 /** One attempt of this thread at a job, from the take until its result is recorded. */
 export interface Attempt<T> {
   readonly entry: JobEntry<T>;
-  readonly run: Run;
+  readonly id: Run;
   readonly slot: Slot;
   readonly controller: AbortController;
   /** In the state 'lost', the signal is aborted and the function's result is ignored. */
@@ -74,6 +77,7 @@ export class RunningJobs<T> implements SlotOwner {
   #isPolling = false;
   /** When the log was last checked. */
   #checkedMs = 0;
+  /** The write of the CONCURRENT flag, while it is in flight. */
   #flagging: Promise<void> | undefined;
 
   constructor(context: JobsContext<T>) {
@@ -117,7 +121,7 @@ export class RunningJobs<T> implements SlotOwner {
     if (entry === undefined) return undefined;
     if (entry.isolation !== undefined) slot.extendHold(entry.isolation.sharedCrashes);
     const controller = new AbortController();
-    const attempt: Attempt<T> = { entry, run: runOf(entry), slot, controller, state: 'running' };
+    const attempt: Attempt<T> = { entry, id: runOf(entry), slot, controller, state: 'running' };
     // The key may have been deleted, added and taken again since the last check.
     const previous = this.#running.get(entry.key);
     this.#attempts.add(attempt);
@@ -128,8 +132,8 @@ export class RunningJobs<T> implements SlotOwner {
     return attempt;
   }
 
-  /** Calls `run`, unless the job is already lost, and records the result. `stop` is the signal of `work`. */
-  async run(attempt: Attempt<T>, run: RunJob<T>, stop: AbortSignal): Promise<void> {
+  /** Calls `handler` unless the job is lost, and records the result. `stop` is the signal of `work`. */
+  async run(attempt: Attempt<T>, handler: JobHandler<T>, stop: AbortSignal): Promise<void> {
     try {
       const flagging = attempt.state === 'running' ? attempt.slot.start() : undefined;
       if (flagging !== undefined) await flagging;
@@ -137,7 +141,7 @@ export class RunningJobs<T> implements SlotOwner {
       if (!this.#check(attempt)) return;
       if (stop.aborted) return await this.#record(attempt, RELEASE);
       try {
-        await run(this.#jobOf(attempt));
+        await handler(this.#jobOf(attempt));
       } catch (error) {
         if (isCausedBy(stop, error)) return await this.#record(attempt, RELEASE);
         return await this.#recordError(attempt, error);
@@ -149,11 +153,11 @@ export class RunningJobs<T> implements SlotOwner {
   }
 
   /** Marks an attempt as finished. Called from apply(), but not for a speculative change. */
-  finished(run: Run): void {
-    const attempt = this.#running.get(run[0]);
-    if (attempt?.run.every((part, i) => part === run[i]) !== true) return;
+  finished(id: Run): void {
+    const attempt = this.#running.get(id[0]);
+    if (attempt?.id.every((part, i) => part === id[i]) !== true) return;
     attempt.state = 'finished';
-    this.#running.delete(run[0]);
+    this.#running.delete(id[0]);
   }
 
   /** Schedules a check of these jobs (by default all). Called from apply() when they may have been lost. */
@@ -165,7 +169,10 @@ export class RunningJobs<T> implements SlotOwner {
     }
   }
 
-  /** Releases the jobs that the log assigns to this thread but that nothing here runs. */
+  /**
+   * Releases the jobs that the log assigns to this thread but that have no attempt here. That can happen if
+   * a take reached the log although its caller got an error.
+   */
   releaseOrphans(): void {
     if (this.#taking > 0 || this.#context.sessions.isCutOff) return;
     const { table, thread, change, now } = this.#context;
@@ -187,8 +194,7 @@ export class RunningJobs<T> implements SlotOwner {
       table().keysOf(thread).length > 0 || [...table().flaggedThreads()].includes(thread);
     if (this.isBusy || isKnown) {
       // Released one by one, so that change feeds name the jobs. LEAVE also covers takes still in flight.
-      for (const { run } of this.#running.values())
-        change([RELEASE, ...run, now()]).catch(() => {});
+      for (const { id } of this.#running.values()) change([RELEASE, ...id, now()]).catch(() => {});
       change([LEAVE, thread, now()]).catch(() => {});
     }
     this.abortAll(closedError());
@@ -224,19 +230,19 @@ export class RunningJobs<T> implements SlotOwner {
 
   #jobOf(attempt: Attempt<T>): Job<T> {
     const { isInBody, change, changeSync, now } = this.#context;
-    // Node creates `controller.signal` lazily, at the cost of a whole short job, so avoid reading it here.
+    // Avoid reading `controller.signal` here. Node creates it lazily, which costs as much as a short job.
     const { controller } = attempt;
     const completion = (): Operation<T> => {
       // The log alone cannot reject this: the thread may have retaken the job with the same attempt number.
       if (attempt.state === 'lost') throw controller.signal.reason;
-      return [COMPLETE, ...attempt.run, now()];
+      return [COMPLETE, ...attempt.id, now()];
     };
     let reads = 0;
     return new Job(attempt.entry, {
       signal: () => {
-        // Check the log only for a function that polls. Otherwise an abort between its test of `aborted`
-        // and its subscription would be missed. Never check in a transaction, where the view has
-        // uncommitted changes.
+        // Check the log only for a function that polls. A check at every read could abort the signal after
+        // the function has tested `aborted` and before it adds its listener, which would then never fire.
+        // Never check in a transaction, where the view has uncommitted changes.
         const isPolled =
           ++reads > SUBSCRIPTION_READS && performance.now() - this.#checkedMs > 2 * POLL_MS;
         if (isPolled && !isInBody()) this.#check(attempt);
@@ -251,13 +257,13 @@ export class RunningJobs<T> implements SlotOwner {
   /** Aborts the attempt if this thread has lost it. Returns whether it is still running. */
   #check(attempt: Attempt<T>): boolean {
     if (attempt.state === 'running' && this.#checkThread()) {
-      const isLost = this.#context.table().runningJob(attempt.run) === undefined;
+      const isLost = this.#context.table().runningJob(attempt.id) === undefined;
       if (isLost && attempt.state === 'running') this.#lose(attempt, lostError(attempt.entry.key));
     }
     return attempt.state === 'running';
   }
 
-  /** Reads the log. If this thread has lost all its jobs, aborts their attempts and returns false. */
+  /** Catches up with the log. If this thread has lost all its jobs, aborts them and returns false. */
   #checkThread(): boolean {
     this.#checkedMs = performance.now();
     try {
@@ -306,15 +312,15 @@ export class RunningJobs<T> implements SlotOwner {
   async #record(attempt: Attempt<T>, code: typeof COMPLETE | typeof RELEASE): Promise<void> {
     const { change, now } = this.#context;
     if (attempt.state !== 'running') return;
-    await untilRecorded(() => change([code, ...attempt.run, now()]));
+    await untilRecorded(() => change([code, ...attempt.id, now()]));
   }
 
   async #recordError(attempt: Attempt<T>, error: unknown): Promise<void> {
     const { name, change, now } = this.#context;
-    const { entry, run } = attempt;
+    const { entry, id } = attempt;
     const text = errorText(error);
     if (attempt.state === 'running') {
-      const wasRunning = await untilRecorded(() => change([REJECT, ...run, now(), text]));
+      const wasRunning = await untilRecorded(() => change([REJECT, ...id, now(), text]));
       if (wasRunning) return publishFailure(name, entry, retriesLeftOf(entry), error);
     }
     if (attempt.state !== 'finished' || isCausedBy(attempt.controller.signal, error)) return;
