@@ -43,7 +43,7 @@ interface PeriodicTask {
   readonly round: () => Procedure<void>;
   isRunning?: boolean;
   /** Set if the task was triggered while it was running. The next round then starts immediately. */
-  again?: boolean;
+  isTriggered?: boolean;
 }
 
 /** Creates the housekeeper and its log client. Only the housekeeper's thread loads this module. */
@@ -112,12 +112,12 @@ export class Housekeeper implements Actor {
   }
 
   #run(task: PeriodicTask): void {
-    task.again = task.isRunning === true;
-    if (task.again) return;
+    task.isTriggered = task.isRunning === true;
+    if (task.isTriggered) return;
     task.isRunning = true;
     const ended = (): void => {
       task.isRunning = false;
-      const delayMs = task.again ? 0 : task.everyMs;
+      const delayMs = task.isTriggered ? 0 : task.everyMs;
       this.#client.context.after(delayMs, -1 - this.#tasks.indexOf(task));
     };
     this.#client.run(task.round(), {

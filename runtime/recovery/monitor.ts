@@ -11,7 +11,7 @@ import type { Procedure } from '../log/procedure.ts';
 import { reconfigure } from './reconfigure.ts';
 import { diagnose, isSealed, repair } from './repair.ts';
 
-const PING_MS = 250;
+const HEARTBEAT_POLL_MS = 250;
 
 interface MonitorOptions {
   readonly client: LogAccess;
@@ -23,7 +23,7 @@ interface MonitorOptions {
 export class Monitor {
   readonly #options: MonitorOptions;
   readonly #stalls: StallDetector;
-  #pingedMs = Number.NEGATIVE_INFINITY;
+  #heartbeatsPolledMs = Number.NEGATIVE_INFINITY;
   /** The last epoch that was found sealed, and the time at which that was first observed. */
   #sealedEpoch = 0;
   #sealedMs = 0;
@@ -36,16 +36,16 @@ export class Monitor {
   /** Checks all actor threads once, and reconfigures the log if necessary. */
   *round(): Procedure<void> {
     const { client } = this.#options;
-    this.#ping();
+    this.#pollHeartbeats();
     yield* reconfigure(client, diagnose);
     if (this.#isSealedForLong()) yield* repair(client);
   }
 
-  #ping(): void {
+  #pollHeartbeats(): void {
     const { client, thread: own } = this.#options;
     const now = client.context.now();
-    if (now - this.#pingedMs < PING_MS) return;
-    this.#pingedMs = now;
+    if (now - this.#heartbeatsPolledMs < HEARTBEAT_POLL_MS) return;
+    this.#heartbeatsPolledMs = now;
     const { threads, sizes } = client.memory;
     for (let thread = 0; thread < sizes.actorThreads; thread++) {
       // Skip the backend thread: a slow disk would make it look stalled.

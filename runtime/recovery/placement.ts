@@ -31,19 +31,19 @@ export function pickHostThread(
   suspects: ReadonlySet<ThreadIndex>,
   peers: readonly ActorId[],
 ): ThreadIndex | undefined {
-  const last = memory.sizes.actorThreads - 1;
+  const housekeeperThread = memory.sizes.actorThreads - 1;
   const peerThreads = peers.map((peer) => memory.hosts.hostOf(hostIndexOf(peer)));
   let best: ThreadIndex | undefined;
-  let lowest = Number.POSITIVE_INFINITY;
-  for (let thread = 0; thread <= last; thread++) {
+  let lowestCost = Number.POSITIVE_INFINITY;
+  for (let thread = 0; thread <= housekeeperThread; thread++) {
     if (thread === ioThread(memory.sizes)) continue;
     if (memory.threads.state(thread) !== ThreadState.ALIVE || suspects.has(thread)) continue;
     let cost = actorsAt(memory, map, thread).length;
-    if (thread === last) cost += HOUSEKEEPER_COST;
+    if (thread === housekeeperThread) cost += HOUSEKEEPER_COST;
     if (!memory.threads.isServing(thread)) cost += STARTING_COST;
-    cost += PEER_COST * peerThreads.filter((home) => home === thread).length;
-    if (cost >= lowest) continue;
-    lowest = cost;
+    cost += PEER_COST * peerThreads.filter((host) => host === thread).length;
+    if (cost >= lowestCost) continue;
+    lowestCost = cost;
     best = thread;
   }
   return best;

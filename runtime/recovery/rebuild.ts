@@ -33,14 +33,16 @@ export function* rebuildOne(client: LogAccess): Procedure<boolean> {
     // Join only if the same rebuild is still pending. A reconfiguration may have changed it during the
     // copy.
     yield* reconfigure(client, ({ map }) => {
-      const now = rebuildOf(map.projection);
-      return now !== undefined && isSame(now, pending) ? { joined: now } : undefined;
+      const latest = rebuildOf(map.projection);
+      return latest !== undefined && isSameRebuild(latest, pending)
+        ? { joined: latest }
+        : undefined;
     });
   }
   return true;
 }
 
-function isSame(a: Rebuild, b: Rebuild): boolean {
+function isSameRebuild(a: Rebuild, b: Rebuild): boolean {
   return a.unit === b.unit && a.source === b.source && a.from === b.from && a.to === b.to;
 }
 
@@ -67,8 +69,8 @@ function* copyAll(client: LogAccess, pending: Rebuild): Procedure<boolean> {
 /** Returns the rebuild with its range index in the latest projection, or undefined if it is not pending. */
 function stillPending(client: LogAccess, pending: Rebuild): Rebuild | undefined {
   if (!client.isCurrent) client.refreshProjection();
-  const now = rebuildOf(client.map.projection);
-  return now !== undefined && isSame(now, pending) ? now : undefined;
+  const latest = rebuildOf(client.map.projection);
+  return latest !== undefined && isSameRebuild(latest, pending) ? latest : undefined;
 }
 
 /** Raises the target's watermark for a prefix trim that completed before the target was added. */
@@ -76,10 +78,10 @@ function* copyPrefixTrim(client: LogAccess, pending: Rebuild, watermark: number)
   const { slots } = client.memory.unit(pending.unit);
   const position = Math.min(watermark, pending.to);
   if (position <= slots.watermark()) return;
-  yield* call({ ...request(client, pending), type: MessageType.UNIT_TRIM_PREFIX, position });
+  yield* call({ ...targetFields(client, pending), type: MessageType.UNIT_TRIM_PREFIX, position });
 }
 
-function request(client: LogAccess, pending: Rebuild) {
+function targetFields(client: LogAccess, pending: Rebuild) {
   return { oneSided: true, to: unitActor(pending.unit), epoch: client.map.epoch } as const;
 }
 
@@ -89,8 +91,8 @@ function* copyAddress(client: LogAccess, pending: Rebuild, address: number): Pro
   const sourceState = memory.unit(pending.source).slots.stateOf(address);
   const { slots } = memory.unit(pending.unit);
   // This check sees any seal or wipe from before this flight. A later one waits for the flight to end.
-  const now = stillPending(client, pending);
-  if (now === undefined) return false;
+  const latest = stillPending(client, pending);
+  if (latest === undefined) return false;
   // Every attempt to copy uses bytes that only a trim frees. So make no attempt while the target is sealed,
   // or if an interrupted rebuild has already copied the address.
   if (slots.sealedEpoch() >= client.map.epoch) return false;
@@ -98,25 +100,29 @@ function* copyAddress(client: LogAccess, pending: Rebuild, address: number): Pro
     return true;
   switch (sourceState) {
     case SlotOutcome.UNWRITTEN:
-      return yield* decide(client, now, address);
+      return yield* fillHole(client, latest, address);
     case SlotOutcome.JUNK:
     case SlotOutcome.TRIMMED: {
       const isJunk = sourceState === SlotOutcome.JUNK;
       const type = isJunk ? MessageType.UNIT_FILL : MessageType.UNIT_FORGET;
-      const { outcome } = yield* call({ ...request(client, pending), type, position: address });
-      return outcome === SlotOutcome.OK || isDeleted(outcome);
+      const { outcome } = yield* call({
+        ...targetFields(client, pending),
+        type,
+        position: address,
+      });
+      return outcome === SlotOutcome.OK || isJunkOrTrimmed(outcome);
     }
     default:
-      return yield* copyValue(client, now, address);
+      return yield* copyValue(client, latest, address);
   }
 }
 
-function isDeleted(outcome: number): boolean {
+function isJunkOrTrimmed(outcome: number): boolean {
   return outcome === SlotOutcome.JUNK || outcome === SlotOutcome.TRIMMED;
 }
 
 /** Takes a token without writing it, which advances the tail by one towards the end of the range. */
-function* takeToken({ map }: LogAccess): Procedure<void> {
+function* advanceTail({ map }: LogAccess): Procedure<void> {
   const { sequencer, epoch } = map;
   yield* call({ oneSided: true, to: sequencer, type: MessageType.SEQUENCER_NEXT, epoch });
 }
@@ -128,13 +134,13 @@ function positionOf({ map }: LogAccess, pending: Rebuild, address: number): Posi
 }
 
 /** Fills a hole in the source chain. Always returns false, so that the address is visited again. */
-function* decide(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
+function* fillHole(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
   const position = positionOf(client, pending, address);
   try {
     // A range ends with a whole row of positions, so its last positions may not have been granted yet.
     const { sequencer } = client.map;
     const isGranted = sequencer === NO_SEQUENCER || position < client.tail();
-    yield* isGranted ? fillPosition(client, position) : takeToken(client);
+    yield* isGranted ? fillPosition(client, position) : advanceTail(client);
   } catch (error) {
     // Only a trim can help a full unit, so the rebuild stops, and the housekeeper retries later.
     if (!(error instanceof TangoError) || error.code === 'ERR_LOG_FULL') throw error;
@@ -150,12 +156,14 @@ function* copyValue(client: LogAccess, pending: Rebuild, address: number): Proce
     const type = MessageType.UNIT_WRITE;
     const value = copy.reference;
     const { outcome } = yield* call({
-      ...request(client, pending),
+      ...targetFields(client, pending),
       type,
       position: address,
       value,
     });
-    return outcome === SlotOutcome.OK || outcome === SlotOutcome.WRITTEN || isDeleted(outcome);
+    return (
+      outcome === SlotOutcome.OK || outcome === SlotOutcome.WRITTEN || isJunkOrTrimmed(outcome)
+    );
   } finally {
     copy.settle();
   }

@@ -136,12 +136,12 @@ function checkCapacity({ map, memory }: LogAccess, change: Change, spares: numbe
 }
 
 function sparesWanted({ map, memory }: LogAccess, change: Change): number {
-  const short = map.active.extents.reduce(
+  const missing = map.active.extents.reduce(
     (sum, { chain }) => sum + Math.max(0, memory.sizes.replicas - chain.length),
     0,
   );
   const { lost, refill, add = 0 } = change;
-  return add + (refill || lost !== undefined ? short + (lost?.size ?? 0) : 0);
+  return add + (refill || lost !== undefined ? missing + (lost?.size ?? 0) : 0);
 }
 
 /** Seals the current epoch in the units that the change affects, and in the sequencer if it is affected. */
@@ -166,10 +166,11 @@ function unitsToSeal({ memory }: LogAccess, map: ProjectionMap, change: Change):
   const all = map.projection.ranges.flatMap(({ extents }) => extents.map(({ chain }) => chain));
   const changing = all.filter((chain) => chain.some(isLost));
   if (refill) changing.push(...active.filter(({ length }) => length < memory.sizes.replicas));
-  const isNoneLeft = lost !== undefined && active.some((chain) => chain.every(isLost));
+  const losesActiveChain = lost !== undefined && active.some((chain) => chain.every(isLost));
   const rollsForward = !lost && !revived && !refill && !add && !rebuilt;
-  const isProbing = map.sequencer === NO_SEQUENCER && add !== undefined;
-  if (sequencer !== undefined || isNoneLeft || rollsForward || isProbing) changing.push(...active);
+  const addsWithoutSequencer = map.sequencer === NO_SEQUENCER && add !== undefined;
+  if (sequencer !== undefined || losesActiveChain || rollsForward || addsWithoutSequencer)
+    changing.push(...active);
   return new Set([...(revived ?? []), ...changing.flat()]);
 }
 

@@ -22,13 +22,13 @@ export function diagnose(client: LogAccess): Change | undefined {
     const host = memory.hosts.hostOf(hostIndexOf(actor));
     return host < 0 || memory.threads.state(host) !== ThreadState.ALIVE || suspects.has(host);
   };
-  const { lost, revived } = lostUnits(client, isDead);
-  const replaced = isSequencerLost(client, isDead);
-  if (lost.size === 0 && revived.size === 0 && !replaced) return undefined;
+  const { lost, revived } = classifyFailedUnits(client, isDead);
+  const needsSequencer = isSequencerLost(client, isDead);
+  if (lost.size === 0 && revived.size === 0 && !needsSequencer) return undefined;
   return {
     ...(lost.size > 0 && { lost }),
     ...(revived.size > 0 && { revived }),
-    ...(replaced && { sequencer: 'replace' as const }),
+    ...(needsSequencer && { sequencer: 'replace' as const }),
   };
 }
 
@@ -36,18 +36,18 @@ export function diagnose(client: LogAccess): Change | undefined {
  * Divides the failed units into lost and revived. A unit is revived if a chain has no other working
  * replica: its memory is intact although its thread has died, so another thread can host it.
  */
-function lostUnits({ map, memory }: LogAccess, isDead: IsDead) {
+function classifyFailedUnits({ map, memory }: LogAccess, isDead: IsDead) {
   const lost = new Set<UnitId>();
   const revived = new Set<UnitId>();
   const dead = new Set(map.units().filter((unit) => isDead(unitActor(unit))));
-  const gone = new Set(map.units().filter((unit) => memory.unit(unit).lost()));
+  const corrupt = new Set(map.units().filter((unit) => memory.unit(unit).lost()));
   for (const { extents } of map.projection.ranges) {
     for (const { chain } of extents) {
-      if (chain.some((unit) => !dead.has(unit) && !gone.has(unit))) continue;
-      for (const unit of chain) if (!gone.has(unit)) revived.add(unit);
+      if (chain.some((unit) => !dead.has(unit) && !corrupt.has(unit))) continue;
+      for (const unit of chain) if (!corrupt.has(unit)) revived.add(unit);
     }
   }
-  for (const unit of [...dead, ...gone]) if (!revived.has(unit)) lost.add(unit);
+  for (const unit of [...dead, ...corrupt]) if (!revived.has(unit)) lost.add(unit);
   // If no thread can host the revived units, they stay where they are until one has started.
   return { lost, revived: hasActorThreads(memory) ? revived : new Set<UnitId>() };
 }
@@ -55,8 +55,8 @@ function lostUnits({ map, memory }: LogAccess, isDead: IsDead) {
 function isSequencerLost({ map, memory, membership }: LogAccess, isDead: IsDead): boolean {
   if (map.sequencer === NO_SEQUENCER) return false;
   const { sequencer } = memory;
-  const owner = sequencer.lockOwner();
-  if (owner !== 0 && !membership.lives(owner)) return true;
+  const holder = sequencer.lockOwner();
+  if (holder !== 0 && !membership.lives(holder)) return true;
   // A thread sealed the sequencer to replace it, but never installed the next projection.
   if (sequencer.requiredBuild() > map.projection.sequencerSince) return true;
   return isDead(map.sequencer) && hasActorThreads(memory);

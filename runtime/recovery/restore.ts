@@ -19,7 +19,7 @@ export function* restore(client: LogAccess): Procedure<void> {
   if (diagnose(client) !== undefined) return;
   relieveHousekeeper(client);
   if (canRefill(client)) {
-    yield* reconfigure(client, (one) => (canRefill(one) ? { refill: true } : undefined));
+    yield* reconfigure(client, (access) => (canRefill(access) ? { refill: true } : undefined));
   }
   while (yield* rebuildOne(client));
 }
@@ -37,18 +37,19 @@ function canRefill(client: LogAccess): boolean {
  * because two threads may host an actor at the same time.
  */
 function relieveHousekeeper({ memory, map, suspects }: LogAccess): void {
-  const last = memory.sizes.actorThreads - 1;
-  const guests = actorsAt(memory, map, last);
-  if (guests.length === 0) return;
+  const housekeeperThread = memory.sizes.actorThreads - 1;
+  const actors = actorsAt(memory, map, housekeeperThread);
+  if (actors.length === 0) return;
   const isIdle = (thread: number): boolean =>
     thread !== ioThread(memory.sizes) &&
     memory.threads.state(thread) === ThreadState.ALIVE &&
     memory.threads.isServing(thread) &&
     !suspects.has(thread) &&
     actorsAt(memory, map, thread).length === 0;
-  if (![...Array(last).keys()].some(isIdle)) return;
-  for (const actor of guests) {
+  if (![...Array(housekeeperThread).keys()].some(isIdle)) return;
+  for (const actor of actors) {
     const host = pickHostThread(memory, map, suspects, []);
-    if (host !== undefined && host !== last) memory.hosts.move(hostIndexOf(actor), host);
+    if (host !== undefined && host !== housekeeperThread)
+      memory.hosts.move(hostIndexOf(actor), host);
   }
 }

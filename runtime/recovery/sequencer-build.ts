@@ -218,7 +218,7 @@ class Scan {
     const mayBeOfStore = capabilities.outlivesProcess || sequencer.builtEpoch() === 0;
     if (part.records.length === 0 && mayBeOfStore) return;
     const parts = this.#parts.get(part.base) ?? [];
-    if (!parts.some((one) => one.part === part.part)) parts.push(part);
+    if (!parts.some((found) => found.part === part.part)) parts.push(part);
     this.#parts.set(part.base, parts);
     if (parts.length < part.parts) return;
     this.#checkpoint = parts;

@@ -8,10 +8,10 @@ import { type Procedure, pause } from '../log/procedure.ts';
  * The minimum number of positions between checkpoints, in total and per known stream. This keeps the cost
  * of checkpoints at a few percent.
  */
-const EVERY_POSITIONS = 4096;
+const INTERVAL_POSITIONS_MIN = 4096;
 const POSITIONS_PER_STREAM = 4;
 /** The same intervals in bytes. They also apply to a log on disk, where a scan reads whole entries. */
-const [EVERY_BYTES, BYTES_PER_STREAM] = [4 * 2 ** 20, 1024];
+const [INTERVAL_BYTES_MIN, BYTES_PER_STREAM] = [4 * 2 ** 20, 1024];
 /** The number of stream records to copy each time the sequencer's lock is held, for a few microseconds. */
 const RECORDS_PER_LOCK = 64;
 const LOCKED_PAUSE_MS = 0.05;
@@ -21,18 +21,18 @@ const LOCKED_PAUSE_MS = 0.05;
  */
 export function* checkpointStreams(
   client: LogAccess,
-  positionsMin = EVERY_POSITIONS,
+  positionsMin = INTERVAL_POSITIONS_MIN,
 ): Procedure<void> {
   const { sequencer, capabilities, usage } = client.memory;
   // In a log in etcd, etcd assigns all positions, so a local entry would displace another entry.
   if (!capabilities.appendsLocally) return;
-  const every = Math.max(positionsMin, POSITIONS_PER_STREAM * sequencer.streamsKnown);
+  const intervalPositions = Math.max(positionsMin, POSITIONS_PER_STREAM * sequencer.streamsKnown);
   const base = sequencer.tail();
   const last = sequencer.checkpointPosition();
-  const everyBytes = Math.max(EVERY_BYTES, BYTES_PER_STREAM * sequencer.streamsKnown);
+  const intervalBytes = Math.max(INTERVAL_BYTES_MIN, BYTES_PER_STREAM * sequencer.streamsKnown);
   if (
-    base - last < every &&
-    !(capabilities.outlivesProcess && usage.bytesSince(last) >= everyBytes)
+    base - last < intervalPositions &&
+    !(capabilities.outlivesProcess && usage.bytesSince(last) >= intervalBytes)
   )
     return;
   const records = yield* copyRecords(client);
@@ -57,9 +57,9 @@ function* copyRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> 
   const records: StreamRecord[] = [];
   for (;;) {
     if (!sequencer.tryLock(client.incarnation)) {
-      const owner = sequencer.lockOwner();
+      const holder = sequencer.lockOwner();
       // The lock's holder has died, so the sequencer will be replaced and this state discarded.
-      if (owner !== 0 && !client.membership.lives(owner)) return undefined;
+      if (holder !== 0 && !client.membership.lives(holder)) return undefined;
       yield* pause(LOCKED_PAUSE_MS);
       continue;
     }
@@ -71,10 +71,10 @@ function* copyRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> 
       );
       records.push({ stream: sequencer.streamOf(record), positions });
     }
-    const isAll = records.length >= sequencer.streamsKnown;
+    const isComplete = records.length >= sequencer.streamsKnown;
     sequencer.unlock();
     if (!isSame) return undefined;
-    if (isAll) return records;
+    if (isComplete) return records;
     yield* pause(0);
   }
 }

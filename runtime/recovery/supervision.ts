@@ -32,13 +32,13 @@ interface ActorThreads {
 /**
  * How often the owner checks the monitor's heartbeat. It is long, so that an idle log costs almost nothing.
  */
-const PING_MS = 500;
+const HEARTBEAT_POLL_MS = 500;
 const POLL_MS = 2;
 /** After this long the owner repairs the log itself, since the thread that died may be the monitor's. */
 const OWN_REPAIR_MS = 20;
 /** The longest wait for a new sequencer to be built, and the time that clients then get to resume. */
 const BUILD_MS_MAX = 200;
-const REPAIR_MS = 20;
+const RESUME_MS = 20;
 
 export class Supervision {
   readonly #memory: LogMemory;
@@ -63,7 +63,7 @@ export class Supervision {
       if (threads.state(monitor) !== ThreadState.ALIVE) return;
       if (stalls.poll(monitor, threads.incarnation(monitor)) === 'stalled')
         void system.kill(monitor);
-    }, PING_MS).unref();
+    }, HEARTBEAT_POLL_MS).unref();
   }
 
   end(): void {
@@ -89,7 +89,7 @@ export class Supervision {
     for (let waitedMs = 0; waitedMs < BUILD_MS_MAX && this.#isBuilding; waitedMs += POLL_MS) {
       await unrefDelay(POLL_MS, ended);
     }
-    await unrefDelay(REPAIR_MS, ended);
+    await unrefDelay(RESUME_MS, ended);
   }
 
   onMessage({ stalled, incarnation }: StalledMessage): void {

@@ -55,12 +55,12 @@ const SHAPED_HEAD = Uint8Array.of(SHAPED);
  */
 export function* encodeIndexPieces(index: CheckpointIndex): Iterable<Uint8Array> {
   const { covered, limit, limitBefore, aborted, relocated, sections } = index;
-  const values = relocated !== undefined && { relocated };
-  const before = encodeValue(
-    { covered, limit, limitBefore, aborted, ...values, sections: [] },
+  const optional = relocated !== undefined && { relocated };
+  const head = encodeValue(
+    { covered, limit, limitBefore, aborted, ...optional, sections: [] },
     INDEX_DESCRIPTION,
   );
-  yield before.subarray(0, -1);
+  yield head.subarray(0, -1);
   // Obtain the array header by encoding an array of one-byte elements and dropping the elements.
   const list = encodeValue(new Array(sections.length).fill(0), INDEX_DESCRIPTION);
   yield list.subarray(0, list.length - sections.length);

@@ -29,7 +29,7 @@ const LOWEST_BYTES = 8;
 const LENGTH_BYTES = 4;
 /** How many references encodeFrozen() scans before it emits an empty piece, so the caller can yield. */
 const REFERENCES_PER_STEP = 1024;
-const NOTHING = new Uint8Array(0);
+const EMPTY_PIECE = new Uint8Array(0);
 
 /** An encoded operation and the fields of its LogReference. */
 type Recorded = [bytes: Uint8Array, position: number, index: number, update: number, from: number];
@@ -104,7 +104,7 @@ export function* encodeFrozen(
   let seen = 0;
   for (const at of references) {
     if (at !== undefined && at.from < lowest) lowest = at.from;
-    if (++seen % REFERENCES_PER_STEP === 0) yield NOTHING;
+    if (++seen % REFERENCES_PER_STEP === 0) yield EMPTY_PIECE;
   }
   yield encodeHeader(STATE, lowest);
   for (const slice of slices) yield sliceOf(encodeValue(slice, what, role));
@@ -228,8 +228,9 @@ export class RecordedHistory {
   }
 
   apply({ bytes, start, end, operation }: Update, at: LogReference): void {
-    const own = bytes === NO_BYTES ? encodeValue(operation, 'the change') : bytes.slice(start, end);
-    this.#changes.push([own, at.position, at.index, at.update, at.from]);
+    const encoded =
+      bytes === NO_BYTES ? encodeValue(operation, 'the change') : bytes.slice(start, end);
+    this.#changes.push([encoded, at.position, at.index, at.update, at.from]);
   }
 
   state(): Uint8Array {

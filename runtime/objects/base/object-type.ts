@@ -105,8 +105,8 @@ function isObjectType(type: unknown): type is ObjectType<unknown> {
 /** Returns true if the class extends the TangoObject of another installed copy of tangolog. */
 function isOfOtherCopy(type: unknown): boolean {
   if (typeof type !== 'function' || type.prototype instanceof ReplicatedObject) return false;
-  for (let one = Object.getPrototypeOf(type); one !== null; one = Object.getPrototypeOf(one)) {
-    if (one.name === ReplicatedObject.name) return true;
+  for (let base = Object.getPrototypeOf(type); base !== null; base = Object.getPrototypeOf(base)) {
+    if (base.name === ReplicatedObject.name) return true;
   }
   return false;
 }
@@ -126,11 +126,11 @@ export interface NewObject<O> {
  */
 export function newObject<O>(
   type: ObjectType<O>,
-  bindingOf: (host: (player: ObjectPlayer) => void) => ObjectBinding,
+  bindingOf: (bind: (player: ObjectPlayer) => void) => ObjectBinding,
 ): NewObject<O> {
   let player: ObjectPlayer | undefined;
-  const binding = bindingOf((own) => {
-    player = own;
+  const binding = bindingOf((bound) => {
+    player = bound;
   });
   try {
     const object = new type(binding);
@@ -159,8 +159,8 @@ function withFunctionSources(value: unknown, copies = new Map<object, object>())
   if (known !== undefined) return known;
   const copy: Record<string, unknown> = Object.create(null);
   copies.set(value, copy);
-  for (const [name, one] of Object.entries(value)) {
-    if (one !== undefined) copy[name] = withFunctionSources(one, copies);
+  for (const [name, property] of Object.entries(value)) {
+    if (property !== undefined) copy[name] = withFunctionSources(property, copies);
   }
   return copy;
 }

@@ -50,9 +50,9 @@ export interface SizeHooks {
  * Returns true if the class that defines apply() also defines the estimate. A subclass may store anything.
  */
 export function canEstimateGrowth(object: object): boolean {
-  let owner = object;
-  while (!Object.hasOwn(owner, 'apply')) owner = Object.getPrototypeOf(owner);
-  return Object.hasOwn(owner, GROWTH_OF);
+  let prototype = object;
+  while (!Object.hasOwn(prototype, 'apply')) prototype = Object.getPrototypeOf(prototype);
+  return Object.hasOwn(prototype, GROWTH_OF);
 }
 
 /** Returns the bytes that count against the data limit, given the state sizes and the values in the log. */

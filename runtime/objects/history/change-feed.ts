@@ -300,7 +300,7 @@ class CommittedEntries {
       this.#judge.learnAll(yield* checkpointsInLog(this.#client, this.#loader, this.#position));
       this.isInitialized = true;
     }
-    const turns = new TimeSlice(this.#client.context, TimeSlice.SHORT_STEPS);
+    const timeSlice = new TimeSlice(this.#client.context, TimeSlice.SHORT_STEPS);
     for (;;) {
       const { limit } = reach;
       if (this.#streams !== undefined) {
@@ -313,7 +313,7 @@ class CommittedEntries {
       const records = typeof batch === 'string' ? [] : yield* this.#committed(batch);
       this.#position = position + 1;
       if (records.length > 0) return { position, records };
-      if (turns.isOver()) yield* turns.next();
+      if (timeSlice.isOver()) yield* timeSlice.next();
     }
   }
 

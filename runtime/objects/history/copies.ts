@@ -93,26 +93,26 @@ export class Copies {
 
   *#playTo(position: Position, chosen: readonly ListedObject[]): Procedure<void> {
     const { client } = this.#context;
-    const known = this.#playback;
+    const current = this.#playback;
     const wanted = new Set(chosen.map(({ id }) => id));
-    for (const id of known.players.keys()) if (!wanted.has(id)) this.forget(id);
-    if (known.players.size > 0) {
-      if (known.isFarFrom(position)) yield* known.begin(position, known.position);
-      yield* known.playTo(position);
+    for (const id of current.players.keys()) if (!wanted.has(id)) this.forget(id);
+    if (current.players.size > 0) {
+      if (current.isFarFrom(position)) yield* current.begin(position, current.position);
+      yield* current.playTo(position);
     }
-    const missing = chosen.filter(({ id }) => !known.players.has(id));
+    const missing = chosen.filter(({ id }) => !current.players.has(id));
     if (missing.length === 0) return;
     const next = new Playback(client);
-    const turns = new TimeSlice(client.context, COPIES_PER_STEP);
+    const timeSlice = new TimeSlice(client.context, COPIES_PER_STEP);
     let since = position;
     for (const object of missing) {
       next.host(object.id, this.#newPlayer(object));
       since = Math.min(since, object.since);
-      if (turns.isOver()) yield* turns.next();
+      if (timeSlice.isOver()) yield* timeSlice.next();
     }
     yield* next.begin(position, since);
     yield* next.playTo(position);
-    for (const [id, player] of known.players) next.host(id, player);
+    for (const [id, player] of current.players) next.host(id, player);
     this.#playback = next;
   }
 
@@ -128,11 +128,11 @@ export class Copies {
 
   *#copyValues(): Procedure<void> {
     const reader = new ReferenceReader(this.#playback.loader);
-    const turns = new TimeSlice(this.#context.client.context, COPIES_PER_STEP);
+    const timeSlice = new TimeSlice(this.#context.client.context, COPIES_PER_STEP);
     for (const { player } of this.#views.values()) {
       for (const at of player.references?.() ?? []) {
         this.#values.set(locationKey(at), yield* reader.read(at));
-        if (turns.isOver()) yield* turns.next();
+        if (timeSlice.isOver()) yield* timeSlice.next();
       }
     }
   }

@@ -64,7 +64,7 @@ export class Snapshot implements ObjectsAt {
     this.position = position;
     this.#directory = directory;
     const { client } = context;
-    const pinned = pinsCopy(client) ? client.memory.sequencer.trimMark() : position;
+    const pinned = pinsClusterCopy(client) ? client.memory.sequencer.trimMark() : position;
     this.#pin = pinLog(client, this, pinned);
   }
 
@@ -77,7 +77,7 @@ export class Snapshot implements ObjectsAt {
     const snapshot = new Snapshot(context, position, object);
     try {
       await snapshot.#play({ id: DIRECTORY_ID, since: 0 }, player);
-      if (pinsCopy(context.client))
+      if (pinsClusterCopy(context.client))
         snapshot.#pin.advance(await context.run(lowestNeeded(context.client, position)));
     } catch (error) {
       snapshot.close();
@@ -104,8 +104,8 @@ export class Snapshot implements ObjectsAt {
       checkObject(type, name);
       const { keeper } = type;
       if (keeper === undefined) return this.#object(type, name, options);
-      const whole = await this.#object(keeper, containerName(keeper), undefined);
-      return whole.part(type as ObjectType<O & object>, name);
+      const container = await this.#object(keeper, containerName(keeper), undefined);
+      return container.part(type as ObjectType<O & object>, name);
     });
   }
 
@@ -168,7 +168,7 @@ export class Snapshot implements ObjectsAt {
  * Returns true if pins apply to this process's copy of a cluster's log. The thread that trims the copy is
  * unaware of checkpoints, so a snapshot must pin the lowest position that it reads, not its own position.
  */
-function pinsCopy(client: LogClient): boolean {
+function pinsClusterCopy(client: LogClient): boolean {
   return (
     client.memory.capabilities.hasOtherProcesses && client.memory.sizes.historyBytes !== undefined
   );
@@ -184,15 +184,15 @@ function* lowestNeeded(client: LogClient, position: Position): Procedure<Positio
 /** Returns a view for an object of an unknown class. It records the changes in the checkpoint format. */
 export function recordingPlayer(refers: boolean | undefined): Player {
   const history = new RecordedHistory(refers);
-  let before: Uint8Array | undefined;
+  let restored: Uint8Array | undefined;
   return {
     apply: (update, at) => {
-      before = undefined;
+      restored = undefined;
       history.apply(update, at);
     },
-    state: () => before ?? history.state(),
+    state: () => restored ?? history.state(),
     restore: (state) => {
-      before = state;
+      restored = state;
       history.restore(state);
     },
   };

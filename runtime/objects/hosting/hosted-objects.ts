@@ -101,8 +101,8 @@ export class HostedObjects {
     checkObject(type, name);
     const { keeper } = type;
     if (keeper === undefined) return this.#openSerialized(type, name, options);
-    const whole = await this.#openSerialized(keeper, containerName(keeper), undefined);
-    return whole.part(type as ObjectType<O & object>, name);
+    const container = await this.#openSerialized(keeper, containerName(keeper), undefined);
+    return container.part(type as ObjectType<O & object>, name);
   }
 
   async #openSerialized<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {

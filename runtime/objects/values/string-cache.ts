@@ -11,9 +11,9 @@ export function textOf(bytes: Buffer, from: number, length: number): string {
   let hash = length;
   for (let i = 0; i < length; i++) hash = (Math.imul(hash, 31) + bytes[from + i]) | 0;
   const slot = (hash ^ (hash >>> 11)) & (CACHE_SLOTS - 1);
-  const text = cache[slot];
-  let same = text.length === length ? 0 : length + 1;
-  while (same < length && text.charCodeAt(same) === bytes[from + same]) same++;
-  if (same === length) return text;
+  const cached = cache[slot];
+  let matched = cached.length === length ? 0 : length + 1;
+  while (matched < length && cached.charCodeAt(matched) === bytes[from + matched]) matched++;
+  if (matched === length) return cached;
   return (cache[slot] = bytes.toString('latin1', from, from + length));
 }

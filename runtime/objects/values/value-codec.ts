@@ -40,12 +40,12 @@ export function encodeToRange(
   role: Role,
   frames: number,
 ): EncodedBytes {
-  const own = encoder ?? new ValueEncoder();
+  const acquired = encoder ?? new ValueEncoder();
   encoder = undefined;
   try {
-    return own.encode(value, what, role, frames);
+    return acquired.encode(value, what, role, frames);
   } finally {
-    encoder = own;
+    encoder = acquired;
   }
 }
 
@@ -64,7 +64,7 @@ export function decodeFirst(bytes: Uint8Array, count: number): object {
 }
 
 /** The longest array that flatCopy() accepts. Checking a longer one would cost as much as decoding it. */
-const FLAT_MAX = 64;
+const FLAT_COPY_LENGTH_MAX = 64;
 
 /**
  * Returns a primitive as it is, or a copy of a short array of primitives. Returns undefined for any other
@@ -72,7 +72,8 @@ const FLAT_MAX = 64;
  */
 export function flatCopy(value: unknown): unknown {
   if (!Array.isArray(value)) return isPrimitive(value) ? value : undefined;
-  if (Object.getPrototypeOf(value) !== Array.prototype || value.length > FLAT_MAX) return undefined;
+  if (Object.getPrototypeOf(value) !== Array.prototype || value.length > FLAT_COPY_LENGTH_MAX)
+    return undefined;
   // Copy BEFORE checking, so that each getter is read only once.
   const copy = value.slice();
   for (let i = 0; i < copy.length; i++) if (!isPrimitive(copy[i])) return undefined;

@@ -16,7 +16,7 @@ interface Shape {
 const RealDate = Date;
 
 /** The descriptor of an ordinary data property. */
-const OWN = { writable: true, enumerable: true, configurable: true };
+const DATA_PROPERTY = { writable: true, enumerable: true, configurable: true };
 
 /** The decoder runs no application code and is never re-entered, so one instance per thread is enough. */
 export class ValueDecoder {
@@ -28,15 +28,15 @@ export class ValueDecoder {
   readonly #objects = new Stack<object>();
   readonly #shapes = new Stack<Shape>();
 
-  /** Decodes bytes [start, end), or only the `first` properties of an object. Throws ERR_CORRUPT. */
-  decode(bytes: Buffer, start: number, end: number, first?: number): unknown {
+  /** Decodes bytes [start, end), or only the `propertyCount` properties of an object. Throws ERR_CORRUPT. */
+  decode(bytes: Buffer, start: number, end: number, propertyCount?: number): unknown {
     this.#bytes = bytes;
     this.#at = start;
     this.#end = end;
     this.#hasReferences = bytes[start] === format.WITH_REFERENCES;
     if (this.#hasReferences) this.#at++;
     try {
-      if (first !== undefined) return this.#first(first);
+      if (propertyCount !== undefined) return this.#firstProperties(propertyCount);
       const value = this.#read();
       if (this.#at !== end) throw this.#corrupt();
       return value;
@@ -49,7 +49,7 @@ export class ValueDecoder {
     }
   }
 
-  #first(count: number): object {
+  #firstProperties(count: number): object {
     if (this.#byte() !== format.OBJECT) throw this.#corrupt();
     const { names, isPlain } = this.#shape();
     return this.#object({ names: names.slice(0, count), isPlain });
@@ -201,7 +201,7 @@ export class ValueDecoder {
     for (let i = 0; i < names.length; i++) {
       if (isPlain) object[names[i]] = this.#read();
       // Assignment would set the prototype, or fail if Object.prototype is frozen.
-      else Object.defineProperty(object, names[i], { ...OWN, value: this.#read() });
+      else Object.defineProperty(object, names[i], { ...DATA_PROPERTY, value: this.#read() });
     }
     return object;
   }

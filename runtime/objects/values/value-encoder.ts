@@ -3,7 +3,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { Stack } from './stack.ts';
 import { classNameOf, classOf } from './value-class.ts';
 import * as format from './value-format.ts';
-import { CHANGE, COMPOSED, EncodeFailure, failureAt, KEY, type Limits } from './value-limits.ts';
+import { CHANGE, EncodeFailure, failureAt, KEY, type Limits, STATE } from './value-limits.ts';
 
 /** Consecutive values share a buffer of this size. */
 const CHUNK_BYTES = 8192;
@@ -38,7 +38,7 @@ export const Role = {
 export type Role = (typeof Role)[keyof typeof Role];
 
 /** The limits for each role. */
-const LIMITS: readonly Limits[] = [COMPOSED, CHANGE, COMPOSED, KEY];
+const LIMITS: readonly Limits[] = [STATE, CHANGE, STATE, KEY];
 /** The canonical bytes of NaN. The hardware may produce other bit patterns. */
 const NAN = Uint8Array.of(0, 0, 0, 0, 0, 0, 0xf8, 0x7f);
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;
@@ -51,15 +51,15 @@ export class ValueEncoder {
   #at = 0;
   #depth = 0;
   #role: Role = Role.VALUE;
-  #limits = COMPOSED;
+  #limits = STATE;
   /** Whether to write WITH_REFERENCES into the byte reserved in front of the value. */
   #hasReferences = false;
   /** The number of objects encountered so far. */
-  #count = 0;
-  /** The objects that can be referenced, and their numbers. `#numbers` takes over when there are many. */
+  #objectCount = 0;
+  /** The objects that can be referenced, and their numbers. `#numberByObject` takes over when there are many. */
   readonly #objects = new Stack<object>();
-  readonly #numbersOf = new Stack<number>();
-  #numbers: Map<object, number> | undefined;
+  readonly #objectNumbers = new Stack<number>();
+  #numberByObject: Map<object, number> | undefined;
   /** The distinct lists of property names, in order of appearance. */
   readonly #shapes = new Stack<readonly string[]>();
 
@@ -84,8 +84,8 @@ export class ValueEncoder {
       throw new TangoError(code, text, { cause });
     } finally {
       if (this.#bytes.length > CHUNK_BYTES) this.#newChunk();
-      if (this.#count > 0) {
-        this.#count = 0;
+      if (this.#objectCount > 0) {
+        this.#objectCount = 0;
         this.#forgetFrom(0);
         this.#shapes.truncate(0);
       }
@@ -129,11 +129,11 @@ export class ValueEncoder {
     this.#start = 0;
   }
 
-  /** Throws if `more` bytes would exceed the size limit. Call it BEFORE allocating them. */
-  #checkBytes(more: number): void {
+  /** Throws if `addedBytes` bytes would exceed the size limit. Call it BEFORE allocating them. */
+  #checkBytes(addedBytes: number): void {
     const { bytes, name, code } = this.#limits;
     // Do not count the byte reserved in front of the value.
-    if (this.#at - this.#start - 1 + more <= bytes) return;
+    if (this.#at - this.#start - 1 + addedBytes <= bytes) return;
     throw new EncodeFailure(
       `goes beyond ${bytes} bytes, more than a ${name} may have`,
       undefined,
@@ -242,32 +242,35 @@ export class ValueEncoder {
   }
 
   #numberOf(value: object): number | undefined {
-    if (this.#numbers !== undefined) return this.#numbers.get(value);
+    if (this.#numberByObject !== undefined) return this.#numberByObject.get(value);
     const { items, length } = this.#objects;
-    for (let i = 0; i < length; i++) if (items[i] === value) return this.#numbersOf.items[i];
+    for (let i = 0; i < length; i++) if (items[i] === value) return this.#objectNumbers.items[i];
     return undefined;
   }
 
   #remember(value: object): void {
-    const number = this.#count++;
-    if (this.#numbers !== undefined) {
-      this.#numbers.set(value, number);
+    const number = this.#objectCount++;
+    if (this.#numberByObject !== undefined) {
+      this.#numberByObject.set(value, number);
       return;
     }
     this.#objects.push(value);
-    this.#numbersOf.push(number);
+    this.#objectNumbers.push(number);
     if (this.#objects.length <= LINEAR_SEARCH_MAX || this.#role === Role.KEY) return;
-    this.#numbers = new Map();
+    this.#numberByObject = new Map();
     for (let i = 0; i < this.#objects.length; i++) {
-      this.#numbers.set(this.#objects.items[i] as object, this.#numbersOf.items[i] as number);
+      this.#numberByObject.set(
+        this.#objects.items[i] as object,
+        this.#objectNumbers.items[i] as number,
+      );
     }
   }
 
   /** Forgets all objects except the first `retainedCount`, so that they are written in full if they recur. */
   #forgetFrom(retainedCount: number): void {
-    this.#numbers = undefined;
+    this.#numberByObject = undefined;
     this.#objects.truncate(retainedCount);
-    this.#numbersOf.truncate(retainedCount);
+    this.#objectNumbers.truncate(retainedCount);
   }
 
   #content(value: object): void {
@@ -338,8 +341,8 @@ export class ValueEncoder {
     let i = 0;
     try {
       for (; i < length; i++) {
-        const one = value[i];
-        if (one !== undefined || i in value) this.#write(one);
+        const element = value[i];
+        if (element !== undefined || i in value) this.#write(element);
         else if (++holes <= HOLES_MAX) this.#byte(format.HOLE);
         else throw new EncodeFailure('is one of too many missing elements');
         // The next element may refer only to the outermost array.
@@ -355,9 +358,9 @@ export class ValueEncoder {
     const entries = [...Map.prototype.entries.call(value)];
     this.#byte(format.MAP);
     this.#varint(entries.length);
-    for (const [i, [key, one]] of entries.entries()) {
+    for (const [i, [key, element]] of entries.entries()) {
       this.#element(`.keys()[${i}]`, key);
-      this.#element(`.values()[${i}]`, one);
+      this.#element(`.values()[${i}]`, element);
     }
   }
 
@@ -366,7 +369,7 @@ export class ValueEncoder {
     const values = [...Set.prototype.values.call(value)];
     this.#byte(format.SET);
     this.#varint(values.length);
-    for (const [i, one] of values.entries()) this.#element(`.values()[${i}]`, one);
+    for (const [i, element] of values.entries()) this.#element(`.values()[${i}]`, element);
   }
 
   #element(path: string, value: unknown): void {

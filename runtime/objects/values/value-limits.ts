@@ -18,7 +18,7 @@ export interface Limits {
 }
 
 /** Limits for states. A state may wrap application values in up to DEPTH_MAX levels of its own. */
-export const COMPOSED: Limits = { depth: 2 * DEPTH_MAX, bytes: Number.POSITIVE_INFINITY };
+export const STATE: Limits = { depth: 2 * DEPTH_MAX, bytes: Number.POSITIVE_INFINITY };
 
 export const CHANGE: Limits = {
   depth: DEPTH_MAX,
