@@ -1,22 +1,24 @@
 /**
  * Pre-faults the memory that writers will use next. The operating system maps a page on first use, which
- * costs a writer as much time as several appends. The warmer works further ahead as more of a unit is in
- * use, and has nothing left to do once the whole unit has been used.
+ * costs a writer as much time as several appends. In each unit, the warmer touches as many chunks ahead as
+ * writers have used so far, up to AHEAD_BYTES_MAX. It has nothing left to do once the whole unit has been
+ * used.
  *
- *   ├── in use ──┼── touched ──┼── never used ──┤
+ *   ├── used by writers ──┼── touched by the warmer ──┼── not mapped yet ──┤
  */
 import type { UnitId } from '../../actors/actor-ids.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 
 const AHEAD_BYTES_MAX = 8 * 2 ** 20;
-/** The bytes touched in one flight. This takes about a millisecond, and a reconfiguration may wait for it. */
+/** The bytes touched in one flight. A reconfiguration may wait for the flight, which takes about 1 ms. */
 const STEP_BYTES = 128 * 1024;
 
 export class ChunkWarmer {
   readonly #client: LogAccess;
-  /** For each unit, the number of leading chunks that have been touched, and that have been in use. */
+  /** For each unit, the index of the first chunk that the warmer has not touched yet. */
   readonly #touched = new Map<UnitId, number>();
+  /** For each unit, the index of the first chunk that the warmer has never seen in use. */
   readonly #used = new Map<UnitId, number>();
 
   constructor(client: LogAccess) {

@@ -1,6 +1,7 @@
 /**
- * Fills the holes that were below the tail one round ago, advances the decided mark, and finishes
- * interrupted trims. If its thread dies, the only effect is that the marks lag behind.
+ * Fills the holes that were below the tail one round ago, advances the decided mark, and finishes interrupted
+ * trims. If its thread dies, the decided mark and the units' watermarks lag behind until the thread is
+ * replaced. Readers fill the holes that they meet themselves.
  */
 import { unitActor } from '../../actors/actor-ids.ts';
 import { FILL_ROUND_POSITIONS_MAX } from '../../actors/config.ts';
@@ -15,7 +16,7 @@ export class HoleFiller {
   readonly #client: LogAccess;
   /** The tail one round ago. Every writer below it has had `holeFillMs` to finish. */
   #tailBefore: Position = 0;
-  /** The memory mark up to which every unit has been trimmed, and the epoch in which that was done. */
+  /** The position below which every unit has dropped its entries, and the epoch in which that was done. */
   #trimmed: Position = 0;
   #trimmedEpoch = 0;
 
@@ -24,8 +25,8 @@ export class HoleFiller {
   }
 
   /**
-   * Fills a position. Returns false if a unit is full, gone or unresponsive. The decided mark then stops at
-   * the position, but later holes are still filled.
+   * Fills a position. Returns false if that fails, for example because a unit is full, lost or unresponsive.
+   * The decided mark then stops at the position, but later holes are still filled.
    */
   *#decide(position: Position): Procedure<boolean> {
     try {
@@ -45,7 +46,10 @@ export class HoleFiller {
     }
   }
 
-  /** Finishes a prefix trim or an eviction whose thread may have died before it reached every unit. */
+  /**
+   * Makes every unit drop the entries that are trimmed or, for a log on disk, evicted to the file. The thread
+   * that started the trim or eviction may have died before it reached every unit.
+   */
   *#finishTrim(): Procedure<void> {
     const mark = this.#client.memory.sequencer.memoryMark();
     const { epoch } = this.#client.map;

@@ -1,12 +1,12 @@
 /**
- * The housekeeper is the actor that does the log's background work. It has its own thread, which hosts
- * other actors only if no other thread is alive.
+ * The housekeeper is the actor that does the log's background work. It has its own thread, the last actor
+ * thread, which hosts the sequencer or units only while no other thread can. These are its periodic tasks:
  *
- *   monitor      detects dead and stalled threads, and reconfigures the log
- *   restorer     moves actors to idle threads, adds spares to short chains, and rebuilds their contents
- *   filler       fills the holes that were below the tail one round earlier
- *   checkpoints  write the sequencer's stream state to the log
- *   warmer       pre-faults memory before it is written
+ *   monitor       detects dead and stalled threads, and reconfigures the log
+ *   restorer      moves actors to idle threads, and replaces lost replicas with spares
+ *   filler        fills the holes that were below the tail one round earlier
+ *   checkpointer  writes the sequencer's stream state to the log
+ *   warmer        pre-faults memory before it is written
  *
  * All tasks work on shared memory, through the housekeeper's own client. If the housekeeper dies, this work
  * is only delayed, and any other client can do the monitor's repairs.
@@ -33,6 +33,7 @@ import type { StalledMessage } from './supervision.ts';
 
 /** The monitor's poll interval. An exit triggers it at once; polling finds stalls and missed exits. */
 const MONITOR_MS = 100;
+/** The intervals of the restorer, the checkpointer and the warmer. */
 const RESTORE_MS = 100;
 const CHECKPOINT_MS = 100;
 const WARM_MS = 50;
@@ -46,7 +47,7 @@ interface PeriodicTask {
   isTriggered?: boolean;
 }
 
-/** Creates the housekeeper and its log client. Only the housekeeper's thread loads this module. */
+/** Creates the housekeeper and its log client. */
 export function housekeeperOn(
   thread: ThreadIndex,
   memory: LogMemory,
@@ -102,7 +103,8 @@ export class Housekeeper implements Actor {
   }
 
   /**
-   * Checkpoints the streams. After the first checkpoint, the log is busy enough to warm up for a failover.
+   * Checkpoints the stream state if that is due. After the first checkpoint, it also calls warmUpScan() once:
+   * a log with fewer entries has so little to scan that warming up is not worthwhile.
    */
   *#checkpoint(): Procedure<void> {
     yield* checkpointStreams(this.#client);
@@ -123,7 +125,7 @@ export class Housekeeper implements Actor {
     this.#client.run(task.round(), {
       done: ended,
       failed: (error) => {
-        // The task cannot be done now, because the log is full or another thread won a race. It is retried.
+        // A TangoError is expected, as when the log is full or a race was lost. The next round retries.
         if (!(error instanceof TangoError)) throw error;
         ended();
       },

@@ -11,10 +11,12 @@ import type { Procedure } from '../log/procedure.ts';
 import { reconfigure } from './reconfigure.ts';
 import { diagnose, isSealed, repair } from './repair.ts';
 
+/** The minimum time between two polls of the heartbeats. A thread is stalled if it misses several polls. */
 const HEARTBEAT_POLL_MS = 250;
 
 interface MonitorOptions {
   readonly client: LogAccess;
+  /** The thread that runs the monitor. */
   readonly thread: ThreadIndex;
   /** Called for a thread that is presumed dead and should be terminated. */
   readonly onStalled: (thread: ThreadIndex, incarnation: number) => void;
@@ -48,7 +50,7 @@ export class Monitor {
     this.#heartbeatsPolledMs = now;
     const { threads, sizes } = client.memory;
     for (let thread = 0; thread < sizes.actorThreads; thread++) {
-      // Skip the backend thread: a slow disk would make it look stalled.
+      // Skip the thread of the journal or the gateway: slow I/O would make it look stalled.
       if (thread === ioThread(sizes)) continue;
       if (thread !== own && threads.state(thread) === ThreadState.ALIVE)
         this.#checkHeartbeat(thread);
@@ -66,7 +68,10 @@ export class Monitor {
     onStalled(thread, incarnation);
   }
 
-  /** Returns whether the log has been sealed for so long that the reconfiguration must be abandoned. */
+  /**
+   * Returns whether the current epoch has been sealed for `takeoverMs`. The thread that sealed it is then
+   * assumed to have died or given up, and the monitor must finish the reconfiguration.
+   */
   #isSealedForLong(): boolean {
     const { client } = this.#options;
     if (!isSealed(client)) return false;

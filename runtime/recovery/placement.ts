@@ -1,4 +1,7 @@
-/** Chooses a new host thread for an actor. The thread with the lowest cost wins. */
+/**
+ * Chooses a new host thread for an actor. Each candidate costs 1 for every actor that it already hosts, plus
+ * the penalties below. The thread with the lowest cost wins.
+ */
 import { hostIndexOf, unitActor } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { ActorId } from '../../actors/message.ts';
@@ -11,7 +14,7 @@ import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 const HOUSEKEEPER_COST = 1000;
 /** An actor that moves to a thread which is still starting has to wait for it. */
 const STARTING_COST = 10_000;
-/** Replicas of one chain should not die together. */
+/** Added for each other replica of the chain on the thread, because replicas should not die together. */
 const PEER_COST = 100;
 
 /** Returns the actors of the projection that `thread` hosts. */
@@ -22,8 +25,9 @@ export function actorsAt(memory: LogMemory, map: ProjectionMap, thread: ThreadIn
 }
 
 /**
- * Returns the best live actor thread for an actor, preferably one that hosts none of its `peers`. Returns
- * undefined if there is no live actor thread.
+ * Returns the best live actor thread for an actor, or undefined if there is none.
+ * @param suspects The threads that are presumed dead although they have not exited. They are never chosen.
+ * @param peers The other replicas of the actor's chains. A thread that hosts none of them is preferred.
  */
 export function pickHostThread(
   memory: LogMemory,

@@ -15,8 +15,8 @@ import { reconfigure } from './reconfigure.ts';
  */
 export interface ProjectionChange {
   /**
-   * The storage unit to remove. It leaves all of its chains, and a spare replaces it. A unit that holds the
-   * last replica of a position cannot be removed.
+   * The storage unit to remove. It leaves all of its chains, and a spare replaces it if one is available. A
+   * unit that holds the only replica of a position cannot be removed.
    */
   readonly remove?: UnitId | undefined;
   /**
@@ -76,7 +76,10 @@ function checkRemovable({ map }: LogAccess, unit: UnitId): void {
   }
 }
 
-/** Performs a validated change, with one reconfiguration for each of its parts. */
+/**
+ * Performs a validated change, with one reconfiguration for each field that is set. If a later
+ * reconfiguration fails, the earlier ones remain in effect.
+ */
 export function* applyProjectionChange(
   client: LogAccess,
   change: ProjectionChange,

@@ -1,12 +1,11 @@
 /**
  * Rebuilds a replica in the background (protocol.md#full-copy). When a chain loses a replica, a spare
- * replaces it for later positions. The rebuild copies every earlier address of the chain to that spare,
- * whether it holds an entry, junk or a trim, and fills any holes. The spare then joins the end of the
- * chain.
+ * replaces it for later positions. The rebuild copies every earlier address from the chain's last replica
+ * (the source) to that spare (the target), whether the address is written, junk or trimmed. It fills any
+ * holes first. The spare then joins the end of the chain for the earlier positions too.
  *
- * These positions are in a sealed range. Once they are decided, only a trim can change them, and a trim
- * also updates the spare. So the copy is complete once each address has been visited, and joining needs no
- * seal.
+ * Once a position is decided, only a trim can change it, and trims also reach the spare. So the copy is
+ * complete once each address has been visited, and joining needs no seal.
  */
 import { unitActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
@@ -22,6 +21,7 @@ import { reconfigure } from './reconfigure.ts';
 
 /** The number of addresses to copy before yielding to other work. */
 const ADDRESSES_PER_SLICE = 512;
+/** How long to wait before visiting an address again that could not be copied yet. */
 const RETRY_PAUSE_MS = 1;
 
 /** Performs the first pending rebuild, and adds the unit to its chain. Returns false if none is pending. */
@@ -30,8 +30,7 @@ export function* rebuildOne(client: LogAccess): Procedure<boolean> {
   const pending = rebuildOf(client.map.projection);
   if (pending === undefined) return false;
   if (yield* copyAll(client, pending)) {
-    // Join only if the same rebuild is still pending. A reconfiguration may have changed it during the
-    // copy.
+    // Join only if the same rebuild is still pending: a reconfiguration may have changed it meanwhile.
     yield* reconfigure(client, ({ map }) => {
       const latest = rebuildOf(map.projection);
       return latest !== undefined && isSameRebuild(latest, pending)
@@ -81,6 +80,7 @@ function* copyPrefixTrim(client: LogAccess, pending: Rebuild, watermark: number)
   yield* call({ ...targetFields(client, pending), type: MessageType.UNIT_TRIM_PREFIX, position });
 }
 
+/** Returns the common fields of a request to the target, which this thread executes itself. */
 function targetFields(client: LogAccess, pending: Rebuild) {
   return { oneSided: true, to: unitActor(pending.unit), epoch: client.map.epoch } as const;
 }
@@ -90,11 +90,12 @@ function* copyAddress(client: LogAccess, pending: Rebuild, address: number): Pro
   const { memory } = client;
   const sourceState = memory.unit(pending.source).slots.stateOf(address);
   const { slots } = memory.unit(pending.unit);
-  // This check sees any seal or wipe from before this flight. A later one waits for the flight to end.
+  // This check detects any reconfiguration that was completed before this flight. A reconfiguration that
+  // starts later waits for the flight to end before it wipes a unit.
   const latest = stillPending(client, pending);
   if (latest === undefined) return false;
-  // Every attempt to copy uses bytes that only a trim frees. So make no attempt while the target is sealed,
-  // or if an interrupted rebuild has already copied the address.
+  // Each attempt stages a copy of the entry in the target, and only a trim frees those bytes. So make no
+  // attempt while the target is sealed, or if an interrupted rebuild has already copied the address.
   if (slots.sealedEpoch() >= client.map.epoch) return false;
   if (sourceState === SlotOutcome.WRITTEN && slots.stateOf(address) !== SlotOutcome.UNWRITTEN)
     return true;
@@ -121,7 +122,7 @@ function isJunkOrTrimmed(outcome: number): boolean {
   return outcome === SlotOutcome.JUNK || outcome === SlotOutcome.TRIMMED;
 }
 
-/** Takes a token without writing it, which advances the tail by one towards the end of the range. */
+/** Advances the tail by one: obtains a token and leaves its position as a hole, which can then be filled. */
 function* advanceTail({ map }: LogAccess): Procedure<void> {
   const { sequencer, epoch } = map;
   yield* call({ oneSided: true, to: sequencer, type: MessageType.SEQUENCER_NEXT, epoch });
@@ -133,11 +134,14 @@ function positionOf({ map }: LogAccess, pending: Rebuild, address: number): Posi
   return from + (address - pending.from) * extents.length + pending.extent;
 }
 
-/** Fills a hole in the source chain. Always returns false, so that the address is visited again. */
+/**
+ * Fills a hole in the source chain or, if its position is not granted yet, advances the tail towards it.
+ * Always returns false, so that the address is visited again.
+ */
 function* fillHole(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
   const position = positionOf(client, pending, address);
   try {
-    // A range ends with a whole row of positions, so its last positions may not have been granted yet.
+    // A range has equally many positions in each extent, so its last positions may not be granted yet.
     const { sequencer } = client.map;
     const isGranted = sequencer === NO_SEQUENCER || position < client.tail();
     yield* isGranted ? fillPosition(client, position) : advanceTail(client);
@@ -148,6 +152,7 @@ function* fillHole(client: LogAccess, pending: Rebuild, address: number): Proced
   return false;
 }
 
+/** Copies a written entry to the target. Returns false if the caller must retry. */
 function* copyValue(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
   const position = positionOf(client, pending, address);
   const copy = stageCopy(client, pending.source, pending.unit, address, position);

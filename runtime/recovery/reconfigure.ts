@@ -33,11 +33,16 @@ import { pickHostThread } from './placement.ts';
 import { buildSequencer } from './sequencer-build.ts';
 import { claimSpares, type Spare, wipeSpare } from './spares.ts';
 
-/** What a reconfiguration changes. An empty object only rolls a seal forward, by cloning the projection. */
+/**
+ * What a reconfiguration changes. An empty object installs the same projection in the next epoch, which makes
+ * the log usable again after an abandoned seal.
+ */
 export interface Change {
   /** The units to remove from every chain. */
   readonly lost?: ReadonlySet<UnitId>;
-  /** The units whose thread has exited, and which move to another thread with their memory intact. */
+  /**
+   * The units whose thread has died or stalled, and which move to another thread with their memory intact.
+   */
   readonly revived?: ReadonlySet<UnitId>;
   /** Whether to add spares to the chains of the active range that have too few replicas. */
   readonly refill?: boolean;
@@ -57,8 +62,9 @@ export type Plan = (client: LogAccess) => Change | undefined;
 const BACK_OFF_MS = 1;
 
 /**
- * Reconfigures the log according to `plan`, and returns the resulting projection. Throws ERR_TIMEOUT if
- * other threads keep winning the race, and ERR_LOG_FULL if there are no spares or no epochs left.
+ * Reconfigures the log according to `plan`, builds the sequencer if necessary, and returns the resulting
+ * projection. Throws ERR_TIMEOUT if other threads keep winning the race, a flight does not end, or the
+ * sequencer is not built in time. Throws ERR_LOG_FULL if there are too few spares to add, or no epochs left.
  */
 export function* reconfigure(client: LogAccess, plan: Plan): Procedure<Projection> {
   const deadline = new Deadline(client);
@@ -108,8 +114,8 @@ function* attempt(client: LogAccess, change: Change, deadline: Deadline): Proced
 }
 
 /**
- * Proposes the next projection. Removing the sequencer requires the sequencer's lock, because a migration
- * holds that lock to stop other threads from appending.
+ * Proposes the next projection. Removing the sequencer requires the sequencer's lock: a migration to etcd
+ * holds that lock to stop all appends, and appends without a sequencer would bypass it.
  */
 function propose({ memory, incarnation }: LogAccess, next: Projection, { sequencer }: Change) {
   if (sequencer !== 'none') return memory.layoutStore.propose(next);
@@ -135,6 +141,7 @@ function checkCapacity({ map, memory }: LogAccess, change: Change, spares: numbe
   }
 }
 
+/** Returns how many spares the change may use, including spares for replicas that were lost earlier. */
 function sparesWanted({ map, memory }: LogAccess, change: Change): number {
   const missing = map.active.extents.reduce(
     (sum, { chain }) => sum + Math.max(0, memory.sizes.replicas - chain.length),
@@ -151,14 +158,14 @@ function* seal(client: LogAccess, map: ProjectionMap, change: Change): Procedure
   for (const unit of unitsToSeal(client, map, change)) {
     yield* call({ oneSided, to: unitActor(unit), type: MessageType.UNIT_SEAL, epoch });
   }
-  // New units get only positions that were never granted, so adding units seals only the sequencer.
+  // Only the sequencer can grant the positions that added units will store, so adding units seals it too.
   if (change.sequencer === undefined && change.add === undefined) return;
   const value = change.sequencer === 'replace' ? REPLACED : 0;
   const to = sequencerActor(0);
   yield* call({ oneSided, to, type: MessageType.SEQUENCER_SEAL, epoch, value });
 }
 
-/** Returns the units to seal: the revived units, and every chain whose positions the change may remap. */
+/** Returns the units to seal, according to the table in protocol.md#reconfigure. */
 function unitsToSeal({ memory }: LogAccess, map: ProjectionMap, change: Change): Set<UnitId> {
   const { lost, revived, refill, add, joined: rebuilt, sequencer } = change;
   const isLost = (unit: UnitId): boolean => lost?.has(unit) === true;
@@ -196,7 +203,7 @@ function* drainFlights(
 
 /**
  * Breaks the sequencer's lock if its holder has died. This is safe because the log is sealed and drained,
- * and the next sequencer's state is rebuilt from the log.
+ * and the next sequencer's state is built from the log.
  */
 function breakOrphanedLock(client: LogAccess, change: Change): void {
   const { sequencer } = client.memory;
@@ -205,6 +212,7 @@ function breakOrphanedLock(client: LogAccess, change: Change): void {
   if (!client.membership.lives(owner)) sequencer.breakLock(owner);
 }
 
+/** Returns the next projection, still with the old sequencer, and the spares that it uses (`taken`). */
 function nextProjection(
   client: LogAccess,
   map: ProjectionMap,
@@ -245,7 +253,10 @@ function withSequencerOf(projection: Projection, change: Change): Projection {
   return withSequencer(projection, isNone ? NO_SEQUENCER : sequencerActor(projection.epoch));
 }
 
-/** Drops the ranges that are no longer in memory. This keeps projections short, and frees their units. */
+/**
+ * Drops the ranges whose positions are all trimmed or evicted to the file. This keeps projections short, and
+ * turns units that only those ranges used into spares.
+ */
 function withoutTrimmed({ memory }: LogAccess, projection: Projection): Projection {
   return { ...projection, ranges: forgetRanges(projection.ranges, memory.sequencer.memoryMark()) };
 }

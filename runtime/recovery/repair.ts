@@ -1,4 +1,7 @@
-/** Diagnoses and repairs the log. The monitor does so at once, and any other client after `takeoverMs`. */
+/**
+ * Diagnoses and repairs the log. The monitor does so as soon as a thread dies. Any other client does so if it
+ * has waited `takeoverMs` for the repair, and so does the owner (supervision.ts).
+ */
 import { hostIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import type { ActorId } from '../../actors/message.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
@@ -33,8 +36,9 @@ export function diagnose(client: LogAccess): Change | undefined {
 }
 
 /**
- * Divides the failed units into lost and revived. A unit is revived if a chain has no other working
- * replica: its memory is intact although its thread has died, so another thread can host it.
+ * Divides the failed units into those to remove (`lost`) and those to move to another thread (`revived`). A
+ * unit has failed if its thread is dead, or if its contents are marked as lost. A unit whose contents are
+ * intact is revived if one of its chains has no working replica. All other failed units are removed.
  */
 function classifyFailedUnits({ map, memory }: LogAccess, isDead: IsDead) {
   const lost = new Set<UnitId>();

@@ -1,6 +1,6 @@
 /**
- * Restores full redundancy after a failure: moves actors to idle threads, adds spares to short chains, and
- * copies the earlier entries to those spares.
+ * Restores full redundancy after a failure: moves actors off the housekeeper's thread, adds spares to the
+ * chains that have too few replicas (a refill), and copies the earlier entries to those spares.
  */
 import { hostIndexOf } from '../../actors/actor-ids.ts';
 import { ioThread } from '../../actors/placement.ts';
@@ -33,8 +33,9 @@ function canRefill(client: LogAccess): boolean {
 }
 
 /**
- * Moves actors from the housekeeper's thread to idle threads. It is safe to act on stale information,
- * because two threads may host an actor at the same time.
+ * Moves actors off the housekeeper's thread once another thread is idle. A move needs no seal, and may be
+ * based on stale information: actors have no state outside shared memory, so it is harmless if two threads
+ * briefly host the same actor.
  */
 function relieveHousekeeper({ memory, map, suspects }: LogAccess): void {
   const housekeeperThread = memory.sizes.actorThreads - 1;

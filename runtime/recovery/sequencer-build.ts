@@ -1,15 +1,16 @@
 /**
  * Builds the state of a new sequencer once its projection is installed (protocol.md#sequencer-build):
  *
- *   1. Find the tail: one past the highest position written on any replica in the active range.
+ *   1. Find the tail: one past the highest position written on any replica in the active range, or the old
+ *      sequencer's tail if that is higher.
  *   2. Decide every position below the tail, so that no entry can appear behind the scan.
  *   3. Scan from the tail down to the last checkpoint of the stream state, and collect the last K
- *      positions of each stream.
+ *      positions of each stream. K is the option `backpointers`.
  *   4. Take the sequencer's lock, install the state, and start serving.
  *
- * Several threads may build at once. Steps 1 to 3 change nothing but holes. The first thread to take the
- * lock installs its state, and the others find the sequencer built. If a thread dies earlier, another
- * starts again.
+ * Several threads may build at once. Steps 1 to 3 only fill holes and advance the decided mark. The first
+ * thread to take the lock installs its state, and the others find the sequencer built. If a thread dies
+ * before step 4, another thread starts again.
  */
 import { slowTailOf } from '../../actors/log-memory.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
@@ -24,13 +25,15 @@ import type { Position, StreamId } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { decidedRunEnd } from '../log/read.ts';
 
+/** How long to wait before building again if the state could not be installed. */
 const LOCKED_PAUSE_MS = 0.05;
 
 /** Builds the sequencer of the current projection. Returns at once if it is already built. */
 export function* buildSequencer(client: LogAccess, deadline: Deadline): Procedure<void> {
   const { sequencer } = client.memory;
   while (needsBuild(client)) {
-    // After a migration the lock is never released. Fail now, and the caller learns that the log is closed.
+    // After a migration to etcd, the lock is never released. Fail now instead of waiting for the deadline:
+    // the caller then finds that the log is closed.
     const hasMigrated = sequencer.isLockedPermanently();
     if (deadline.passed || hasMigrated)
       throw timeoutError('the sequencer', 'its state is not built yet');
@@ -58,7 +61,7 @@ function* decideBelow(client: LogAccess, tail: Position): Procedure<void> {
   sequencer.raiseDecidedMark(tail);
 }
 
-/** Fills a position. A lost position counts as decided, because no thread will ever write it. */
+/** Fills a position. If all of its replicas are lost, it counts as decided: no thread can write it. */
 function* decide(client: LogAccess, position: Position): Procedure<void> {
   try {
     yield* fillPosition(client, position);
@@ -169,7 +172,7 @@ class Scan {
 
   #visitInFile(position: Position): void {
     const { file } = this.#client.memory;
-    // Backpointers may point to trimmed entries, so there is no need to look up trims.
+    // Ignore the trims of single positions (`true`), because a backpointer may point to a trimmed entry.
     if (file?.at(position, true) !== 'entry') return;
     const { reader } = file;
     const payload = reader.kind === EntryKind.SYSTEM ? reader.copyPayload() : undefined;
@@ -179,9 +182,9 @@ class Scan {
   state(): StreamState {
     for (const { records } of this.#checkpoint ?? []) {
       for (const { stream, positions } of records) {
-        // Merge all of the record's positions, even at or above its base. They may be junk, which the scan
-        // skips. Dropping them would leave fewer than K, which readers take to mean that the stream has no
-        // more.
+        // Merge all of the record's positions, even those at or above the checkpoint's base. The scan has
+        // passed these, but has skipped any that are junk. Without them the list could be shorter than K,
+        // which readers take to mean that the stream has no earlier entries.
         const known = positions.filter((position) => position >= 0);
         if (known.length === 0) continue;
         const all = [...new Set([...(this.#streams.get(stream) ?? []), ...known])];
@@ -189,8 +192,8 @@ class Scan {
       }
     }
     for (const positions of this.#streams.values()) {
-      // Any earlier entries of the stream are trimmed. Point below the trim mark, so that readers detect
-      // that.
+      // If a stream has fewer than K positions, it may have had earlier entries that are now trimmed. Add a
+      // position below the trim mark, so that readers do not assume that they have the whole stream.
       const last = this.#historyStart - 1;
       if (positions.length < this.#k && last >= 0 && positions[positions.length - 1] > last) {
         positions.push(last);
@@ -213,7 +216,8 @@ class Scan {
 
   /** Records a checkpoint part. The first complete checkpoint ends the scan at its base. */
   #collect(part: CheckpointPart): void {
-    // Ignore an empty checkpoint. Older versions could write one while opening a store that had streams.
+    // Ignore an empty checkpoint in a log that comes from a store: older versions could write one although
+    // the store had streams. While a store is being opened, the sequencer has never been built.
     const { sequencer, capabilities } = this.#client.memory;
     const mayBeOfStore = capabilities.outlivesProcess || sequencer.builtEpoch() === 0;
     if (part.records.length === 0 && mayBeOfStore) return;

@@ -31,6 +31,7 @@ export function claimSpares(client: LogAccess, count: number): Spare[] {
   return spares;
 }
 
+/** Returns whether there is a spare that no live thread has claimed. */
 export function hasSpare(client: LogAccess): boolean {
   const { memory, membership } = client;
   return [...Array(memory.unitCount).keys()].some((index) => {
@@ -43,7 +44,10 @@ function isInProjection({ map }: LogAccess, index: number): boolean {
   return map.units().some((unit) => unitIndex(unit) === index);
 }
 
-/** Wipes a spare and gives it the watermark of its new chain. No thread in flight can be using the spare. */
+/**
+ * Wipes a spare and gives it the watermark of its new chain. Call it only after waiting for quiescence, so
+ * that no thread is still using the spare's memory under an earlier projection.
+ */
 export function wipeSpare({ memory }: LogAccess, spare: Spare, next: Projection): void {
   const { extents } = next.ranges[next.ranges.length - 1];
   const extent = extents.find(({ chain }) => chain.includes(spare.unit));

@@ -5,26 +5,29 @@ import type { LogAccess } from '../log/log-access.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 
 /**
- * The minimum number of positions between checkpoints, in total and per known stream. This keeps the cost
- * of checkpoints at a few percent.
+ * A checkpoint is due after INTERVAL_POSITIONS_MIN new positions, or after POSITIONS_PER_STREAM for each
+ * known stream if that is more. A checkpoint has a record for each stream, so the interval grows with its
+ * size.
  */
 const INTERVAL_POSITIONS_MIN = 4096;
 const POSITIONS_PER_STREAM = 4;
-/** The same intervals in bytes. They also apply to a log on disk, where a scan reads whole entries. */
+/**
+ * The same rule in bytes, used only for a log on disk, where the scan of a new sequencer reads whole entries
+ * from the file. There, a checkpoint is due as soon as either rule is met.
+ */
 const [INTERVAL_BYTES_MIN, BYTES_PER_STREAM] = [4 * 2 ** 20, 1024];
-/** The number of stream records to copy each time the sequencer's lock is held, for a few microseconds. */
+/** How many stream records are copied per acquisition of the sequencer's lock, which blocks appends. */
 const RECORDS_PER_LOCK = 64;
+/** How long to wait before trying again while another thread holds the sequencer's lock. */
 const LOCKED_PAUSE_MS = 0.05;
 
-/**
- * Appends a checkpoint if one is due. `positionsMin` is the minimum number of positions since the last one.
- */
+/** Appends a checkpoint if one is due. `positionsMin` replaces INTERVAL_POSITIONS_MIN in that decision. */
 export function* checkpointStreams(
   client: LogAccess,
   positionsMin = INTERVAL_POSITIONS_MIN,
 ): Procedure<void> {
   const { sequencer, capabilities, usage } = client.memory;
-  // In a log in etcd, etcd assigns all positions, so a local entry would displace another entry.
+  // In a cluster, only the gateway appends. A local entry would take the position of an entry from etcd.
   if (!capabilities.appendsLocally) return;
   const intervalPositions = Math.max(positionsMin, POSITIONS_PER_STREAM * sequencer.streamsKnown);
   const base = sequencer.tail();
@@ -47,8 +50,8 @@ export function* checkpointStreams(
 }
 
 /**
- * Copies the sequencer's stream records. Returns undefined if its state is not built yet, as while a store
- * is being opened, or if the state was rebuilt during the copy.
+ * Copies the sequencer's stream records. Returns undefined if its state is not built yet, as while a store is
+ * being opened, or if the sequencer is replaced or about to be replaced during the copy.
  */
 function* copyRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> {
   const { sequencer } = client.memory;
@@ -73,6 +76,7 @@ function* copyRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> 
     }
     const isComplete = records.length >= sequencer.streamsKnown;
     sequencer.unlock();
+    // The copy is valid only if all records come from the same build of the same sequencer.
     if (!isSame) return undefined;
     if (isComplete) return records;
     yield* pause(0);

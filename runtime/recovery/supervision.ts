@@ -33,11 +33,13 @@ interface ActorThreads {
  * How often the owner checks the monitor's heartbeat. It is long, so that an idle log costs almost nothing.
  */
 const HEARTBEAT_POLL_MS = 500;
+/** How often the owner checks the progress of a repair. */
 const POLL_MS = 2;
 /** After this long the owner repairs the log itself, since the thread that died may be the monitor's. */
 const OWN_REPAIR_MS = 20;
-/** The longest wait for a new sequencer to be built, and the time that clients then get to resume. */
+/** The longest wait for a new sequencer to be built. */
 const BUILD_MS_MAX = 200;
+/** The time that clients get to resume after a repair, before a new thread competes with them for a core. */
 const RESUME_MS = 20;
 
 export class Supervision {

@@ -18,9 +18,9 @@ import { decodeFirst, decodeValue, encodeValue } from '../values/value-codec.ts'
 import { SHAPED } from '../values/value-format.ts';
 import type { CheckpointSummary } from './checkpoint-table.ts';
 
-/** The id of the directory object. Stream ids from this one up are reserved for objects. */
+/** The id of the directory object. Stream ids from this one up are reserved for objects and checkpoints. */
 export const DIRECTORY_ID: ObjectId = 2 ** 30;
-/** The stream of marks and checkpoint records. */
+/** The stream of the marks that start checkpoints, and of the records that complete them. */
 export const CHECKPOINTS_ID: ObjectId = DIRECTORY_ID + 1;
 export const FIRST_OBJECT_ID: ObjectId = DIRECTORY_ID + 16;
 
@@ -28,15 +28,22 @@ export const FIRST_OBJECT_ID: ObjectId = DIRECTORY_ID + 16;
 export interface Section {
   readonly object: ObjectId;
   readonly bytes: number;
-  /** The checksum of the encoded state. It is the same in every thread that has the object open. */
+  /**
+   * The checksum of the encoded state, or NO_DIGEST. Other threads compare it with the digest of their own
+   * view to detect a non-deterministic apply().
+   */
   readonly digest: number;
-  /** The lowest log position that the state refers to. Absent if the state has no references. */
+  /** The lowest position in the log references of the state. Absent if the state has none. */
   readonly lowest?: Position;
+  /** The positions of the entries that hold the encoded state, in order. */
   readonly parts: readonly Position[];
 }
 
 export interface CheckpointIndex extends CheckpointSummary {
-  /** The total size of the values relocated for this checkpoint. Absent if no relocation ran. */
+  /**
+   * The total size of the values that were appended again so that their old entries can be trimmed
+   * (relocation.ts). Absent if no relocation ran for this checkpoint.
+   */
   readonly relocated?: number;
   /** One section for each object that was changed below `covered`. */
   readonly sections: readonly Section[];
@@ -50,8 +57,8 @@ const SUMMARY_FIELD_COUNT = 4;
 const SHAPED_HEAD = Uint8Array.of(SHAPED);
 
 /**
- * Encodes the index as a value, one section at a time. There may be a section for every object, so the
- * caller can yield to the event loop between pieces.
+ * Encodes the index in pieces that together form one encoded value (value-format.ts). There may be a section
+ * for every object, so the caller can yield to the event loop between pieces.
  */
 export function* encodeIndexPieces(index: CheckpointIndex): Iterable<Uint8Array> {
   const { covered, limit, limitBefore, aborted, relocated, sections } = index;
@@ -60,11 +67,12 @@ export function* encodeIndexPieces(index: CheckpointIndex): Iterable<Uint8Array>
     { covered, limit, limitBefore, aborted, ...optional, sections: [] },
     INDEX_DESCRIPTION,
   );
+  // Drop the last byte, which is the empty `sections` array.
   yield head.subarray(0, -1);
   // Obtain the array header by encoding an array of one-byte elements and dropping the elements.
   const list = encodeValue(new Array(sections.length).fill(0), INDEX_DESCRIPTION);
   yield list.subarray(0, list.length - sections.length);
-  // Shape 0 is taken by the property names of the index itself.
+  // A shape is a list of property names, which is stored once. Shape 0 belongs to the index itself.
   const shapes = [''];
   for (const section of sections) {
     const names = Object.keys(section).join();
@@ -74,6 +82,7 @@ export function* encodeIndexPieces(index: CheckpointIndex): Iterable<Uint8Array>
       yield encodeValue(section, INDEX_DESCRIPTION);
     } else {
       const values = encodeValue(Object.values(section), INDEX_DESCRIPTION);
+      // Replace the array's one-byte header with the number of the shape.
       values[0] = shape;
       yield SHAPED_HEAD;
       yield values;

@@ -5,31 +5,39 @@ import { countOf } from '../values/count-of.ts';
 
 /** What a checkpoint record stores about the entries in [limit, covered), which stay in the log. */
 export interface CheckpointSummary {
-  /** The limit that was in force at position `covered`, before this checkpoint raised it. */
+  /** The `limit` that earlier checkpoints had set for position `covered`. */
   readonly limitBefore: Position;
-  /** The lowest position allowed as a snapshot. A commit above this record with a lower snapshot aborts. */
+  /**
+   * The lowest position allowed as a transaction's snapshot. A commit that comes after this checkpoint record
+   * aborts if its snapshot is lower.
+   */
   readonly limit: Position;
+  /** The position after the checkpoint's mark. The states include every entry below it. */
   readonly covered: Position;
   /**
-   * The position and index of each aborted commit in [limit, covered), ascending. None is below
-   * limitBefore.
+   * Each aborted commit in [limit, covered), as its entry's position and its index in that entry, in
+   * ascending order. None is below `limitBefore`.
    */
   readonly aborted: readonly (readonly [Position, number])[];
 }
 
+/** The summary of a checkpoint, together with the position of its record. */
 export interface PositionedVerdicts extends CheckpointSummary {
   /** The position of the checkpoint record. */
   readonly position: Position;
 }
 
-/** Records are added but never removed, because a Judge that decides older commits may share the table. */
+/**
+ * A table of checkpoint records. They are added but never removed, because a Judge that decides older commits
+ * may share the table.
+ */
 export class CheckpointTable {
   /** The highest limit among the records that were trimmed. */
   #limitBefore: Position = 0;
   /** The records in position order. `#limits[i]` is the highest limit among records 0 to i. */
   readonly #records: PositionedVerdicts[] = [];
   readonly #limits: Position[] = [];
-  /** The records ordered by `covered`. The orders differ if a slow thread writes its record late. */
+  /** The same records ordered by `covered`. The two orders differ if a slow thread writes its record late. */
   readonly #byCovered: PositionedVerdicts[] = [];
   /** An upper bound for the limit at any position. Most commits can be checked against this alone. */
   highestLimit: Position = 0;
@@ -82,7 +90,7 @@ export class CheckpointTable {
     return this.#byCovered[this.#countCovering(coveredMax) - 1];
   }
 
-  /** Returns the union of this table and `others`. This table is not modified. */
+  /** Returns the union of this table and `others`, which may be `others` itself. Neither is modified. */
   with(others: CheckpointTable): CheckpointTable {
     if (this.size === 0 && this.#limitBefore === 0) return others;
     const all = new CheckpointTable();

@@ -6,7 +6,8 @@ import { type NewObject, newObject, type ObjectType } from './object-type.ts';
 
 /**
  * Creates an object in its initial state. Its changes fail with ERR_UNSUPPORTED. Throws
- * ERR_INVALID_ARGUMENT if the constructor fails.
+ * like newObject() if the constructor fails.
+ * @param updateAt Reads the update at a log reference. By default, every location counts as trimmed.
  */
 export function detachedObject<O>(
   type: ObjectType<O>,

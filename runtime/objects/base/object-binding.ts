@@ -12,14 +12,18 @@ import type { SpeculativePlayer } from './undo-scopes.ts';
 
 /** The object's side: how playback and transactions access its view. */
 export interface ObjectPlayer extends Player, SpeculativePlayer {
+  /** Captures the state, so that it can be encoded in pieces while the view changes. */
   freeze(): FrozenBytes;
-  /** Returns false if the operation changes every possible view, so the view need not catch up to check. */
+  /**
+   * Returns true if hasEffect() might return false for the operation in some state. Otherwise the operation
+   * is always appended, and the view need not catch up first.
+   */
   mayLackEffect(operation: unknown): boolean;
   /** Returns the error that made the view unusable, or undefined if the view is healthy. */
   failure(): TangoError | undefined;
   /** Marks the view as failed. Every later read throws `error`. */
   fail(error: TangoError): void;
-  /** Releases the state of a dropped object. Every later call throws `error`. */
+  /** Releases the state of a dropped object. Every later read or change throws `error`. */
   drop(error: TangoError): void;
 }
 
@@ -55,7 +59,7 @@ export interface ObjectBinding {
   readonly sessions: Sessions | undefined;
   /** @internal The clock for deadlines. Undefined for a read-only object, in which nothing expires. */
   readonly time: ObjectTime | undefined;
-  /** @internal Registers the object's view. From then on, only the runtime changes the view. */
+  /** @internal Passes the object's view to the runtime. The object's constructor calls it once. */
   bind(player: ObjectPlayer): void;
   /** @internal Brings the view up to date before a read of `key`, or of the whole object if undefined. */
   read(key: unknown): void;
@@ -64,7 +68,7 @@ export interface ObjectBinding {
    *   and errors must be thrown into it synchronously.
    */
   isInBody(): boolean;
-  /** @internal Catches up if other threads have dropped objects. Changes do this automatically. */
+  /** @internal Plays the log if another thread has dropped an object. Changes do this automatically. */
   learnDrops(): void;
   /**
    * @internal Appends an update. Resolves to its outcome, or to undefined if `asksResult` is false.
@@ -88,7 +92,7 @@ export interface ObjectBinding {
   until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T>;
   /**
    * @internal Delays `result` until the state it was read from is durable, if the object's durability
-   *   requires that. Undefined for an in-memory log.
+   *   requires that. Undefined unless the log is on disk.
    */
   readonly told: (<T>(result: Promise<T>) => Promise<T>) | undefined;
   /** @internal Runs `calls` with `durability`, if given, in place of the object's durability. */
@@ -99,7 +103,7 @@ export interface ObjectBinding {
   updateAt(at: LogReference): Update | undefined;
   /** @internal Resolves on a later tick of the event loop. */
   turn(): Promise<void>;
-  /** @internal Settles as `result` does, but yields to the event loop first if that is overdue. */
+  /** @internal Settles as `result` does, but yields to the event loop first if the time slice is over. */
   inTurns<T>(result: Promise<T>): Promise<T>;
   /** @internal Same as Tango.sync. Undefined outside a cluster, where every read is up to date. */
   readonly syncCluster: (() => Promise<unknown>) | undefined;
@@ -110,7 +114,10 @@ export interface ObjectBinding {
   sendNow(): void;
 }
 
-/** Returns the error for a call that must wait and is therefore not allowed inside a transaction. */
+/**
+ * Returns the error for a call that must wait and is therefore not allowed inside a transaction.
+ * @param what The start of the message, such as 'a lock is acquired'.
+ */
 export function inTransactionError(what: string): TangoError {
   return new TangoError('ERR_UNSUPPORTED', `${what} before a transaction, not inside it`);
 }

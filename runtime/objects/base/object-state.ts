@@ -1,16 +1,17 @@
 /**
- * The format of an object's state in a checkpoint. A state has one of two forms. STATE is what the object
- * itself returned. HISTORY is used when no working view is available, and holds an earlier state plus the
- * changes made since.
+ * The format of an object's state in a checkpoint. A state has one of two forms. STATE holds the values
+ * from the object's freeze() or checkpoint(). HISTORY is used when no working view is available
+ * (see RecordedHistory), and holds an earlier state plus the changes made since.
  *
  *   STATE     slices
  *   HISTORY   one slice: the earlier state (encoded, or undefined) · changes with their locations
  *
  *   slice     length (32 bits) · a value
  *
- * The first byte is a tag. If the tag includes REFERS, it is followed by the lowest log position that the
- * state refers to. A state is encoded and restored one slice at a time, so that the thread can do other
- * work in between.
+ * The slices follow a header, whose first byte is the tag STATE or HISTORY. If the state contains log
+ * references, the tag also has the bit REFERS, and is followed by the lowest position that they need, as a
+ * 64-bit float. A state is encoded and restored one slice at a time, so that the thread can do other work in
+ * between.
  */
 
 import { crc32 } from 'node:zlib';
@@ -55,7 +56,7 @@ export interface FrozenState {
   thaw?(): Iterable<void>;
 }
 
-/** The references of a FrozenState without its slices, used to relocate values. */
+/** The references of a FrozenState without its slices. relocation.ts uses them to find the values to move. */
 export type FrozenReferences = Pick<Required<FrozenState>, 'references' | 'thaw'>;
 
 /**
@@ -83,6 +84,7 @@ export function restoringWhole(restore: (state: unknown) => void): Restoring {
 /** An encoded FrozenState. The concatenated pieces form the stored state. Pieces may be empty. */
 export interface FrozenBytes {
   readonly pieces: Iterable<Uint8Array>;
+  /** See FrozenState.thaw. */
   thaw?(): Iterable<void>;
 }
 
@@ -192,9 +194,7 @@ export class StateReader {
     this.#bufferedBytes = rest.length;
   }
 
-  /**
-   * Returns the end of the header or of the next slice. If the length field is incomplete, returns its end.
-   */
+  /** Returns the size of the header or the next slice, or LENGTH_BYTES while its length is incomplete. */
   #endOfNext(rest: Uint8Array): number {
     if (this.#tag === undefined) return (rest[0] & REFERS) === 0 ? 1 : 1 + LOWEST_BYTES;
     if (rest.length < LENGTH_BYTES) return LENGTH_BYTES;
@@ -214,15 +214,15 @@ export function isInSlices(state: Uint8Array): boolean {
 }
 
 /**
- * Records the changes of an object without applying them. It replaces the view when this thread does not
- * have the object's class, or when the view has failed.
+ * Records the changes of an object without applying them. It replaces the view when this thread does not have
+ * the object's class, cannot instantiate it, or has a failed view.
  */
 export class RecordedHistory {
   readonly #refers: boolean;
   #before: Uint8Array | undefined;
   #changes: Recorded[] = [];
 
-  /** @param refers Whether the object stores log references. If so, any change may be referenced. */
+  /** @param refers Whether the object stores log references. If so, the state may refer to any change. */
   constructor(refers = false) {
     this.#refers = refers;
   }
@@ -247,7 +247,7 @@ export class RecordedHistory {
   }
 }
 
-/** The digest of a HISTORY state. Such a state is copied from the log and cannot be compared with a view. */
+/** The digest of a HISTORY state. Such a state lists changes, so it cannot be compared with a view. */
 export const NO_DIGEST = -1;
 
 /** Collects the pieces of a state for a checkpoint, and computes their length and digest. */
@@ -264,7 +264,7 @@ export class EncodedState {
     this.#crc = crc32(piece, this.#crc);
   }
 
-  /** Equal views have equal digests. */
+  /** The CRC-32 of the encoded state, or NO_DIGEST. */
   get digest(): number {
     return isInSlices(this.pieces[0]) ? this.#crc : NO_DIGEST;
   }

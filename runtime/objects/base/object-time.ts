@@ -1,11 +1,15 @@
-/** The thread services used by objects that have deadlines. apply() may call only watch(). */
+/**
+ * The services that a thread provides to objects whose entries expire. apply() may call only now() and
+ * watch().
+ */
 import type { ObjectId } from '../records/record.ts';
 
 /** An object whose expired entries are deleted in the background. */
 export interface Sweepable {
   readonly id: ObjectId;
+  /** The instance, which distinguishes the thread's open view from another view with the same id. */
   readonly object: unknown;
-  /** Returns false if the object needs no more sweeps until it calls watch() again. */
+  /** Returns false if the object needs no more sweeps. It must then call watch() again to get any. */
   keepsWatch(): boolean;
   /** Deletes one batch of expired entries. Resolves to true if it should be called again immediately. */
   sweep(): Promise<boolean>;
@@ -27,13 +31,14 @@ export interface ObjectTime {
   /** True if the running transaction is read-only. */
   readonly isReadOnly: boolean;
   /**
-   * Returns Date.now(), or the start of the attempt in a transaction. Inside apply() it returns -Infinity,
-   * so that nothing counts as expired.
+   * Returns Date.now(). In a transaction, it returns the time at which the attempt started. Inside apply() it
+   * returns -Infinity, so that nothing counts as expired.
    */
   now(): number;
-  /** Catches up if the log may contain new deadlines. Does not wait for this thread's pending changes. */
+  /** Plays the log if it may contain deadlines. Does not wait for this thread's pending changes. */
   learnDeadlines(): void;
-  /** See Transactions.inBackground. */
+  /** Runs `body` as a background transaction, and then calls `ended`. See Transactions.inBackground. */
   inBackground(body: () => void, ended: (error?: unknown) => void): void;
+  /** Sweeps the object periodically from now on, until its keepsWatch() returns false. */
   watch(swept: Sweepable): void;
 }

@@ -32,8 +32,8 @@ export interface ObjectType<O> {
    */
   describe?(operation: unknown): unknown;
   /**
-   * @internal The container class. One container object stores all objects of this class by name, so they
-   *   have no streams of their own.
+   * @internal The container class, if the objects of this class have no streams of their own. One container
+   *   object then stores all of them by name, as LockTable stores all locks.
    */
   readonly keeper?: ObjectType<ObjectContainer>;
   /** @internal For a container class: lists the objects that an operation changes, each with its change. */
@@ -53,7 +53,7 @@ export function containerName(keeper: ObjectType<unknown>): string {
 
 const NAME_BYTES_MAX = 1024;
 
-/** Returns the required methods that `type` lacks, or all of them if it has some other fault. */
+/** Returns the methods to name in the error for an invalid `type`: the missing ones, or else all three. */
 function missingMethods(type: unknown): readonly string[] {
   const prototype = typeof type === 'function' ? type.prototype : undefined;
   const missing = METHODS.filter((method) => typeof prototype?.[method] !== 'function');
@@ -93,7 +93,7 @@ export function checkName(name: unknown): string {
 
 const METHODS = ['apply', 'checkpoint', 'restore'];
 
-/** Returns true for a concrete object class. TangoObject itself lacks the required methods. */
+/** Returns true for a class that has a container, or that is an object class with the required methods. */
 function isObjectType(type: unknown): type is ObjectType<unknown> {
   if (typeof type !== 'function') return false;
   if ('keeper' in type) return true;
@@ -123,6 +123,7 @@ export interface NewObject<O> {
 /**
  * Instantiates an object class and returns the object with its view. If the constructor throws anything
  * other than a TangoError, that error becomes the `cause` of an ERR_INVALID_ARGUMENT.
+ * @param bindingOf Creates the object's binding, whose bind() must call the given function.
  */
 export function newObject<O>(
   type: ObjectType<O>,
@@ -143,14 +144,17 @@ export function newObject<O>(
   }
 }
 
-/** Compares options deeply. Functions are compared by source text, since each call creates new closures. */
+/**
+ * Compares options by their own enumerable properties, recursively. Functions are compared by source text,
+ * because code that opens an object twice creates new closures each time.
+ */
 export function sameOptions(one: unknown, other: unknown): boolean {
   return isDeepStrictEqual(withFunctionSources(one ?? {}), withFunctionSources(other ?? {}));
 }
 
 /**
- * Copies a value, replacing each function with its source text. `copies` handles cycles, which a codec with
- * a recursive schema may contain.
+ * Copies a value, replacing each function with its source text and omitting undefined properties. `copies`
+ * handles cycles, which an option such as a codec with a recursive schema may contain.
  */
 function withFunctionSources(value: unknown, copies = new Map<object, object>()): unknown {
   if (typeof value === 'function') return { text: String(value) };

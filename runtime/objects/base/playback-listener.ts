@@ -9,10 +9,12 @@ export type RecordOutcome =
   | { readonly committed: true; readonly results: readonly unknown[] }
   | { readonly committed: false };
 
+/** Shared instances of the common outcomes. COMMITTED also stands for an apply() that returned undefined. */
 export const COMMITTED: RecordOutcome = { committed: true, results: [] };
 export const ABORTED: RecordOutcome = { committed: false };
 export const RETURNED_TRUE: RecordOutcome = { committed: true, results: [true] };
 
+/** Returns what apply() returned for the first update, or undefined if the record did not commit. */
 export function resultOf(outcome: RecordOutcome | undefined): unknown {
   return outcome?.committed ? outcome.results[0] : undefined;
 }
@@ -22,10 +24,14 @@ export interface PlaybackListener {
   played(batch: RecordBatch, outcomes: readonly RecordOutcome[]): void;
   /** Called when playback has reached the mark at `position` and has played nothing above it. */
   onMark(mark: Mark, writer: number, position: Position): void;
+  /** Called when playback has reached a checkpoint record. */
   onCheckpoint(index: CheckpointIndex): void;
   /** Returns false if playback must not skip to a checkpoint, because an earlier entry is still needed. */
   mayJump(): boolean;
-  /** Called when the views are at `position`, far behind the tail. Playback waits for it to return. */
+  /**
+   * Called before a long catch-up from `position`. Playback waits for the procedure to finish, which gives
+   * another thread time to write a checkpoint that playback can skip to.
+   */
   farBehind(position: Position): Procedure<void>;
 }
 

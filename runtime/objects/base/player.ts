@@ -15,9 +15,10 @@ export interface ApplyContext extends LogReference {}
 
 /** The view of one object. apply() and restore() never throw: the object records its own failures. */
 export interface Player {
-  /** The incarnation of the thread whose change was played last. */
+  /** The incarnation of the thread whose change was played last. Undefined after a checkpoint is loaded. */
   writer?: number | undefined;
   apply(update: Update, at: ApplyContext): unknown;
+  /** Returns the whole state, encoded as described in object-state.ts. */
   state(): Uint8Array;
   restore(state: Uint8Array): void;
   /** Encodes the state incrementally. If this method is absent, state() is used. */
@@ -26,15 +27,18 @@ export interface Player {
   restoring?(): { take(slice: Uint8Array): void; end(): void };
   /** Returns the log locations that the view refers to. */
   references?(): Iterable<LogReference>;
-  /** Returns a point-in-time copy of references(), valid until thaw(), or undefined if there are none. */
+  /**
+   * Returns a point-in-time copy of references(), valid until thaw(). Returns undefined if the class stores
+   * no references, or if the copy fails.
+   */
   frozenReferences?(): FrozenReferences | undefined;
   /** Returns an update that appends the value at `at` again, or undefined if the view cannot provide one. */
   relocated?(update: Update, at: LogReference): Update | undefined;
   /**
-   * Estimates how many bytes the update would add to the encoded state, including what the `earlier`
-   * updates free; see state-growth.ts. Returns undefined if there is no estimate, as for an application
-   * class or a failed view. It may read a value from the log, so do not call it in apply() or in a
-   * transaction.
+   * Estimates how many bytes the update would add to the encoded state (state-growth.ts). If `earlier` is
+   * given, the estimate is the net growth of those removals and this update together. Returns undefined if
+   * there is no estimate, as for an application class or a failed view. It may read a value from the log, so
+   * do not call it in apply() or in a transaction.
    */
   growthOf?(update: Update, earlier?: EarlierRemovals): number | undefined;
   /** Returns the number of elements in O(1), without catching up. Undefined if this is not a collection. */

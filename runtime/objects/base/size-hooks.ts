@@ -19,7 +19,7 @@ export function estimateGrowth(
   earlier?: EarlierRemovals,
 ): number | undefined {
   const { operation, bytes, start, end } = update;
-  // An update without bytes drops the object, whatever its class.
+  // An update without bytes is the drop of the whole object, for objects of any class.
   if (start === end) return FREES_UNKNOWN;
   try {
     if (!canEstimateGrowth(object)) return undefined;
@@ -33,5 +33,6 @@ export function estimateGrowth(
 /** @internal See Player.dueUpdates. */
 export function dueUpdates(object: SizeHooks, id: ObjectId, now: number, count: number): Update[] {
   const due = object[DUE_OPERATIONS]?.(now, count) ?? [];
+  // `() => 1` says that each operation is one array around the application's values. See encodeValue().
   return due.map(([key, operation]) => updateOf(id, [encodeKey(key)], operation, () => 1));
 }

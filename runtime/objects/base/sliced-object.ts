@@ -14,7 +14,8 @@ export abstract class SlicedObject<Operation> extends ReplicatedObject<Operation
     super(binding);
     const { checkpoint, restore } = SlicedObject.prototype;
     if (this.checkpoint === checkpoint && this.restore === restore) return;
-    // Checkpoints never call these two methods, so state added by an override would be lost.
+    // Checkpoints use freeze() and restoring(), so state that is added by overriding checkpoint() or
+    // restore() would be lost.
     const text =
       'a class that adds to the state of this one must override freeze() and restoring()';
     throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name });

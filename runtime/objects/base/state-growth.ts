@@ -5,21 +5,27 @@
 import { encodeToRange } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
 
-/** What an object costs in a checkpoint in addition to its state. */
+/** The bytes that each object needs in a checkpoint in addition to its state. */
 export const OBJECT_BYTES = 200;
-/** A value that is stored only in the log counts with this share of its record's bytes. */
+/** For a value stored only in the log, the share of its record that counts as data (protocol.md#limit). */
 export const LOG_VALUE_WEIGHT = 2 / 3;
-/** The growth of an operation that must pass the size limit although it may free nothing. */
+/**
+ * The growth of an operation that must be accepted even at the size limit, although it may free nothing. The
+ * limit never rejects a negative growth.
+ */
 export const ALWAYS_ALLOWED = -1;
 /** The growth of a bulk removal whose size is too expensive to compute. */
 export const FREES_UNKNOWN = Number.NEGATIVE_INFINITY;
 
-/** Stands in for log positions in estimates, because a change has no position yet. Takes five bytes. */
+/** Stands in for a position in estimates, because a change has none yet. It is encoded in five bytes. */
 export const TYPICAL_POSITION = 2 ** 20;
 
 /** The bytes of an update record with one key, excluding the key and the operation. */
 const RECORD_HEADER_BYTES = 17;
-/** Larger lists of property names are probably data, as in a dictionary, and are not counted as shared. */
+/**
+ * elementSize() assumes that elements share at most this many bytes of property names. A longer list of names
+ * is probably data, as in a dictionary, and differs between elements.
+ */
 const SHARED_NAMES_BYTES_MAX = 256;
 
 /** @internal The hooks are keyed by symbols, so that they cannot collide with an application's methods. */
@@ -31,7 +37,10 @@ export const NEXT_DEADLINE = Symbol();
 /** @internal */
 export const DUE_OPERATIONS = Symbol();
 
-/** Counts the earlier updates in the same entry that remove data under the same key, and the bytes freed. */
+/**
+ * The earlier updates in the same entry that remove data under the same key: their number, and the bytes that
+ * they free. The view has not applied them yet when the growth is estimated.
+ */
 export interface EarlierRemovals {
   readonly count: number;
   readonly bytes: number;
@@ -47,7 +56,8 @@ export interface SizeHooks {
 }
 
 /**
- * Returns true if the class that defines apply() also defines the estimate. A subclass may store anything.
+ * Returns true if the class that defines apply() also defines GROWTH_OF. An inherited estimate is not used,
+ * because a subclass that overrides apply() may store anything.
  */
 export function canEstimateGrowth(object: object): boolean {
   let prototype = object;
@@ -55,7 +65,11 @@ export function canEstimateGrowth(object: object): boolean {
   return Object.hasOwn(prototype, GROWTH_OF);
 }
 
-/** Returns the bytes that count against the data limit, given the state sizes and the values in the log. */
+/**
+ * Returns the bytes that count against the size limit.
+ * @param states The size of the encoded state of each object.
+ * @param logValueBytes The total size of the values that are stored only in the log.
+ */
 export function dataBytesOf(states: Iterable<number>, logValueBytes = 0): number {
   let sum = Math.ceil(LOG_VALUE_WEIGHT * logValueBytes);
   for (const bytes of states) sum += bytes + OBJECT_BYTES;

@@ -6,10 +6,11 @@ import { ReplicatedObject } from './replicated-object.ts';
  *
  * A subclass implements {@link apply}, {@link checkpoint} and {@link restore}. Its public methods read the
  * state through {@link query} and change it through {@link update}. Only `apply()` may modify the state.
- * Every thread calls it with the same operations in log order, so it must be deterministic. If it throws,
- * or if its results differ between threads, the object fails with `ERR_CORRUPT`. Other objects are not
- * affected. The optional static members `typeName` and `describe` are described in {@link ObjectType}. See
- * docs/guides/objects.md.
+ * Every thread calls it with the same operations in log order, so it must be deterministic. If it throws on
+ * an operation from the log, the object fails with `ERR_CORRUPT`. The object also fails if a checkpoint
+ * shows that its state differs between threads, but only states of up to 64 KiB are compared. Other objects
+ * are not affected. The optional static members `typeName` and `describe` are described in
+ * {@link ObjectType}. See docs/guides/objects.md.
  *
  * The errors below apply to every object, including the built-in ones. Reads and `Sync` methods throw them,
  * and async methods reject with them.

@@ -1,7 +1,8 @@
 /**
  * Tracks the speculative changes that a transaction makes in its thread's views. Each object has a stack
  * of undo scopes, one for each nesting level of the transaction that changed it, so that a nested
- * transaction can be rolled back on its own:
+ * transaction can be rolled back on its own. Here, the outer function has changed the objects a and b, and
+ * the nested function has changed b:
  *
  *   level 0   outermost function   ──▶ scope in a   scope in b
  *   level 1   nested function      ──▶              scope in b
@@ -43,7 +44,9 @@ export interface SpeculativePlayer {
 interface UndoScope {
   readonly player: SpeculativePlayer;
   readonly undo: Undo;
+  /** The nesting level whose changes the scope holds. The outermost transaction function is level 0. */
   level: number;
+  /** The enclosing scope of the same object. */
   readonly below: UndoScope | undefined;
 }
 
@@ -51,6 +54,7 @@ export class UndoScopes {
   /** The innermost scope of each changed object. */
   #tops: UndoScope[] = [];
 
+  /** Returns true if the object's view has an open scope, and so may contain speculative changes. */
   has(player: SpeculativePlayer): boolean {
     return this.#indexOf(player) >= 0;
   }
@@ -85,9 +89,9 @@ export class UndoScopes {
   }
 
   /**
-   * Rolls back the innermost nesting level, which changed the objects in `changed`. Scopes of that level
-   * are closed even if their change was rejected. An object without nested scopes is rolled back
-   * completely.
+   * Rolls back the innermost nesting level, which changed the objects in `changed`. Every scope of that level
+   * is closed, including those of other objects. If an object in `changed` does not support nested scopes,
+   * the changes of the outer levels are rolled back too, and the transaction applies them again when needed.
    */
   undo(level: number, changed: ReadonlySet<SpeculativePlayer>): void {
     for (const top of [...this.#tops]) {

@@ -1,4 +1,4 @@
-/** The errors recorded when apply() or restore() throws. Every later call on the view throws that error. */
+/** The errors recorded when apply() or restore() throws. Reads of the failed view then throw that error. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { UnknownFormatError } from '../../../common/unknown-format.ts';
 import type { Position } from '../records/log.ts';

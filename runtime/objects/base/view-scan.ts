@@ -7,7 +7,7 @@ import { type Procedure, pause } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Player } from './player.ts';
 
-/** How long to wait before retrying while a transaction has speculative changes in the views. */
+/** How long to wait before retrying while a transaction function or apply() is using the views. */
 const RETRY_MS = 0.05;
 
 export class ViewScan {
@@ -37,6 +37,7 @@ export class ViewScan {
     this.#visit = visit;
   }
 
+  /** Adds a view, to be visited in its current state. */
   add(object: ObjectId, player: Player): void {
     this.unvisited.set(object, player);
     this.#unfinished.add(this);

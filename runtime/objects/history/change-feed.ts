@@ -48,7 +48,7 @@ import { decodeValue } from '../values/value-codec.ts';
 export interface ChangePlace {
   /** The position of the log entry that contains the change. */
   readonly position: Position;
-  /** The zero-based index of the change in its entry. Changes made in one event-loop tick share an entry. */
+  /** The zero-based index of the change in its entry. Changes made in the same tick can share an entry. */
   readonly index: number;
 }
 
@@ -88,8 +88,9 @@ export interface ObjectChange<O = unknown> {
    * `{ multi }` or `{ endSession }`. Your own class reports what `apply()` received, unless it defines
    * {@link ObjectType.describe}.
    *
-   * A change without effect is reported only if it shares an entry with other changes, or if another
-   * thread's change came first.
+   * A change without effect, such as the deletion of an absent key, is normally not appended and so not
+   * reported. It can be reported if it shares an entry with other changes, or if it lost its effect because
+   * another thread's change came first.
    */
   readonly operation: O;
   /** The keys that the operation changes. An empty array means the whole object. */
@@ -111,7 +112,8 @@ export interface ChangesOptions {
   readonly from?: Position | ChangePlace | undefined;
   /**
    * The position at which the feed ends, exclusive. A position beyond the tail at the start of the
-   * iteration counts as that tail, so a feed with `to` never waits for new changes.
+   * iteration counts as that tail, so a feed with `to` never waits for new changes. On disk, it still
+   * waits for the existing changes to become durable.
    * @default The feed does not end and waits for new changes.
    */
   readonly to?: Position | undefined;
@@ -129,7 +131,8 @@ export interface HistoryContext extends HostingContext {
 const KEYS = ['objects', 'from', 'to', 'signal'];
 
 /**
- * Creates a change feed. It validates the options immediately and reads lazily. Each iterator starts over.
+ * Creates a change feed. It validates the options immediately and reads lazily. Each iterator starts at
+ * `from`, independently of the others.
  */
 export function readChanges(
   context: HistoryContext,
@@ -159,6 +162,7 @@ interface EntryChanges {
   readonly records: readonly { readonly index: number; readonly updates: readonly Update[] }[];
 }
 
+/** An object whose changes the feed may report. */
 interface ChosenObject extends Pick<DirectoryEntry, 'id' | 'since'> {
   readonly name: string;
 }
@@ -217,9 +221,10 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
         const trimmed = client.memory.sequencer.trimMark();
         if (!isTrimmedError(error) || trimmed === skippedTo) throw error;
         skippedTo = trimmed;
-        // Any object changed in the trimmed range was named there, so play the directory that far.
+        // Play the directory up to the trim mark, so that it knows every object that was changed below it.
         await this.#learnNames(trimmed);
-        // The directory has forgotten objects dropped in that range, so their changes cannot be ruled out.
+        // If the directory no longer knows an object that was dropped in the trimmed range, the feed may have
+        // missed its changes.
         if (this.#context.directory.forgotten >= entries.position) throw error;
         await run(entries.skipTrimmed(trimmed, this.#chosen()));
       }
@@ -250,6 +255,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     return name === undefined || this.#names?.has(name) !== false || this.#hasParts(stream);
   }
 
+  /** Returns true if the object is a container, such as the table that stores all locks. */
   #hasParts(object: ObjectId): boolean {
     return this.#context.hosted.typeOf(object)?.parts !== undefined;
   }
@@ -257,7 +263,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   #describe(update: Update): ObjectChange[] {
     const { object, keys, bytes, start, end } = update;
     const name = this.#context.directory.objectOf(object)?.name;
-    // The only object without a name is the directory.
+    // Skip internal changes: relocated values, drops, and changes of the directory, which has no name.
     if (isRelocation(update) || isDrop(update) || name === undefined) return [];
     const type = this.#context.hosted.typeOf(object);
     if (type?.parts === undefined && this.#names?.has(name) === false) return [];

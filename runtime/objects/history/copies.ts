@@ -13,7 +13,10 @@ import { type LogReference, ReferenceReader } from '../records/log-reference.ts'
 import type { ObjectId, Update } from '../records/record.ts';
 import { type HistoryContext, recordingPlayer } from './history.ts';
 
-/** Attempts made without a hold on the log. A hold prevents trims, but can make writers wait for space. */
+/**
+ * If a trim removes entries that are being copied, the copy starts again. This many attempts are made without
+ * a hold on the log, because a hold prevents trims and so can make writers wait for space.
+ */
 const UNHELD_ATTEMPTS = 2;
 const ATTEMPTS_MAX = 8;
 /** How many objects or values are copied between checks of whether to yield to the event loop. */
@@ -46,21 +49,27 @@ export class Copies {
     this.#playback = new Playback(context.client);
   }
 
+  /**
+   * Returns the copy of an object. Returns undefined if it was not selected, or `typeOf` gave it no class.
+   */
   view(object: ObjectId): NewObject<unknown> | undefined {
     return this.#views.get(object);
   }
 
+  /** Returns the player of a selected object, even if the player only records the changes. */
   player(object: ObjectId): Player | undefined {
     return this.#playback.players.get(object);
   }
 
   /**
    * Brings the objects selected by `choose` up to the tail, discards all other copies, and resolves to the
-   * selection. Calls must not overlap. Rejects with ERR_TRIMMED or ERR_CLOSED.
+   * selection. Calls must not overlap. Fails with ERR_CLOSED, or with ERR_TRIMMED after ATTEMPTS_MAX
+   * attempts.
    */
   follow(choose: (all: ListedObject[]) => ListedObject[]): Promise<ListedObject[]> {
     this.#context.openState.check();
-    // Run as one procedure, which continues even while this thread blocks waiting for the hold to end.
+    // Use one procedure instead of an async function. A Sync call of this thread may block until the hold is
+    // released, and procedures continue to run during such a call, while promises do not.
     return this.#context.run(this.#follow(choose));
   }
 

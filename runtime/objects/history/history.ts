@@ -43,13 +43,13 @@ export interface ObjectsAt {
 }
 
 /**
- * All objects at one position. They include every change below that position and no later change, so they
- * are consistent with each other. Reads use only this thread's memory, and changes fail with
- * ERR_UNSUPPORTED.
+ * All objects at one position. They include every change below that position and no later change, so they are
+ * consistent with each other. Changes fail with ERR_UNSUPPORTED. Reads use this thread's memory, except for
+ * data that is stored only in the log: ledgers, and the values of a map with `values: 'log'`.
  *
- * If `historyBytes` is set, a snapshot pins the log until it is closed. Once the log is trimmed past the
- * snapshot, opening an object fails with ERR_TRIMMED. So does reading data that is stored only in the log:
- * ledgers, and the values of a map with `values: 'log'`.
+ * If `historyBytes` is set, a snapshot pins the log until it is closed, unless the log runs out of space.
+ * Once the log is trimmed past the snapshot, opening an object or reading data from the log fails with
+ * ERR_TRIMMED.
  */
 export class Snapshot implements ObjectsAt {
   /** The snapshot contains the changes below this position. */
@@ -118,7 +118,10 @@ export class Snapshot implements ObjectsAt {
     });
   }
 
-  /** @internal Like object(), but the view is not cached, so its memory is freed with the caller's copy. */
+  /**
+   * @internal Replays an object into a new view on each call. Unlike object(), it does not check the stored
+   *   type or look inside containers, and does not cache the view, which can therefore be garbage-collected.
+   */
   async replayed<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<NewObject<O>> {
     checkObject(type, name);
     const entry = this.#directory.find(name);
@@ -181,7 +184,10 @@ function* lowestNeeded(client: LogClient, position: Position): Procedure<Positio
   return checkpoint === undefined ? 0 : yield* replacedBy(client, loader, checkpoint);
 }
 
-/** Returns a view for an object of an unknown class. It records the changes in the checkpoint format. */
+/**
+ * Returns a view for an object of an unknown class. It records the changes in the checkpoint format. If no
+ * change follows a restored state, state() returns that state as it is, not wrapped in a HISTORY state.
+ */
 export function recordingPlayer(refers: boolean | undefined): Player {
   const history = new RecordedHistory(refers);
   let restored: Uint8Array | undefined;

@@ -1,10 +1,11 @@
 /**
- * The directory maps names to objects (protocol.md#names). It is itself a replicated object with a fixed
- * id. The first record that creates a name determines its id and type for all threads, and the first record
- * that drops the name removes it for all threads.
+ * The directory maps names to objects (protocol.md#names). It is itself a replicated object with a fixed id.
+ * If several threads create the same name, the first record in the log determines its id and type. A drop
+ * removes the name for all threads, and the name can then be created again.
  *
- * The names of dropped objects are retained while the log still has their changes. The stream of a dropped
- * object is reused under a new object id, so late appends to the old id affect no object.
+ * The names of dropped objects are retained while the log still has their changes, so that change feeds can
+ * report those changes. The stream of a dropped object is reused under a new object id, so late appends to
+ * the old id affect no object.
  */
 
 import { checkStoredFields } from '../../../common/unknown-format.ts';
@@ -31,15 +32,16 @@ const EMPTY_STATE_BYTES = 16;
 export interface DirectoryEntry {
   readonly id: ObjectId;
   readonly type: string;
-  /** The position at which the object was created. No earlier entry changes it. */
+  /** The position at which the object was created. A replay can start here. */
   readonly since: Position;
   /** Set if the object's views store log references. */
   readonly refers?: true;
 }
 
 interface Drop {
+  /** The name of the object to drop. */
   readonly drop: string;
-  /** The trim mark at the time of the drop. */
+  /** The trim mark at the time of the drop. Objects that were dropped below it are removed from `dropped`. */
   readonly trimmed: Position;
 }
 
@@ -51,6 +53,7 @@ export interface NamedObject {
 }
 
 interface Dropped extends NamedObject {
+  /** The position of the drop. */
   readonly at: Position;
 }
 
@@ -60,6 +63,7 @@ interface State extends Pick<Directory, 'entries' | 'dropped' | 'forgotten' | 'd
 }
 
 const TYPE = 'directory';
+/** The stored fields that this version knows. Any other field causes ERR_UNSUPPORTED. */
 export const DIRECTORY_FIELDS = {
   create: ['name', 'type', 'refers'],
   drop: ['drop', 'trimmed'],
@@ -83,7 +87,7 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
   drops = 0;
   /** The total number of streams allocated. */
   #streams = 0;
-  /** Object ids that reuse the streams of dropped objects. */
+  /** Unused object ids, each for the stream of a dropped object. New objects get these first. */
   readonly #free = new Queue<ObjectId>();
 
   /** @param onDropped Called for each object that is dropped in this view. */
@@ -101,7 +105,10 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     return this.query(() => this.entries.get(name), name);
   }
 
-  /** Returns the name of a stream's first object, or undefined if that object is unknown or dropped. */
+  /**
+   * Returns the name of the first object that used a stream, whose id equals the stream's id. Returns
+   * undefined if that object is unknown or dropped, even if another object now uses the stream.
+   */
   nameIn(stream: StreamId): string | undefined {
     return this.#objects.get(stream)?.name;
   }
@@ -131,6 +138,7 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     const entry = this.find(name);
     if (entry === undefined) return false;
     this.writeSync({ drop: name, trimmed }, [name]);
+    // An empty update of the whole object causes the conflict with transactions that have read it.
     this.#binding.changeSync(updateWith(entry.id, [], new Uint8Array(0)), false);
     return true;
   }

@@ -31,9 +31,9 @@ import type { ObjectId } from '../records/record.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import type { Directory } from './directory.ts';
 
-/** How long open() waits before checking again whether a playback pass has finished. */
+/** How long open() waits before checking again whether the running call of Playback.playTo has finished. */
 const HOST_PAUSE_MS = 0.1;
-/** The maximum number of passes with which open() chases a moving tail. */
+/** How often open() plays to the tail at most, if other threads keep appending many entries meanwhile. */
 const PASSES_MAX = 4;
 
 export interface HostedObject extends NewObject<unknown> {
@@ -95,7 +95,7 @@ export class HostedObjects {
     this.#context.sessions.unwatch(hosted.object);
   }
 
-  /** Opens an object, creating it if needed. Every call for a name returns the same instance. */
+  /** Opens an object, creating it if needed. Until it is dropped, each call returns the same instance. */
   async open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
     this.#context.openState.check();
     checkObject(type, name);
@@ -149,7 +149,8 @@ export class HostedObjects {
     const typeName = typeNameOf(type);
     let entry = directory.find(name);
     if (entry === undefined) {
-      // Try the constructor BEFORE registering the name, so that a broken class cannot claim it.
+      // Try the constructor BEFORE registering the name, so that a broken class cannot claim it. The object
+      // has no id yet, and DIRECTORY_ID is only a placeholder.
       detachedObject(type, DIRECTORY_ID, name, options);
       entry = await directory.create(name, typeName, storesReferences(type), commitIn(options));
       this.#context.quota.objectCreated();
@@ -168,14 +169,16 @@ export class HostedObjects {
     this.byId.set(id, { type, options, name, object, player });
     this.#types.set(typeName, type);
     this.#context.compaction.onViewOpened(id, count);
-    // Play recent entries now, with yields, so the first read does not block. That read reports errors.
+    // Play recent entries now, asynchronously, so that the first read does not block for long. Ignore errors
+    // here, because that read reports them.
     await this.#catchUp().catch(() => {});
     return object;
   }
 
   /**
-   * Instantiates the object and replays it up to the other views. `count` is its number of elements in the
-   * checkpoint that it has started from, or its current number if that is higher.
+   * Instantiates the object, and replays it in a separate playback up to the position of the other views.
+   * `count` is the object's number of elements in the checkpoint that the replay started from, or at the end
+   * of the replay if that is higher. Compaction uses it to notice later removals.
    */
   async #replay<O>(
     type: ObjectType<O>,
@@ -193,7 +196,8 @@ export class HostedObjects {
         await run(past.begin(position, since));
         await run(this.#requestCheckpoint(past));
         restoredCount = player.count?.() ?? 0;
-        // Wait for a running pass to finish, because it would skip the entries of the new object.
+        // Also wait while the thread's playback is running, because it reads only the streams that it had
+        // when it started, and would skip the entries of the new object.
         while (past.position < playback.position || playback.isOccupied) {
           if (playback.isOccupied) await run(pause(HOST_PAUSE_MS));
           await run(past.playTo(playback.position));
@@ -221,12 +225,14 @@ export class HostedObjects {
     yield* past.begin(playback.position, past.position);
   }
 
+  /** Plays the log until the views are near the tail, or PASSES_MAX times. */
   async #catchUp(): Promise<void> {
     const { client, playback, priority, sync } = this.#context;
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       await sync();
       if (!playback.isFarFrom(client.tail())) return;
-      // Request priority again, because another thread may have held it.
+      // Ask the other threads to wait while this thread catches up. An earlier request may have failed
+      // because another thread had priority.
       priority.requestCatchUp();
     }
   }

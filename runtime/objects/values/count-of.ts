@@ -1,4 +1,4 @@
-/** Counts the elements that satisfy `isWanted` by binary search. They must form a prefix of `list`. */
+/** Counts by binary search the elements that satisfy `isWanted`. They must form a prefix of `list`. */
 export function countOf<T>(list: readonly T[], isWanted: (element: T) => boolean): number {
   let low = 0;
   let high = list.length;

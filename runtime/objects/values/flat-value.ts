@@ -1,7 +1,8 @@
 /**
- * The fast path of the value codec, for flat arrays: short arrays of numbers, short ASCII strings, booleans
- * and null. Most operations have this form. Each direction is a single function, because calls dominate the
- * cost before the JIT has optimized the code. See value-format.ts for the format.
+ * The fast path of the value codec, for flat arrays: short arrays of numbers other than NaN, short ASCII
+ * strings, booleans and null. Most operations have this form. Encoding and decoding are each one long
+ * function, because calls dominate the cost before the JIT has optimized the code. See value-format.ts for
+ * the format.
  */
 import { textOf } from './string-cache.ts';
 import {
@@ -20,9 +21,13 @@ import {
   TRUE,
 } from './value-format.ts';
 
+/** The maximum size of an encoded flat array. */
 export const FLAT_BYTES_MAX = 1 + SHORT_ARRAY_MAX * (SHORT_TEXT_MAX + 1);
 
-/** Writes the array at offset `at` and returns the end offset, or -1 if the array is not flat. */
+/**
+ * Writes the array at offset `at` and returns the end offset, or -1 if the array is not flat. The caller must
+ * provide FLAT_BYTES_MAX bytes of space, which may be overwritten even if the result is -1.
+ */
 export function encodeFlat(values: readonly unknown[], bytes: Buffer, at: number): number {
   const { length } = values;
   if (length > SHORT_ARRAY_MAX) return -1;
@@ -61,7 +66,10 @@ export function encodeFlat(values: readonly unknown[], bytes: Buffer, at: number
   return at;
 }
 
-/** Decodes a flat array. Returns undefined if the bytes hold any other value or are invalid. */
+/**
+ * Decodes a flat array, which here may also contain NaN and longer ASCII strings. Returns undefined if the
+ * bytes hold any other value or are invalid.
+ */
 export function decodeFlat(bytes: Buffer, start: number, end: number): unknown[] | undefined {
   const length = bytes[start] - SHORT_ARRAY;
   if (start >= end || length < 0 || length > SHORT_ARRAY_MAX) return undefined;
@@ -85,7 +93,7 @@ export function decodeFlat(bytes: Buffer, start: number, end: number): unknown[]
       values[i] = bytes.readDoubleLE(at);
       at += 8;
     } else if (head === ASCII_TEXT && (bytes[at] & bytes[at + 1]) < 0x80) {
-      // The length has one or two bytes.
+      // The condition above ensures that the LEB128 length has at most two bytes.
       const characters = bytes[at] < 0x80 ? bytes[at++] : (bytes[at++] & 0x7f) | (bytes[at++] << 7);
       values[i] = bytes.toString('latin1', at, (at += characters));
     } else if (head === TRUE || head === FALSE) values[i] = head === TRUE;

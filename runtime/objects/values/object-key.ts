@@ -1,4 +1,4 @@
-/** Encodes keys as strings. In every thread, two keys have the same string exactly if they are equal. */
+/** Encodes keys as strings. Two keys have the same string, in any thread, if and only if they are equal. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { decodeValue, encodeValue } from './value-codec.ts';
 import { Role } from './value-encoder.ts';
@@ -7,11 +7,12 @@ import { KEY_BYTES_MAX } from './value-limits.ts';
 /** A key in its encoded form. */
 export type ObjectKey = string;
 
+/** The first character of an encoded key gives its kind: a string, a number, or any other value. */
 const TEXT = 's';
 const NUMBER = 'n';
 const VALUE = 'v';
 
-/** Cache the last key, because a key is usually read and then changed. */
+/** The last string key and number key, with their encodings. A key is usually read and then changed. */
 let lastText = '';
 let lastKey = TEXT;
 let lastNumber = 0;

@@ -9,7 +9,7 @@ export type ValueClass = (typeof CLASSES)[number];
 /** Caches the class for each prototype. null marks an unsupported class. */
 const known = new WeakMap<object, ValueClass | null>([
   [Buffer.prototype, 'Buffer'],
-  // JobSpec.js replaces Date.prototype.constructor, so nativeClass() would not recognize dates.
+  // Next.js replaces Date.prototype.constructor, so nativeClass() would not recognize dates.
   [Date.prototype, 'Date'],
 ]);
 
@@ -31,6 +31,7 @@ export function classNameOf(value: object): string {
   return typeof ctor === 'function' && ctor.name !== '' ? ctor.name : 'a class';
 }
 
+/** Returns the class whose prototype is `prototype`, if it is a supported built-in class of any realm. */
 function nativeClass(ctor: unknown, prototype: object): ValueClass | undefined {
   if (typeof ctor !== 'function' || ctor.prototype !== prototype) return undefined;
   const isNative = /\{\s*\[native code\]\s*\}$/.test(Function.prototype.toString.call(ctor));

@@ -1,8 +1,9 @@
 /**
  * Converts application values to bytes and back. It supports numbers, strings, booleans, null, undefined,
  * bigints, arrays (also sparse), plain objects with any property names, maps, sets, dates, regular
- * expressions, buffers, typed arrays and cycles, from any realm. An object is stored as its own enumerable
- * properties. Symbol keys are omitted, as in JSON, and each getter is read once. Anything else is rejected.
+ * expressions, buffers, typed arrays and cycles, from any realm. Any other value, such as a function or an
+ * instance of an application's class, is rejected. Of a plain object, the own enumerable properties are
+ * stored. Symbol keys are omitted, as in JSON, and each getter is read once.
  *
  * The format is custom (value-format.ts), because the bytes must depend on the value alone. The output of
  * `v8.serialize` depends on how a number or string is represented in memory. msgpack libraries carry state
@@ -21,7 +22,8 @@ let encoder: ValueEncoder | undefined = new ValueEncoder();
  * Encodes a value. The caller owns the returned bytes. Throws ERR_INVALID_ARGUMENT, with the path of the
  * offending part, if the value cannot be encoded, and ERR_ENTRY_TOO_LARGE if an operation is too large.
  * @param what Describes the value in error messages.
- * @param frames How many levels of arrays an operation wraps around the application's values.
+ * @param frames How many levels of arrays an operation wraps around the application's values. It is 1 for
+ *   `[SET, key, value]`. These arrays do not count toward the depth limit.
  */
 export function encodeValue(
   value: unknown,
@@ -49,7 +51,10 @@ export function encodeToRange(
   }
 }
 
-/** Decodes a value. The result shares no memory with `bytes`. Throws ERR_CORRUPT for invalid bytes. */
+/**
+ * Decodes a value. The result shares no memory with `bytes`. Throws ERR_CORRUPT for invalid bytes, and
+ * ERR_UNSUPPORTED for a tag from a later version.
+ */
 export function decodeValue(bytes: Uint8Array, start = 0, end = bytes.length): unknown {
   const source = Buffer.isBuffer(bytes)
     ? bytes
@@ -67,8 +72,8 @@ export function decodeFirst(bytes: Uint8Array, count: number): object {
 const FLAT_COPY_LENGTH_MAX = 64;
 
 /**
- * Returns a primitive as it is, or a copy of a short array of primitives. Returns undefined for any other
- * value, which must be copied by encoding and decoding it.
+ * Returns a number, string, boolean or null as it is, or a copy of a short array of such values. Returns
+ * undefined for any other value, which must be copied by encoding and decoding it.
  */
 export function flatCopy(value: unknown): unknown {
   if (!Array.isArray(value)) return isPrimitive(value) ? value : undefined;
@@ -80,7 +85,7 @@ export function flatCopy(value: unknown): unknown {
   return copy;
 }
 
-/** Excludes undefined, because an undefined element may be a hole. */
+/** True for a number, string, boolean or null. An undefined element may be a gap in a sparse array. */
 function isPrimitive(value: unknown): boolean {
   const type = typeof value;
   return type === 'number' || type === 'string' || type === 'boolean' || value === null;

@@ -8,7 +8,7 @@ import * as format from './value-format.ts';
 /** The property names of an object. */
 interface Shape {
   readonly names: readonly string[];
-  /** True if no name exists on Object.prototype, as `__proto__` and `constructor` do. */
+  /** False if any name is also a property of Object.prototype, such as `__proto__` or `constructor`. */
   readonly isPlain: boolean;
 }
 
@@ -28,7 +28,10 @@ export class ValueDecoder {
   readonly #objects = new Stack<object>();
   readonly #shapes = new Stack<Shape>();
 
-  /** Decodes bytes [start, end), or only the `propertyCount` properties of an object. Throws ERR_CORRUPT. */
+  /**
+   * Decodes bytes [start, end). If `propertyCount` is given, the value must be an object, and only that many
+   * leading properties are decoded. Throws like decodeValue().
+   */
   decode(bytes: Buffer, start: number, end: number, propertyCount?: number): unknown {
     this.#bytes = bytes;
     this.#at = start;
@@ -64,6 +67,7 @@ export class ValueDecoder {
     return this.#value(this.#bytes[this.#at++]);
   }
 
+  /** Decodes the value whose first byte, `head`, has just been read. */
   #value(head: number): unknown {
     if (head >= format.SMALL_INTEGER) return head & format.SMALL_INTEGER_MAX;
     if (head >= format.SHORT_TEXT) {
@@ -126,6 +130,7 @@ export class ValueDecoder {
     }
   }
 
+  /** Gives the object the next number, by which a later REFERENCE can refer to it. */
   #register<T extends object>(object: T): T {
     if (this.#hasReferences) this.#objects.push(object);
     return object;
@@ -148,6 +153,7 @@ export class ValueDecoder {
     return at;
   }
 
+  /** Reads an unsigned LEB128 number. */
   #count(): number {
     let count = 0;
     for (let unit = 1; unit < Number.MAX_SAFE_INTEGER; unit *= 0x80) {

@@ -9,12 +9,15 @@ import { CHANGE, EncodeFailure, failureAt, KEY, type Limits, STATE } from './val
 const CHUNK_BYTES = 8192;
 /** An upper bound for the size of a value's tag and length. */
 const HEAD_BYTES = 16;
-/** An array with more holes is rejected as a likely mistake, such as an id used as an index. */
+/** A sparse array with more missing elements is rejected as a likely mistake, such as an id as an index. */
 const HOLES_MAX = 1 << 20;
 /** Up to this many objects, a linear search is faster than a Map. */
 const LINEAR_SEARCH_MAX = 16;
 
-/** The purpose of an encoding. It determines the size limit and how repeated objects are written. */
+/**
+ * The purpose of an encoding. It determines the size limit and how repeated objects are written. In this
+ * file, a reference is the REFERENCE tag of value-format.ts, not a log reference.
+ */
 export const Role = {
   /**
    * A state or another internal value, of any size. An object that occurs twice is written as a reference,
@@ -22,13 +25,14 @@ export const Role = {
    */
   VALUE: 0,
   /**
-   * The operation of a change. An object shared between the application's values is written once per value,
-   * as it will be in the state. This keeps a state from being larger than the changes that built it.
+   * The operation of a change. If several of the application's values in the operation share an object, each
+   * value gets its own copy, as it will in the state. This keeps a state from being larger than the changes
+   * that built it.
    */
   OPERATION: 1,
   /**
-   * A slice of a state. An object shared between elements is written once per element, because views with
-   * equal content may share objects differently and must still produce equal bytes.
+   * A slice of a state. If several elements share an object, each element gets its own copy, because views
+   * with equal content may share objects differently and must still produce equal bytes.
    */
   SLICE: 2,
   /** A key. Equal content gives equal bytes: only cycles use references, and -0 is written as 0. */
@@ -56,14 +60,14 @@ export class ValueEncoder {
   #hasReferences = false;
   /** The number of objects encountered so far. */
   #objectCount = 0;
-  /** The objects that can be referenced, and their numbers. `#numberByObject` takes over when there are many. */
+  /** The objects that can be referenced, and their numbers. When there are many, the Map replaces both. */
   readonly #objects = new Stack<object>();
   readonly #objectNumbers = new Stack<number>();
   #numberByObject: Map<object, number> | undefined;
   /** The distinct lists of property names, in order of appearance. */
   readonly #shapes = new Stack<readonly string[]>();
 
-  /** See encodeValue(). The `frames` wrapping arrays count neither toward the depth nor in error paths. */
+  /** See encodeValue(). Error paths omit the index into the outermost of the `frames` wrapping arrays. */
   encode(value: unknown, what: string, role: Role, frames: number): format.EncodedBytes {
     if (this.#bytes.length - this.#at < CHUNK_BYTES / 4) this.#newChunk();
     this.#start = this.#at++;
@@ -330,7 +334,8 @@ export class ValueEncoder {
 
   #array(value: readonly unknown[]): void {
     const { length } = value;
-    // Elements of a slice, or of an operation's wrapping arrays (depth <= 0), share no references.
+    // No reference may lead from one element to another in a slice, or in an operation's wrapping arrays
+    // (depth <= 0). See Role.
     const isScoped = this.#depth <= (this.#role === Role.SLICE ? 1 : 0);
     this.#reserve(0);
     if (length > format.SHORT_ARRAY_MAX) {

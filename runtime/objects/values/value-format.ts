@@ -9,12 +9,13 @@
  *   REFERENCE the number of an earlier object in this value
  *   others    see the constants below
  *
- * Counts are unsigned LEB128: seven bits per byte, lowest first, with the high bit set if more bytes
- * follow. All other numbers are little-endian. Equal values have equal bytes in every thread, regardless of
- * what was encoded before.
+ * Lists of property names, and objects of any class, are each numbered from 0 in order of appearance. These
+ * numbers and all counts are unsigned LEB128: seven bits per byte, lowest first, with the high bit set if
+ * more bytes follow. All other numbers are little-endian. The bytes depend only on the value, including the
+ * order of its properties and which objects it repeats, and not on the thread or on what was encoded before.
  *
- * The format is permanent: every later version must be able to read it. Tag 0 and the unused tags below
- * 0x30 are reserved, and an unknown tag indicates data from a later version.
+ * The format is permanent: every later version must be able to read it. Tag 0 is invalid. The unused tags
+ * below 0x30 are reserved, and indicate data from a later version.
  */
 export const UNDEFINED = 1;
 export const NULL = 2;
@@ -51,9 +52,12 @@ export const REG_EXP = 21;
 /** Index into BYTE_CLASSES · byte count · bytes. */
 export const BYTES = 22;
 export const REFERENCE = 23;
-/** Precedes a value that contains references. */
+/** The first byte of an encoding that contains a REFERENCE. Without it, the decoder numbers no objects. */
 export const WITH_REFERENCES = 24;
 
+/**
+ * The tags that hold a length or an integer in their low bits. Each maximum is also the mask of those bits.
+ */
 export const SHORT_ARRAY = 0x30;
 export const SHORT_ARRAY_MAX = 0x0f;
 export const SHORT_TEXT = 0x40;
@@ -83,7 +87,10 @@ export const BYTE_CLASSES = [
   'Float16Array',
 ] as const;
 
-/** The range [start, end) of an immutable buffer. A subarray would cost as much as encoding a short value. */
+/**
+ * The range [start, end) of a buffer. The bytes in the range never change. This is used instead of a
+ * subarray, whose creation would cost as much as encoding a short value.
+ */
 export interface EncodedBytes {
   readonly bytes: Uint8Array;
   readonly start: number;

@@ -5,7 +5,10 @@ import type { TangoErrorCode } from '../../../common/tango-error.ts';
 export const DEPTH_MAX = 100;
 /** The maximum size of a change, and of a transaction's reads and changes together. */
 export const CHANGE_BYTES_MAX = 16 * 1024 * 1024;
-/** The maximum key size. Keys are repeated in every change and read set, and every thread stores them. */
+/**
+ * The maximum length of a key: in characters for a string, and in encoded bytes otherwise. Keys are repeated
+ * in every change and read set, and every thread stores them.
+ */
 export const KEY_BYTES_MAX = 64 * 1024;
 
 export interface Limits {
@@ -17,9 +20,10 @@ export interface Limits {
   readonly code?: TangoErrorCode;
 }
 
-/** Limits for states. A state may wrap application values in up to DEPTH_MAX levels of its own. */
+/** Limits for states and other internal values, which may add DEPTH_MAX levels around application values. */
 export const STATE: Limits = { depth: 2 * DEPTH_MAX, bytes: Number.POSITIVE_INFINITY };
 
+/** Limits for the operation of a change. */
 export const CHANGE: Limits = {
   depth: DEPTH_MAX,
   bytes: CHANGE_BYTES_MAX,
@@ -28,8 +32,9 @@ export const CHANGE: Limits = {
 };
 
 /**
- * Limits for keys. A moderately oversized key is encoded in full, so that the error can report its length.
- * A hard limit is still needed: keys do not use references, so shared objects can expand exponentially.
+ * Limits for keys. encodeKey() enforces KEY_BYTES_MAX after encoding, so that its error can report the
+ * length. The higher limit here stops the encoding itself: a repeated object is written in full each time, so
+ * a small key can expand exponentially.
  */
 export const KEY: Limits = { depth: DEPTH_MAX, bytes: 32 * KEY_BYTES_MAX, name: 'key' };
 
