@@ -11,10 +11,12 @@ import type { Procedure } from '../log/procedure.ts';
 import { reconfigure } from './reconfigure.ts';
 import { diagnose, isSealed, repair } from './repair.ts';
 
-const PING_MS = 250;
+/** The minimum time between two polls of the heartbeats. A thread is stalled if it misses several polls. */
+const HEARTBEAT_POLL_MS = 250;
 
 interface MonitorOptions {
   readonly client: LogAccess;
+  /** The thread that runs the monitor. */
   readonly thread: ThreadIndex;
   /** Called for a thread that is presumed dead and should be terminated. */
   readonly onStalled: (thread: ThreadIndex, incarnation: number) => void;
@@ -23,7 +25,7 @@ interface MonitorOptions {
 export class Monitor {
   readonly #options: MonitorOptions;
   readonly #stalls: StallDetector;
-  #pingedMs = Number.NEGATIVE_INFINITY;
+  #heartbeatsPolledMs = Number.NEGATIVE_INFINITY;
   /** The last epoch that was found sealed, and the time at which that was first observed. */
   #sealedEpoch = 0;
   #sealedMs = 0;
@@ -36,19 +38,19 @@ export class Monitor {
   /** Checks all actor threads once, and reconfigures the log if necessary. */
   *round(): Procedure<void> {
     const { client } = this.#options;
-    this.#ping();
+    this.#pollHeartbeats();
     yield* reconfigure(client, diagnose);
     if (this.#isSealedForLong()) yield* repair(client);
   }
 
-  #ping(): void {
+  #pollHeartbeats(): void {
     const { client, thread: own } = this.#options;
     const now = client.context.now();
-    if (now - this.#pingedMs < PING_MS) return;
-    this.#pingedMs = now;
+    if (now - this.#heartbeatsPolledMs < HEARTBEAT_POLL_MS) return;
+    this.#heartbeatsPolledMs = now;
     const { threads, sizes } = client.memory;
     for (let thread = 0; thread < sizes.actorThreads; thread++) {
-      // Skip the backend thread: a slow disk would make it look stalled.
+      // Skip the thread of the journal or the gateway: slow I/O would make it look stalled.
       if (thread === ioThread(sizes)) continue;
       if (thread !== own && threads.state(thread) === ThreadState.ALIVE)
         this.#checkHeartbeat(thread);
@@ -66,7 +68,10 @@ export class Monitor {
     onStalled(thread, incarnation);
   }
 
-  /** Returns whether the log has been sealed for so long that the reconfiguration must be abandoned. */
+  /**
+   * Returns whether the current epoch has been sealed for `takeoverMs`. The thread that sealed it is then
+   * assumed to have died or given up, and the monitor must finish the reconfiguration.
+   */
   #isSealedForLong(): boolean {
     const { client } = this.#options;
     if (!isSealed(client)) return false;

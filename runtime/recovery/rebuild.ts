@@ -1,12 +1,11 @@
 /**
  * Rebuilds a replica in the background (protocol.md#full-copy). When a chain loses a replica, a spare
- * replaces it for later positions. The rebuild copies every earlier address of the chain to that spare,
- * whether it holds an entry, junk or a trim, and fills any holes. The spare then joins the end of the
- * chain.
+ * replaces it for later positions. The rebuild copies every earlier address from the chain's last replica
+ * (the source) to that spare (the target), whether the address is written, junk or trimmed. It fills any
+ * holes first. The spare then joins the end of the chain for the earlier positions too.
  *
- * These positions are in a sealed range. Once they are decided, only a trim can change them, and a trim
- * also updates the spare. So the copy is complete once each address has been visited, and joining needs no
- * seal.
+ * Once a position is decided, only a trim can change it, and trims also reach the spare. So the copy is
+ * complete once each address has been visited, and joining needs no seal.
  */
 import { unitActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
@@ -22,6 +21,7 @@ import { reconfigure } from './reconfigure.ts';
 
 /** The number of addresses to copy before yielding to other work. */
 const ADDRESSES_PER_SLICE = 512;
+/** How long to wait before visiting an address again that could not be copied yet. */
 const RETRY_PAUSE_MS = 1;
 
 /** Performs the first pending rebuild, and adds the unit to its chain. Returns false if none is pending. */
@@ -30,17 +30,18 @@ export function* rebuildOne(client: LogAccess): Procedure<boolean> {
   const pending = rebuildOf(client.map.projection);
   if (pending === undefined) return false;
   if (yield* copyAll(client, pending)) {
-    // Join only if the same rebuild is still pending. A reconfiguration may have changed it during the
-    // copy.
+    // Join only if the same rebuild is still pending: a reconfiguration may have changed it meanwhile.
     yield* reconfigure(client, ({ map }) => {
-      const now = rebuildOf(map.projection);
-      return now !== undefined && isSame(now, pending) ? { joined: now } : undefined;
+      const latest = rebuildOf(map.projection);
+      return latest !== undefined && isSameRebuild(latest, pending)
+        ? { joined: latest }
+        : undefined;
     });
   }
   return true;
 }
 
-function isSame(a: Rebuild, b: Rebuild): boolean {
+function isSameRebuild(a: Rebuild, b: Rebuild): boolean {
   return a.unit === b.unit && a.source === b.source && a.from === b.from && a.to === b.to;
 }
 
@@ -67,8 +68,8 @@ function* copyAll(client: LogAccess, pending: Rebuild): Procedure<boolean> {
 /** Returns the rebuild with its range index in the latest projection, or undefined if it is not pending. */
 function stillPending(client: LogAccess, pending: Rebuild): Rebuild | undefined {
   if (!client.isCurrent) client.refreshProjection();
-  const now = rebuildOf(client.map.projection);
-  return now !== undefined && isSame(now, pending) ? now : undefined;
+  const latest = rebuildOf(client.map.projection);
+  return latest !== undefined && isSameRebuild(latest, pending) ? latest : undefined;
 }
 
 /** Raises the target's watermark for a prefix trim that completed before the target was added. */
@@ -76,10 +77,11 @@ function* copyPrefixTrim(client: LogAccess, pending: Rebuild, watermark: number)
   const { slots } = client.memory.unit(pending.unit);
   const position = Math.min(watermark, pending.to);
   if (position <= slots.watermark()) return;
-  yield* call({ ...request(client, pending), type: MessageType.UNIT_TRIM_PREFIX, position });
+  yield* call({ ...targetFields(client, pending), type: MessageType.UNIT_TRIM_PREFIX, position });
 }
 
-function request(client: LogAccess, pending: Rebuild) {
+/** Returns the common fields of a request to the target, which this thread executes itself. */
+function targetFields(client: LogAccess, pending: Rebuild) {
   return { oneSided: true, to: unitActor(pending.unit), epoch: client.map.epoch } as const;
 }
 
@@ -88,35 +90,40 @@ function* copyAddress(client: LogAccess, pending: Rebuild, address: number): Pro
   const { memory } = client;
   const sourceState = memory.unit(pending.source).slots.stateOf(address);
   const { slots } = memory.unit(pending.unit);
-  // This check sees any seal or wipe from before this flight. A later one waits for the flight to end.
-  const now = stillPending(client, pending);
-  if (now === undefined) return false;
-  // Every attempt to copy uses bytes that only a trim frees. So make no attempt while the target is sealed,
-  // or if an interrupted rebuild has already copied the address.
+  // This check detects any reconfiguration that was completed before this flight. A reconfiguration that
+  // starts later waits for the flight to end before it wipes a unit.
+  const latest = stillPending(client, pending);
+  if (latest === undefined) return false;
+  // Each attempt stages a copy of the entry in the target, and only a trim frees those bytes. So make no
+  // attempt while the target is sealed, or if an interrupted rebuild has already copied the address.
   if (slots.sealedEpoch() >= client.map.epoch) return false;
   if (sourceState === SlotOutcome.WRITTEN && slots.stateOf(address) !== SlotOutcome.UNWRITTEN)
     return true;
   switch (sourceState) {
     case SlotOutcome.UNWRITTEN:
-      return yield* decide(client, now, address);
+      return yield* fillHole(client, latest, address);
     case SlotOutcome.JUNK:
     case SlotOutcome.TRIMMED: {
       const isJunk = sourceState === SlotOutcome.JUNK;
       const type = isJunk ? MessageType.UNIT_FILL : MessageType.UNIT_FORGET;
-      const { outcome } = yield* call({ ...request(client, pending), type, position: address });
-      return outcome === SlotOutcome.OK || isDeleted(outcome);
+      const { outcome } = yield* call({
+        ...targetFields(client, pending),
+        type,
+        position: address,
+      });
+      return outcome === SlotOutcome.OK || isJunkOrTrimmed(outcome);
     }
     default:
-      return yield* copyValue(client, now, address);
+      return yield* copyValue(client, latest, address);
   }
 }
 
-function isDeleted(outcome: number): boolean {
+function isJunkOrTrimmed(outcome: number): boolean {
   return outcome === SlotOutcome.JUNK || outcome === SlotOutcome.TRIMMED;
 }
 
-/** Takes a token without writing it, which advances the tail by one towards the end of the range. */
-function* takeToken({ map }: LogAccess): Procedure<void> {
+/** Advances the tail by one: obtains a token and leaves its position as a hole, which can then be filled. */
+function* advanceTail({ map }: LogAccess): Procedure<void> {
   const { sequencer, epoch } = map;
   yield* call({ oneSided: true, to: sequencer, type: MessageType.SEQUENCER_NEXT, epoch });
 }
@@ -127,14 +134,17 @@ function positionOf({ map }: LogAccess, pending: Rebuild, address: number): Posi
   return from + (address - pending.from) * extents.length + pending.extent;
 }
 
-/** Fills a hole in the source chain. Always returns false, so that the address is visited again. */
-function* decide(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
+/**
+ * Fills a hole in the source chain or, if its position is not granted yet, advances the tail towards it.
+ * Always returns false, so that the address is visited again.
+ */
+function* fillHole(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
   const position = positionOf(client, pending, address);
   try {
-    // A range ends with a whole row of positions, so its last positions may not have been granted yet.
+    // A range has equally many positions in each extent, so its last positions may not be granted yet.
     const { sequencer } = client.map;
     const isGranted = sequencer === NO_SEQUENCER || position < client.tail();
-    yield* isGranted ? fillPosition(client, position) : takeToken(client);
+    yield* isGranted ? fillPosition(client, position) : advanceTail(client);
   } catch (error) {
     // Only a trim can help a full unit, so the rebuild stops, and the housekeeper retries later.
     if (!(error instanceof TangoError) || error.code === 'ERR_LOG_FULL') throw error;
@@ -142,6 +152,7 @@ function* decide(client: LogAccess, pending: Rebuild, address: number): Procedur
   return false;
 }
 
+/** Copies a written entry to the target. Returns false if the caller must retry. */
 function* copyValue(client: LogAccess, pending: Rebuild, address: number): Procedure<boolean> {
   const position = positionOf(client, pending, address);
   const copy = stageCopy(client, pending.source, pending.unit, address, position);
@@ -150,12 +161,14 @@ function* copyValue(client: LogAccess, pending: Rebuild, address: number): Proce
     const type = MessageType.UNIT_WRITE;
     const value = copy.reference;
     const { outcome } = yield* call({
-      ...request(client, pending),
+      ...targetFields(client, pending),
       type,
       position: address,
       value,
     });
-    return outcome === SlotOutcome.OK || outcome === SlotOutcome.WRITTEN || isDeleted(outcome);
+    return (
+      outcome === SlotOutcome.OK || outcome === SlotOutcome.WRITTEN || isJunkOrTrimmed(outcome)
+    );
   } finally {
     copy.settle();
   }

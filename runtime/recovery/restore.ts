@@ -1,6 +1,6 @@
 /**
- * Restores full redundancy after a failure: moves actors to idle threads, adds spares to short chains, and
- * copies the earlier entries to those spares.
+ * Restores full redundancy after a failure: moves actors off the housekeeper's thread, adds spares to the
+ * chains that have too few replicas (a refill), and copies the earlier entries to those spares.
  */
 import { hostIndexOf } from '../../actors/actor-ids.ts';
 import { ioThread } from '../../actors/placement.ts';
@@ -19,7 +19,7 @@ export function* restore(client: LogAccess): Procedure<void> {
   if (diagnose(client) !== undefined) return;
   relieveHousekeeper(client);
   if (canRefill(client)) {
-    yield* reconfigure(client, (one) => (canRefill(one) ? { refill: true } : undefined));
+    yield* reconfigure(client, (access) => (canRefill(access) ? { refill: true } : undefined));
   }
   while (yield* rebuildOne(client));
 }
@@ -33,22 +33,24 @@ function canRefill(client: LogAccess): boolean {
 }
 
 /**
- * Moves actors from the housekeeper's thread to idle threads. It is safe to act on stale information,
- * because two threads may host an actor at the same time.
+ * Moves actors off the housekeeper's thread once another thread is idle. A move needs no seal, and may be
+ * based on stale information: actors have no state outside shared memory, so it is harmless if two threads
+ * briefly host the same actor.
  */
 function relieveHousekeeper({ memory, map, suspects }: LogAccess): void {
-  const last = memory.sizes.actorThreads - 1;
-  const guests = actorsAt(memory, map, last);
-  if (guests.length === 0) return;
+  const housekeeperThread = memory.sizes.actorThreads - 1;
+  const actors = actorsAt(memory, map, housekeeperThread);
+  if (actors.length === 0) return;
   const isIdle = (thread: number): boolean =>
     thread !== ioThread(memory.sizes) &&
     memory.threads.state(thread) === ThreadState.ALIVE &&
     memory.threads.isServing(thread) &&
     !suspects.has(thread) &&
     actorsAt(memory, map, thread).length === 0;
-  if (![...Array(last).keys()].some(isIdle)) return;
-  for (const actor of guests) {
+  if (![...Array(housekeeperThread).keys()].some(isIdle)) return;
+  for (const actor of actors) {
     const host = pickHostThread(memory, map, suspects, []);
-    if (host !== undefined && host !== last) memory.hosts.move(hostIndexOf(actor), host);
+    if (host !== undefined && host !== housekeeperThread)
+      memory.hosts.move(hostIndexOf(actor), host);
   }
 }

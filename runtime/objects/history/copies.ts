@@ -13,7 +13,10 @@ import { type LogReference, ReferenceReader } from '../records/log-reference.ts'
 import type { ObjectId, Update } from '../records/record.ts';
 import { type HistoryContext, recordingPlayer } from './history.ts';
 
-/** Attempts made without a hold on the log. A hold prevents trims, but can make writers wait for space. */
+/**
+ * If a trim removes entries that are being copied, the copy starts again. This many attempts are made without
+ * a hold on the log, because a hold prevents trims and so can make writers wait for space.
+ */
 const UNHELD_ATTEMPTS = 2;
 const ATTEMPTS_MAX = 8;
 /** How many objects or values are copied between checks of whether to yield to the event loop. */
@@ -46,21 +49,27 @@ export class Copies {
     this.#playback = new Playback(context.client);
   }
 
+  /**
+   * Returns the copy of an object. Returns undefined if it was not selected, or `typeOf` gave it no class.
+   */
   view(object: ObjectId): NewObject<unknown> | undefined {
     return this.#views.get(object);
   }
 
+  /** Returns the player of a selected object, even if the player only records the changes. */
   player(object: ObjectId): Player | undefined {
     return this.#playback.players.get(object);
   }
 
   /**
    * Brings the objects selected by `choose` up to the tail, discards all other copies, and resolves to the
-   * selection. Calls must not overlap. Rejects with ERR_TRIMMED or ERR_CLOSED.
+   * selection. Calls must not overlap. Fails with ERR_CLOSED, or with ERR_TRIMMED after ATTEMPTS_MAX
+   * attempts.
    */
   follow(choose: (all: ListedObject[]) => ListedObject[]): Promise<ListedObject[]> {
     this.#context.openState.check();
-    // Run as one procedure, which continues even while this thread blocks waiting for the hold to end.
+    // Use one procedure instead of an async function. A Sync call of this thread may block until the hold is
+    // released, and procedures continue to run during such a call, while promises do not.
     return this.#context.run(this.#follow(choose));
   }
 
@@ -93,26 +102,26 @@ export class Copies {
 
   *#playTo(position: Position, chosen: readonly ListedObject[]): Procedure<void> {
     const { client } = this.#context;
-    const known = this.#playback;
+    const current = this.#playback;
     const wanted = new Set(chosen.map(({ id }) => id));
-    for (const id of known.players.keys()) if (!wanted.has(id)) this.forget(id);
-    if (known.players.size > 0) {
-      if (known.isFarFrom(position)) yield* known.begin(position, known.position);
-      yield* known.playTo(position);
+    for (const id of current.players.keys()) if (!wanted.has(id)) this.forget(id);
+    if (current.players.size > 0) {
+      if (current.isFarFrom(position)) yield* current.begin(position, current.position);
+      yield* current.playTo(position);
     }
-    const missing = chosen.filter(({ id }) => !known.players.has(id));
+    const missing = chosen.filter(({ id }) => !current.players.has(id));
     if (missing.length === 0) return;
     const next = new Playback(client);
-    const turns = new TimeSlice(client.context, COPIES_PER_STEP);
+    const timeSlice = new TimeSlice(client.context, COPIES_PER_STEP);
     let since = position;
     for (const object of missing) {
       next.host(object.id, this.#newPlayer(object));
       since = Math.min(since, object.since);
-      if (turns.isOver()) yield* turns.next();
+      if (timeSlice.isOver()) yield* timeSlice.next();
     }
     yield* next.begin(position, since);
     yield* next.playTo(position);
-    for (const [id, player] of known.players) next.host(id, player);
+    for (const [id, player] of current.players) next.host(id, player);
     this.#playback = next;
   }
 
@@ -128,11 +137,11 @@ export class Copies {
 
   *#copyValues(): Procedure<void> {
     const reader = new ReferenceReader(this.#playback.loader);
-    const turns = new TimeSlice(this.#context.client.context, COPIES_PER_STEP);
+    const timeSlice = new TimeSlice(this.#context.client.context, COPIES_PER_STEP);
     for (const { player } of this.#views.values()) {
       for (const at of player.references?.() ?? []) {
         this.#values.set(locationKey(at), yield* reader.read(at));
-        if (turns.isOver()) yield* turns.next();
+        if (timeSlice.isOver()) yield* timeSlice.next();
       }
     }
   }

@@ -43,13 +43,13 @@ export interface ObjectsAt {
 }
 
 /**
- * All objects at one position. They include every change below that position and no later change, so they
- * are consistent with each other. Reads use only this thread's memory, and changes fail with
- * ERR_UNSUPPORTED.
+ * All objects at one position. They include every change below that position and no later change, so they are
+ * consistent with each other. Changes fail with ERR_UNSUPPORTED. Reads use this thread's memory, except for
+ * data that is stored only in the log: ledgers, and the values of a map with `values: 'log'`.
  *
- * If `historyBytes` is set, a snapshot pins the log until it is closed. Once the log is trimmed past the
- * snapshot, opening an object fails with ERR_TRIMMED. So does reading data that is stored only in the log:
- * ledgers, and the values of a map with `values: 'log'`.
+ * If `historyBytes` is set, a snapshot pins the log until it is closed, unless the log runs out of space.
+ * Once the log is trimmed past the snapshot, opening an object or reading data from the log fails with
+ * ERR_TRIMMED.
  */
 export class Snapshot implements ObjectsAt {
   /** The snapshot contains the changes below this position. */
@@ -64,7 +64,7 @@ export class Snapshot implements ObjectsAt {
     this.position = position;
     this.#directory = directory;
     const { client } = context;
-    const pinned = pinsCopy(client) ? client.memory.sequencer.trimMark() : position;
+    const pinned = pinsClusterCopy(client) ? client.memory.sequencer.trimMark() : position;
     this.#pin = pinLog(client, this, pinned);
   }
 
@@ -77,7 +77,7 @@ export class Snapshot implements ObjectsAt {
     const snapshot = new Snapshot(context, position, object);
     try {
       await snapshot.#play({ id: DIRECTORY_ID, since: 0 }, player);
-      if (pinsCopy(context.client))
+      if (pinsClusterCopy(context.client))
         snapshot.#pin.advance(await context.run(lowestNeeded(context.client, position)));
     } catch (error) {
       snapshot.close();
@@ -104,8 +104,8 @@ export class Snapshot implements ObjectsAt {
       checkObject(type, name);
       const { keeper } = type;
       if (keeper === undefined) return this.#object(type, name, options);
-      const whole = await this.#object(keeper, containerName(keeper), undefined);
-      return whole.part(type as ObjectType<O & object>, name);
+      const container = await this.#object(keeper, containerName(keeper), undefined);
+      return container.part(type as ObjectType<O & object>, name);
     });
   }
 
@@ -118,7 +118,10 @@ export class Snapshot implements ObjectsAt {
     });
   }
 
-  /** @internal Like object(), but the view is not cached, so its memory is freed with the caller's copy. */
+  /**
+   * @internal Replays an object into a new view on each call. Unlike object(), it does not check the stored
+   *   type or look inside containers, and does not cache the view, which can therefore be garbage-collected.
+   */
   async replayed<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<NewObject<O>> {
     checkObject(type, name);
     const entry = this.#directory.find(name);
@@ -168,7 +171,7 @@ export class Snapshot implements ObjectsAt {
  * Returns true if pins apply to this process's copy of a cluster's log. The thread that trims the copy is
  * unaware of checkpoints, so a snapshot must pin the lowest position that it reads, not its own position.
  */
-function pinsCopy(client: LogClient): boolean {
+function pinsClusterCopy(client: LogClient): boolean {
   return (
     client.memory.capabilities.hasOtherProcesses && client.memory.sizes.historyBytes !== undefined
   );
@@ -181,18 +184,21 @@ function* lowestNeeded(client: LogClient, position: Position): Procedure<Positio
   return checkpoint === undefined ? 0 : yield* replacedBy(client, loader, checkpoint);
 }
 
-/** Returns a view for an object of an unknown class. It records the changes in the checkpoint format. */
+/**
+ * Returns a view for an object of an unknown class. It records the changes in the checkpoint format. If no
+ * change follows a restored state, state() returns that state as it is, not wrapped in a HISTORY state.
+ */
 export function recordingPlayer(refers: boolean | undefined): Player {
   const history = new RecordedHistory(refers);
-  let before: Uint8Array | undefined;
+  let restored: Uint8Array | undefined;
   return {
     apply: (update, at) => {
-      before = undefined;
+      restored = undefined;
       history.apply(update, at);
     },
-    state: () => before ?? history.state(),
+    state: () => restored ?? history.state(),
     restore: (state) => {
-      before = state;
+      restored = state;
       history.restore(state);
     },
   };

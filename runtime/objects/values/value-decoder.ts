@@ -8,7 +8,7 @@ import * as format from './value-format.ts';
 /** The property names of an object. */
 interface Shape {
   readonly names: readonly string[];
-  /** True if no name exists on Object.prototype, as `__proto__` and `constructor` do. */
+  /** False if any name is also a property of Object.prototype, such as `__proto__` or `constructor`. */
   readonly isPlain: boolean;
 }
 
@@ -16,7 +16,7 @@ interface Shape {
 const RealDate = Date;
 
 /** The descriptor of an ordinary data property. */
-const OWN = { writable: true, enumerable: true, configurable: true };
+const DATA_PROPERTY = { writable: true, enumerable: true, configurable: true };
 
 /** The decoder runs no application code and is never re-entered, so one instance per thread is enough. */
 export class ValueDecoder {
@@ -28,15 +28,18 @@ export class ValueDecoder {
   readonly #objects = new Stack<object>();
   readonly #shapes = new Stack<Shape>();
 
-  /** Decodes bytes [start, end), or only the `first` properties of an object. Throws ERR_CORRUPT. */
-  decode(bytes: Buffer, start: number, end: number, first?: number): unknown {
+  /**
+   * Decodes bytes [start, end). If `propertyCount` is given, the value must be an object, and only that many
+   * leading properties are decoded. Throws like decodeValue().
+   */
+  decode(bytes: Buffer, start: number, end: number, propertyCount?: number): unknown {
     this.#bytes = bytes;
     this.#at = start;
     this.#end = end;
     this.#hasReferences = bytes[start] === format.WITH_REFERENCES;
     if (this.#hasReferences) this.#at++;
     try {
-      if (first !== undefined) return this.#first(first);
+      if (propertyCount !== undefined) return this.#firstProperties(propertyCount);
       const value = this.#read();
       if (this.#at !== end) throw this.#corrupt();
       return value;
@@ -49,7 +52,7 @@ export class ValueDecoder {
     }
   }
 
-  #first(count: number): object {
+  #firstProperties(count: number): object {
     if (this.#byte() !== format.OBJECT) throw this.#corrupt();
     const { names, isPlain } = this.#shape();
     return this.#object({ names: names.slice(0, count), isPlain });
@@ -64,6 +67,7 @@ export class ValueDecoder {
     return this.#value(this.#bytes[this.#at++]);
   }
 
+  /** Decodes the value whose first byte, `head`, has just been read. */
   #value(head: number): unknown {
     if (head >= format.SMALL_INTEGER) return head & format.SMALL_INTEGER_MAX;
     if (head >= format.SHORT_TEXT) {
@@ -126,6 +130,7 @@ export class ValueDecoder {
     }
   }
 
+  /** Gives the object the next number, by which a later REFERENCE can refer to it. */
   #register<T extends object>(object: T): T {
     if (this.#hasReferences) this.#objects.push(object);
     return object;
@@ -148,6 +153,7 @@ export class ValueDecoder {
     return at;
   }
 
+  /** Reads an unsigned LEB128 number. */
   #count(): number {
     let count = 0;
     for (let unit = 1; unit < Number.MAX_SAFE_INTEGER; unit *= 0x80) {
@@ -201,7 +207,7 @@ export class ValueDecoder {
     for (let i = 0; i < names.length; i++) {
       if (isPlain) object[names[i]] = this.#read();
       // Assignment would set the prototype, or fail if Object.prototype is frozen.
-      else Object.defineProperty(object, names[i], { ...OWN, value: this.#read() });
+      else Object.defineProperty(object, names[i], { ...DATA_PROPERTY, value: this.#read() });
     }
     return object;
   }

@@ -3,18 +3,21 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { Stack } from './stack.ts';
 import { classNameOf, classOf } from './value-class.ts';
 import * as format from './value-format.ts';
-import { CHANGE, COMPOSED, EncodeFailure, failureAt, KEY, type Limits } from './value-limits.ts';
+import { CHANGE, EncodeFailure, failureAt, KEY, type Limits, STATE } from './value-limits.ts';
 
 /** Consecutive values share a buffer of this size. */
 const CHUNK_BYTES = 8192;
 /** An upper bound for the size of a value's tag and length. */
 const HEAD_BYTES = 16;
-/** An array with more holes is rejected as a likely mistake, such as an id used as an index. */
+/** A sparse array with more missing elements is rejected as a likely mistake, such as an id as an index. */
 const HOLES_MAX = 1 << 20;
 /** Up to this many objects, a linear search is faster than a Map. */
 const LINEAR_SEARCH_MAX = 16;
 
-/** The purpose of an encoding. It determines the size limit and how repeated objects are written. */
+/**
+ * The purpose of an encoding. It determines the size limit and how repeated objects are written. In this
+ * file, a reference is the REFERENCE tag of value-format.ts, not a log reference.
+ */
 export const Role = {
   /**
    * A state or another internal value, of any size. An object that occurs twice is written as a reference,
@@ -22,13 +25,14 @@ export const Role = {
    */
   VALUE: 0,
   /**
-   * The operation of a change. An object shared between the application's values is written once per value,
-   * as it will be in the state. This keeps a state from being larger than the changes that built it.
+   * The operation of a change. If several of the application's values in the operation share an object, each
+   * value gets its own copy, as it will in the state. This keeps a state from being larger than the changes
+   * that built it.
    */
   OPERATION: 1,
   /**
-   * A slice of a state. An object shared between elements is written once per element, because views with
-   * equal content may share objects differently and must still produce equal bytes.
+   * A slice of a state. If several elements share an object, each element gets its own copy, because views
+   * with equal content may share objects differently and must still produce equal bytes.
    */
   SLICE: 2,
   /** A key. Equal content gives equal bytes: only cycles use references, and -0 is written as 0. */
@@ -38,7 +42,7 @@ export const Role = {
 export type Role = (typeof Role)[keyof typeof Role];
 
 /** The limits for each role. */
-const LIMITS: readonly Limits[] = [COMPOSED, CHANGE, COMPOSED, KEY];
+const LIMITS: readonly Limits[] = [STATE, CHANGE, STATE, KEY];
 /** The canonical bytes of NaN. The hardware may produce other bit patterns. */
 const NAN = Uint8Array.of(0, 0, 0, 0, 0, 0, 0xf8, 0x7f);
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;
@@ -51,19 +55,19 @@ export class ValueEncoder {
   #at = 0;
   #depth = 0;
   #role: Role = Role.VALUE;
-  #limits = COMPOSED;
+  #limits = STATE;
   /** Whether to write WITH_REFERENCES into the byte reserved in front of the value. */
   #hasReferences = false;
   /** The number of objects encountered so far. */
-  #count = 0;
-  /** The objects that can be referenced, and their numbers. `#numbers` takes over when there are many. */
+  #objectCount = 0;
+  /** The objects that can be referenced, and their numbers. When there are many, the Map replaces both. */
   readonly #objects = new Stack<object>();
-  readonly #numbersOf = new Stack<number>();
-  #numbers: Map<object, number> | undefined;
+  readonly #objectNumbers = new Stack<number>();
+  #numberByObject: Map<object, number> | undefined;
   /** The distinct lists of property names, in order of appearance. */
   readonly #shapes = new Stack<readonly string[]>();
 
-  /** See encodeValue(). The `frames` wrapping arrays count neither toward the depth nor in error paths. */
+  /** See encodeValue(). Error paths omit the index into the outermost of the `frames` wrapping arrays. */
   encode(value: unknown, what: string, role: Role, frames: number): format.EncodedBytes {
     if (this.#bytes.length - this.#at < CHUNK_BYTES / 4) this.#newChunk();
     this.#start = this.#at++;
@@ -84,8 +88,8 @@ export class ValueEncoder {
       throw new TangoError(code, text, { cause });
     } finally {
       if (this.#bytes.length > CHUNK_BYTES) this.#newChunk();
-      if (this.#count > 0) {
-        this.#count = 0;
+      if (this.#objectCount > 0) {
+        this.#objectCount = 0;
         this.#forgetFrom(0);
         this.#shapes.truncate(0);
       }
@@ -129,11 +133,11 @@ export class ValueEncoder {
     this.#start = 0;
   }
 
-  /** Throws if `more` bytes would exceed the size limit. Call it BEFORE allocating them. */
-  #checkBytes(more: number): void {
+  /** Throws if `addedBytes` bytes would exceed the size limit. Call it BEFORE allocating them. */
+  #checkBytes(addedBytes: number): void {
     const { bytes, name, code } = this.#limits;
     // Do not count the byte reserved in front of the value.
-    if (this.#at - this.#start - 1 + more <= bytes) return;
+    if (this.#at - this.#start - 1 + addedBytes <= bytes) return;
     throw new EncodeFailure(
       `goes beyond ${bytes} bytes, more than a ${name} may have`,
       undefined,
@@ -242,32 +246,35 @@ export class ValueEncoder {
   }
 
   #numberOf(value: object): number | undefined {
-    if (this.#numbers !== undefined) return this.#numbers.get(value);
+    if (this.#numberByObject !== undefined) return this.#numberByObject.get(value);
     const { items, length } = this.#objects;
-    for (let i = 0; i < length; i++) if (items[i] === value) return this.#numbersOf.items[i];
+    for (let i = 0; i < length; i++) if (items[i] === value) return this.#objectNumbers.items[i];
     return undefined;
   }
 
   #remember(value: object): void {
-    const number = this.#count++;
-    if (this.#numbers !== undefined) {
-      this.#numbers.set(value, number);
+    const number = this.#objectCount++;
+    if (this.#numberByObject !== undefined) {
+      this.#numberByObject.set(value, number);
       return;
     }
     this.#objects.push(value);
-    this.#numbersOf.push(number);
+    this.#objectNumbers.push(number);
     if (this.#objects.length <= LINEAR_SEARCH_MAX || this.#role === Role.KEY) return;
-    this.#numbers = new Map();
+    this.#numberByObject = new Map();
     for (let i = 0; i < this.#objects.length; i++) {
-      this.#numbers.set(this.#objects.items[i] as object, this.#numbersOf.items[i] as number);
+      this.#numberByObject.set(
+        this.#objects.items[i] as object,
+        this.#objectNumbers.items[i] as number,
+      );
     }
   }
 
   /** Forgets all objects except the first `retainedCount`, so that they are written in full if they recur. */
   #forgetFrom(retainedCount: number): void {
-    this.#numbers = undefined;
+    this.#numberByObject = undefined;
     this.#objects.truncate(retainedCount);
-    this.#numbersOf.truncate(retainedCount);
+    this.#objectNumbers.truncate(retainedCount);
   }
 
   #content(value: object): void {
@@ -327,7 +334,8 @@ export class ValueEncoder {
 
   #array(value: readonly unknown[]): void {
     const { length } = value;
-    // Elements of a slice, or of an operation's wrapping arrays (depth <= 0), share no references.
+    // No reference may lead from one element to another in a slice, or in an operation's wrapping arrays
+    // (depth <= 0). See Role.
     const isScoped = this.#depth <= (this.#role === Role.SLICE ? 1 : 0);
     this.#reserve(0);
     if (length > format.SHORT_ARRAY_MAX) {
@@ -338,8 +346,8 @@ export class ValueEncoder {
     let i = 0;
     try {
       for (; i < length; i++) {
-        const one = value[i];
-        if (one !== undefined || i in value) this.#write(one);
+        const element = value[i];
+        if (element !== undefined || i in value) this.#write(element);
         else if (++holes <= HOLES_MAX) this.#byte(format.HOLE);
         else throw new EncodeFailure('is one of too many missing elements');
         // The next element may refer only to the outermost array.
@@ -355,9 +363,9 @@ export class ValueEncoder {
     const entries = [...Map.prototype.entries.call(value)];
     this.#byte(format.MAP);
     this.#varint(entries.length);
-    for (const [i, [key, one]] of entries.entries()) {
+    for (const [i, [key, element]] of entries.entries()) {
       this.#element(`.keys()[${i}]`, key);
-      this.#element(`.values()[${i}]`, one);
+      this.#element(`.values()[${i}]`, element);
     }
   }
 
@@ -366,7 +374,7 @@ export class ValueEncoder {
     const values = [...Set.prototype.values.call(value)];
     this.#byte(format.SET);
     this.#varint(values.length);
-    for (const [i, one] of values.entries()) this.#element(`.values()[${i}]`, one);
+    for (const [i, element] of values.entries()) this.#element(`.values()[${i}]`, element);
   }
 
   #element(path: string, value: unknown): void {
