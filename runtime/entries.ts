@@ -31,13 +31,15 @@ export interface EntriesOptions {
    */
   readonly to?: Position | undefined;
   /**
-   * Returns only the entries that belong to at least one of these streams. Each entry is returned once.
+   * Returns only the entries that belong to at least one of these streams (at most 32). Each entry is
+   * returned once.
    * @default All entries.
    */
   readonly streams?: readonly StreamId[] | undefined;
   /**
    * Whether to wait for new entries at the end of the log. A live iteration runs until the loop is left,
-   * the signal is aborted or the log is closed. It cannot be combined with `to`.
+   * the signal is aborted or the log is closed. It cannot be combined with `to`. In a log on disk, it returns
+   * an entry only once the entry is durable.
    * @default `false`
    */
   readonly live?: boolean | undefined;
@@ -101,6 +103,7 @@ class LogSource implements FeedSource<DataEntry> {
       const entry = readComplete(client, position) ?? (await run(readPosition(client, position)));
       if (entry.kind === 'trimmed') checkNotPrefixTrimmed(client, position, 'the log');
       this.#next++;
+      // System entries, such as checkpoints of the stream state, are internal to the log.
       if (entry.kind === 'data' && entry.system === undefined) return entry;
       if (isSliceOver()) await yieldToEventLoop();
     }
@@ -113,7 +116,7 @@ class StreamSource implements FeedSource<DataEntry> {
   readonly #access: EntriesContext;
   readonly #readers: readonly StreamReader[];
   readonly #from: Position;
-  /** The position up to which every stream has been synced. */
+  /** The readers know of all their entries below this position. */
   #synced: Position = -1;
 
   constructor(access: EntriesContext, streams: readonly StreamId[], from: Position | undefined) {
@@ -142,6 +145,7 @@ class StreamSource implements FeedSource<DataEntry> {
     }
   }
 
+  /** Returns the lowest unread position that any reader knows of, or Infinity if there is none. */
   #lowest(): Position {
     return Math.min(Number.POSITIVE_INFINITY, ...this.#readers.map((one) => one.nextPosition));
   }

@@ -17,6 +17,7 @@ import type { ClientTimes } from './log/client-options.ts';
 
 export interface LogThreadData extends ActorThreadData {
   readonly times: ClientTimes;
+  /** The address of the monitor, which detects threads that exit. */
   readonly watch: SocketAddress;
   /** Undefined if the log has no backend thread. */
   readonly backend?: BackendThreadData | undefined;
@@ -28,13 +29,13 @@ const isBackendThread = data.thread === ioThread(data.buffers.sizes);
 void start();
 
 /**
- * Starts the thread. This is a function because Node crashes the process if a worker is terminated while a
- * module with top-level await is starting.
+ * Starts the thread. This is not top-level code, because Node crashes the process if a worker is terminated
+ * while a module with top-level await is starting.
  */
 async function start(): Promise<void> {
   const memory = new LogMemory(data.buffers);
   const monitor = monitorLocation(memory, data.watch);
-  // Listen FIRST: the other threads are trying to connect, and open() waits until they have.
+  // Listen FIRST: the other threads are trying to connect to the monitor, and open() may be waiting for them.
   const listening = isHousekeeper ? watchThreads(monitor) : Promise.resolve();
   const incarnation = memory.threads.incarnation(data.thread);
   const watched = new MonitorConnection(monitor, data.thread, incarnation);
@@ -55,6 +56,10 @@ async function start(): Promise<void> {
   });
 }
 
+/**
+ * Returns the actors of a thread other than the backend thread. Only the housekeeper exists from the start.
+ * `adopt` creates a storage unit or sequencer that has been assigned to this thread.
+ */
 function actorsOn(
   memory: LogMemory,
   flight: Flight,

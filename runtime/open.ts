@@ -47,7 +47,7 @@ export interface AttachOptions {
   readonly link?: LinkKind | undefined;
 }
 
-/** A thread cannot fill a log of this size in the time that the actor threads take to start. */
+/** A thread cannot use up a log of this size while the actor threads start. See startActorThreads(). */
 const LARGE_LOG_BYTES = 64 * 2 ** 20;
 
 /** Like the package's open(), but without the built-in objects. */
@@ -89,7 +89,7 @@ function installFirstProjection({ memory, options, startsEmpty }: Backend): void
   const sequencer = options.sequencer ? sequencerActor(0) : NO_SEQUENCER;
   const installed = memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencer));
   assert(installed === 'written', 'the layout store of a new log must be empty');
-  // The sequencer of any other log is built from the existing entries, in continueLog().
+  // Mark the sequencer of an empty log as built. Otherwise continueLog() builds it from the log's entries.
   if (options.sequencer && startsEmpty) memory.sequencer.setBuilt(1);
   applyPlacement(memory.hosts, placeActors(hostingThreads(options), storageUnits));
 }
@@ -150,7 +150,9 @@ interface OwnerContext {
   readonly forBackendThread: BackendThreadData | undefined;
 }
 
-/** Starts the actor threads, and waits for them unless the owner can begin without them. */
+/**
+ * Starts the actor threads and waits for them. If the owner can begin without them, their start is deferred.
+ */
 function startActorThreads(
   { buffers, memory, options, times, startsEmpty }: Backend,
   { flight, watch, supervision, forBackendThread }: OwnerContext,
@@ -172,7 +174,7 @@ function startActorThreads(
   );
 }
 
-/** Prepares a log that has existing entries. Writes nothing to the backend. */
+/** Builds the sequencer of a log that may have entries, and verifies a store's file. Writes no entries. */
 function* continueLog(client: LogClient): Procedure<void> {
   // As after a failover, the sequencer learns the last positions of each stream by scanning the log.
   yield* buildSequencer(client, new Deadline(client));

@@ -83,13 +83,13 @@ export interface StreamCursor {
    */
   readnext(): Promise<DataEntry | undefined>;
   /**
-   * Reads the next entry that the cursor knows of, synchronously. Blocks only if the entry is still being
-   * written, for up to `holeFillMs`. See {@link readnext}.
+   * Reads the next entry that the cursor knows of, synchronously. If the entry is still being written, blocks
+   * for up to `holeFillMs`. See {@link readnext}.
    */
   readnextSync(): DataEntry | undefined;
   /**
-   * Calls `handler` with every unread entry that the cursor knows of, in log order. Skips junk. Blocks only
-   * if an entry is still being written.
+   * Calls `handler` with every unread entry that the cursor knows of, in log order. Skips junk and
+   * individually trimmed positions. Blocks if an entry is still being written.
    *
    * Nothing is allocated per entry: the entry and its payload are valid only until `handler` returns. If
    * `handler` throws, the error is passed on and the entry remains unread.
@@ -137,17 +137,19 @@ export class SharedLog {
 
   /**
    * Appends an entry to the log. Resolves once every replica holds the entry. In a log on disk with
-   * `durability: 'commit'`, it also waits until the entry is durable.
+   * `durability: 'commit'`, it also waits until the entry is durable. In a log in etcd, it waits until etcd
+   * has stored the entry.
    *
    * After `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` with a `position`, the entry may or may not be in the log:
-   * read that position to find out. docs/reference/errors.md lists all the errors that leave the outcome
-   * open.
+   * read that position to find out. docs/reference/errors.md lists all the errors after which the outcome is
+   * unknown.
    *
    * @param payload At most `entryBytesMax` bytes. They are copied before the call returns.
    * @returns The position of the entry.
    * @throws `ERR_INVALID_ARGUMENT` if the payload is not a `Uint8Array`, or an option is invalid.
    * @throws `ERR_ENTRY_TOO_LARGE` if the payload is longer than `entryBytesMax`.
-   * @throws `ERR_TOO_MANY_STREAMS` if the entry has more than 32 streams, or the log more than 2^20.
+   * @throws `ERR_TOO_MANY_STREAMS` if the entry has more than 32 streams, or the log would have more than
+   *   2^20 streams.
    * @throws `ERR_LOG_FULL` or `ERR_DISK_FULL` if there is no space for the entry.
    * @throws `ERR_DISK_FAILED` if the disk has failed.
    * @throws `ERR_UNSUPPORTED` if the entry has streams and the log has no sequencer.
@@ -172,7 +174,8 @@ export class SharedLog {
         };
         const completion = this.#link.durableResults?.wrap({ done, failed }) ?? { done, failed };
         this.#link.client.append(bytes, streams, false, completion);
-        // If the append has already completed, this cancels out the decrement in end().
+        // Count the append last, in case the call above throws. If the append has already completed, end()
+        // has decremented the count, and this restores it.
         pending.count++;
       });
       this.#link.kick();
@@ -224,8 +227,8 @@ export class SharedLog {
   }
 
   /**
-   * Reads the entry at a position synchronously. Blocks only if the entry is still being written. See
-   * {@link read}.
+   * Reads the entry at a position synchronously. Blocks if the entry is still being written, or has to be
+   * read from the store's file. See {@link read}.
    */
   readSync(position: Position): LogEntry {
     this.#openState.check();
@@ -234,8 +237,8 @@ export class SharedLog {
   }
 
   /**
-   * Resolves to the tail of the log, which is the next free position. The tail is above every append that
-   * has completed. There may be holes below it.
+   * Resolves to the tail of the log, which is the next free position. The tail is above every append that has
+   * completed in this process. Positions below it may still be unwritten.
    *
    * @throws `ERR_CLOSED` if the log is closed.
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
@@ -323,10 +326,11 @@ export class SharedLog {
    * Iterates over the data entries of the log, or of some of its streams, in log order. Junk and
    * individually trimmed positions are skipped. Each iterator starts again at `from`.
    *
-   * A live iteration keeps the thread alive while it waits. If `historyBytes` is set, automatic trims
-   * retain the entries that an open iteration has yet to read.
+   * A live iteration keeps the thread alive while it waits. If `historyBytes` is set, automatic trims retain
+   * the entries that an open iteration has yet to read, unless the log is running out of space.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid. The call itself throws, not the iteration.
+   * @throws `ERR_TOO_MANY_STREAMS` if `streams` has more than 32 elements.
    * @throws `ERR_TRIMMED` if a prefix trim removes entries before they are read, so there is never a silent
    *   gap.
    * @throws `ERR_ABORTED` if the signal is aborted.
@@ -442,6 +446,7 @@ export class SharedLog {
     return checkPayload(payload, this.#link.client.memory.sizes.entryBytesMax);
   }
 
+  /** Checks that `position` is below the tail, and creates the procedure without running it. */
   #belowTail<T>(
     position: Position,
     procedure: (client: LogClient, position: Position) => Procedure<T>,

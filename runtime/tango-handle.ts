@@ -33,6 +33,7 @@ export interface TangoHandle extends BackendHandle {
   readonly watch: SocketAddress;
 }
 
+/** The fields of LogBuffers that checkHandle() expects to be shared memory. */
 const BUFFERS = [
   'units',
   'sequencer',
@@ -82,8 +83,9 @@ export interface TangoParts {
     /** Opens another log as an instance of the same class, after a migration. */
     readonly reopen: (options: OpenOptions) => Promise<unknown>;
   };
+  /** This thread's connection to the monitor. */
   readonly watched: MonitorConnection;
-  /** Returns whether the owner has exited. Only attached threads have it. It works in a blocked thread. */
+  /** Returns whether the owner has exited, without using the event loop. Absent in the owner. */
   readonly isOwnerGone?: () => boolean;
   /** Stops the log if this thread is the owner, and otherwise gives up the thread's index. */
   readonly closeShared: () => Promise<void>;

@@ -55,6 +55,7 @@ export class Tango implements AsyncDisposable {
   readonly #follower: Follower;
   /** @internal */
   protected readonly stateSizes: StateSizes;
+  /** This connection's entry in the detection of waits that can never end (log/endless-waits.ts). */
   readonly #waitingClient: WaitingClient;
   /** The counters left by earlier threads with this thread's index. stats() subtracts them. */
   readonly #counterBaseline: Readonly<Record<ThreadCounter, number>>;
@@ -63,14 +64,15 @@ export class Tango implements AsyncDisposable {
   #hasLogEnded = false;
   /** The number of multi-step calls in progress. Between two steps, the log client looks idle. */
   #multiStepCalls = 0;
+  /** Aborted when this thread leaves the log, after which it can run no more procedures. */
   readonly #left = new AbortController();
 
   /** @internal Use `open` or `attach`. */
   constructor(parts: TangoParts, types: readonly ObjectType<unknown>[] = []) {
     const { link, memory, handle } = parts;
     this.#parts = parts;
-    // Reading the handle starts the actor threads, because threads that attach need the monitor. It is an
-    // own property because programs copy and spread the instance.
+    // Reading the handle starts any deferred actor threads, because threads that attach need the monitor. It
+    // is an own property so that `{ ...tango }` includes it.
     const get = (): TangoHandle => {
       parts.system?.startDeferred();
       return handle;
@@ -99,7 +101,7 @@ export class Tango implements AsyncDisposable {
       pollOwnerWhileBlocked(link, this.#openState, isOwnerGone, () => this.ownerClosed());
   }
 
-  /** @internal Does nothing. Released type declarations include it. */
+  /** @internal Does nothing. It remains only because released type declarations include it. */
   async settleIn(): Promise<void> {}
 
   /**
@@ -125,7 +127,8 @@ export class Tango implements AsyncDisposable {
 
   /**
    * Deletes an object of any type, for all threads. Its state no longer takes up space, and its name can be
-   * reused, even for another type. Locks cannot be dropped: see {@link TangoLock}.
+   * reused, even for another type. Locks have their own namespace, and need not be dropped: see
+   * {@link TangoLock}.
    *
    * Later calls on the object, and calls that are waiting on it, fail with `ERR_DROPPED`. A change that was
    * in progress may still be reported as successful. Ephemeral nodes in the object are deleted with it.
@@ -150,9 +153,9 @@ export class Tango implements AsyncDisposable {
    * meantime. Transactions are strictly serializable. See docs/guides/transactions.md.
    *
    * The function sees one snapshot, which includes this thread's earlier changes, plus its own changes. It
-   * runs immediately, or after this thread's pending calls, and runs again after a conflict. If it throws,
-   * nothing is changed and the call rejects with that error. A transaction that changes nothing appends
-   * nothing. A nested transaction becomes part of the outer transaction.
+   * runs immediately unless this thread has pending calls, in which case it runs after them. It runs again
+   * after a conflict. If it throws, nothing is changed and the call rejects with that error. A transaction
+   * that changes nothing appends nothing. A nested transaction becomes part of the outer transaction.
    *
    * @param body A synchronous function. Use the `Sync` variants of methods in it. Async methods make the same
    *   change, but return their result in a promise that the function cannot await.
@@ -242,8 +245,8 @@ export class Tango implements AsyncDisposable {
    * The feed starts at the tail, or at `from`. To resume after a change, pass its `{ position, index: index
    * + 1 }` as `from`. If `from` is beyond the tail, the feed waits for the log to reach it. Without `to`,
    * the feed runs until the loop is left, the signal is aborted or the log is closed. It keeps the thread
-   * alive while it waits. If `historyBytes` is set, automatic trims retain the changes that an open feed
-   * has yet to deliver.
+   * alive while it waits. If `historyBytes` is set, automatic trims retain the changes that an open feed has
+   * yet to deliver, unless the log is running out of space.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid. The call itself throws, not the iteration.
    * @throws `ERR_TRIMMED` if a trim has removed, or may have removed, undelivered changes of the feed's
@@ -284,8 +287,8 @@ export class Tango implements AsyncDisposable {
 
   /**
    * Trims the log below a position, without removing anything that objects still need. The trim stops at
-   * the position that the last checkpoint covers, and at the snapshot of any running transaction in any
-   * thread. Entries from `log.append` in the trimmed prefix are removed as well.
+   * the position that the last checkpoint covers, and at the oldest position that a running transaction or
+   * backup in any thread needs. Entries from `log.append` in the trimmed prefix are removed as well.
    *
    * @param position The end of the prefix to trim, exclusive.
    * @throws `ERR_UNWRITTEN` if the position is beyond the tail.
@@ -314,8 +317,9 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Waits until every change made so far, in any thread, is durable on disk. Use it after changes with
-   * `durability: 'later'`. A log in memory or in etcd has nothing to flush.
+   * Waits until this thread's earlier changes, and all changes that other threads have completed, are durable
+   * on disk. Use it after changes with `durability: 'later'`. A log in memory or in etcd has nothing to
+   * flush.
    *
    * @throws `ERR_DISK_FAILED` if the disk has failed.
    * @throws `ERR_CLOSED` if the log is closed.
@@ -337,7 +341,8 @@ export class Tango implements AsyncDisposable {
    * @returns The position up to which the copy covers the log, exclusive.
    * @throws `ERR_INVALID_ARGUMENT` if the directory cannot be used, or already contains a store.
    * @throws `ERR_LOCKED` if the directory is in use.
-   * @throws `ERR_TRIMMED` if `log.trim` or `log.trimPrefix` keeps removing entries before they are copied.
+   * @throws `ERR_TRIMMED` if `log.trim`, `log.trimPrefix` or another process of the cluster keeps removing
+   *   entries before they are copied.
    * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the copy cannot be written.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
@@ -404,14 +409,15 @@ export class Tango implements AsyncDisposable {
       migrate(this.#copyContext(), backend.migrationOptions(), etcd),
     );
     this.#hasLogEnded = true;
-    // BEFORE this thread leaves the log, because other threads may then break its sequencer lock.
+    // The migration holds the sequencer's lock to block appends. Make that lock permanent BEFORE this thread
+    // leaves the log, because other threads may break the lock of a thread that has left.
     this.#parts.memory.sequencer.lockPermanently();
     // A failed flush does not matter: etcd has every entry.
     await this.close().catch(() => {});
     return next;
   }
 
-  /** @internal For code that inspects objects without opening them. */
+  /** @internal This thread's object runtime, for code that inspects objects without opening them. */
   protected get world(): Views {
     return this.#views;
   }
@@ -443,8 +449,8 @@ export class Tango implements AsyncDisposable {
    * Returns statistics about the log and this thread. They are read from shared memory, without waiting for
    * other threads. See docs/operations/metrics.md.
    *
-   * Reading `memory` or `states` from the result starts measuring the objects in the background. The first
-   * such read blocks for up to 100 ms.
+   * Reading `memory` or `states` from the result starts measuring the objects in the background. That read
+   * blocks for up to 100 ms. Measuring stops five minutes after the last such read.
    *
    * @example
    * ```js
@@ -546,7 +552,9 @@ export class Tango implements AsyncDisposable {
    * threads. It is safe to call `close()` more than once.
    *
    * New operations fail with `ERR_CLOSED`, and operations in progress get up to 5 seconds to complete. The
-   * call also waits until changes made with `durability: 'later'` are on disk, however long that takes.
+   * call also waits until changes made with `durability: 'later'` are on disk, however long that takes. The
+   * thread that opened the log waits for the changes of all threads. An attached thread waits for its own
+   * changes, unless the whole log is already closing.
    *
    * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if those changes cannot be written. The log is still
    *   closed.
@@ -554,7 +562,7 @@ export class Tango implements AsyncDisposable {
   close(): Promise<void> {
     if (this.#closed === undefined) {
       this.#closed = inRootContext(() => this.#close());
-      // AFTER #close() has sent the changes that were made in this event-loop tick.
+      // Reject new calls only AFTER #close() has sent the changes that were made in this event-loop tick.
       this.#openState.close();
     }
     return this.#left.signal.aborted ? timeSliced(this.#closed) : this.#closed;

@@ -9,8 +9,8 @@
  *   BackendClient   every thread that uses the log, including the owner
  *   backend thread  an actor thread that does the backend's I/O, if it has any (backend-thread.ts)
  *
- * Only choose-backend.ts and backend-thread.ts select an implementation. Other code calls these interfaces,
- * or reads a flag of `LogMemory.capabilities`.
+ * Within runtime/, only choose-backend.ts and backend-thread.ts select an implementation. Other code calls
+ * these interfaces, or reads a flag of `LogMemory.capabilities`.
  */
 import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
@@ -29,7 +29,7 @@ import type { TangoStats } from '../stats/tango-stats.ts';
  * Backend is the owner's interface to the place where the log lives. It holds whatever the process has
  * acquired there, such as the lock on a directory, from open() until close().
  *
- * The owner calls the methods in this order, each of them once:
+ * The owner calls these methods once each, in this order. The drain is the wait for operations in progress.
  *
  *   opening   load ─▶ share ─▶ (actor threads start) ─▶ connect ─▶ start
  *   closing   beginClose ─▶ (drain) ─▶ afterDrain ─▶ beforeThreadsStop ─▶ (actor threads stop) ─▶ close
@@ -45,15 +45,15 @@ export interface Backend {
   readonly signal: AbortSignal | undefined;
   /** The log's shared memory, allocated for `options`. */
   readonly buffers: LogBuffers;
-  /** The owner's views on `buffers`. */
+  /** The owner's accessors for `buffers`. */
   readonly memory: LogMemory;
-  /** Whether the log is certain to be empty. Otherwise the owner builds the sequencer from its entries. */
+  /** Whether the log is certain to be empty. If not, the owner scans the log to build the sequencer. */
   readonly startsEmpty: boolean;
 
   /**
-   * Initializes the shared memory from the existing log. The first projection is installed, and no other
-   * thread has the memory yet. The backend must ensure that new threads get incarnations that no writer of an
-   * existing entry has had.
+   * Initializes the shared memory from the existing log. At this point the first projection has been
+   * installed, and no other thread has the memory yet. The backend must ensure that new threads get
+   * incarnations that no writer of an existing entry has had.
    */
   load(): Promise<void>;
 
@@ -81,8 +81,8 @@ export interface Backend {
   migrationOptions(): OpenOptions;
 
   /**
-   * Starts any last appends, which close() waits for like other operations. They must not make close() fail.
-   * The owner skips this call if the log has been migrated.
+   * Starts any last appends. The drain waits for them like other operations, and their failure must not make
+   * `tango.close()` fail. The owner skips this call if the log has been migrated.
    */
   beginClose(views: Views): void;
 
@@ -107,7 +107,10 @@ export interface Backend {
  * their own. A client holds nothing that the owner needs, because its thread may exit at any instruction.
  */
 export interface BackendClient {
-  /** How the thread's link appends and waits for durability. The hot paths use these options directly. */
+  /**
+   * The options that determine how the thread's link appends and waits for durability. They are plain fields
+   * rather than methods of this interface, because they are read on hot paths.
+   */
   readonly linkOptions: Pick<MailboxLinkOptions, 'gateway' | 'ownStep' | 'waitsForDisk'>;
 
   /** Waits until every entry below the current tail is as durable as the backend can make it. */
@@ -125,8 +128,9 @@ export interface BackendClient {
   incarnationsUsed(writtenBy: number): number;
 
   /**
-   * Waits until the changes that an attached thread has acknowledged are durable. If they may never be, it
-   * resolves to an error, which the thread throws once it has detached. The owner does not call it.
+   * Waits until the changes that an attached thread has acknowledged are durable. If they may never become
+   * durable, it resolves to an error, which the thread throws once it has detached. The owner does not call
+   * it.
    */
   beforeDetach(link: MailboxLink): Promise<TangoError | undefined>;
 }
@@ -148,7 +152,7 @@ export interface BackendHandle {
   readonly backend: 'memory' | 'disk' | 'etcd';
   /** @internal Whether a call waits, by default, until its result is on disk. */
   readonly waitsForDisk?: boolean;
-  /** @internal The store's file, if attached threads may write to it. Otherwise the journal does. */
+  /** @internal The store's file, or undefined if attached threads must leave its writes to the journal. */
   readonly store?: StoreLocation | undefined;
 }
 

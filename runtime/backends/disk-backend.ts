@@ -1,7 +1,8 @@
 /**
  * The backend of a log in a directory that one process has locked. Threads append to shared memory first. The
  * journal, on the backend thread, then writes the entries to the store's file and advances the durable mark.
- * The file format and the journal are in runtime/journal/, which is loaded on demand.
+ * A thread that waits for the disk may do that itself (journal/caller-step.ts). The file format and the
+ * journal are in runtime/journal/, which is loaded on demand.
  */
 import { isMainThread } from 'node:worker_threads';
 import type { LogMemory } from '../../actors/log-memory.ts';
@@ -75,13 +76,14 @@ class DiskBackend extends MemoryBackend {
   }
 
   override share(owner: number): SharedBackend {
-    // BEFORE the journal's thread starts. The owner holds the file's write lock until start(). That keeps the
-    // journal from writing to the store while the open can still fail.
+    // Take the file's write lock BEFORE the journal's thread starts. The owner holds it until start(), which
+    // keeps the journal from writing to the store while the open can still fail.
     this.memory.writeLock.transfer(WriteLockState.JOURNAL, owner);
     const { store, waitsForDisk } = this.#access();
     return {
       forBackendThread: { kind: 'disk', store },
-      // If the owner is a worker, attached threads may outlive it and its lock on the directory.
+      // If the owner is a worker, attached threads may outlive it and its lock on the directory, so they must
+      // not write the file.
       forAttachedThreads: {
         backend: 'disk',
         waitsForDisk,
@@ -105,7 +107,7 @@ class DiskBackend extends MemoryBackend {
     prepareNextOpen(views);
   }
 
-  /** If the journal's thread has died, its replacement has to write the end of the log. */
+  /** Returns false while a dead journal is being replaced: the replacement has to flush the last entries. */
   override isReadyToClose(): boolean {
     return !isJournalMissing(this.memory);
   }
@@ -133,7 +135,10 @@ class DiskBackend extends MemoryBackend {
   }
 }
 
-/** @param recovered The statistics of opening the store, which only the owner has. */
+/**
+ * Creates a thread's client for a log on disk.
+ * @param recovered The statistics of opening the store, which only the owner has.
+ */
 export async function connectToDisk(
   { memory, link }: ClientThread,
   { store, waitsForDisk }: Omit<BackendHandle, 'backend'>,

@@ -40,7 +40,7 @@ class EtcdBackend extends MemoryBackend {
     return { ...super.times, clusterMs: this.#joined.cluster.etcd.timeoutMs };
   }
 
-  /** The entries arrive later: the gateway reads them from etcd before its thread becomes ready. */
+  /** Loads no entries: the gateway reads them from etcd later, before its thread reports that it is ready. */
   override async load(): Promise<void> {
     this.memory.threads.setLastIncarnation(this.#joined.firstIncarnation);
   }
@@ -71,7 +71,11 @@ class EtcdBackendClient extends MemoryBackendClient {
     return { disk: undefined, cluster: clusterStats(this.memory, this.#processes) };
   }
 
-  /** `writtenBy` covers a process that joined and left while this process was cut off from etcd. */
+  /**
+   * Each process has its own range of incarnations, so this returns the start of the range after the highest
+   * known process. `writtenBy` covers a process that joined and left while this process was cut off from
+   * etcd.
+   */
   override incarnationsUsed(writtenBy: number): number {
     const highest = Math.max(this.#processes.highest(), processOf(writtenBy));
     return firstIncarnation(processAfter(highest, 1));

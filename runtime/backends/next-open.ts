@@ -6,11 +6,15 @@ import { repair } from '../recovery/repair.ts';
 import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
 
 /**
- * A checkpoint delays close(), so it is written only if it is small compared with the changes it replaces.
+ * An extra checkpoint delays close(), so it is written only if it replaces at least this many times its own
+ * size, and at least GARBAGE_BYTES_MIN.
  */
 const GARBAGE_PER_COST = 8;
 const GARBAGE_BYTES_MIN = 256 * 1024;
-/** Below this many positions, the next open scans them faster than a stream checkpoint can be synced. */
+/**
+ * The stream state is checkpointed after this many new positions. The next open scans fewer positions faster
+ * than close() could sync a checkpoint.
+ */
 const STREAM_POSITIONS_MIN = 512;
 
 /** Starts the final checkpoints. close() waits for them like any operation, and ignores their failure. */

@@ -1,14 +1,14 @@
 /**
- * A log in memory that starts with the contents of a store, and never writes to the store. Old positions are
- * read from the store's file. The command-line tools inspect a store this way, and open() uses it as the
- * source of a migration to etcd.
+ * A log in memory that starts with the contents of a store, and never writes to the store. The store's
+ * entries are read from its file on demand. The command-line tools inspect a store this way, and open() uses
+ * it as the source of a migration to etcd.
  */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { checkOpenOptions, type LogOptions, type OpenOptions } from '../options/open-options.ts';
 import { MemoryBackend } from './memory-backend.ts';
 
 export interface ReadableStore {
-  /** Makes the log in `memory` continue the store. See Backend.load(). */
+  /** Initializes `memory` so that the log has the store's entries. See Backend.load(). */
   fill(memory: LogMemory, options: LogOptions): Promise<unknown> | undefined;
   /** Absent if the caller closes the store itself. */
   close?(): Promise<void>;

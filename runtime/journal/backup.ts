@@ -19,6 +19,7 @@ import {
 } from './store-file.ts';
 import { ID_END, shapeOf } from './store-shape.ts';
 
+/** What a backup or a migration needs from its thread. `holds` keeps automatic trims below a position. */
 export interface LogToCopy {
   readonly client: LogClient;
   run<T>(procedure: Procedure<T>): Promise<T>;
@@ -74,8 +75,9 @@ async function tryBackUp(log: BackupSource, folder: JournalFolder): Promise<Posi
 }
 
 /**
- * Copies every position below the tail. Checkpoints respect the hold, but the application's own trims do not:
- * returns undefined if an entry that existed when the tail was read has been trimmed before it was copied.
+ * Copies every position below the tail. A hold stops automatic trims at the next position to copy, but it
+ * does not stop `log.trim()` or `log.trimPrefix()`. Returns undefined if an entry that existed when the tail
+ * was read has been trimmed before it was copied.
  */
 function* copy(
   { client, holds, backend }: BackupSource,
@@ -85,7 +87,7 @@ function* copy(
   let held = sequencer.trimMark();
   holds.hold(held);
   try {
-    // A trim may have begun before the hold was visible.
+    // Read the trim mark again, because a trim may have begun before the hold was visible.
     const trimMark = sequencer.trimMark();
     const trimmedBefore = yield* countTrimmed(client, trimMark, client.tail());
     // This tail defines the backup. Read it AFTER the count: trims are permanent, so any later trim makes
@@ -95,7 +97,7 @@ function* copy(
     const batches = new LogBatches(client, shape.segmentBytes);
     const write = (): void => {
       const threads = backend.incarnationsUsed(batches.writtenBy);
-      // The window is 0 because the new store has never granted a position beyond its end.
+      // The grant window is 0 because the new store has never granted a position beyond its end.
       const head = { trimMark, threads, window: 0, hasNoTrims: true };
       client.outsideFlight(() => writer.write(batches.batch, head));
     };
@@ -114,7 +116,8 @@ function* copy(
       yield* pause(0);
     } while (writer.mark < end);
     if (batches.trimmedPositions !== trimmedBefore) return undefined;
-    // Wait for the source to be durable, so the backup is ahead of it only if its disk is full or failed.
+    // Wait until the source is durable, so that the backup has no entries that a crash could remove from the
+    // source. If the source's disk is full or has failed, do not wait.
     yield* untilDurableOrRejected(client, end);
     return end;
   } finally {

@@ -14,14 +14,15 @@
  *   44 | number of thread incarnations assigned so far                 |
  *   48 | number of segments in the file                                |
  *   52 | grant window: how many later positions may have been granted  |
- *      |   bit 30: no batch that is still needed has an EARLIER record |
+ *      |   bit 30: see BatchHead.hasNoTrims                            |
  *   56 +---------------------------------------------------------------+
  *      | records, each one of:                                         |
  *      |   an entry in its in-memory layout (entry-layout.ts)          |
  *      |   a run of positions without entries, 8 bytes:                |
- *      |     count · IS_RUN + the Absent code                          |
+ *      |     word 0: count      word 1: IS_RUN + the Absent code       |
  *      |   the trim of one earlier position, 8 bytes:                  |
- *      |     distance below the first position · IS_RUN + EARLIER      |
+ *      |     word 0: distance below the batch's first position         |
+ *      |     word 1: IS_RUN + EARLIER                                  |
  *      +---------------------------------------------------------------+
  *
  * The header has its own checksum. A valid header proves that all earlier batches were durable, even if the
@@ -50,6 +51,7 @@ import {
   WORD_BYTES,
 } from '../../shared-memory/words.ts';
 
+// The fields of the header, as indexes of 32-bit words.
 const CHECKSUM = 0;
 const BYTES = 1;
 const RECORDS = 2;
@@ -68,19 +70,25 @@ export const RUN_BYTES = 8;
 export const OFFSET_PERIOD = 2 ** 32 * LONG_BYTES;
 const CRC32_POLYNOMIAL = 0xedb8_8320;
 const HAS_NO_TRIMS = 1 << 30;
+/** Marks a record that is not an entry. The second word of an entry never has this bit set. */
 const IS_RUN = 0x8000_0000 | 0;
 
+/** Why a position has no entry. LOST means that all its replicas failed before it was written to the file. */
 export const Absent = { JUNK: 1, TRIMMED: 2, LOST: 3 } as const;
 export type Absent = (typeof Absent)[keyof typeof Absent];
+/** The code of a record that trims one position of an earlier batch. */
 export const EARLIER = 4;
 
+/** The header fields that the caller of BatchWriter.finish() supplies. */
 export interface BatchHead {
   /** The sequence number of the batch. A store's first batch is number 1. */
   readonly number: number;
   /** The header checksum of the previous batch, or 0 for the first batch. */
   readonly before: number;
+  /** The first position of the batch. */
   readonly first: number;
   readonly trimMark: number;
+  /** The highest thread incarnation assigned so far. The next process continues above it. */
   readonly threads: number;
   /** The number of segments in the file. A reader that finds fewer knows that the file was truncated. */
   readonly segments: number;
@@ -90,6 +98,7 @@ export interface BatchHead {
   readonly hasNoTrims?: boolean;
 }
 
+/** A batch header that has been read from the file. `checksum` is the header's checksum. */
 export interface FoundBatch extends BatchHead {
   readonly checksum: number;
   readonly bytes: number;
@@ -102,6 +111,7 @@ export class BatchWriter {
   #end = BATCH_HEADER_BYTES;
   #limit = 0;
   #positions = 0;
+  /** The code of the last record if it is a run that addAbsent() can extend, and 0 otherwise. */
   #run: Absent | 0 = 0;
 
   constructor(bytesMax: number) {
@@ -130,8 +140,8 @@ export class BatchWriter {
   }
 
   /**
-   * Copies an entry, or returns false if it does not fit. Call removeLastEntry() if the source changed
-   * meanwhile.
+   * Copies an entry, or returns false if it does not fit. If the source was overwritten during the copy, undo
+   * the call with removeLastEntry().
    */
   addEntry(from: Uint8Array, offset: number, bytes: number): boolean {
     if (this.#end + bytes > this.#limit) return false;
@@ -147,6 +157,7 @@ export class BatchWriter {
     this.#positions--;
   }
 
+  /** Adds one position without an entry, or returns false if it does not fit. */
   addAbsent(what: Absent): boolean {
     if (this.#run !== what) {
       if (this.isFull) return false;
@@ -167,7 +178,8 @@ export class BatchWriter {
   }
 
   /**
-   * Fills in the header for store id `store` and file offset `fileOffset`. The result is valid until begin().
+   * Fills in the header for store id `store` and file offset `fileOffset`, and returns the batch's bytes.
+   * They are valid until the next begin().
    */
   finish(store: number, fileOffset: number, head: BatchHead): Uint8Array {
     const words = this.#words;
@@ -256,6 +268,7 @@ export class BatchReader {
     };
   }
 
+  /** Like headerAt(), but also verifies the checksum of the records. */
   verifiedAt(at: number): FoundBatch | undefined {
     const found = this.headerAt(at);
     if (found === undefined) return undefined;
@@ -267,7 +280,7 @@ export class BatchReader {
   hasLater(at: number, number: number): boolean {
     const words = this.#words;
     const end = (this.#bytes.length - BATCH_HEADER_BYTES) / WORD_BYTES;
-    // Most of the buffer is blank or stale, and two loads rule out each such offset.
+    // Most of the buffer holds zeros or old batches. Check the batch number first, which is cheap.
     for (let base = at / WORD_BYTES; base <= end; base += 2) {
       if (words[base + NUMBER + 1] === 0 && words[base + NUMBER] >>> 0 <= number) continue;
       const from = base * WORD_BYTES;

@@ -1,7 +1,8 @@
 /**
- * Lets a thread that is waiting for durability write and sync the next batch itself, if the file's write
- * lock (WriteLock) is free. A round trip to the journal thread would take as long as the sync. Starting
- * segments, recording trims and handling errors are left to the journal.
+ * Lets a *caller*, an application thread that is waiting for durability, write and sync the next batch itself
+ * if the file's write lock (WriteLock) is free. On a fast disk, a round trip to the journal's thread would
+ * take as long as the sync. Only the journal starts segments, records trims of single positions, and handles
+ * errors.
  */
 import { join } from 'node:path';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
@@ -20,6 +21,7 @@ export interface StoreLocation {
   readonly file: FileIdentity;
 }
 
+/** Returns the function with which a thread's link creates its CallerStep. */
 export function callerSteps({ directory, file }: StoreLocation): (client: LogClient) => CallerStep {
   const path = join(directory, STORE_NAME);
   return (client) => new CallerStep(client, new DiskFolder(directory), fileCheck(path, file));
@@ -45,13 +47,15 @@ export class CallerStep implements InlineSync {
     if (this.isClosed || !writeLock.isAvailable) return;
     const store = this.#store ?? this.#open();
     if (store === undefined || !writeLock.transfer(WriteLockState.FREE, incarnation)) return;
+    // The state in which to release the lock. DROPPED makes the journal recover the end from the file.
     let next: number = WriteLockState.DROPPED;
     try {
       // Check AFTER taking the lock: the owner closes the log and THEN waits for the lock's holder.
       if (!threads.closed() && sequencer.rejectReason() === 0) this.#write(this.#stepIn(store));
       next = WriteLockState.FREE;
     } catch (error) {
-      // Report these two errors, which the journal could not detect. It will run into any other itself.
+      // The journal might not detect these two errors, so report them through the lock. It will encounter any
+      // other error when it writes the batch itself.
       if (error instanceof StoreReplaced) next = WriteLockState.REPLACED;
       if (isFailedSync(error)) next = WriteLockState.SYNC_FAILED;
     } finally {
@@ -77,7 +81,8 @@ export class CallerStep implements InlineSync {
     if (batches.batch.positions === 0 || batches.batch.bytes > writer.left) return;
     const { usage } = client.memory;
     const { bytes } = batches.batch;
-    // The journal writes the batch that reaches the reserve for deletions, and then grows the file.
+    // The file has free space in reserve for deletions on a full disk. Leave a batch that would cut into this
+    // reserve to the journal, which grows the file afterwards.
     const beforeReserve = writer.left - client.space.reserveBytes;
     if (beforeReserve >= 0 && bytes > beforeReserve) return;
     step.write();

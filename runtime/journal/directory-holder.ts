@@ -1,4 +1,7 @@
-/** The contents of the lock file, which identify the holder of a directory. Used only for error messages. */
+/**
+ * The contents of the lock file, which name the holder of a directory for the message of ERR_LOCKED. They do
+ * not provide the exclusion itself (directory-lock.ts).
+ */
 import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { threadId } from 'node:worker_threads';
@@ -43,6 +46,7 @@ export function lockedError(holder: DirectoryHolder, directory: string): TangoEr
   return new TangoError('ERR_LOCKED', text);
 }
 
+/** Returns the value of DirectoryHolder.machine for this process. */
 export function machine(): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();

@@ -4,8 +4,8 @@
  *     lock   locked while the directory is in use; its contents identify the holder
  *     log    also locked once a store exists, in case `lock` is deleted
  *
- * Earlier versions use a folder named `lock`. The file prevents them from creating that folder, and a
- * folder that such a version holds is respected (folder-lock.ts).
+ * Earlier versions of tangolog lock the directory by creating a folder named `lock`. The file of that name
+ * prevents them from doing so. If such a version holds the folder, locking fails (folder-lock.ts).
  */
 import { ftruncateSync, realpathSync, writeFileSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
@@ -20,8 +20,12 @@ import { STORE_NAME } from './store-file.ts';
 import { dropLock, isLocked, tryLock, unlock } from './system-lock.ts';
 
 const LOCK_NAME = 'lock';
+/** The number of attempts in withRetries(). */
 const TRIES_MAX = 10;
-/** Attempts to lock the store. A reader that checks whether it is open locks it for a few microseconds. */
+/**
+ * How many times to try to lock the store's file, 1 ms apart. An attempt can fail because isLocked() in
+ * another process locks the file for a few microseconds.
+ */
 const STORE_LOCK_ATTEMPTS_MAX = 1000;
 /** How many times to read a locked file, 1 ms apart, while waiting for its new holder to identify itself. */
 const NAME_READS_MAX = 500;
@@ -29,8 +33,9 @@ const NAME_READS_MAX = 500;
 /**
  * Locks a directory. The lock does not keep the process alive, and is released when its thread exits.
  *
- * Rejects with ERR_LOCKED, naming the holder, or with ERR_UNSUPPORTED if file locks are unavailable. It
- * waits only for an unresponsive holder of an earlier version, which counts as dead after `quietMs`.
+ * Rejects with ERR_LOCKED, naming the holder, or with ERR_UNSUPPORTED if file locks are unavailable. It does
+ * not wait for the holder to release the lock. If the holder is an earlier version and does not respond, it
+ * waits for up to `quietMs`, after which that holder counts as dead.
  */
 export function lockDirectory(
   directory: string,
@@ -40,7 +45,10 @@ export function lockDirectory(
   return withRetries(directory, () => acquire(realpathSync(directory), use, quietMs));
 }
 
-/** Finds the process that has the store open, if any. Rejects with ERR_INVALID_ARGUMENT if unreadable. */
+/**
+ * Resolves to the process that has the store open, or to undefined if there is none. Rejects with
+ * ERR_INVALID_ARGUMENT if the directory cannot be read.
+ */
 export function holderOf(directory: string, quietMs = QUIET_MS) {
   const lock = join(directory, LOCK_NAME);
   return withRetries(directory, async () => {
@@ -150,7 +158,8 @@ function writeHolder(file: FileHandle, use: DirectoryUse): void {
 
 /**
  * Clears the contents left by a killed holder and THEN takes the exclusive lock, so that other processes
- * never attribute the lock to the old holder. A shared lock proves that the file has no holder meanwhile.
+ * never attribute the lock to the old holder. It clears the file under a shared lock, which proves that the
+ * file has no holder. Returns false if the file is locked.
  */
 function tryLockCleared(file: FileHandle): boolean {
   if (!tryLock(file, false)) return false;

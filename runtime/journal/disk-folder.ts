@@ -1,6 +1,6 @@
 /**
- * Implements JournalFolder and JournalFile on the real file system. Threads share file descriptors, so
- * every read and write has an explicit offset, and a descriptor is closed only once.
+ * Implements JournalFolder and JournalFile on the real file system. Threads share file descriptors, so every
+ * read and write has an explicit offset.
  */
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -19,6 +19,7 @@ export type SystemCalls = Pick<typeof fs, `${Call | 'ftruncate' | 'write'}Sync`>
 
 /** Node rejects reads and writes of 2 GiB or more. */
 const CALL_BYTES_MAX = 2 ** 30;
+/** See fileCheck(). */
 const CHECKS_PER_STAT = 64;
 
 export class DiskFolder implements JournalFolder {
@@ -80,10 +81,11 @@ export class DiskFolder implements JournalFolder {
 class DiskFile implements JournalFile {
   /** Set to -1 on close, because the system may reuse the number for another file. */
   #descriptor: number;
+  /** The path of the descriptor's symbolic link in /proc, cached for path(). */
   #link: string | undefined;
   readonly #system: SystemCalls;
   readonly #directory: string | undefined;
-  /** The cached value of RLIMIT_FSIZE. */
+  /** The file size limit (RLIMIT_FSIZE) as last read, or 0 before the first read. */
   #sizeLimit = 0;
 
   constructor(descriptor: number, system: SystemCalls, directory?: string) {
@@ -252,9 +254,9 @@ export function makeFolder(path: string): string | undefined {
 export type FileCheck = (file: JournalFile) => boolean;
 
 /**
- * Creates a FileCheck. After a stat, Linux updates the timestamp on the next write, which makes its sync
- * 50% slower. So most checks read the path of the open descriptor instead. That detects a removal or
- * rename, but not a new mount, so every CHECKS_PER_STAT-th check uses stat.
+ * Creates a FileCheck. A stat call would be simplest, but Linux then updates the file's timestamp on the next
+ * write, which makes the next sync 50% slower. So most checks read the path of the open descriptor instead.
+ * That detects a removal or rename, but not a new mount, so every CHECKS_PER_STAT-th check uses stat.
  */
 export function fileCheck(path: string, identity: FileIdentity): FileCheck {
   let checked: JournalFile | undefined;

@@ -2,7 +2,7 @@
  * Opens and closes an on-disk store for the log's owner. Opening has two phases, so that a rejected open()
  * leaves the store unchanged:
  *
- *   fill()     finds the end of the store. A new or larger store is prepared under a temporary name
+ *   fill()     initializes the log's memory. A new or larger store is prepared under a temporary name
  *   commit()   makes the first write to the store, once no check can reject the open() any more
  *
  * In between, the owner holds the file's write lock (WriteLock), so the journal does not touch the file.
@@ -55,16 +55,17 @@ import {
 import { openWindow } from './window.ts';
 
 /**
- * A store can exceed the limit that it was written with: by EXCESS_SHARE of the limit, plus the limit
- * itself up to EXCESS_BYTES.
+ * A store can be larger than the limit that it was written with, for example during a checkpoint. So
+ * checkFits() allows `limit + EXCESS_SHARE * limit + min(limit, EXCESS_BYTES)`.
  */
 const [EXCESS_SHARE, EXCESS_BYTES] = [1 / 2, 16 * 2 ** 20];
 
 export interface Recovered {
-  /** The number of log positions recovered. */
+  /** The number of untrimmed positions in the store. */
   readonly positions: number;
   /** The size of a torn final batch that was discarded. It was never acknowledged as durable. */
   readonly cutBytes: number;
+  /** The time that fill() took. */
   readonly ms: number;
 }
 
@@ -77,6 +78,7 @@ export class DiskStore {
   #isTemporary = false;
   /** The log whose threads read #store. */
   #memory: LogMemory | undefined;
+  /** The identity of the store's file, known after fill(). */
   file: FileIdentity | undefined;
 
   private constructor(directory: StoreDirectory) {
@@ -84,7 +86,10 @@ export class DiskStore {
     this.#store = openStore(directory.folder);
   }
 
-  /** Creates and locks the directory. Rejects a store that may have migrated, unless `isMigrating` is set. */
+  /**
+   * Creates and locks the directory. Rejects a store that may have migrated to etcd, unless `isMigrating` is
+   * set.
+   */
   static async open(
     directory: string,
     options: OpenOptions = {},
@@ -161,7 +166,7 @@ export class DiskStore {
     }
   }
 
-  /** Makes the store ready for appends. Throws only if the disk fails. */
+  /** Makes the store ready for appends. Throws only if the disk fails or is full. */
   commit(memory: LogMemory): void {
     const { folder, path } = this.#directory;
     const [store, contents] = [this.#store, this.#contents];
@@ -181,7 +186,8 @@ export class DiskStore {
     const { client } = link;
     this.commit(client.memory);
     client.memory.writeLock.transfer(client.incarnation, WriteLockState.JOURNAL);
-    // The journal must open the file before open() resolves, since the process may then drop privileges.
+    // The journal must open the file before open() resolves, since the process may then drop privileges. A
+    // reply to any request shows that it has done so.
     let hasAnswered = false;
     const answered = (): void => {
       hasAnswered = true;
@@ -235,7 +241,10 @@ function checkFits(recordBytes: readonly number[], shape: StoreShape, options: L
   throw new TangoError('ERR_INVALID_ARGUMENT', `${text}, raise logBytes`);
 }
 
-/** Initializes the log to continue the store, without writing to it. The file must stay open. */
+/**
+ * Initializes `memory` so that the log has the store's entries, without writing to the store. The file must
+ * stay open, because the entries are read from it on demand.
+ */
 export function fillFrom(
   store: StoreFile,
   memory: LogMemory,
@@ -243,7 +252,8 @@ export function fillFrom(
 ): JournalContents {
   openWindow(memory, store, contents, contents.window);
   const tail = memory.sequencer.tail();
-  // Mark the log as on-disk, with no grantable positions, BEFORE other threads can access the memory.
+  // Set the grant limit to the tail BEFORE other threads can access the memory, so that no position is
+  // granted until beginAppends().
   if (memory.sizes.isKept) memory.sequencer.raiseGrantLimit(tail);
   return contents;
 }
@@ -257,15 +267,16 @@ export function beginAppends(
   const first = firstWindow(memory);
   syncRecovered(file, shape, contents.end);
   writeOpened(file, shape, contents, first);
-  // Upgrade AFTER that batch, which any version can read and a full disk may reject, and BEFORE any append.
+  // Upgrade AFTER the opening batch, so that a store whose disk is too full for that batch keeps its format.
+  // Every version can read the batch. Upgrade BEFORE any append.
   upgradeFormat(file);
   memory.journalStats[JournalStat.FILE_BYTES] = file.size();
   memory.sequencer.raiseGrantLimit(memory.sequencer.tail() + first);
 }
 
 /**
- * Writes the opening batch, which records every position that the previous run may have granted as junk.
- * Must be durable BEFORE any new position is granted (protocol.md#durable).
+ * Writes the opening batch, which records the previous run's grant window as junk and opens a new window of
+ * `first` positions. It must be durable BEFORE any new position is granted (protocol.md#durable).
  */
 function writeOpened(
   file: JournalFile,

@@ -59,6 +59,7 @@ export class FileReader implements EntryFile {
   /** For each record of the loaded page: its first position, and its offset or a negated Absent code. */
   #positions: number[] = [];
   #offsets: number[] = [];
+  /** The position after the loaded page, or 0 if no page is loaded. */
   #end = 0;
   /** The offset of the entry that at() found last. */
   #found = 0;
@@ -124,7 +125,10 @@ export class FileReader implements EntryFile {
     return true;
   }
 
-  /** Reads the first header of each segment. Unless `isFull`, skips segments that are known to be in use. */
+  /**
+   * Lists the segments by reading the first header of each. Unless `isFull` is set, it reuses the known
+   * segments that begin above the trim mark, because the journal cannot have reused them.
+   */
   #list(isFull: boolean): void {
     const { sequencer, sharedFile } = this.#memory;
     const { segmentBytes } = this.#shape;
@@ -136,15 +140,16 @@ export class FileReader implements EntryFile {
     const known = new Map(inUse.map((segment) => [segment.index, segment]));
     const segments: SegmentIndex[] = [];
     this.#batches.invalidate();
-    // Scan downwards, the direction in which segments move. Of two copies, the lower is listed last and
-    // wins.
+    // Scan downwards, the direction in which segments move. If a segment exists twice, the lower copy is
+    // listed last, so lookups use it.
     for (let index = segmentsIn(this.#file, segmentBytes) - 1; index >= 0; index--) {
       const segment = known.get(index);
       const batch = segment
         ? undefined
         : this.#batches.firstHeaderAt(segmentOffset(index, segmentBytes));
       if (segment) segments.push(segment);
-      // A durable batch that only records trims begins at the durable mark.
+      // List a segment only if its first batch is durable. A batch that records trims but no positions can be
+      // durable although it begins at the durable mark.
       else if (batch && (batch.first < durable || batch.number <= trimsBatch))
         segments.push(new SegmentIndex(index, batch, segmentBytes, this.#batches.displacement));
     }
@@ -209,6 +214,7 @@ export class FileReader implements EntryFile {
     const buffer = new ArrayBuffer(Math.max(length, 2 * this.#bytes.length));
     this.#bytes = new Uint8Array(buffer);
     this.#records = new BatchReader(this.#bytes, this.#shape.id, this.#shape.backpointers);
+    // EntryReader expects a storage unit, so give it slots that always point to the entry that at() found.
     // The page is this thread's own copy, so nothing can overwrite an entry while it is read.
     const slots: EntrySlots = {
       load: () => this.#found >> REFERENCE_SHIFT,

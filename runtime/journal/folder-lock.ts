@@ -1,6 +1,6 @@
 /**
- * Detects the directory lock of earlier versions, which may still be running. They create `lock` as a
- * folder:
+ * Detects the directory lock of earlier versions of tangolog, which may still be running. They create `lock`
+ * as a folder:
  *
  *     lock/ID.json   identifies the holder, who touches the file every second
  *     lock/ID        a socket on which the holder listens
@@ -17,7 +17,10 @@ import { type DirectoryHolder, machine, readHolder } from './directory-holder.ts
 import { modifiedMs } from './disk-folder.ts';
 
 const POLL_MS = 200;
-/** Long enough to tolerate a holder whose timers are delayed by disk I/O or garbage collection. */
+/**
+ * An unreachable holder counts as dead if it does not touch its file for this long. The time allows for
+ * timers that are delayed by disk I/O or garbage collection.
+ */
 export const QUIET_MS = 10_000;
 const HOLDER = /^[\da-f]{12}\.json$/;
 /** The files that are safe to delete: a holder's own, and those that file managers leave in any folder. */
@@ -44,7 +47,10 @@ export async function folderHolder(
   return (await isTouched(path, quietMs)) ? holder : undefined;
 }
 
-/** Removes a dead holder's folder, or returns the live holder. Only the listed, unique names are deleted. */
+/**
+ * Removes a dead holder's folder, or resolves to the live holder. It deletes only the files that it listed at
+ * the start. Each holder's file names are unique, so a new holder's files are never deleted.
+ */
 export async function removeDeadFolder(lock: string, quietMs: number) {
   // List BEFORE checking the holder, because a new holder's files may appear afterwards.
   const names = readdirSync(lock);

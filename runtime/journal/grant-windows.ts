@@ -14,7 +14,10 @@ export function firstWindow(memory: LogMemory): number {
   return Math.ceil(Math.min(INITIAL_WINDOW_MAX, positionsOf(memory) / INITIAL_DIVISOR));
 }
 
-/** Returns the next window. It doubles, up to the maximum, if `ahead` positions fill half of this one. */
+/**
+ * Returns the next window. `ahead` is the number of granted positions beyond the batch that is being written.
+ * If they fill at least half of the window, it doubles, up to the maximum.
+ */
 export function nextWindow(memory: LogMemory, window: number, ahead: number): number {
   if (2 * ahead < window) return window;
   const limit = Math.min(2 * window, WINDOW_MAX, positionsOf(memory) / MAX_DIVISOR);

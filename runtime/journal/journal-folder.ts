@@ -1,4 +1,7 @@
-/** The file system interface of the journal. All calls block, and throw system errors that have a `code`. */
+/**
+ * The journal's interface to the file system, so that tests can simulate a disk. All calls block. A call that
+ * fails throws a system error with a `code`.
+ */
 
 export interface JournalFile {
   size(): number;

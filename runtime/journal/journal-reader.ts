@@ -1,12 +1,12 @@
 /**
- * Recovery: reads a store's file batch by batch, from the segment with the first untrimmed position to the
- * end.
+ * Recovery: finds the end of a store's file. Given a visitor, it also reads every batch, from the segment
+ * with the first untrimmed position to the end.
  *
  * At most one batch is unsynced at any time, so a power loss can tear only the last batch, which is then
- * discarded. If an invalid batch is followed by a later header, it had been durable and was damaged
- * afterwards. That is ERR_CORRUPT.
+ * discarded. If an invalid batch is followed by a valid header with a higher batch number, the invalid batch
+ * had been durable and was damaged afterwards. That is ERR_CORRUPT.
  *
- * The reader searches for later headers at every possible offset, including inside entries. An entry may
+ * The reader searches for such headers at every 8-byte offset, including inside entries. An entry may
  * contain copies of the store's own batches, but never of a later batch, and never at the matching offset.
  */
 import { TangoError } from '../../common/tango-error.ts';
@@ -31,9 +31,11 @@ import type { StoreShape } from './store-shape.ts';
 /** The result of recovery: what the file contains, and where the journal continues. */
 export interface JournalContents {
   readonly end: JournalEnd;
+  /** See BatchHead.threads. */
   readonly threads: number;
   /** How many positions beyond the end may have been granted. 0 means that the log was closed cleanly. */
   readonly window: number;
+  /** The size of a torn final batch, or 0 if there is none. */
   readonly cutBytes: number;
   /** The approximate size of the records in each of `end.segments`. */
   readonly recordBytes: readonly number[];
@@ -42,7 +44,10 @@ export interface JournalContents {
 }
 
 export interface JournalVisitor extends RecordVisitor {
-  /** Called once, before any record. Every position below `trimMark` is trimmed. */
+  /**
+   * Called once, before any record. Every position below `trimMark` is trimmed, but the visitor may still
+   * receive records for some of them.
+   */
   begin(trimMark: number): void;
 }
 
@@ -74,7 +79,10 @@ export class JournalReader {
     this.#batches = new BatchReader(this.#bytes, shape.id, shape.backpointers);
   }
 
-  /** Passes all untrimmed records to `visitor` and makes them durable. Throws ERR_CORRUPT with the offset. */
+  /**
+   * Passes the records of all segments in use to `visitor`, and makes them durable. Throws ERR_CORRUPT with
+   * the file offset of the damage.
+   */
   read(visitor?: JournalVisitor): JournalContents {
     const contents = this.scan(visitor);
     syncRecovered(this.#file, this.#shape, contents.end);
@@ -89,7 +97,8 @@ export class JournalReader {
     const count = segmentsIn(this.#file, this.#shape.segmentBytes);
     if (count < SEGMENTS_MIN) throw this.#damaged(this.#file.size());
     const all = this.#startedSegments(count);
-    // Drop the originals of moved segments. They are free and may be partly overwritten.
+    // If a segment was moved, its copy sorts first. Drop the original, which is free and may be partly
+    // overwritten.
     const begun = all.filter(({ number }, i) => number !== all[i - 1]?.number);
     const newest = begun.at(-1);
     const last = newest && this.#walk(newest);

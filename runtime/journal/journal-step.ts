@@ -54,7 +54,11 @@ export class JournalStep {
     this.#client.memory.writeLock.setEnd(this.writer.end, this.window);
   }
 
-  /** Writes and syncs the batch that `batches` has collected. Throws system errors and StoreReplaced. */
+  /**
+   * Writes and syncs the batch that `batches` has collected. Throws system errors and StoreReplaced.
+   * @param isClosed Record a grant window of 0, which marks a clean close.
+   * @param beginsSegment See JournalWriter.write().
+   */
   write(isClosed = false, beginsSegment = false): void {
     const client = this.#client;
     const { sequencer, threads, journalStats, sharedFile } = client.memory;
@@ -103,7 +107,10 @@ export class JournalStep {
     });
   }
 
-  /** Grows the file if its free space is below the reserve for deletions. Only the journal calls this. */
+  /**
+   * Grows the file if its free space is below the reserve, which lets deletions succeed on a full disk
+   * (docs/operations/durability.md#a-full-disk). Only the journal calls this.
+   */
   ensureReserve(): void {
     const { writer } = this;
     const client = this.#client;
@@ -121,7 +128,10 @@ export class JournalStep {
     this.publishFreeSpace();
   }
 
-  /** Publishes how many more bytes the file can accept. Only the journal has the data to call this. */
+  /**
+   * Publishes how many more bytes the file can accept. Only the journal knows the free segments, so only the
+   * journal calls this.
+   */
   publishFreeSpace(): void {
     const { writer } = this;
     const client = this.#client;

@@ -8,8 +8,9 @@ import { type JournalFile, writeFully } from './journal-folder.ts';
 import { type Segment, Segments, segmentOffset } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
-/** The end of the journal, where the next batch continues. */
+/** The end of the store, where the next batch is written. */
 export interface JournalEnd extends BatchEnd {
+  /** The segments in use, in position order. */
   readonly segments: readonly Segment[];
   /** The indexes of moved segments whose original is still in the file. */
   readonly copies?: readonly number[];
@@ -25,7 +26,10 @@ export const EMPTY: JournalEnd = {
   trimMark: 0,
 };
 
-/** If there is no spare segment, this share of the last segment is reserved for batches without entries. */
+/**
+ * If there is no spare segment, this share of the current segment is reserved for the minimal batches that
+ * opening, closing and trimming write.
+ */
 const RESERVED_SHARE = 1 / 16;
 /** Upper bounds for the share of a segment used by batch headers, and by one part of a checkpoint. */
 const [HEADERS_SHARE, PART_SHARE] = [1 / 64, 1 / 4];
@@ -62,6 +66,7 @@ export class JournalWriter {
     this.segments.trimmedTo(end.trimMark);
   }
 
+  /** The first position that is not in the file. */
   get mark(): number {
     return this.#end.mark;
   }
@@ -71,11 +76,12 @@ export class JournalWriter {
     return this.#end.trimMark;
   }
 
+  /** The size of the file's header and segments. */
   get bytes(): number {
     return segmentOffset(this.segments.count, this.#shape.segmentBytes);
   }
 
-  /** False once a batch has used the spare segment on a full disk. */
+  /** Whether the file has a free segment. It has none after a batch has used the spare on a full disk. */
   get hasSpare(): boolean {
     return this.segments.count > this.segments.usedCount;
   }
@@ -95,7 +101,10 @@ export class JournalWriter {
     return Math.floor((1 - HEADERS_SHARE) * bytes);
   }
 
-  /** Returns the capacity of the next batch: the rest of this segment if `wanted` fits, else a whole one. */
+  /**
+   * Returns the capacity of the next batch: the rest of the current segment if `wanted` bytes of records fit
+   * there, and otherwise a whole segment.
+   */
   capacityFor(wanted: number): number {
     const left = this.left;
     return left >= BATCH_HEADER_BYTES + wanted ? left : this.#shape.segmentBytes;
@@ -172,6 +181,7 @@ export class JournalWriter {
     this.file.sync();
   }
 
+  /** Checks that the file still has the last batch's checksum, and so has not been overwritten. */
   #hasLast(): boolean {
     const count = this.file.read(FOUND_BYTES, this.#end.last);
     return count === FOUND_BYTES.length && FOUND[0] === this.#end.checksum >>> 0;

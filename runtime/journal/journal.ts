@@ -3,8 +3,8 @@
  * It reads entries inside a flight, like any reader, and leaves the flight before it waits for the disk.
  *
  * While no thread is waiting for the journal, it releases the file's write lock (WriteLock), so that
- * callers can write batches themselves (caller-step.ts). If its thread dies, a successor recovers from the
- * file.
+ * application threads (*callers*) can write batches themselves (caller-step.ts). If the journal's thread
+ * dies, a new journal reads the file to find where to continue.
  */
 
 import type { Actor, ActorContext } from '../../actors/actor.ts';
@@ -37,8 +37,12 @@ const HOLE_MS = 0.02;
 const POLL_MS = 1;
 /** The poll interval while callers write the file. Their batches also include other threads' entries. */
 const CALLERS_MS = 10;
+/** The pause before a write is retried on a full disk. */
 const FULL_PAUSE_MS = 100;
-/** How long finish() waits for a grant. One takes under a microsecond, unless its thread is descheduled. */
+/**
+ * How long finish() waits for a grant in progress to end. A grant takes under a microsecond, unless its
+ * thread is descheduled.
+ */
 const GRANT_MS_MAX = 100;
 
 /** A request is dropped after this many request timeouts. By then the client has sent it again. */
@@ -62,12 +66,13 @@ export class Journal implements Actor {
   /** Individually trimmed positions whose trim is not on disk yet. */
   readonly #trimmed = new Set<number>();
   readonly #shrinking = new ShrinkSchedule();
+  /** The current poll interval. */
   #pauseMs = HOLE_MS;
   /** True while a TIMER_STEP is pending. Timers cannot be cancelled, so only one is set at a time. */
   #isStepScheduled = false;
   /** The deadline of the earliest pending TIMER_POLL. Timers that fire before it are stale and ignored. */
   #nextPollMs = Number.POSITIVE_INFINITY;
-  /** The reason why the journal has stopped writing, or 0 while it works. */
+  /** DISK_FAILED, STORE_REPLACED or JOURNAL_ENDED once the journal has stopped writing, and 0 until then. */
   #failure = 0;
   #store: StoreFile | undefined;
   /** Undefined if the file must be read before the next write. */
@@ -141,7 +146,8 @@ export class Journal implements Actor {
   #writeEnd(): void {
     const isClosed = this.#grantsHaveEnded();
     let steps: JournalStep | undefined;
-    // Spin: a caller releases the write lock as soon as it sees that the log is closed.
+    // Take the write lock even from a caller: the log is closed, so a caller that holds the lock writes
+    // nothing. Retry if the holder changes at the same moment.
     while (steps === undefined) steps = this.#tryLock(() => false);
     const { batches, writer } = steps;
     do {
@@ -162,7 +168,8 @@ export class Journal implements Actor {
 
   /**
    * Decides a hole in memory BEFORE the file records it. Otherwise its writer could still succeed with an
-   * entry that is junk on disk. Returns false if that would mean waiting, as in a reconfiguration.
+   * entry that is junk on disk. Returns false if the fill fails or cannot complete immediately, as during a
+   * reconfiguration.
    */
   #tryFill(position: number): boolean {
     const filled = new Deferred<unknown>();
@@ -192,6 +199,7 @@ export class Journal implements Actor {
     this.#client.context.after(ms, TIMER_POLL);
   }
 
+  /** Evicts durable entries from memory, writes the next batch unless callers do, and sets the next timer. */
   #step(): void {
     if (this.#failure !== 0) return this.#answer(this.#failure);
     const { sequencer, writeLock } = this.#client.memory;
@@ -238,7 +246,8 @@ export class Journal implements Actor {
     const shrinks = this.#shrinking.isDue(steps.writer.segments, this.#client.context.now());
     if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;
-    // Keep the lock if there is no spare segment, because callers do not know about the reserve.
+    // Keep the lock if there is no spare segment, because callers would use the end of this segment, which is
+    // then reserved (RESERVED_SHARE in journal-writer.ts).
     if (!this.#hasRequests && index !== undefined && steps.writer.hasSpare) {
       writeLock.setSegment(index, count);
       steps.handOver();
@@ -262,7 +271,11 @@ export class Journal implements Actor {
     }
   }
 
-  /** Takes the write lock. Returns undefined if a caller holds it and `mayWrite` is true for that caller. */
+  /**
+   * Takes the write lock, and recovers the end from the file if the last holder did not publish it. Returns
+   * undefined if a caller holds the lock and `mayWrite` is true for its incarnation, or if the holder changes
+   * meanwhile.
+   */
   #tryLock(mayWrite: (caller: number) => boolean): JournalStep | undefined {
     const { writeLock } = this.#client.memory;
     const holder = writeLock.holder();
@@ -297,7 +310,10 @@ export class Journal implements Actor {
     return steps;
   }
 
-  /** Collects and writes one batch. Returns false if there was nothing to write. */
+  /**
+   * Collects and writes one batch. Returns false if there was nothing to write. With `isLast`, undecided
+   * positions are written as junk.
+   */
   #writeNext(steps: JournalStep, isLast: boolean): boolean {
     const { batches, writer } = steps;
     batches.collect(writer, this.#client.tail(), isLast, this.#trimmed);
@@ -322,6 +338,7 @@ export class Journal implements Actor {
     const nowMs = this.#client.context.now();
     this.#requests = this.#requests.filter((request) => {
       if (!this.#isDone(request) && outcome === SlotOutcome.OK) return nowMs < request.staleMs;
+      // The type of a reply is the type of its request plus 1.
       this.#client.context.send(this.#reply.replyTo(request, request.type + 1, outcome));
       return false;
     });

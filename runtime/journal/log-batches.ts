@@ -7,7 +7,7 @@ import { PositionReader } from '../log/position-reader.ts';
 import { Absent, BATCH_HEADER_BYTES, BatchWriter } from './batch.ts';
 import type { JournalWriter } from './journal-writer.ts';
 
-/** Small compared with a segment, but large enough to amortize the sync. */
+/** The size limit of a batch, unless one entry can be larger. It is large enough to amortize the sync. */
 const BATCH_BYTES_MAX = 256 * 1024;
 /** Opening verifies the first batch of every segment, so that batch ends once it has this many bytes. */
 export const FIRST_BATCH_BYTES = 16 * 1024;
@@ -35,13 +35,14 @@ export class LogBatches {
   }
 
   /**
-   * Fills the batch with the positions from the end of `writer` up to `end` or the first undecided
-   * position.
+   * Fills the batch with the positions from `writer.mark` up to `end`. Stops early at an undecided position,
+   * or when the batch is full.
    * @param isLast Record undecided positions as junk instead of stopping.
    * @param trimmed Individually trimmed positions to record, whose entries are already in the file.
    */
   collect(writer: JournalWriter, end: number, isLast = false, trimmed: Iterable<number> = []) {
     this.#fill(writer.mark, writer.capacityFor(0), end, isLast, trimmed);
+    // If no position fits into the rest of the current segment, collect a batch for a new segment.
     if (this.batch.positions > 0 || !this.#isOutOfSpace) return;
     this.#fill(writer.mark, writer.capacityFor(Number.POSITIVE_INFINITY), end, isLast, trimmed);
   }
@@ -103,7 +104,8 @@ export class LogBatches {
     try {
       return this.#lookup.at(position);
     } catch (error) {
-      // Damage in the file must fail a backup: the copy would hide it behind valid checksums.
+      // In memory, ERR_CORRUPT means that every replica is lost, which the batch records. Damage in the file
+      // must instead fail a backup, because the copy would hide it behind valid checksums.
       const isCorrupt = error instanceof TangoError && error.code === 'ERR_CORRUPT';
       if (isCorrupt && !this.#client.isEvicted(position)) return 'lost';
       throw error;

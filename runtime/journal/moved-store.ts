@@ -1,4 +1,7 @@
-/** The marker file of a store that may have migrated to etcd. Such a store opens only with its cluster. */
+/**
+ * The marker file of a store that may have migrated to etcd. The store may be out of date, so open() rejects
+ * it unless the option `etcd` is given as well.
+ */
 import { randomUUID } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
 import { DiskFolder } from './disk-folder.ts';
@@ -32,7 +35,7 @@ export class StoreMove {
     this.#move = earlier ?? { name: randomUUID(), prefix };
   }
 
-  /** The unique name of the copy in etcd. It stays the same for as long as that copy may be the log. */
+  /** The unique name of the store's copy in etcd. It stays the same until cancel() removes the marker. */
   get name(): string {
     return this.#move.name;
   }

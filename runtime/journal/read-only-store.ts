@@ -64,7 +64,8 @@ export class ReadOnlyStore implements Disposable {
   }
 
   /**
-   * Rejects with ERR_LOCKED if the store is open or was written since construction. Discard what was read.
+   * Rejects with ERR_LOCKED if the store is open, or was written after this object was created. The caller
+   * must then discard what it has read.
    */
   async checkUnmodified(): Promise<void> {
     const holder = await holderOf(this.directory);
@@ -104,6 +105,7 @@ export class ReadOnlyStore implements Disposable {
     this.#file.close();
   }
 
+  /** Wraps `file` so that its reads are reported to `onRead`. */
   #counted(file: ReadableFile): ReadableFile {
     return {
       size: () => file.size(),

@@ -16,13 +16,17 @@ import type { ReadableFile } from './journal-folder.ts';
 import { displacementOf, segmentOffset } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
+/** The target size of a page. A page never splits an entry, so it can be larger. */
 const PAGE_BYTES = 8 * 1024;
 /** The minimum read size, so that one read covers many small batches. */
 const READ_AHEAD_BYTES = 64 * 1024;
 
 export type FileShape = Pick<StoreShape, 'id' | 'segmentBytes' | 'backpointers'>;
 
-/** A range of whole records, including any batch headers between them. Offsets are file offsets. */
+/**
+ * A range of whole records, including any batch headers between them. `first` is its first log position. The
+ * other fields that locate it are file offsets.
+ */
 export interface Page {
   readonly first: number;
   readonly start: number;
@@ -98,7 +102,9 @@ export class BatchLoader {
 export class SegmentIndex {
   /** The first position of the segment's first batch. */
   readonly first: number;
+  /** The number of the segment's first batch. */
   readonly number: number;
+  /** The segment's index in the file. */
   readonly index: number;
   /** The first position that is not indexed. */
   end: number;
@@ -131,7 +137,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Returns the page that contains `position` (at least `first`), or undefined if the segment ends earlier.
+   * Returns the page that contains `position`, or undefined if the segment ends before it. `position` must be
+   * at least `first`.
    */
   pageOf(position: number, loader: BatchLoader): Page | undefined {
     loader.invalidate();
@@ -197,6 +204,7 @@ export class SegmentIndex {
     const fileOffset = this.#nextOffset;
     const end = fileOffset + batch.bytes;
     const splits: [position: number, start: number][] = [];
+    // A small batch extends the last page. Otherwise it starts a new page.
     let page = this.#pages.at(-1);
     if (page?.checksum === undefined || end - page.start > PAGE_BYTES) {
       page = {

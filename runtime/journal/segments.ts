@@ -2,8 +2,9 @@
  * Allocates the fixed-size segments of a store's file. The number of a segment's first batch determines its
  * order. A segment is reused once all its positions are trimmed.
  *
- * The file always has one spare segment, and every batch records the segment count. So if the end of the
- * file is cut off, an earlier batch reveals the loss. The spare is used only when the disk is full.
+ * The file normally has one spare segment, and every batch records the segment count. So a segment is counted
+ * before it is used, and if the end of the file is cut off, an earlier batch reveals the loss. next()
+ * describes when the spare is used.
  *
  * To shrink the file, a segment is copied byte for byte to a lower index. Its header checksums are still
  * seeded with the original offset, which readers recover from the first header. If both copies exist, the
@@ -22,13 +23,17 @@ import { SHAPE_BYTES } from './store-shape.ts';
 
 /** A new store has one segment to write to, and the spare. */
 export const SEGMENTS_MIN = 2;
-/** Only segments below this index are moved. The bound makes it unlikely that damage resembles a move. */
+/**
+ * Only segments below this index are moved. The bound makes it unlikely that displacementOf() mistakes a
+ * damaged header for the header of a moved segment.
+ */
 export const MOVABLE_MAX = 2 ** 18;
 /**
  * The size of bulk writes. Linux caches longer writes in larger pages, which makes later syncs 10% slower.
  */
 const SLICE_BYTES = 16 * 1024;
 
+/** A segment in use: its index in the file, and its first log position. */
 export interface Segment {
   readonly index: number;
   readonly first: number;

@@ -1,5 +1,6 @@
 /**
- * Returns the free segments of a store's file to the file system. The journal continues between the steps:
+ * Returns the free segments of a store's file to the file system. The journal writes other batches between
+ * the steps:
  *
  *   switch to a low segment ──▶ move high segments down ──▶ write a batch with the new count ──▶ truncate
  *
@@ -12,9 +13,15 @@ import { MOVABLE_MAX, type Segments } from './segments.ts';
 const FREE_RETAINED = 2;
 /** A file with at most this many free segments does not shrink. */
 const FREE_TOLERATED = 4;
-/** How long the file must be mostly free before it shrinks. The delay grows after each premature shrink. */
+/**
+ * How long the file must be mostly free before it shrinks. The delay is multiplied by DELAY_FACTOR after each
+ * failed or premature shrink (see ShrinkSchedule).
+ */
 const [DELAY_MS_MIN, DELAY_MS_MAX, DELAY_FACTOR] = [1000, 3_600_000, 4];
-/** Below this share in use, the file shrinks without the longer delay. A steady workload stays above it. */
+/**
+ * If less than this share of the segments is in use, the file shrinks after DELAY_MS_MIN, unless the last
+ * shrink failed. A steady workload stays above this share.
+ */
 const NEARLY_EMPTY_SHARE = 1 / 8;
 
 type SegmentCounts = Pick<Segments, 'count' | 'usedCount'>;

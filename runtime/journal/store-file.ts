@@ -46,7 +46,8 @@ export function removeTemporaryStore(folder: JournalFolder): void {
 }
 
 /**
- * Runs `use`. On failure, closes the file and removes the unfinished store, which may have filled the disk.
+ * Runs `use`. If it throws, closes the file. If `folder` is given, also removes the unfinished store, which
+ * may have filled the disk.
  */
 function orClose<T>(file: JournalFile, folder: JournalFolder | undefined, use: () => T): T {
   try {

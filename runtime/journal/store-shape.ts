@@ -29,10 +29,16 @@ const MAGIC = Buffer.from('tangolog');
 const CHECKSUM_AT = 8;
 const FORMAT_AT = 12;
 const TEXT_AT = 16;
-/** Segments are bounded because opening reads at least two, and the end of each may stay unused. */
+/**
+ * Segments are small, because opening reads at least two of them, and the end of each may stay unused. A
+ * segment exceeds this size only if the largest entry needs more.
+ */
 const SEGMENT_BYTES_MAX = 2 * 1024 * 1024;
 const SEGMENT_BYTES_MIN = 64 * 1024;
-/** A small limit is divided into about this many segments, since the first and last are partly unused. */
+/**
+ * A small size limit is divided into about this many segments. The first and last segments in use are partly
+ * empty, so fewer segments would waste more space.
+ */
 const SEGMENTS = 32;
 
 export interface StoreShape {
@@ -41,7 +47,7 @@ export interface StoreShape {
   readonly segmentBytes: number;
   readonly backpointers: number;
   readonly entryBytesMax: number;
-  /** See limitOf(). */
+  /** The size limit per chain if `hasLimit` is set, and otherwise a nominal size. Read it with limitOf(). */
   readonly logBytes: number;
   /** Whether `logBytes` was given explicitly. Format 1 does not record that. */
   readonly hasLimit?: boolean;
@@ -77,7 +83,8 @@ export { limitOf };
 
 /**
  * Returns the sizes that the store needs when it is opened with `sizes`, or undefined if `shape` is large
- * enough. No size ever decreases, because the store may hold more than a smaller log could.
+ * enough. The limit, the largest entry and the number of chains never decrease, because the store may hold
+ * more than a smaller log could.
  */
 export function grownSizes(shape: StoreShape, sizes: LogSizes): LogSizes | undefined {
   const chainsOf = (one: StoreShape | LogSizes): number => one.storageUnits / one.replicas;
@@ -86,7 +93,7 @@ export function grownSizes(shape: StoreShape, sizes: LogSizes): LogSizes | undef
   const entryBytesMax = Math.max(shape.entryBytesMax, sizes.entryBytesMax);
   const isSame = logBytes === limitOf(shape) && entryBytesMax === shape.entryBytesMax;
   if (isSame && chains === chainsOf(shape)) return undefined;
-  // The remembered sizes must be valid options.
+  // The next open uses these sizes as options, so reduce the replicas if there would be too many units.
   const replicas = Math.min(shape.replicas, Math.floor(STORAGE_UNITS_MAX / chains));
   return { ...sizes, logBytes, entryBytesMax, replicas, storageUnits: chains * replicas };
 }

@@ -18,13 +18,13 @@ import type { StoreFile } from './store-file.ts';
 const WINDOW_BYTES = 2 * 1024 * 1024;
 /** The window is also limited to this share of the slots, which matters if entries are very small. */
 const WINDOW_SLOTS_SHARE = 1 / 8;
-/** A segment's bytes are attributed to this many evenly spaced positions. */
+/** countBytes() attributes a segment's bytes to this many evenly spaced positions. */
 const PARTS_PER_SEGMENT = 8;
 
 /**
  * Initializes the log to continue where a store ends, with the whole store below the window mark. The next
- * `junk` positions become junk. No other thread may have the log yet, and the sequencer must be built
- * afterwards.
+ * `junk` positions, which may have been granted before a crash, become junk. No other thread may have the log
+ * yet, and the sequencer must be built afterwards.
  */
 export function openWindow(
   memory: LogMemory,
@@ -55,7 +55,10 @@ export function openWindow(
   countBytes(memory, contents);
 }
 
-/** Estimates the log's usage without reading entries, by assuming that those of a segment have equal size. */
+/**
+ * Estimates the log's usage without reading entries, by assuming that all entries of a segment have the same
+ * size.
+ */
 function countBytes({ usage }: LogMemory, { end, recordBytes }: JournalContents): void {
   for (const [i, { first }] of end.segments.entries()) {
     const positions = (end.segments[i + 1]?.first ?? end.mark) - first;
@@ -80,9 +83,11 @@ export function evict(client: LogAccess): void {
       durable,
       Math.max(usage.positionBefore(times * WINDOW_BYTES), durable - times * slots),
     );
+  // Evict in bulk: only once memory holds twice the window.
   if (startOf(2) <= sequencer.memoryMark()) return;
   const position = startOf(1);
-  // Advance the mark BEFORE the units drop anything. A reader that misses there rechecks the mark.
+  // Advance the mark BEFORE the units drop anything. A reader that does not find a position in the units then
+  // checks the mark again, and reads the file.
   sequencer.raiseWindowMark(position);
   client.run(dropFromUnits(client, position), { done: () => {}, failed: () => {} });
 }

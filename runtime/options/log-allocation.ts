@@ -30,6 +30,10 @@ export function allocateOrAdvise(sizes: LogSizes): LogBuffers {
   }
 }
 
+/**
+ * Returns the reduced reservation of a unit: SMALL_UNIT_BYTES, but at least enough for the log during a
+ * checkpoint (1.5 times its nominal size), and at most four times that much.
+ */
 function smallUnitBytes(sizes: LogSizes): number {
   const forLimit = 1.5 * nominalBytes(sizes);
   return Math.min(UNIT_BYTES_MAX, Math.max(forLimit, Math.min(SMALL_UNIT_BYTES, 4 * forLimit)));

@@ -66,12 +66,12 @@ export interface OpenOptions {
    * docs/operations/memory.md.
    *
    * The data of all objects may use 45 % of the limit. Beyond that, a change that adds data fails with
-   * `ERR_LOG_FULL`. Deletions always succeed.
+   * `ERR_LOG_FULL`. The limit does not apply to deletions.
    *
    * An existing store remembers a larger limit, and `Infinity` removes its limit. A smaller limit applies
    * only until the log is closed, and is rejected if the store is far larger. In etcd, a larger value
    * raises the limit of the existing log.
-   * @default No limit: a store grows until the disk is full, and a log in memory grows to 2 GiB.
+   * @default No limit: a store grows until the disk is full, and a log in memory or in etcd grows to 2 GiB.
    */
   readonly logBytes?: number | undefined;
   /**
@@ -121,16 +121,16 @@ export interface OpenOptions {
    * {@link Tango.checkpoint} and {@link Tango.forget} yourself. Automatic trims also remove entries from
    * `log.append`, but a log without objects is never trimmed automatically.
    *
-   * `trigger` is a number above 0 and below 1. It sets the default of `historyBytes` as a fraction of
-   * `logBytes` (or of 256 MiB), and is clamped to the range from 1/4 to 7/16.
+   * `trigger` sets the default of `historyBytes` as a fraction of `logBytes`, or of 256 MiB if there is no
+   * limit. It must be above 0 and below 1, and is then clamped to the range from 1/4 to 7/16.
    * @default `true`
    */
   readonly compaction?: boolean | { readonly trigger?: number | undefined } | undefined;
   /**
    * Stores the log on disk in this directory, so that it survives a crash of the process or the machine.
-   * The directory is created if necessary, and an existing store is opened. Size options that you omit are
-   * taken from the store. Only one process can open it at a time; others get `ERR_LOCKED`. See
-   * docs/operations/durability.md.
+   * The directory is created if necessary, and an existing store is opened. Size options that you omit,
+   * except `historyBytes`, are taken from the store. While the store is open, another `open()` of it fails
+   * with `ERR_LOCKED`, even in the same process. See docs/operations/durability.md.
    * @default None: the log is in memory only.
    */
   readonly directory?: string | undefined;
@@ -142,7 +142,7 @@ export interface OpenOptions {
   readonly durability?: Durability | undefined;
   /**
    * Stores the log in an etcd cluster, so that processes on this and other machines can share it. A change
-   * is acknowledged once a majority of the members has stored it. See docs/operations/etcd.md.
+   * is acknowledged once a majority of etcd's members has stored it. See docs/operations/etcd.md.
    *
    * If `directory` also names a store, that store is migrated to the cluster, once. `logBytes` and
    * `entryBytesMax` are the same in all processes, and default to the values of the process that created
@@ -151,13 +151,16 @@ export interface OpenOptions {
    */
   readonly etcd?: EtcdOptions | undefined;
   /**
-   * Aborting during startup cancels `open()` with `ERR_ABORTED`, and nothing is changed. With `etcd`, the
-   * signal has no effect once this call has created, upgraded or migrated the log.
+   * Aborting during startup cancels `open()` with `ERR_ABORTED`, and leaves an existing log unchanged. With
+   * `etcd`, the signal has no effect once this call has created, upgraded or migrated the log.
    */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The validated options, with every default filled in. */
+/**
+ * The validated options, with every default filled in. Unlike the option, `actorThreads` here includes the
+ * housekeeper's thread and the backend thread.
+ */
 export interface LogOptions extends LogSizes {
   readonly holeFillMs: number;
   readonly sessionTimeoutMs: number;
@@ -174,6 +177,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 /** The default of `compaction.trigger`. */
 const COMPACT_AT = 0.5;
+/** The upper bound of `holeFillMs` and `sessionTimeoutMs`: one hour. */
 const MS_MAX = 3_600_000;
 const ATTACH_MAX = 1024;
 const ATTACH_DEFAULT_MIN = 256;
@@ -241,14 +245,16 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
   return checked;
 }
 
-/** Returns the default of `attachMax`. It can be generous, because an unused slot touches no memory. */
+/**
+ * Returns the default of `attachMax`. It can be generous, because an unused thread index touches no memory.
+ */
 export function defaultAttachMax(cores: number): number {
   return Math.min(ATTACH_MAX, Math.max(ATTACH_DEFAULT_MIN, ATTACH_PER_CORE * cores));
 }
 
 /**
- * Validates and returns the `directory` option alone. It is needed before the other options, whose defaults
- * may come from the store.
+ * Validates and returns the `directory` option, which is needed first because the defaults of other options
+ * may come from the store. Also rejects `sequencer: false` together with `directory` or `etcd`.
  */
 export function directoryOf(options: OpenOptions): string | undefined {
   if (typeof options !== 'object' || options === null) {
@@ -293,6 +299,7 @@ function checkHistory(bytes: number | undefined, compactAt: number): number | un
   throw invalid('historyBytes', bytes, 'absent with `compaction: false`, which keeps all history');
 }
 
+/** Validates the `compaction` option. Returns its `trigger`, or 0 if compaction is off. */
 function checkCompaction(compaction: unknown = true): number {
   if (typeof compaction === 'boolean') return compaction ? COMPACT_AT : 0;
   if (typeof compaction !== 'object' || compaction === null) {

@@ -11,9 +11,10 @@ import {
 import { type EntryLoader, isTrimmedError } from '../objects/records/entry-loader.ts';
 import { isRelocation, RecordKind, streamOf } from '../objects/records/record.ts';
 
+/** The most positions that countChanges() reads. */
 const SAMPLES_MAX = 256;
 
-/** Returns the section of each object in the newest checkpoint. */
+/** Returns each object's section, which is the part of the newest checkpoint that holds its state. */
 export function* lastSections({ client, playback }: HistoryContext): Procedure<Sections> {
   for (let before: Position = -1; ; ) {
     const newest = yield* newestCheckpoint(client, playback.loader);
@@ -55,6 +56,7 @@ export function* countChanges(
 /** Returns the stream of each change in the entry at `position`. Does not wait for an unfinished entry. */
 function changedAt(loader: EntryLoader, position: Position): StreamId[] {
   const streams: StreamId[] = [];
+  // A set of streams that matches nothing, and records each stream that the loader asks it about.
   const has = (stream: StreamId): boolean => {
     streams.push(stream);
     return false;

@@ -14,16 +14,17 @@ import type { ObjectId } from '../objects/records/record.ts';
 import type { Views } from '../objects/views.ts';
 import { lastSections } from './object-stats.ts';
 
-/** How often to check whether the log has changed, and for how long after the last read to keep checking. */
+/** The log is checked for changes every POLL_MS, until the sizes have not been read for WATCH_MS. */
 const [POLL_MS, WATCH_MS] = [250, 300_000];
-/** Measuring uses at most this fraction of the time, after an initial burst of at most this duration. */
+/** Measuring uses at most TIME_SHARE of the thread's time on average, in bursts of about BURST_MS. */
 const [TIME_SHARE, BURST_MS] = [1 / 20, 2000];
-/** How long the first blocking read, and any awaited read, waits for a measurement. */
+/** How long readSync() blocks for a measurement, and how long read() waits for one. */
 const [BLOCK_MS_MAX, WAIT_MS_MAX] = [100, 500];
 
 export interface Sizes {
-  /** The bytes that count against the limit. */
+  /** The bytes that count against the data limit (docs/operations/memory.md). */
   readonly used: number;
+  /** The encoded size of each object's state. */
   readonly bytes: ReadonlyMap<ObjectId, number>;
 }
 
@@ -35,6 +36,7 @@ export class StateSizes {
   #isMeasuring = false;
   /** No measurement starts before this time. */
   #nextMs = Number.NEGATIVE_INFINITY;
+  /** The time at which the sizes were last read. */
   #readMs = 0;
   #timer: Timer | undefined;
   #hasEnded = false;
@@ -48,7 +50,7 @@ export class StateSizes {
     return this.#sizes ?? { used: this.#views.client.memory.views.stateBytes(), bytes: new Map() };
   }
 
-  /** Returns the sizes, and keeps measuring in the background. Only the read that starts this blocks. */
+  /** Returns the sizes, and keeps measuring in the background. Blocks only if it starts the polling. */
   readSync(): Sizes {
     // Inside a transaction or apply(), the views do not correspond to a log position, and cannot be
     // measured.
@@ -92,6 +94,7 @@ export class StateSizes {
     return true;
   }
 
+  /** Starts a measurement if one is due, and waits for it for up to `timeoutMs`. */
   *#catchUp(timeoutMs: number): Procedure<void> {
     const [tail, endMs] = [this.#views.client.tail(), this.#now() + timeoutMs];
     // Wait for the measurement in progress first. It may have started before the last change.
@@ -120,6 +123,7 @@ export class StateSizes {
       this.#measuredAt = tail;
     } finally {
       this.#isMeasuring = false;
+      // Each millisecond of measuring delays the next measurement. Idle time earns credit, up to BURST_MS.
       const earliestMs = Math.max(this.#nextMs, startMs - BURST_MS / TIME_SHARE);
       this.#nextMs = earliestMs + (this.#now() - startMs) / TIME_SHARE;
     }

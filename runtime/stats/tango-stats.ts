@@ -38,15 +38,15 @@ export interface TangoStats {
   /** The counters of this thread, since it opened or attached to the log. */
   readonly thread: Readonly<Record<ThreadCounter, number>>;
   /**
-   * The counters summed over all threads, past and present. They are current even for a thread that is
-   * blocked or was killed.
+   * The counters summed over all threads of this process, past and present. They are current even for a
+   * thread that is blocked or was killed.
    */
   readonly all: Readonly<Record<ThreadCounter, number>>;
   /**
-   * The size of all objects, in bytes in the log rather than on the heap. `used` is their size at the
-   * latest measurement, without history. `limit` is about where changes begin to fail with `ERR_LOG_FULL`
-   * or `ERR_DISK_FULL`. Reading this field starts measuring the objects in the background, and the first
-   * read blocks for up to 100 ms.
+   * The encoded size of all objects in bytes, which is not their size on the heap. `used` is their size at
+   * the latest measurement, without history. `limit` is the approximate size at which changes that add data
+   * begin to fail with `ERR_LOG_FULL` or `ERR_DISK_FULL`. Reading this field starts measuring the objects in
+   * the background, and the read that starts it blocks for up to 100 ms.
    */
   readonly memory: { readonly used: number; readonly limit: number };
   /** The same values as {@link memory}, under the names `bytes` and `bytesMax`. */
@@ -63,7 +63,7 @@ export interface TangoStats {
   };
   /** The number of this thread's log operations that are in progress. */
   readonly busy: number;
-  /** The number of threads that are attached now, including the thread that opened the log. */
+  /** The number of attached threads in this process, including the thread that opened the log. */
   readonly attached: number;
   /** The statistics of the store, or `undefined` if the log is not on disk. */
   readonly disk: DiskStats | undefined;
@@ -94,15 +94,15 @@ export interface DiskStats {
   readonly behind: number;
   /** The number of batches that have been written and synced since the log was opened. */
   readonly syncs: number;
-  /** The number of bytes that have been written since the log was opened. */
+  /** The total size of those batches in bytes. */
   readonly bytes: number;
   /** The longest time that writing and syncing one batch has taken, in milliseconds. */
   readonly slowestSyncMs: number;
   /** The size of the store's file in bytes. */
   readonly fileBytes: number;
   /**
-   * The cost of opening the store: the number of `positions` read, the `cutBytes` discarded from an
-   * unfinished write, and the time in `ms`. It is `undefined` in attached threads.
+   * The result of opening the store: the number of untrimmed `positions` in it, the `cutBytes` discarded from
+   * an unfinished write, and the time in `ms`. It is `undefined` in attached threads.
    */
   readonly recovered: Recovered | undefined;
 }
@@ -136,7 +136,8 @@ export function withMemory(
   let used: number | undefined;
   const read = (): number => {
     if (used !== undefined) return used;
-    // Stats that were saved for a comparison must not include what this thread has changed since.
+    // The getter may run long after stats() returned, for example to compare two results. If this thread has
+    // appended in between, report the size that was known when stats() was called.
     const hasChanged = client.counters.appends !== appends;
     const now = sizes.readSync();
     used = (hasChanged ? latest : now).used;
@@ -190,6 +191,7 @@ export function countAttached(
   return attached;
 }
 
+/** Returns how much each counter has increased from `before` to `now`. */
 export function difference(
   now: Readonly<Record<ThreadCounter, number>>,
   before: Readonly<Record<ThreadCounter, number>>,
