@@ -51,7 +51,7 @@ const KEYS = ['from', 'to', 'streams', 'live', 'signal'];
 
 /** Validates the options immediately and reads lazily. Each iterator starts again at `from`. */
 export function readEntries(
-  access: EntriesContext,
+  context: EntriesContext,
   options: EntriesOptions,
 ): FeedIterable<DataEntry> {
   checkKeys('entries', options, KEYS);
@@ -63,14 +63,14 @@ export function readEntries(
   const streams = options.streams === undefined ? undefined : checkStreams(options.streams);
   const signal = checkSignal(options.signal);
   const newSource = (): FeedSource<DataEntry> =>
-    streams === undefined ? new LogSource(access, from) : new StreamSource(access, streams, from);
+    streams === undefined ? new LogSource(context, from) : new StreamSource(context, streams, from);
   const bounds: FeedBounds = {
     to: live ? undefined : (to ?? Number.POSITIVE_INFINITY),
     isDurableOnly: live,
     signal,
-    checkOpen: access.checkOpen,
+    checkOpen: context.checkOpen,
   };
-  const { client } = access;
+  const { client } = context;
   return feedIterable(client, bounds, from ?? client.memory.sequencer.trimMark(), newSource);
 }
 
@@ -84,21 +84,21 @@ export interface EntriesContext {
 
 /** Reads every position of the log in order. */
 class LogSource implements FeedSource<DataEntry> {
-  readonly #access: EntriesContext;
+  readonly #context: EntriesContext;
   #next: Position;
 
-  constructor(access: EntriesContext, from: Position | undefined) {
-    this.#access = access;
-    this.#next = from ?? oldestPosition(access.client);
+  constructor(context: EntriesContext, from: Position | undefined) {
+    this.#context = context;
+    this.#next = from ?? oldestPosition(context.client);
   }
 
   get position(): Position {
     return this.#next;
   }
 
-  async next(reach: ReadLimit): Promise<DataEntry | undefined> {
-    const { client, run } = this.#access;
-    while (this.#next < reach.limit) {
+  async next(readLimit: ReadLimit): Promise<DataEntry | undefined> {
+    const { client, run } = this.#context;
+    while (this.#next < readLimit.limit) {
       const position = this.#next;
       const entry = readComplete(client, position) ?? (await run(readPosition(client, position)));
       if (entry.kind === 'trimmed') checkNotPrefixTrimmed(client, position, 'the log');
@@ -113,29 +113,29 @@ class LogSource implements FeedSource<DataEntry> {
 
 /** Reads several streams and merges their entries by position. */
 class StreamSource implements FeedSource<DataEntry> {
-  readonly #access: EntriesContext;
+  readonly #context: EntriesContext;
   readonly #readers: readonly StreamReader[];
   readonly #from: Position;
   /** The readers know of all their entries below this position. */
   #synced: Position = -1;
 
-  constructor(access: EntriesContext, streams: readonly StreamId[], from: Position | undefined) {
-    this.#access = access;
-    this.#readers = streams.map((stream) => new StreamReader(access.client, stream, from));
-    this.#from = from ?? access.client.memory.sequencer.trimMark();
+  constructor(context: EntriesContext, streams: readonly StreamId[], from: Position | undefined) {
+    this.#context = context;
+    this.#readers = streams.map((stream) => new StreamReader(context.client, stream, from));
+    this.#from = from ?? context.client.memory.sequencer.trimMark();
   }
 
   get position(): Position {
     return Math.max(this.#from, Math.min(this.#synced, this.#lowest()));
   }
 
-  async next(reach: ReadLimit): Promise<DataEntry | undefined> {
+  async next(readLimit: ReadLimit): Promise<DataEntry | undefined> {
     for (;;) {
       const position = this.#lowest();
-      const { limit } = reach;
+      const { limit } = readLimit;
       if (position >= limit) {
         if (this.#synced >= limit) return undefined;
-        for (const reader of this.#readers) await this.#access.run(reader.sync());
+        for (const reader of this.#readers) await this.#context.run(reader.sync());
         this.#synced = limit;
         continue;
       }
@@ -147,12 +147,15 @@ class StreamSource implements FeedSource<DataEntry> {
 
   /** Returns the lowest unread position that any reader knows of, or Infinity if there is none. */
   #lowest(): Position {
-    return Math.min(Number.POSITIVE_INFINITY, ...this.#readers.map((one) => one.nextPosition));
+    return Math.min(
+      Number.POSITIVE_INFINITY,
+      ...this.#readers.map((reader) => reader.nextPosition),
+    );
   }
 
   /** Reads `position` and moves every stream past it. Returns undefined if the position holds no data. */
   async #readAndAdvance(position: Position): Promise<DataEntry | undefined> {
-    const { client, run } = this.#access;
+    const { client, run } = this.#context;
     const entry = readComplete(client, position) ?? (await run(readPosition(client, position)));
     for (const reader of this.#readers) reader.skipTo(position + 1);
     if (entry.kind === 'trimmed') checkNotPrefixTrimmed(client, position, 'a stream');

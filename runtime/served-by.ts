@@ -32,8 +32,9 @@ export function notOwnerError(): TangoError {
 function hostThreadOf({ map, memory }: LogAccess, what: ServedBy): ThreadIndex {
   const { sizes, hosts } = memory;
   if (what === 'housekeeper') return sizes.actorThreads - 1;
-  const own = { journal: journalThread(sizes), gateway: gatewayThread(sizes) };
-  if ((what === 'journal' || what === 'gateway') && own[what] !== NO_THREAD) return own[what];
+  const ioThreads = { journal: journalThread(sizes), gateway: gatewayThread(sizes) };
+  if ((what === 'journal' || what === 'gateway') && ioThreads[what] !== NO_THREAD)
+    return ioThreads[what];
   const actor =
     what === 'sequencer' && map.sequencer !== NO_SEQUENCER
       ? map.sequencer

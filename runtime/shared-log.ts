@@ -314,12 +314,12 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   trimPrefix(position: Position): Promise<void> {
-    return runTimeSliced(async () => this.#run(this.#prefix(position)));
+    return runTimeSliced(async () => this.#run(this.#trimPrefixProcedure(position)));
   }
 
   /** Removes every entry below a position, and blocks until that is done. See {@link trimPrefix}. */
   trimPrefixSync(position: Position): void {
-    this.#runSync(this.#prefix(position));
+    this.#runSync(this.#trimPrefixProcedure(position));
   }
 
   /**
@@ -348,12 +348,12 @@ export class SharedLog {
    */
   entries(options: EntriesOptions = {}): FeedIterable<DataEntry> {
     this.#openState.check();
-    const access: EntriesContext = {
+    const context: EntriesContext = {
       client: this.#link.client,
       run: (procedure) => this.#run(procedure),
       checkOpen: () => this.#openState.check(),
     };
-    return readEntries(access, options);
+    return readEntries(context, options);
   }
 
   /**
@@ -458,7 +458,7 @@ export class SharedLog {
     return procedure(client, position);
   }
 
-  #prefix(position: Position): Procedure<void> {
+  #trimPrefixProcedure(position: Position): Procedure<void> {
     this.#openState.check();
     checkPosition(position);
     const { client } = this.#link;

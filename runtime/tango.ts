@@ -65,7 +65,7 @@ export class Tango implements AsyncDisposable {
   /** The number of multi-step calls in progress. Between two steps, the log client looks idle. */
   #multiStepCalls = 0;
   /** Aborted when this thread leaves the log, after which it can run no more procedures. */
-  readonly #left = new AbortController();
+  readonly #leftLog = new AbortController();
 
   /** @internal Use `open` or `attach`. */
   constructor(parts: TangoParts, types: readonly ObjectType<unknown>[] = []) {
@@ -425,7 +425,11 @@ export class Tango implements AsyncDisposable {
   /** Returns what a backup or a migration needs from this thread. */
   #copyContext() {
     const { client } = this.#parts.link;
-    return { client, run: <T>(one: Procedure<T>) => this.#runStep(one), holds: this.#views.holds };
+    return {
+      client,
+      run: <T>(step: Procedure<T>) => this.#runStep(step),
+      holds: this.#views.holds,
+    };
   }
 
   /** Runs a call that consists of several procedures, and makes close() wait for all of it. */
@@ -441,7 +445,7 @@ export class Tango implements AsyncDisposable {
 
   async #runStep<T>(procedure: Procedure<T>): Promise<T> {
     // Once this thread has left the log, a procedure would never complete.
-    if (this.#left.signal.aborted) throw this.#openState.closedError();
+    if (this.#leftLog.signal.aborted) throw this.#openState.closedError();
     return this.#openState.run(this.#parts.link.run(procedure));
   }
 
@@ -494,7 +498,7 @@ export class Tango implements AsyncDisposable {
       const closed = (): TangoError => this.#openState.closedError();
       const objects = await inRootContext(() => this.objectPages?.());
       return inRootContext(() =>
-        openDashboard(this.#parts, options, this.#left.signal, closed, objects),
+        openDashboard(this.#parts, options, this.#leftLog.signal, closed, objects),
       );
     });
   }
@@ -565,7 +569,7 @@ export class Tango implements AsyncDisposable {
       // Reject new calls only AFTER #close() has sent the changes that were made in this event-loop tick.
       this.#openState.close();
     }
-    return this.#left.signal.aborted ? timeSliced(this.#closed) : this.#closed;
+    return this.#leftLog.signal.aborted ? timeSliced(this.#closed) : this.#closed;
   }
 
   /** Closes the log at the end of an `await using` block. See {@link close}. */
@@ -603,7 +607,7 @@ export class Tango implements AsyncDisposable {
   }
 
   #leave(): void {
-    this.#left.abort();
+    this.#leftLog.abort();
     this.#follower.end();
     this.#views.calls.leave(this.#openState.closedError());
     this.#parts.link.leave();

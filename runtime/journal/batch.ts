@@ -52,10 +52,10 @@ import {
 } from '../../shared-memory/words.ts';
 
 // The fields of the header, as indexes of 32-bit words.
-const CHECKSUM = 0;
+const HEADER_CHECKSUM = 0;
 const BYTES = 1;
-const RECORDS = 2;
-const BEFORE = 3;
+const RECORDS_CHECKSUM = 2;
+const PREVIOUS_CHECKSUM = 3;
 const NUMBER = 4;
 const FIRST = 6;
 const TRIM_MARK = 8;
@@ -185,8 +185,8 @@ export class BatchWriter {
     const words = this.#words;
     const whole = this.#bytes.subarray(0, this.#end);
     words[BYTES] = this.#end;
-    words[RECORDS] = recordsChecksum(whole);
-    words[BEFORE] = head.before;
+    words[RECORDS_CHECKSUM] = recordsChecksum(whole);
+    words[PREVIOUS_CHECKSUM] = head.before;
     storePair(words, NUMBER, head.number);
     storePair(words, FIRST, head.first);
     storePair(words, TRIM_MARK, head.trimMark);
@@ -194,12 +194,12 @@ export class BatchWriter {
     words[THREADS] = head.threads;
     words[SEGMENTS] = head.segments;
     words[WINDOW] = head.window | (head.hasNoTrims ? HAS_NO_TRIMS : 0);
-    words[CHECKSUM] = headerChecksum(whole, store, fileOffset);
+    words[HEADER_CHECKSUM] = headerChecksum(whole, store, fileOffset);
     return whole;
   }
 
   get checksum(): number {
-    return this.#words[CHECKSUM];
+    return this.#words[HEADER_CHECKSUM];
   }
 
   #addRun(count: number, what: Absent | typeof EARLIER): void {
@@ -232,15 +232,15 @@ export class BatchReader {
   headerAt(at: number, bytesMax = this.#bytes.length - at): FoundBatch | undefined {
     const words = this.#words;
     const base = at / WORD_BYTES;
-    const bytes = this.#claimedAt(at, bytesMax);
+    const bytes = this.#claimedBytesAt(at, bytesMax);
     if (bytes === 0) return undefined;
     const header = this.#bytes.subarray(at, at + BATCH_HEADER_BYTES);
-    const checksum = words[base + CHECKSUM];
+    const checksum = words[base + HEADER_CHECKSUM];
     if (headerChecksum(header, this.#store, this.fileOffset + at) !== checksum) return undefined;
     return {
       checksum,
       bytes,
-      before: words[base + BEFORE],
+      before: words[base + PREVIOUS_CHECKSUM],
       number: this.#numberAt(at),
       first: loadPair(words, base + FIRST),
       trimMark: loadPair(words, base + TRIM_MARK),
@@ -258,10 +258,10 @@ export class BatchReader {
    * validate it.
    */
   claimedOriginAt(at: number): { fileOffset: number; segments: number } | undefined {
-    if (this.#claimedAt(at, Number.POSITIVE_INFINITY) === 0) return undefined;
+    if (this.#claimedBytesAt(at, Number.POSITIVE_INFINITY) === 0) return undefined;
     const base = at / WORD_BYTES;
     const header = this.#bytes.subarray(at + WORD_BYTES, at + BATCH_HEADER_BYTES);
-    const seed = crc32Seed(header, this.#words[base + CHECKSUM]);
+    const seed = crc32Seed(header, this.#words[base + HEADER_CHECKSUM]);
     return {
       fileOffset: ((seed ^ this.#store) >>> 0) * LONG_BYTES,
       segments: this.#words[base + SEGMENTS],
@@ -273,7 +273,9 @@ export class BatchReader {
     const found = this.headerAt(at);
     if (found === undefined) return undefined;
     const whole = this.#bytes.subarray(at, at + found.bytes);
-    return recordsChecksum(whole) === this.#words[at / WORD_BYTES + RECORDS] ? found : undefined;
+    return recordsChecksum(whole) === this.#words[at / WORD_BYTES + RECORDS_CHECKSUM]
+      ? found
+      : undefined;
   }
 
   /** Returns true if the buffer has a valid header, at or after `at`, with a batch number above `number`. */
@@ -294,8 +296,9 @@ export class BatchReader {
     if (at + BATCH_HEADER_BYTES > this.#bytes.length) return 0;
     // Either field is enough evidence, because the header itself may be torn.
     const isNext = this.#numberAt(at) === after.number + 1;
-    const follows = after.number > 0 && this.#words[at / WORD_BYTES + BEFORE] === after.checksum;
-    return isNext || follows ? Math.max(this.#claimedAt(at), BATCH_HEADER_BYTES) : 0;
+    const follows =
+      after.number > 0 && this.#words[at / WORD_BYTES + PREVIOUS_CHECKSUM] === after.checksum;
+    return isNext || follows ? Math.max(this.#claimedBytesAt(at), BATCH_HEADER_BYTES) : 0;
   }
 
   /** Passes each record of the verified batch at `at` to `visitor`, in position order. */
@@ -341,7 +344,7 @@ export class BatchReader {
   }
 
   /** Returns the unverified size field of the batch at `at` if it is plausible, and 0 otherwise. */
-  #claimedAt(at: number, left = this.#bytes.length - at): number {
+  #claimedBytesAt(at: number, left = this.#bytes.length - at): number {
     if (at + BATCH_HEADER_BYTES > this.#bytes.length) return 0;
     const bytes = this.#words[at / WORD_BYTES + BYTES];
     return bytes < BATCH_HEADER_BYTES || bytes > left || bytes % LONG_BYTES !== 0 ? 0 : bytes;

@@ -51,7 +51,7 @@ export class CallerStep implements InlineSync {
     let next: number = WriteLockState.DROPPED;
     try {
       // Check AFTER taking the lock: the owner closes the log and THEN waits for the lock's holder.
-      if (!threads.closed() && sequencer.rejectReason() === 0) this.#write(this.#stepIn(store));
+      if (!threads.closed() && sequencer.rejectReason() === 0) this.#write(this.#stepFor(store));
       next = WriteLockState.FREE;
     } catch (error) {
       // The journal might not detect these two errors, so report them through the lock. It will encounter any
@@ -93,7 +93,7 @@ export class CallerStep implements InlineSync {
   }
 
   /** Returns a JournalStep whose writer is positioned in the journal's current segment. */
-  #stepIn({ file, shape }: StoreFile): JournalStep {
+  #stepFor({ file, shape }: StoreFile): JournalStep {
     const { writeLock } = this.#client.memory;
     const { index, count } = writeLock.segment;
     const known = this.#step;

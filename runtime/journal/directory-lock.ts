@@ -17,7 +17,7 @@ import { type FileIdentity, isSameFile } from './disk-folder.ts';
 import { folderHolder, isFolderLock, QUIET_MS, removeDeadFolder } from './folder-lock.ts';
 import { isFull } from './journal-folder.ts';
 import { STORE_NAME } from './store-file.ts';
-import { dropLock, isLocked, tryLock, unlock } from './system-lock.ts';
+import { isLocked, tryLock, unlock, unlockAndClose } from './system-lock.ts';
 
 const LOCK_NAME = 'lock';
 /** The number of attempts in withRetries(). */
@@ -89,7 +89,7 @@ export class DirectoryLock {
     this.#files.push(file);
     for (let attempts = 1; !tryLock(file); attempts++) {
       if (attempts === STORE_LOCK_ATTEMPTS_MAX) throw lockedError({}, this.directory);
-      await millisecond();
+      await sleepOneMs();
     }
     const { dev, ino } = await file.stat({ bigint: true });
     return { dev, ino };
@@ -107,7 +107,7 @@ export class DirectoryLock {
       // A leftover lock file is harmless: the next holder reuses it.
     }
     // Unlock in one tick, the store first, so that the next holder does not find the store locked.
-    await Promise.allSettled(files.reverse().map(unlock));
+    await Promise.allSettled(files.reverse().map(unlockAndClose));
   }
 }
 
@@ -123,15 +123,15 @@ async function acquire(
   }
   const file = await open(path, 'a+');
   const lock = new DirectoryLock(directory, file);
-  let isOwn = false;
+  let hasLock = false;
   try {
-    for (let reads = 1; !tryLockCleared(file); reads++) {
+    for (let reads = 1; !tryClearAndLock(file); reads++) {
       const holder = readHolder(path);
       if (holder.pid !== undefined || reads === NAME_READS_MAX)
         throw lockedError(holder, directory);
-      await millisecond();
+      await sleepOneMs();
     }
-    isOwn = true;
+    hasLock = true;
     // The previous holder may have deleted the file after this thread opened it.
     if (!isSameFile(path, await file.stat({ bigint: true })))
       throw new Error('the lock was released concurrently');
@@ -141,8 +141,8 @@ async function acquire(
     writeHolder(file, use);
     return lock;
   } catch (error) {
-    if (isOwn) await lock.release();
-    else await unlock(file);
+    if (hasLock) await lock.release();
+    else await unlockAndClose(file);
     throw error;
   }
 }
@@ -161,13 +161,13 @@ function writeHolder(file: FileHandle, use: DirectoryUse): void {
  * never attribute the lock to the old holder. It clears the file under a shared lock, which proves that the
  * file has no holder. Returns false if the file is locked.
  */
-function tryLockCleared(file: FileHandle): boolean {
+function tryClearAndLock(file: FileHandle): boolean {
   if (!tryLock(file, false)) return false;
   ftruncateSync(file.fd);
-  dropLock(file);
+  unlock(file);
   return tryLock(file);
 }
 
-function millisecond(): Promise<void> {
+function sleepOneMs(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 1));
 }

@@ -236,15 +236,15 @@ export function modifiedMs(path: string): number {
  * used because it hangs where directories cannot be created, as in `/proc`.
  */
 export function makeFolder(path: string): string | undefined {
-  const isThere = (): boolean => unlessMissing(() => fs.statSync(path))?.isDirectory() === true;
-  if (isThere()) return undefined;
+  const exists = (): boolean => unlessMissing(() => fs.statSync(path))?.isDirectory() === true;
+  if (exists()) return undefined;
   const parent = dirname(path);
   const outermost = parent === path ? undefined : makeFolder(parent);
   try {
     fs.mkdirSync(path);
   } catch (error) {
     // Another process may have created it concurrently.
-    if (isThere()) return outermost;
+    if (exists()) return outermost;
     throw error;
   }
   return outermost ?? path;
@@ -261,11 +261,11 @@ export type FileCheck = (file: JournalFile) => boolean;
 export function fileCheck(path: string, identity: FileIdentity): FileCheck {
   let checked: JournalFile | undefined;
   let checks = 0;
-  let hasNames = true;
+  let isPathReliable = true;
   return (file) => {
-    if (hasNames && file === checked && ++checks % CHECKS_PER_STAT !== 0) {
-      hasNames = file.path?.() === path;
-      if (hasNames) return true;
+    if (isPathReliable && file === checked && ++checks % CHECKS_PER_STAT !== 0) {
+      isPathReliable = file.path?.() === path;
+      if (isPathReliable) return true;
     }
     checked = file;
     return isSameFile(path, identity);
@@ -274,8 +274,8 @@ export function fileCheck(path: string, identity: FileIdentity): FileCheck {
 
 /** Returns true if `path` exists and refers to the file with this identity. */
 export function isSameFile(path: string, { dev, ino }: FileIdentity): boolean {
-  const there = unlessMissing(() => fs.statSync(path, { bigint: true }));
-  return there?.ino === ino && there.dev === dev;
+  const stats = unlessMissing(() => fs.statSync(path, { bigint: true }));
+  return stats?.ino === ino && stats.dev === dev;
 }
 
 export function unlessMissing<T>(call: () => T): T | undefined {

@@ -99,13 +99,13 @@ export class DiskStore {
     // sizes.
     if (!hasStore(directory)) checkOpenOptions(options);
     checkSignal(options.signal);
-    const taken = await acquireDirectory(directory, 'open');
+    const locked = await acquireDirectory(directory, 'open');
     try {
-      if (!isMigrating) checkNotMoved(taken.folder, taken.path);
-      return new DiskStore(taken);
+      if (!isMigrating) checkNotMoved(locked.folder, locked.path);
+      return new DiskStore(locked);
     } catch (error) {
-      await taken.lock.release();
-      throw directoryError(taken.path, error);
+      await locked.lock.release();
+      throw directoryError(locked.path, error);
     }
   }
 
@@ -149,7 +149,7 @@ export class DiskStore {
   async fill(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const startedMs = performance.now();
     try {
-      const store = this.#store ?? this.#beginNew(shapeOf(options, randomInt(ID_END)));
+      const store = this.#store ?? this.#createTemporary(shapeOf(options, randomInt(ID_END)));
       const found = new JournalReader(store.file, STORE_NAME, store.shape).scan();
       const { end, cutBytes, recordBytes } = found;
       checkFits(recordBytes, store.shape, options);
@@ -208,7 +208,7 @@ export class DiskStore {
     await this.#directory.lock.release();
   }
 
-  #beginNew(shape: StoreShape): StoreFile {
+  #createTemporary(shape: StoreShape): StoreFile {
     this.#store = createTemporaryStore(this.#directory.folder, shape);
     this.#isTemporary = true;
     return this.#store;
@@ -218,7 +218,7 @@ export class DiskStore {
   #grow({ file, shape }: StoreFile, options: LogOptions): void {
     const sizes = grownSizes(shape, options);
     if (sizes === undefined) return;
-    const larger = this.#beginNew(shapeOf(sizes, randomInt(ID_END)));
+    const larger = this.#createTemporary(shapeOf(sizes, randomInt(ID_END)));
     try {
       const copy = new StoreRewriter(larger);
       copy.end(new JournalReader(file, STORE_NAME, shape).scan(copy));
@@ -233,7 +233,7 @@ export class DiskStore {
 function checkFits(recordBytes: readonly number[], shape: StoreShape, options: LogOptions): void {
   const limit = (options.logBytes * options.storageUnits) / options.replicas;
   if (limit >= (limitOf(shape) * shape.storageUnits) / shape.replicas) return;
-  const bytes = recordBytes.reduce((sum, one) => sum + one, 0);
+  const bytes = recordBytes.reduce((sum, size) => sum + size, 0);
   // Do not count the first segment, which may be almost entirely trimmed.
   const allowed = limit * (1 + EXCESS_SHARE) + Math.min(limit, EXCESS_BYTES);
   if (bytes - (recordBytes.length > 1 ? recordBytes[0] : 0) <= allowed) return;

@@ -62,7 +62,7 @@ export class FileReader implements EntryFile {
   /** The position after the loaded page, or 0 if no page is loaded. */
   #end = 0;
   /** The offset of the entry that at() found last. */
-  #found = 0;
+  #entryOffset = 0;
   /** The individually trimmed positions recorded by the batches up to number #trimsBatch. */
   readonly #trimmed = new Set<number>();
   #trimsBatch = 0;
@@ -82,7 +82,7 @@ export class FileReader implements EntryFile {
       return !ignoresTrims && this.#isTrimmedIndividually(position) ? 'trimmed' : 'junk';
     // A position whose replicas were all lost before it was written counts as trimmed.
     if (offset < 0) return 'trimmed';
-    this.#found = offset;
+    this.#entryOffset = offset;
     if (!this.reader.find(position, position)) throw this.#damaged(position);
     const mayBeTrimmed = !ignoresTrims && this.reader.kind !== EntryKind.OBJECTS;
     return mayBeTrimmed && this.#isTrimmedIndividually(position) ? 'trimmed' : 'entry';
@@ -126,17 +126,17 @@ export class FileReader implements EntryFile {
   }
 
   /**
-   * Lists the segments by reading the first header of each. Unless `isFull` is set, it reuses the known
+   * Lists the segments by reading the first header of each. Unless `rereadsAll` is set, it reuses the known
    * segments that begin above the trim mark, because the journal cannot have reused them.
    */
-  #list(isFull: boolean): void {
+  #list(rereadsAll: boolean): void {
     const { sequencer, sharedFile } = this.#memory;
     const { segmentBytes } = this.#shape;
     // Load the marks BEFORE reading the file.
     const durable = sequencer.durableMark();
     const trimMark = sequencer.trimMark();
     const trimsBatch = sharedFile.trimsBatch();
-    const inUse = isFull ? [] : this.#segments.filter(({ first }) => first > trimMark);
+    const inUse = rereadsAll ? [] : this.#segments.filter(({ first }) => first > trimMark);
     const known = new Map(inUse.map((segment) => [segment.index, segment]));
     const segments: SegmentIndex[] = [];
     this.#batches.invalidate();
@@ -217,7 +217,7 @@ export class FileReader implements EntryFile {
     // EntryReader expects a storage unit, so give it slots that always point to the entry that at() found.
     // The page is this thread's own copy, so nothing can overwrite an entry while it is read.
     const slots: EntrySlots = {
-      load: () => this.#found >> REFERENCE_SHIFT,
+      load: () => this.#entryOffset >> REFERENCE_SHIFT,
       stateOf: () => SlotOutcome.WRITTEN,
       watermark: () => 0,
       addressLimit: () => Number.POSITIVE_INFINITY,

@@ -40,10 +40,10 @@ export async function folderHolder(
   if (file === undefined) return undefined;
   const path = join(lock, file);
   const holder = readHolder(path);
-  const answer = await probeSocket(lock, basename(file, '.json'));
+  const errorCode = await probeSocket(lock, basename(file, '.json'));
   // EAGAIN means that the holder is alive, but its listen backlog is full.
-  if (answer === undefined || answer === 'EAGAIN') return holder;
-  if (answer === 'ECONNREFUSED' && holder.machine === machine()) return undefined;
+  if (errorCode === undefined || errorCode === 'EAGAIN') return holder;
+  if (errorCode === 'ECONNREFUSED' && holder.machine === machine()) return undefined;
   return (await isTouched(path, quietMs)) ? holder : undefined;
 }
 
@@ -66,18 +66,18 @@ export async function removeDeadFolder(lock: string, quietMs: number) {
 
 /** Connects to the holder's socket. Resolves to undefined on success, and to the error code otherwise. */
 async function probeSocket(lock: string, id: string): Promise<string | undefined> {
-  if (process.platform === 'win32') return errorAt(`\\\\.\\pipe\\tangolog-${id}`);
-  if (process.platform !== 'linux') return errorAt(join(lock, id));
+  if (process.platform === 'win32') return connectError(`\\\\.\\pipe\\tangolog-${id}`);
+  if (process.platform !== 'linux') return connectError(join(lock, id));
   // Go through a descriptor, because socket paths are limited to about 100 bytes.
   const folder = openSync(lock, 'r');
   try {
-    return await errorAt(`/proc/self/fd/${folder}/${id}`);
+    return await connectError(`/proc/self/fd/${folder}/${id}`);
   } finally {
     closeSync(folder);
   }
 }
 
-function errorAt(path: string): Promise<string | undefined> {
+function connectError(path: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect(path, () => {
       socket.destroy();

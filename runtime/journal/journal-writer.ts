@@ -35,8 +35,8 @@ const RESERVED_SHARE = 1 / 16;
 const [HEADERS_SHARE, PART_SHARE] = [1 / 64, 1 / 4];
 
 /** A buffer for reading back the checksum of the last batch. */
-const FOUND = new Uint32Array(1);
-const FOUND_BYTES = new Uint8Array(FOUND.buffer);
+const LAST_CHECKSUM = new Uint32Array(1);
+const LAST_CHECKSUM_BYTES = new Uint8Array(LAST_CHECKSUM.buffer);
 
 /** Thrown if the store's file was removed, replaced or overwritten while it was open. */
 export class StoreReplaced extends Error {}
@@ -122,7 +122,7 @@ export class JournalWriter {
     beginsSegment = false,
   ): number {
     const { number, checksum: before, mark: first } = this.#end;
-    if (number > 0 && !this.#hasLast()) throw new StoreReplaced();
+    if (number > 0 && !this.#isLastBatchInFile()) throw new StoreReplaced();
     // Opening, closing and trimming write minimal batches, which must succeed on a full disk.
     const isMinimal = batch.bytes <= BATCH_HEADER_BYTES + RUN_BYTES;
     if (
@@ -171,7 +171,7 @@ export class JournalWriter {
 
   /** See Segments.moveHighest(). Throws StoreReplaced like write(). */
   moveHighest(): void {
-    if (!this.#hasLast()) throw new StoreReplaced();
+    if (!this.#isLastBatchInFile()) throw new StoreReplaced();
     this.segments.moveHighest();
   }
 
@@ -182,9 +182,9 @@ export class JournalWriter {
   }
 
   /** Checks that the file still has the last batch's checksum, and so has not been overwritten. */
-  #hasLast(): boolean {
-    const count = this.file.read(FOUND_BYTES, this.#end.last);
-    return count === FOUND_BYTES.length && FOUND[0] === this.#end.checksum >>> 0;
+  #isLastBatchInFile(): boolean {
+    const count = this.file.read(LAST_CHECKSUM_BYTES, this.#end.last);
+    return count === LAST_CHECKSUM_BYTES.length && LAST_CHECKSUM[0] === this.#end.checksum >>> 0;
   }
 
   /** The bytes available for entries in the current segment. */

@@ -32,11 +32,11 @@ const TIMER_POLL = -2;
 /** The maximum poll interval. The interval doubles while there is nothing to write. */
 const POLL_MS_MAX = 80;
 /** The initial poll interval while a thread waits for a position that is still being written. */
-const HOLE_MS = 0.02;
+const HOLE_POLL_MS = 0.02;
 /** The minimum poll interval while no thread is waiting. */
 const POLL_MS = 1;
 /** The poll interval while callers write the file. Their batches also include other threads' entries. */
-const CALLERS_MS = 10;
+const CALLERS_POLL_MS = 10;
 /** The pause before a write is retried on a full disk. */
 const FULL_PAUSE_MS = 100;
 /**
@@ -46,7 +46,7 @@ const FULL_PAUSE_MS = 100;
 const GRANT_MS_MAX = 100;
 
 /** A request is dropped after this many request timeouts. By then the client has sent it again. */
-const REPEATS = 3;
+const STALE_AFTER_TIMEOUTS = 3;
 
 /** A request is answered once its position, and the trim mark at the time of its arrival, are durable. */
 interface Request extends RequestHead {
@@ -67,7 +67,7 @@ export class Journal implements Actor {
   readonly #trimmed = new Set<number>();
   readonly #shrinking = new ShrinkSchedule();
   /** The current poll interval. */
-  #pauseMs = HOLE_MS;
+  #pauseMs = HOLE_POLL_MS;
   /** True while a TIMER_STEP is pending. Timers cannot be cancelled, so only one is set at a time. */
   #isStepScheduled = false;
   /** The deadline of the earliest pending TIMER_POLL. Timers that fire before it are stale and ignored. */
@@ -103,9 +103,9 @@ export class Journal implements Actor {
     if (isTrim) this.#trimmed.add(position);
     const { memory, context, times } = this.#client;
     const trimMark = memory.sequencer.trimMark();
-    const staleMs = context.now() + REPEATS * times.requestMs;
+    const staleMs = context.now() + STALE_AFTER_TIMEOUTS * times.requestMs;
     this.#requests.push({ type, from, to, operation, tenant, epoch, position, trimMark, staleMs });
-    this.#pauseMs = HOLE_MS;
+    this.#pauseMs = HOLE_POLL_MS;
     this.#stepSoon();
   }
 
@@ -144,7 +144,7 @@ export class Journal implements Actor {
   }
 
   #writeEnd(): void {
-    const isClosed = this.#grantsHaveEnded();
+    const isClosed = this.#waitForGrants();
     let steps: JournalStep | undefined;
     // Take the write lock even from a caller: the log is closed, so a caller that holds the lock writes
     // nothing. Retry if the holder changes at the same moment.
@@ -178,7 +178,7 @@ export class Journal implements Actor {
   }
 
   /** Waits for a grant in progress to end. Returns false on timeout, since its thread may have died. */
-  #grantsHaveEnded(): boolean {
+  #waitForGrants(): boolean {
     const { memory, context } = this.#client;
     const endMs = context.now() + GRANT_MS_MAX;
     while (memory.sequencer.lockOwner() !== 0) if (context.now() >= endMs) return false;
@@ -211,18 +211,19 @@ export class Journal implements Actor {
     if (this.#steps !== undefined) evict(this.#client);
     if (callersAreWriting && !this.#shrinking.isInProgress) {
       this.#callersActiveUntilMs = nowMs + POLL_MS_MAX;
-      return this.#pollIn(CALLERS_MS);
+      return this.#pollIn(CALLERS_POLL_MS);
     }
     try {
       const steps = this.#tryLock(this.#client.membership.lives);
       writeLock.setWanted(steps === undefined && this.#hasRequests);
       const isIdle = steps === undefined || !this.#serve(steps);
-      this.#pauseMs = isIdle ? Math.min(2 * this.#pauseMs, POLL_MS_MAX) : HOLE_MS;
+      this.#pauseMs = isIdle ? Math.min(2 * this.#pauseMs, POLL_MS_MAX) : HOLE_POLL_MS;
       const isBehind = !isIdle && this.#seenMark < this.#client.tail();
       if (!isIdle && !isBehind && this.#shrinking.isInProgress) this.#pollIn(POLL_MS);
-      else if (nowMs < this.#callersActiveUntilMs && !this.#hasRequests) this.#pollIn(CALLERS_MS);
+      else if (nowMs < this.#callersActiveUntilMs && !this.#hasRequests)
+        this.#pollIn(CALLERS_POLL_MS);
       else if (isBehind) this.#stepSoon();
-      else this.#pollIn(Math.max(this.#pauseMs, this.#hasRequests ? HOLE_MS : POLL_MS));
+      else this.#pollIn(Math.max(this.#pauseMs, this.#hasRequests ? HOLE_POLL_MS : POLL_MS));
     } catch (error) {
       this.#failed(error);
     }
@@ -286,12 +287,12 @@ export class Journal implements Actor {
       return undefined;
     if (holder === WriteLockState.FREE) this.#steps?.takeOver();
     else if (holder !== WriteLockState.JOURNAL) this.#steps = undefined;
-    this.#steps ??= this.#client.outsideFlight(() => this.#read());
+    this.#steps ??= this.#client.outsideFlight(() => this.#recover());
     return this.#steps;
   }
 
   /** Recovers the end of the store from its file, as after a crash. */
-  #read(): JournalStep {
+  #recover(): JournalStep {
     const client = this.#client;
     // Open the file only once, because the process may have dropped its privileges since.
     const store = (this.#store ??= openStore(this.#folder));

@@ -41,13 +41,19 @@ export class LogBatches {
    * @param trimmed Individually trimmed positions to record, whose entries are already in the file.
    */
   collect(writer: JournalWriter, end: number, isLast = false, trimmed: Iterable<number> = []) {
-    this.#fill(writer.mark, writer.capacityFor(0), end, isLast, trimmed);
+    this.#collectFrom(writer.mark, writer.capacityFor(0), end, isLast, trimmed);
     // If no position fits into the rest of the current segment, collect a batch for a new segment.
     if (this.batch.positions > 0 || !this.#isOutOfSpace) return;
-    this.#fill(writer.mark, writer.capacityFor(Number.POSITIVE_INFINITY), end, isLast, trimmed);
+    this.#collectFrom(
+      writer.mark,
+      writer.capacityFor(Number.POSITIVE_INFINITY),
+      end,
+      isLast,
+      trimmed,
+    );
   }
 
-  #fill(
+  #collectFrom(
     from: number,
     capacity: number,
     end: number,
@@ -69,7 +75,7 @@ export class LogBatches {
 
   #add(position: number, isLast: boolean): boolean {
     for (;;) {
-      const found = this.#found(position);
+      const found = this.#contentsAt(position);
       if (found === 'junk') return this.#addAbsent(Absent.JUNK);
       if (found === 'trimmed') {
         const isAdded = this.#addAbsent(Absent.TRIMMED);
@@ -100,7 +106,7 @@ export class LogBatches {
     return !this.#isOutOfSpace;
   }
 
-  #found(position: number) {
+  #contentsAt(position: number) {
     try {
       return this.#lookup.at(position);
     } catch (error) {

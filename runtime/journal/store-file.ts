@@ -16,7 +16,7 @@ export interface StoreFile {
 export function openStore(folder: JournalFolder): StoreFile | undefined {
   const file = folder.open(STORE_NAME);
   if (file === undefined) return undefined;
-  return orClose(file, undefined, () => {
+  return cleanUpOnError(file, undefined, () => {
     const { shape } = readHeader(file, STORE_NAME);
     // Its creator may have crashed before the directory entry was durable.
     folder.sync();
@@ -27,7 +27,7 @@ export function openStore(folder: JournalFolder): StoreFile | undefined {
 /** Creates an empty store under the temporary name. openStore() does not see it until installStore(). */
 export function createTemporaryStore(folder: JournalFolder, shape: StoreShape): StoreFile {
   const file = folder.create(NEW_NAME);
-  return orClose(file, folder, () => {
+  return cleanUpOnError(file, folder, () => {
     writeFully(file, encodeShape(shape), 0);
     writeZeros(file, SHAPE_BYTES, SEGMENTS_MIN * shape.segmentBytes);
     file.sync();
@@ -49,7 +49,7 @@ export function removeTemporaryStore(folder: JournalFolder): void {
  * Runs `use`. If it throws, closes the file. If `folder` is given, also removes the unfinished store, which
  * may have filled the disk.
  */
-function orClose<T>(file: JournalFile, folder: JournalFolder | undefined, use: () => T): T {
+function cleanUpOnError<T>(file: JournalFile, folder: JournalFolder | undefined, use: () => T): T {
   try {
     return use();
   } catch (error) {

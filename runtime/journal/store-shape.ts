@@ -39,7 +39,7 @@ const SEGMENT_BYTES_MIN = 64 * 1024;
  * A small size limit is divided into about this many segments. The first and last segments in use are partly
  * empty, so fewer segments would waste more space.
  */
-const SEGMENTS = 32;
+const SEGMENTS_PER_LIMIT = 32;
 
 export interface StoreShape {
   /** A random id that seeds the store's checksums. */
@@ -64,7 +64,7 @@ export function shapeOf(sizes: LogSizes, id: number): StoreShape {
   const { backpointers, entryBytesMax, storageUnits, replicas } = sizes;
   const [logBytes, hasLimit] = [nominalBytes(sizes), Number.isFinite(sizes.logBytes)];
   const largest = alignUp(footprintMax(sizes) + BATCH_HEADER_BYTES, SHAPE_BYTES);
-  const part = ceilPowerOfTwo((logBytes * storageUnits) / replicas / SEGMENTS);
+  const part = ceilPowerOfTwo((logBytes * storageUnits) / replicas / SEGMENTS_PER_LIMIT);
   const usual = Math.min(SEGMENT_BYTES_MAX, Math.max(SEGMENT_BYTES_MIN, part));
   const segmentBytes = Math.max(largest, usual);
   return {
@@ -91,8 +91,8 @@ export function grownSizes(shape: StoreShape, sizes: LogSizes): LogSizes | undef
   const chains = Math.max(chainsOf(shape), chainsOf(sizes));
   const logBytes = Math.max(limitOf(shape), sizes.logBytes);
   const entryBytesMax = Math.max(shape.entryBytesMax, sizes.entryBytesMax);
-  const isSame = logBytes === limitOf(shape) && entryBytesMax === shape.entryBytesMax;
-  if (isSame && chains === chainsOf(shape)) return undefined;
+  const hasSameByteLimits = logBytes === limitOf(shape) && entryBytesMax === shape.entryBytesMax;
+  if (hasSameByteLimits && chains === chainsOf(shape)) return undefined;
   // The next open uses these sizes as options, so reduce the replicas if there would be too many units.
   const replicas = Math.min(shape.replicas, Math.floor(STORAGE_UNITS_MAX / chains));
   return { ...sizes, logBytes, entryBytesMax, replicas, storageUnits: chains * replicas };

@@ -16,7 +16,7 @@ interface SystemLocks {
 /** Windows blocks reads of locked bytes, so lock a byte far past the end. Elsewhere, lock the whole file. */
 const [OFFSET, LENGTH] = process.platform === 'win32' ? [2 ** 40, 1] : [0, 0];
 /** The error codes that mean that the lock is already held. */
-const TAKEN = ['EAGAIN', 'EACCES', 'EBUSY'];
+const ALREADY_LOCKED_CODES = ['EAGAIN', 'EACCES', 'EBUSY'];
 
 /** Keeps locked files reachable. Garbage collection would close a FileHandle and release its lock. */
 const held = new Set<FileHandle>();
@@ -30,7 +30,7 @@ export function tryLock(file: FileHandle, isExclusive = true): boolean {
     locks.tryLock(file.fd, OFFSET, LENGTH, isExclusive);
   } catch (cause) {
     const { code = '', message } = cause as NodeJS.ErrnoException;
-    if (TAKEN.includes(code)) return false;
+    if (ALREADY_LOCKED_CODES.includes(code)) return false;
     const text = `the directory's file system does not support locks: ${code} ${message}`;
     throw new TangoError('ERR_UNSUPPORTED', text, { cause });
   }
@@ -39,14 +39,14 @@ export function tryLock(file: FileHandle, isExclusive = true): boolean {
 }
 
 /** Unlocks the file, and leaves it open. */
-export function dropLock(file: FileHandle): void {
+export function unlock(file: FileHandle): void {
   if (held.delete(file)) loadLocks().unlock(file.fd, OFFSET, LENGTH);
 }
 
 /** Unlocks and closes the file. */
-export async function unlock(file: FileHandle): Promise<void> {
+export async function unlockAndClose(file: FileHandle): Promise<void> {
   // Unlock explicitly: a child that is being spawned shares the descriptor and would prolong the lock.
-  dropLock(file);
+  unlock(file);
   await file.close();
 }
 
@@ -60,7 +60,7 @@ export async function isLocked(path: string): Promise<boolean> {
   try {
     return !tryLock(file, false);
   } finally {
-    await unlock(file);
+    await unlockAndClose(file);
   }
 }
 

@@ -66,9 +66,9 @@ function changedAt(loader: EntryLoader, position: Position): StreamId[] {
     for (const record of typeof batch === 'object' ? batch.records : []) {
       // For a large change, use the streams of its entry instead of reading its parts.
       if (record.kind === RecordKind.LARGE) loader.tryLoad(position, { has });
-      for (const one of record.kind === RecordKind.COMMIT ? record.updates : [record]) {
-        if (one.kind === RecordKind.UPDATE && !isRelocation(one))
-          streams.push(streamOf(one.object));
+      for (const update of record.kind === RecordKind.COMMIT ? record.updates : [record]) {
+        if (update.kind === RecordKind.UPDATE && !isRelocation(update))
+          streams.push(streamOf(update.object));
       }
     }
   } catch (error) {

@@ -37,7 +37,7 @@ export class StateSizes {
   /** No measurement starts before this time. */
   #nextMs = Number.NEGATIVE_INFINITY;
   /** The time at which the sizes were last read. */
-  #readMs = 0;
+  #lastReadMs = 0;
   #timer: Timer | undefined;
   #hasEnded = false;
 
@@ -55,7 +55,7 @@ export class StateSizes {
     // Inside a transaction or apply(), the views do not correspond to a log position, and cannot be
     // measured.
     if (running.length > 0 || this.#views.playback.isApplying || !this.#isOpen) return this.latest;
-    if (this.#watch()) this.#views.link.runSync(this.#catchUp(BLOCK_MS_MAX));
+    if (this.#keepPolling()) this.#views.link.runSync(this.#catchUp(BLOCK_MS_MAX));
     else this.#measureIfDue();
     return this.latest;
   }
@@ -63,7 +63,7 @@ export class StateSizes {
   /** Like readSync(), but waits for the measurement asynchronously. */
   async read(): Promise<Sizes> {
     if (!this.#isOpen) return this.latest;
-    this.#watch();
+    this.#keepPolling();
     await this.#views.run(this.#catchUp(WAIT_MS_MAX));
     return this.latest;
   }
@@ -83,11 +83,11 @@ export class StateSizes {
   }
 
   /** Starts or extends the polling, which does not keep the thread alive. Returns true if it was started. */
-  #watch(): boolean {
-    this.#readMs = this.#now();
+  #keepPolling(): boolean {
+    this.#lastReadMs = this.#now();
     if (this.#timer !== undefined) return false;
     this.#timer = setInterval(() => {
-      if (this.#isOpen && this.#now() - this.#readMs < WATCH_MS) return this.#measureIfDue();
+      if (this.#isOpen && this.#now() - this.#lastReadMs < WATCH_MS) return this.#measureIfDue();
       clearInterval(this.#timer);
       this.#timer = undefined;
     }, POLL_MS).unref();
