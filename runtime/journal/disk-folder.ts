@@ -1,6 +1,6 @@
 /**
- * Implements JournalFolder and JournalFile on the real file system. Threads share file descriptors, so
- * every read and write has an explicit offset, and a descriptor is closed only once.
+ * Implements JournalFolder and JournalFile on the real file system. Threads share file descriptors, so every
+ * read and write has an explicit offset.
  */
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -19,6 +19,7 @@ export type SystemCalls = Pick<typeof fs, `${Call | 'ftruncate' | 'write'}Sync`>
 
 /** Node rejects reads and writes of 2 GiB or more. */
 const CALL_BYTES_MAX = 2 ** 30;
+/** See fileCheck(). */
 const CHECKS_PER_STAT = 64;
 
 export class DiskFolder implements JournalFolder {
@@ -80,10 +81,11 @@ export class DiskFolder implements JournalFolder {
 class DiskFile implements JournalFile {
   /** Set to -1 on close, because the system may reuse the number for another file. */
   #descriptor: number;
+  /** The path of the descriptor's symbolic link in /proc, cached for path(). */
   #link: string | undefined;
   readonly #system: SystemCalls;
   readonly #directory: string | undefined;
-  /** The cached value of RLIMIT_FSIZE. */
+  /** The file size limit (RLIMIT_FSIZE) as last read, or 0 before the first read. */
   #sizeLimit = 0;
 
   constructor(descriptor: number, system: SystemCalls, directory?: string) {
@@ -234,15 +236,15 @@ export function modifiedMs(path: string): number {
  * used because it hangs where directories cannot be created, as in `/proc`.
  */
 export function makeFolder(path: string): string | undefined {
-  const isThere = (): boolean => unlessMissing(() => fs.statSync(path))?.isDirectory() === true;
-  if (isThere()) return undefined;
+  const exists = (): boolean => unlessMissing(() => fs.statSync(path))?.isDirectory() === true;
+  if (exists()) return undefined;
   const parent = dirname(path);
   const outermost = parent === path ? undefined : makeFolder(parent);
   try {
     fs.mkdirSync(path);
   } catch (error) {
     // Another process may have created it concurrently.
-    if (isThere()) return outermost;
+    if (exists()) return outermost;
     throw error;
   }
   return outermost ?? path;
@@ -252,18 +254,18 @@ export function makeFolder(path: string): string | undefined {
 export type FileCheck = (file: JournalFile) => boolean;
 
 /**
- * Creates a FileCheck. After a stat, Linux updates the timestamp on the next write, which makes its sync
- * 50% slower. So most checks read the path of the open descriptor instead. That detects a removal or
- * rename, but not a new mount, so every CHECKS_PER_STAT-th check uses stat.
+ * Creates a FileCheck. A stat call would be simplest, but Linux then updates the file's timestamp on the next
+ * write, which makes the next sync 50% slower. So most checks read the path of the open descriptor instead.
+ * That detects a removal or rename, but not a new mount, so every CHECKS_PER_STAT-th check uses stat.
  */
 export function fileCheck(path: string, identity: FileIdentity): FileCheck {
   let checked: JournalFile | undefined;
   let checks = 0;
-  let hasNames = true;
+  let isPathReliable = true;
   return (file) => {
-    if (hasNames && file === checked && ++checks % CHECKS_PER_STAT !== 0) {
-      hasNames = file.path?.() === path;
-      if (hasNames) return true;
+    if (isPathReliable && file === checked && ++checks % CHECKS_PER_STAT !== 0) {
+      isPathReliable = file.path?.() === path;
+      if (isPathReliable) return true;
     }
     checked = file;
     return isSameFile(path, identity);
@@ -272,8 +274,8 @@ export function fileCheck(path: string, identity: FileIdentity): FileCheck {
 
 /** Returns true if `path` exists and refers to the file with this identity. */
 export function isSameFile(path: string, { dev, ino }: FileIdentity): boolean {
-  const there = unlessMissing(() => fs.statSync(path, { bigint: true }));
-  return there?.ino === ino && there.dev === dev;
+  const stats = unlessMissing(() => fs.statSync(path, { bigint: true }));
+  return stats?.ino === ino && stats.dev === dev;
 }
 
 export function unlessMissing<T>(call: () => T): T | undefined {

@@ -1,6 +1,6 @@
 /**
- * Detects the directory lock of earlier versions, which may still be running. They create `lock` as a
- * folder:
+ * Detects the directory lock of earlier versions of tangolog, which may still be running. They create `lock`
+ * as a folder:
  *
  *     lock/ID.json   identifies the holder, who touches the file every second
  *     lock/ID        a socket on which the holder listens
@@ -17,7 +17,10 @@ import { type DirectoryHolder, machine, readHolder } from './directory-holder.ts
 import { modifiedMs } from './disk-folder.ts';
 
 const POLL_MS = 200;
-/** Long enough to tolerate a holder whose timers are delayed by disk I/O or garbage collection. */
+/**
+ * An unreachable holder counts as dead if it does not touch its file for this long. The time allows for
+ * timers that are delayed by disk I/O or garbage collection.
+ */
 export const QUIET_MS = 10_000;
 const HOLDER = /^[\da-f]{12}\.json$/;
 /** The files that are safe to delete: a holder's own, and those that file managers leave in any folder. */
@@ -37,14 +40,17 @@ export async function folderHolder(
   if (file === undefined) return undefined;
   const path = join(lock, file);
   const holder = readHolder(path);
-  const answer = await probeSocket(lock, basename(file, '.json'));
+  const errorCode = await probeSocket(lock, basename(file, '.json'));
   // EAGAIN means that the holder is alive, but its listen backlog is full.
-  if (answer === undefined || answer === 'EAGAIN') return holder;
-  if (answer === 'ECONNREFUSED' && holder.machine === machine()) return undefined;
+  if (errorCode === undefined || errorCode === 'EAGAIN') return holder;
+  if (errorCode === 'ECONNREFUSED' && holder.machine === machine()) return undefined;
   return (await isTouched(path, quietMs)) ? holder : undefined;
 }
 
-/** Removes a dead holder's folder, or returns the live holder. Only the listed, unique names are deleted. */
+/**
+ * Removes a dead holder's folder, or resolves to the live holder. It deletes only the files that it listed at
+ * the start. Each holder's file names are unique, so a new holder's files are never deleted.
+ */
 export async function removeDeadFolder(lock: string, quietMs: number) {
   // List BEFORE checking the holder, because a new holder's files may appear afterwards.
   const names = readdirSync(lock);
@@ -60,18 +66,18 @@ export async function removeDeadFolder(lock: string, quietMs: number) {
 
 /** Connects to the holder's socket. Resolves to undefined on success, and to the error code otherwise. */
 async function probeSocket(lock: string, id: string): Promise<string | undefined> {
-  if (process.platform === 'win32') return errorAt(`\\\\.\\pipe\\tangolog-${id}`);
-  if (process.platform !== 'linux') return errorAt(join(lock, id));
+  if (process.platform === 'win32') return connectError(`\\\\.\\pipe\\tangolog-${id}`);
+  if (process.platform !== 'linux') return connectError(join(lock, id));
   // Go through a descriptor, because socket paths are limited to about 100 bytes.
   const folder = openSync(lock, 'r');
   try {
-    return await errorAt(`/proc/self/fd/${folder}/${id}`);
+    return await connectError(`/proc/self/fd/${folder}/${id}`);
   } finally {
     closeSync(folder);
   }
 }
 
-function errorAt(path: string): Promise<string | undefined> {
+function connectError(path: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect(path, () => {
       socket.destroy();

@@ -29,11 +29,17 @@ const MAGIC = Buffer.from('tangolog');
 const CHECKSUM_AT = 8;
 const FORMAT_AT = 12;
 const TEXT_AT = 16;
-/** Segments are bounded because opening reads at least two, and the end of each may stay unused. */
+/**
+ * Segments are small, because opening reads at least two of them, and the end of each may stay unused. A
+ * segment exceeds this size only if the largest entry needs more.
+ */
 const SEGMENT_BYTES_MAX = 2 * 1024 * 1024;
 const SEGMENT_BYTES_MIN = 64 * 1024;
-/** A small limit is divided into about this many segments, since the first and last are partly unused. */
-const SEGMENTS = 32;
+/**
+ * A small size limit is divided into about this many segments. The first and last segments in use are partly
+ * empty, so fewer segments would waste more space.
+ */
+const SEGMENTS_PER_LIMIT = 32;
 
 export interface StoreShape {
   /** A random id that seeds the store's checksums. */
@@ -41,7 +47,7 @@ export interface StoreShape {
   readonly segmentBytes: number;
   readonly backpointers: number;
   readonly entryBytesMax: number;
-  /** See limitOf(). */
+  /** The size limit per chain if `hasLimit` is set, and otherwise a nominal size. Read it with limitOf(). */
   readonly logBytes: number;
   /** Whether `logBytes` was given explicitly. Format 1 does not record that. */
   readonly hasLimit?: boolean;
@@ -58,7 +64,7 @@ export function shapeOf(sizes: LogSizes, id: number): StoreShape {
   const { backpointers, entryBytesMax, storageUnits, replicas } = sizes;
   const [logBytes, hasLimit] = [nominalBytes(sizes), Number.isFinite(sizes.logBytes)];
   const largest = alignUp(footprintMax(sizes) + BATCH_HEADER_BYTES, SHAPE_BYTES);
-  const part = ceilPowerOfTwo((logBytes * storageUnits) / replicas / SEGMENTS);
+  const part = ceilPowerOfTwo((logBytes * storageUnits) / replicas / SEGMENTS_PER_LIMIT);
   const usual = Math.min(SEGMENT_BYTES_MAX, Math.max(SEGMENT_BYTES_MIN, part));
   const segmentBytes = Math.max(largest, usual);
   return {
@@ -77,16 +83,17 @@ export { limitOf };
 
 /**
  * Returns the sizes that the store needs when it is opened with `sizes`, or undefined if `shape` is large
- * enough. No size ever decreases, because the store may hold more than a smaller log could.
+ * enough. The limit, the largest entry and the number of chains never decrease, because the store may hold
+ * more than a smaller log could.
  */
 export function grownSizes(shape: StoreShape, sizes: LogSizes): LogSizes | undefined {
   const chainsOf = (one: StoreShape | LogSizes): number => one.storageUnits / one.replicas;
   const chains = Math.max(chainsOf(shape), chainsOf(sizes));
   const logBytes = Math.max(limitOf(shape), sizes.logBytes);
   const entryBytesMax = Math.max(shape.entryBytesMax, sizes.entryBytesMax);
-  const isSame = logBytes === limitOf(shape) && entryBytesMax === shape.entryBytesMax;
-  if (isSame && chains === chainsOf(shape)) return undefined;
-  // The remembered sizes must be valid options.
+  const hasSameByteLimits = logBytes === limitOf(shape) && entryBytesMax === shape.entryBytesMax;
+  if (hasSameByteLimits && chains === chainsOf(shape)) return undefined;
+  // The next open uses these sizes as options, so reduce the replicas if there would be too many units.
   const replicas = Math.min(shape.replicas, Math.floor(STORAGE_UNITS_MAX / chains));
   return { ...sizes, logBytes, entryBytesMax, replicas, storageUnits: chains * replicas };
 }

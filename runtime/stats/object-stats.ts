@@ -11,9 +11,10 @@ import {
 import { type EntryLoader, isTrimmedError } from '../objects/records/entry-loader.ts';
 import { isRelocation, RecordKind, streamOf } from '../objects/records/record.ts';
 
+/** The most positions that countChanges() reads. */
 const SAMPLES_MAX = 256;
 
-/** Returns the section of each object in the newest checkpoint. */
+/** Returns each object's section, which is the part of the newest checkpoint that holds its state. */
 export function* lastSections({ client, playback }: HistoryContext): Procedure<Sections> {
   for (let before: Position = -1; ; ) {
     const newest = yield* newestCheckpoint(client, playback.loader);
@@ -55,6 +56,7 @@ export function* countChanges(
 /** Returns the stream of each change in the entry at `position`. Does not wait for an unfinished entry. */
 function changedAt(loader: EntryLoader, position: Position): StreamId[] {
   const streams: StreamId[] = [];
+  // A set of streams that matches nothing, and records each stream that the loader asks it about.
   const has = (stream: StreamId): boolean => {
     streams.push(stream);
     return false;
@@ -64,9 +66,9 @@ function changedAt(loader: EntryLoader, position: Position): StreamId[] {
     for (const record of typeof batch === 'object' ? batch.records : []) {
       // For a large change, use the streams of its entry instead of reading its parts.
       if (record.kind === RecordKind.LARGE) loader.tryLoad(position, { has });
-      for (const one of record.kind === RecordKind.COMMIT ? record.updates : [record]) {
-        if (one.kind === RecordKind.UPDATE && !isRelocation(one))
-          streams.push(streamOf(one.object));
+      for (const update of record.kind === RecordKind.COMMIT ? record.updates : [record]) {
+        if (update.kind === RecordKind.UPDATE && !isRelocation(update))
+          streams.push(streamOf(update.object));
       }
     }
   } catch (error) {
