@@ -79,7 +79,7 @@ class Bench {
       ...(adopt && { adopt }),
       threads: this.threads,
       grid: this.grid,
-      directory: (actor) => (actor >= ABSENT ? NO_THREAD : Math.floor((actor - ANNE) / 10)),
+      threadOfActor: (actor) => (actor >= ABSENT ? NO_THREAD : Math.floor((actor - ANNE) / 10)),
       onMembership: () => {
         this.membershipCalls++;
       },

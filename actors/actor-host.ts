@@ -50,7 +50,7 @@ interface ActorHostOptions {
   readonly thread: ThreadIndex;
   readonly threads: ThreadTable;
   readonly grid: MailboxGrid;
-  readonly directory: HostLookup;
+  readonly threadOfActor: HostLookup;
   /** This thread's flight. All the work of one poll() runs in a single flight. */
   readonly flight: Flight;
   /** Creates an actor when its first message arrives. Returns undefined if this thread cannot host it. */
@@ -158,7 +158,7 @@ export class ActorHost {
   /** Sends a message as `from`; see ActorContext.send. */
   send(from: ActorId, message: Message): void {
     message.from = from;
-    const thread = this.#options.directory(message.to);
+    const thread = this.#options.threadOfActor(message.to);
     if (thread === this.#options.thread) return void this.#local.push(encoded(message));
     const peer = this.#peerOf[thread] ?? this.#newPeer(thread);
     // The receiver has no live host thread, so the message is dropped.
@@ -198,12 +198,12 @@ export class ActorHost {
   #dispatch(message: Message): void {
     this.#enterFlight();
     const index = this.#actorIndex[message.to];
-    const hosted = index < 0 ? this.#adopted(message.to) : this.#actors[index];
+    const hosted = index < 0 ? this.#adoptActor(message.to) : this.#actors[index];
     // Drop messages for an actor that belonged to a previous thread with this index.
     hosted?.actor.receive(message, hosted);
   }
 
-  #adopted(id: ActorId): HostedActor | undefined {
+  #adoptActor(id: ActorId): HostedActor | undefined {
     const actor = this.#options.adopt?.(id);
     return actor && this.add(id, actor);
   }

@@ -32,7 +32,7 @@ class Bench {
   readonly behaviours: readonly Behaviour[];
   readonly exits: Exit[] = [];
   /** Awaited before a thread is replaced. If undefined, threads are not replaced. */
-  vacated: ((thread: number, closing: AbortSignal) => Promise<void>) | undefined;
+  whenReplaceable: ((thread: number, closing: AbortSignal) => Promise<void>) | undefined;
   /** If true, starting a thread fails. */
   isFull = false;
   readonly replies: Message[] = [];
@@ -72,7 +72,7 @@ class Bench {
           },
         },
         onExit: (thread, error) => this.exits.push({ thread, error }),
-        ...(this.vacated && { vacated: this.vacated }),
+        ...(this.whenReplaceable && { whenReplaceable: this.whenReplaceable }),
       },
       waits,
     );
@@ -90,9 +90,15 @@ class Bench {
     if (this.#host === undefined) {
       const { threads } = this.memory;
       assert.is(threads.claim(thread, thread + 1), thread);
-      const directory = hostLookupOf(this.memory.hosts);
+      const threadOfActor = hostLookupOf(this.memory.hosts);
       const flight = new Flight(threads, thread);
-      this.#host = new ActorHost({ thread, threads, grid: this.memory.grid(), directory, flight });
+      this.#host = new ActorHost({
+        thread,
+        threads,
+        grid: this.memory.grid(),
+        threadOfActor,
+        flight,
+      });
       this.#host.add(clientActor(thread), {
         role: 'test',
         receive: (message) => void this.replies.push(Object.assign(new Message(), message)),
@@ -226,7 +232,7 @@ inLongRun(actorSystem)(
   'replaces an exited thread with a working one under a new incarnation',
   async () => {
     const one = bench('serve', 'serve', 'serve');
-    one.vacated = async () => {};
+    one.whenReplaceable = async () => {};
     const system = await one.start();
     const { threads } = one.memory;
     const before = threads.incarnation(1);
@@ -250,7 +256,7 @@ inLongRun(actorSystem)(
 inLongRun(actorSystem)('retries when the system cannot start a thread', async () => {
   const one = bench('serve', 'serve', 'serve');
   let asked = 0;
-  one.vacated = async () => void asked++;
+  one.whenReplaceable = async () => void asked++;
   const system = await one.start();
   one.isFull = true;
   await within(DEADLINE_MS, 'the kill', system.kill(1));
@@ -272,17 +278,17 @@ actorSystem('ignores a kill of a deferred thread that could not be started', asy
 
 actorSystem('rejects a failed start even while a replacement is pending', async () => {
   const one = bench('serve', 'exit', 'serve');
-  one.vacated = (_thread, closing) =>
+  one.whenReplaceable = (_thread, closing) =>
     new Promise((resolve) => closing.addEventListener('abort', () => resolve()));
   await failed(within(DEADLINE_MS, 'the start', one.start()));
   assert.is(workers(), 0);
 });
 
-actorSystem('gives the index to a successor only once it is vacated', async () => {
+actorSystem('gives the index to a successor only once the thread is replaceable', async () => {
   const one = bench('serve', 'serve', 'serve');
   let vacate = (): void => {};
   const asked: number[] = [];
-  one.vacated = (thread) =>
+  one.whenReplaceable = (thread) =>
     new Promise((resolve) => {
       asked.push(thread);
       vacate = resolve;
@@ -305,7 +311,7 @@ inLongRun(actorSystem)(
   'keeps restarting a thread that dies before it is ready, and can still be closed',
   async () => {
     const one = bench('serve', 'serve', 'exit-later');
-    one.vacated = async () => {};
+    one.whenReplaceable = async () => {};
     const system = await one.start();
     const before = one.memory.threads.incarnation(2);
     await within(DEADLINE_MS, 'the kill', system.kill(2));
@@ -320,7 +326,7 @@ inLongRun(actorSystem)(
 inLongRun(actorSystem)('replaces no thread once it is closing', async () => {
   const one = bench('serve', 'serve');
   let vacate = (): void => {};
-  one.vacated = () =>
+  one.whenReplaceable = () =>
     new Promise((resolve) => {
       vacate = resolve;
     });

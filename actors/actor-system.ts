@@ -53,7 +53,7 @@ interface ActorSystemOptions<Data extends ActorThreadData> {
    * Resolves once all actors of the dead thread have moved elsewhere, so that its index can be reused, or
    * once `closing` is aborted. Without this option, threads that exit are not replaced.
    */
-  readonly vacated?: (thread: ThreadIndex, closing: AbortSignal) => Promise<void>;
+  readonly whenReplaceable?: (thread: ThreadIndex, closing: AbortSignal) => Promise<void>;
   /** Called for each message that an actor thread posts to its parent. */
   readonly onMessage?: (thread: ThreadIndex, message: unknown) => void;
 }
@@ -226,13 +226,13 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   }
 
   #onExit(thread: ThreadIndex, incarnation: number, error: TangoError): void {
-    const { memory, flight, onExit, vacated } = this.#options;
+    const { memory, flight, onExit, whenReplaceable } = this.#options;
     memory.threads.markExited(thread, incarnation);
     retireChunksOf(memory, flight, incarnation);
     memory.threads.wakeAll();
     if (this.#isClosing) return;
     onExit?.(thread, error);
-    if (vacated === undefined) return;
+    if (whenReplaceable === undefined) return;
     const respawn = this.#respawn(thread).finally(() => this.#respawns.delete(respawn));
     this.#respawns.add(respawn);
   }
@@ -242,7 +242,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     const failures = this.#failedStarts[thread] ?? 0;
     const pauseMs = Math.min(RESPAWN_MS * 2 ** failures, RESPAWN_MS_MAX);
     if (failures > 0) await unrefDelay(pauseMs, signal);
-    if (!this.#isClosing) await this.#options.vacated?.(thread, signal);
+    if (!this.#isClosing) await this.#options.whenReplaceable?.(thread, signal);
     if (this.#isClosing) return;
     this.#options.memory.threads.release(thread);
     // Count this start as failed in advance. #launch() resets the count once the thread is ready.

@@ -72,7 +72,7 @@ export function runActorThread(
     thread: data.thread,
     threads: memory.threads,
     grid: memory.grid(),
-    directory: hostLookupOf(memory.hosts),
+    threadOfActor: hostLookupOf(memory.hosts),
     flight,
     adopt,
     onMembership: () => {

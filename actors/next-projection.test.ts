@@ -6,13 +6,13 @@ import type { UnitId } from './actor-ids.ts';
 import {
   cloned,
   forgetRanges,
-  grown,
   joined,
   type Rebuild,
   rebuildOf,
-  refilled,
   type WrittenLimitOf,
+  withAddedChains,
   withoutUnits,
+  withRefilledChains,
   withSequencer,
 } from './next-projection.ts';
 import {
@@ -132,15 +132,15 @@ nextProjection('shortens a chain without a spare, and fills it when one is free'
   ]);
 
   const refill = { replicas: 2, writtenLimitOf: limits({ ...AT_50K, 7: 6 * K }) };
-  assert.is(refilled(projection, { ...refill, spares: [] }), undefined);
-  const later = refilled(projection, { ...refill, spares: [9, 10] });
+  assert.is(withRefilledChains(projection, { ...refill, spares: [] }), undefined);
+  const later = withRefilledChains(projection, { ...refill, spares: [9, 10] });
   assert.equal(later?.taken, [9]);
   assert.equal(later?.projection.epoch, 3);
   assert.equal(later?.projection.ranges.slice(1), [
     { from: 40 * K, to: 52 * K, extents: [extent([4, 5]), extent([7])] },
     { from: 52 * K, extents: [extent([4, 5], 6 * K), extent([7, 9], 6 * K)] },
   ]);
-  assert.is(refilled(BEFORE, { ...refill, spares: [9] }), undefined, 'no chain is short');
+  assert.is(withRefilledChains(BEFORE, { ...refill, spares: [9] }), undefined, 'no chain is short');
 });
 
 nextProjection('assigns spares in order, to the shortest chain first', () => {
@@ -186,7 +186,11 @@ nextProjection('keeps positions without any replica as lost', () => {
     40 * K,
     'nothing can be written',
   );
-  const later = refilled(without, { spares: [8], replicas: 2, writtenLimitOf: limits(AT_50K) });
+  const later = withRefilledChains(without, {
+    spares: [8],
+    replicas: 2,
+    writtenLimitOf: limits(AT_50K),
+  });
   assert.equal(later?.projection.ranges, projection.ranges);
 });
 
@@ -216,7 +220,7 @@ nextProjection('keeps the data of a dead source in its rebuilt successor', () =>
 nextProjection('orders pending rebuilds by range, then by chain', () => {
   let current = projectionOf({ from: 0, extents: [extent([0, 1, 2]), extent([3, 4, 5])] });
   current = lose(current, [0, 1, 4], [6, 7, 8], { 2: 10, 3: 10 }, 3).projection;
-  current = grown(current, [], 31);
+  current = withAddedChains(current, [], 31);
   const order: Rebuild[] = [];
   for (let rebuild = rebuildOf(current); rebuild !== undefined; rebuild = rebuildOf(current)) {
     order.push(rebuild);
@@ -234,7 +238,7 @@ nextProjection('orders pending rebuilds by range, then by chain', () => {
 });
 
 nextProjection('rebuilds the rows of a range that ended before the loss', () => {
-  const current = grown(firstProjection(2, 2, SEQUENCER), [[2, 3]], 100);
+  const current = withAddedChains(firstProjection(2, 2, SEQUENCER), [[2, 3]], 100);
   const { projection } = lose(current, [0], [4], { 0: 110, 1: 110 });
   assert.equal(projection.ranges, [
     { from: 0, to: 100, extents: [extent([1])] },
@@ -283,22 +287,22 @@ nextProjection('rejects a rebuild from another projection', () => {
 
 nextProjection('adds capacity from a position on', () => {
   const current = firstProjection(4, 2, SEQUENCER);
-  assert.equal(grown(current, [[4, 5]], 101).ranges, [
+  assert.equal(withAddedChains(current, [[4, 5]], 101).ranges, [
     { from: 0, to: 101, extents: [extent([0, 1]), extent([2, 3])] },
     { from: 101, extents: [extent([0, 1], 51), extent([2, 3], 50), extent([4, 5])] },
   ]);
-  const unused = grown(grown(current, [[4, 5]], 101), [[6, 7]], 101);
+  const unused = withAddedChains(withAddedChains(current, [[4, 5]], 101), [[6, 7]], 101);
   assert.equal(unused.ranges[1], {
     from: 101,
     extents: [extent([0, 1], 51), extent([2, 3], 50), extent([4, 5]), extent([6, 7])],
   });
   assert.is(unused.ranges.length, 2, 'a range of no positions is replaced');
-  assert.equal(grown(current, [], 100).ranges, current.ranges, 'nothing was added');
+  assert.equal(withAddedChains(current, [], 100).ranges, current.ranges, 'nothing was added');
 });
 
 nextProjection('gives no new position to an extent without a replica', () => {
   const lost = lose(firstProjection(4, 2, SEQUENCER), [0, 1], []).projection;
-  assert.equal(grown(lost, [[4, 5]], 100).ranges, [
+  assert.equal(withAddedChains(lost, [[4, 5]], 100).ranges, [
     { from: 0, to: 100, extents: [extent([]), extent([2, 3])] },
     { from: 100, extents: [extent([2, 3], 50), extent([4, 5])] },
   ]);
@@ -310,10 +314,13 @@ nextProjection('rejects adding a unit that is in use, or a range below the activ
   assert.throws(() => lose(BEFORE, [6], [0], AT_50K), serves);
   assert.throws(() => lose(BEFORE, [6], [6], AT_50K), serves);
   const short = lose(BEFORE, [6], []).projection;
-  assert.throws(() => refilled(short, { spares: [7], replicas: 2, writtenLimitOf }), serves);
-  assert.throws(() => grown(BEFORE, [[8, 3]], 60 * K), serves);
-  assert.throws(() => grown(BEFORE, [[8, 8]], 60 * K), /one place of a range/);
-  assert.throws(() => grown(BEFORE, [[8, 9]], 40 * K - 1), /below the active range/);
+  assert.throws(
+    () => withRefilledChains(short, { spares: [7], replicas: 2, writtenLimitOf }),
+    serves,
+  );
+  assert.throws(() => withAddedChains(BEFORE, [[8, 3]], 60 * K), serves);
+  assert.throws(() => withAddedChains(BEFORE, [[8, 8]], 60 * K), /one place of a range/);
+  assert.throws(() => withAddedChains(BEFORE, [[8, 9]], 40 * K - 1), /below the active range/);
 });
 
 nextProjection('records a new sequencer and its first epoch', () => {
@@ -325,7 +332,7 @@ nextProjection('records a new sequencer and its first epoch', () => {
 });
 
 nextProjection('forgets the ranges of a trimmed prefix', () => {
-  const current = grown(grown(BEFORE, [[8, 9]], 50 * K), [[10, 11]], 60 * K);
+  const current = withAddedChains(withAddedChains(BEFORE, [[8, 9]], 50 * K), [[10, 11]], 60 * K);
   const [, second, third, active] = current.ranges;
   const gone = (to: number): Range => ({ from: 0, to, extents: [extent([])] });
   const { ranges } = current;
@@ -399,7 +406,7 @@ class ModelLog {
   }
 
   refill(spareCount: number): void {
-    const step = refilled(this.current, this.#refill(spareCount));
+    const step = withRefilledChains(this.current, this.#refill(spareCount));
     if (step !== undefined) this.#step(step.projection, step.taken, (chain) => chain);
   }
 
@@ -409,7 +416,7 @@ class ModelLog {
     );
     const at = this.tail + above;
     const before = this.map;
-    const projection = grown(this.current, added, at);
+    const projection = withAddedChains(this.current, added, at);
     this.growths++;
     const next = new ProjectionMap(projection);
     for (let position = this.#forgottenTo; position < at; position++) {

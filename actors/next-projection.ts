@@ -83,7 +83,7 @@ export function withoutUnits(
 }
 
 /** Adds spares to the short chains of the active range. Returns undefined if there is nothing to do. */
-export function refilled(current: Projection, refill: Refill): Refilled | undefined {
+export function withRefilledChains(current: Projection, refill: Refill): Refilled | undefined {
   const short = activeOf(current.ranges).extents.map(({ chain }) => chain.length < refill.replicas);
   if (refill.spares.length === 0 || !short.includes(true)) return undefined;
   return refilledRanges(current, current.ranges, short, refill);
@@ -92,7 +92,11 @@ export function refilled(current: Projection, refill: Refill): Refilled | undefi
 /**
  * Adds one extent for each of `chains`, starting at position `at`. No position from `at` on may be granted.
  */
-export function grown(current: Projection, chains: readonly UnitId[][], at: number): Projection {
+export function withAddedChains(
+  current: Projection,
+  chains: readonly UnitId[][],
+  at: number,
+): Projection {
   const active = activeOf(current.ranges);
   const { from, extents } = active;
   assert(at >= from, 'a new range must not begin below the active range');

@@ -67,42 +67,42 @@ placement('puts the replicas of a chain on different threads where there are eno
   }
 });
 
-placement('places every unit on the one thread where the directory finds it', () => {
+placement('places every unit on the one thread where the lookup finds it', () => {
   const placed = placeActors(4, 7);
-  const directory = hostLookupOf(settled(placed));
+  const threadOfActor = hostLookupOf(settled(placed));
   const found: number[] = [];
   for (let thread = 0; thread < placed.actorThreads; thread++) {
     for (const unit of unitsOn(placed, thread)) {
       found.push(unit);
-      assert.is(directory(unitActor(unit)), thread);
+      assert.is(threadOfActor(unitActor(unit)), thread);
     }
   }
   assert.equal(found.sort(), [0, 1, 2, 3, 4, 5, 6]);
 });
 
 placement('finds the sequencer, and a client on the thread it is named after', () => {
-  const directory = hostLookupOf(settled(placeActors(2, 1)));
-  assert.is(directory(sequencerActor(0)), 0);
-  for (const thread of [0, 1, 2, 31]) assert.is(directory(clientActor(thread)), thread);
+  const threadOfActor = hostLookupOf(settled(placeActors(2, 1)));
+  assert.is(threadOfActor(sequencerActor(0)), 0);
+  for (const thread of [0, 1, 2, 31]) assert.is(threadOfActor(clientActor(thread)), thread);
 });
 
 placement('finds no thread for an actor that was not placed', () => {
-  const directory = hostLookupOf(settled(placeActors(2, 3)));
-  assert.is(directory(unitActor(3)), NO_THREAD);
-  assert.is(directory(sequencerActor(1)), NO_THREAD);
+  const threadOfActor = hostLookupOf(settled(placeActors(2, 3)));
+  assert.is(threadOfActor(unitActor(3)), NO_THREAD);
+  assert.is(threadOfActor(sequencerActor(1)), NO_THREAD);
 });
 
 placement('follows an actor that moves, from the next lookup on', () => {
   const hosts = settled(placeActors(3, 2));
-  const directory = hostLookupOf(hosts);
-  assert.is(directory(unitActor(0)), 1);
+  const threadOfActor = hostLookupOf(hosts);
+  assert.is(threadOfActor(unitActor(0)), 1);
   hosts.move(hostIndexOf(unitActor(0)), 2);
   assert.equal(
-    [0, 1].map((unit) => directory(unitActor(unit))),
+    [0, 1].map((unit) => threadOfActor(unitActor(unit))),
     [2, 2],
   );
   hosts.move(hostIndexOf(sequencerActor(0)), NO_THREAD);
-  assert.is(directory(sequencerActor(0)), NO_THREAD);
+  assert.is(threadOfActor(sequencerActor(0)), NO_THREAD);
 });
 
 placement('maps all units of one memory to one actor, and each sequencer to its own', () => {

@@ -210,7 +210,7 @@ sequencer('serves no request after being replaced, until it is built for the nex
   const bench = new Bench();
   bench.next([7]);
   bench.ask(MessageType.SEQUENCER_SEAL, { epoch: 3, value: REPLACED });
-  assert.is(bench.memory.requiredBuild(), 4);
+  assert.is(bench.memory.requiredBuildEpoch(), 4);
   assert.is(bench.ask(MessageType.SEQUENCER_NEXT, { epoch: 3 }).outcome, SEALED);
   const early = bench.ask(MessageType.SEQUENCER_NEXT, { epoch: 4, streams: [8] });
   assert.is(early.outcome, SEQUENCER_BUSY, 'not sealed, not built');
@@ -226,7 +226,7 @@ sequencer('is not stopped by the seal of an older epoch', () => {
   bench.ask(MessageType.SEQUENCER_SEAL, { epoch: 7 });
   bench.ask(MessageType.SEQUENCER_SEAL, { epoch: 2, value: REPLACED });
   assert.is(bench.memory.sealedEpoch(), 7);
-  assert.is(bench.memory.requiredBuild(), 3);
+  assert.is(bench.memory.requiredBuildEpoch(), 3);
   assert.is(bench.ask(MessageType.SEQUENCER_NEXT, { epoch: 3 }).outcome, SEALED);
 });
 

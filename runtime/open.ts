@@ -165,7 +165,7 @@ function startActorThreads(
       flight,
       entry: threadEntry('runtime/log-worker'),
       extra: { times, watch, backend: forBackendThread },
-      vacated: (thread, closing) => supervision.vacated(thread, closing),
+      whenReplaceable: (thread, closing) => supervision.whenReplaceable(thread, closing),
       onMessage: (_thread, message) => supervision.onMessage(message as StalledMessage),
     },
     waits,

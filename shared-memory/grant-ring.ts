@@ -7,7 +7,7 @@
  *   stream + 1      (wraps)
  *
  * A position is recorded under the sequencer's lock, BEFORE the tail passes it. Its word is reused one lap
- * later, so a reader must compare with the tail AFTER its loads (SequencerMemory.nextOf).
+ * later, so a reader must compare with the tail AFTER its loads (SequencerMemory.nextCandidate).
  */
 import { STREAM_MASK } from './stream-header.ts';
 
@@ -31,7 +31,8 @@ export class GrantRing {
   }
 
   /**
-   * Records that `position` is granted to the first `count` of `streams`. Pairs with the load in nextOf().
+   * Records that `position` is granted to the first `count` of `streams`. Pairs with the load in
+   * nextCandidate().
    */
   record(position: number, streams: ArrayLike<number>, count: number): void {
     let word = NO_STREAM;
@@ -46,8 +47,8 @@ export class GrantRing {
     }
   }
 
-  /** Implements SequencerMemory.nextOf(), which also validates the result against the tail. */
-  nextOf(streams: StreamSet, from: number, to: number): number {
+  /** Implements SequencerMemory.nextCandidate(), which also validates the result against the tail. */
+  nextCandidate(streams: StreamSet, from: number, to: number): number {
     // Remember the last stream skipped, because consecutive positions often belong to the same stream.
     let skipped = NO_STREAM;
     for (let at = from; at < to; at++) {

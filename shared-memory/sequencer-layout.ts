@@ -52,7 +52,7 @@ export const STREAM_CAPACITY = 4 / WORD_BYTES;
 export const INDEX_CAPACITY = 8 / WORD_BYTES;
 export const GRANT_RING_LENGTH = 12 / WORD_BYTES;
 export const SEALED_EPOCH = 64 / WORD_BYTES;
-export const REQUIRED_BUILD = 68 / WORD_BYTES;
+export const REQUIRED_BUILD_EPOCH = 68 / WORD_BYTES;
 export const BUILT_EPOCH = 72 / WORD_BYTES;
 export const LOCK_OFFSET = 128;
 /** The tail is split into two 32-bit words, because a 64-bit load is several times slower. */

@@ -36,7 +36,7 @@ sequencer('serves no thread in fresh memory', () => {
   for (const epoch of [0, 1, 1000]) assert.not(memory.serves(epoch));
   assert.is(memory.sealedEpoch(), 0);
   assert.is(memory.builtEpoch(), 0);
-  assert.is(memory.requiredBuild(), 0);
+  assert.is(memory.requiredBuildEpoch(), 0);
   assert.is(memory.lockOwner(), 0);
   assert.is(memory.tail(), 0);
   assert.is(memory.decidedMark(), 0);
@@ -86,14 +86,14 @@ sequencer('never lowers an epoch or a mark', () => {
   fc.assert(
     fc.property(fc.array(fc.nat({ max: 1_000_000 }), { minLength: 1 }), (values) => {
       for (const value of values) {
-        const before = [memory.sealedEpoch(), memory.requiredBuild(), memory.builtEpoch()];
+        const before = [memory.sealedEpoch(), memory.requiredBuildEpoch(), memory.builtEpoch()];
         const checkpoint = memory.checkpointPosition();
         memory.seal(value);
         memory.requireBuild(value + 1);
         memory.setBuilt(value + 2);
         memory.raiseCheckpointPosition(value * 2 ** 32);
         assert.is(memory.sealedEpoch(), Math.max(before[0], value));
-        assert.is(memory.requiredBuild(), Math.max(before[1], value + 1));
+        assert.is(memory.requiredBuildEpoch(), Math.max(before[1], value + 1));
         assert.is(memory.builtEpoch(), Math.max(before[2], value + 2));
         assert.is(memory.checkpointPosition(), Math.max(checkpoint, value * 2 ** 32));
       }
@@ -137,7 +137,7 @@ sequencer('stores every field in a separate word', () => {
   const memory = fresh();
   const words = [
     () => memory.sealedEpoch(),
-    () => memory.requiredBuild(),
+    () => memory.requiredBuildEpoch(),
     () => memory.builtEpoch(),
     () => memory.lockOwner(),
     () => memory.tail(),

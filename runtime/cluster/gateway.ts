@@ -141,7 +141,7 @@ export class Gateway implements Actor, ClusterListener {
       this.ended(new TangoError('ERR_CLUSTER', text));
       return log.close();
     }
-    await this.#reached(end);
+    await this.#waitForTail(end);
     this.#sender.begin(log);
   }
 
@@ -167,7 +167,7 @@ export class Gateway implements Actor, ClusterListener {
       case MessageType.GATEWAY_TRIM:
         return this.#replyAsync(message, (log, { position }) => this.#trimFor(log, position));
       case MessageType.GATEWAY_SYNC:
-        return this.#replyAsync(message, async (log) => this.#reached(await log.sync()));
+        return this.#replyAsync(message, async (log) => this.#waitForTail(await log.sync()));
       default:
         return this.#client.receive(message);
     }
@@ -298,7 +298,7 @@ export class Gateway implements Actor, ClusterListener {
     return position;
   }
 
-  async #reached(position: Position): Promise<Position> {
+  async #waitForTail(position: Position): Promise<Position> {
     await this.#waiting.once(() => this.#client.tail() >= position);
     return position;
   }

@@ -85,7 +85,7 @@ export class MailboxLink {
       thread,
       threads: memory.threads,
       grid: memory.grid(),
-      directory: hostLookupOf(memory.hosts),
+      threadOfActor: hostLookupOf(memory.hosts),
       flight,
       onMembership: () => this.client.onMembership(),
     });

@@ -43,7 +43,7 @@ export class ViewDigests {
   constructor(link: ViewsLink, playback: Playback, hosted: Hosted) {
     this.#link = link;
     this.#hosted = hosted;
-    this.#scan = playback.standing((object, player) => this.#visit(object, player));
+    this.#scan = playback.startViewScan((object, player) => this.#visit(object, player));
   }
 
   /** Called at a mark, when exactly the entries below `covered` have been played. */

@@ -15,11 +15,11 @@ import { type ActorId, MessageType } from '../../actors/message.ts';
 import {
   cloned,
   forgetRanges,
-  grown,
   joined,
   type Rebuild,
-  refilled,
+  withAddedChains,
   withoutUnits,
+  withRefilledChains,
   withSequencer,
 } from '../../actors/next-projection.ts';
 import { NO_SEQUENCER, type Projection, type ProjectionMap } from '../../actors/projection.ts';
@@ -221,7 +221,7 @@ function nextProjection(
     tail: tailOf(memory, map),
   };
   if (change.lost !== undefined) return withoutUnits(current, { ...refill, lost: change.lost });
-  if (change.refill) return refilled(current, refill) ?? unchanged(current);
+  if (change.refill) return withRefilledChains(current, refill) ?? unchanged(current);
   if (change.joined !== undefined) {
     return { projection: joined(current, change.joined), taken: [] };
   }
@@ -230,7 +230,7 @@ function nextProjection(
   for (let i = 0; i < change.add; i += replicas) chains.push(units.slice(i, i + replicas));
   // Also check the units, because a sequencer that is not built yet may not know what has been written.
   const at = Math.max(tailOf(memory, map), slowTailOf(memory, map));
-  return { projection: grown(current, chains, at), taken: units.slice(0, change.add) };
+  return { projection: withAddedChains(current, chains, at), taken: units.slice(0, change.add) };
 }
 
 function unchanged(current: Projection): { projection: Projection; taken: readonly UnitId[] } {

@@ -58,7 +58,7 @@ function isSequencerLost({ map, memory, membership }: LogAccess, isDead: IsDead)
   const owner = sequencer.lockOwner();
   if (owner !== 0 && !membership.lives(owner)) return true;
   // A thread sealed the sequencer to replace it, but never installed the next projection.
-  if (sequencer.requiredBuild() > map.projection.sequencerSince) return true;
+  if (sequencer.requiredBuildEpoch() > map.projection.sequencerSince) return true;
   return isDead(map.sequencer) && hasActorThreads(memory);
 }
 

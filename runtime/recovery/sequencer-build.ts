@@ -74,7 +74,7 @@ function install(client: LogAccess, tail: Position, state: StreamState): boolean
   const { sequencer } = client.memory;
   const { sequencerSince } = client.map.projection;
   // This sequencer has been sealed for replacement. (A seal for adding units leaves it in place.)
-  if (sequencer.requiredBuild() > sequencerSince) return false;
+  if (sequencer.requiredBuildEpoch() > sequencerSince) return false;
   if (!sequencer.tryLock(client.incarnation)) return false;
   if (sequencer.builtEpoch() < sequencerSince) {
     sequencer.resetStreams(state.historyStart);

@@ -63,7 +63,7 @@ function* copyRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> 
       yield* pause(LOCKED_PAUSE_MS);
       continue;
     }
-    const isSame = sequencer.builtEpoch() === built && sequencer.requiredBuild() <= built;
+    const isSame = sequencer.builtEpoch() === built && sequencer.requiredBuildEpoch() <= built;
     const end = isSame ? Math.min(records.length + RECORDS_PER_LOCK, sequencer.streamsKnown) : 0;
     for (let record = records.length; record < end; record++) {
       const positions = Array.from({ length: sequencer.backpointers }, (_, i) =>

@@ -76,7 +76,7 @@ export class Supervision {
    * or as soon as no other thread could host them. Starting a thread occupies a core for tens of
    * milliseconds, and the repair has priority.
    */
-  async vacated(thread: ThreadIndex, closing: AbortSignal): Promise<void> {
+  async whenReplaceable(thread: ThreadIndex, closing: AbortSignal): Promise<void> {
     const ended = AbortSignal.any([closing, this.#ending.signal]);
     for (let waitedMs = 0; !ended.aborted && this.#hostsActors(thread); waitedMs += POLL_MS) {
       if (!hasActorThreads(this.#memory)) return;
@@ -101,7 +101,7 @@ export class Supervision {
   /** Whether a new sequencer is still scanning the log. */
   get #isBuilding(): boolean {
     const { sequencer } = this.#memory;
-    return sequencer.builtEpoch() < sequencer.requiredBuild();
+    return sequencer.builtEpoch() < sequencer.requiredBuildEpoch();
   }
 
   #hostsActors(thread: ThreadIndex): boolean {

@@ -161,7 +161,7 @@ function hostOn(
     thread,
     threads: memory.threads,
     grid: memory.grid(),
-    directory: hostLookupOf(memory.hosts),
+    threadOfActor: hostLookupOf(memory.hosts),
     flight,
     adopt: (id) =>
       clientThreadOf(id) === NO_THREAD ? adoptedActor(memory, id, thread) : undefined,

@@ -97,14 +97,14 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     what: 'a sequencer serves before it is built',
     file: 'shared-memory/sequencer-memory',
-    edits: [['built >= this.requiredBuild()', 'built >= 0']],
+    edits: [['built >= this.requiredBuildEpoch()', 'built >= 0']],
     seenBy: seedsFrom(34),
     andBy: explored(TWO_ENTRIES, /the stream is at|replicas|two positions|acknowledged/),
   },
   {
     what: 'the tail of an unbuilt sequencer is trusted',
     file: 'actors/log-memory',
-    edits: [['sequencer.builtEpoch() >= sequencer.requiredBuild()', 'true']],
+    edits: [['sequencer.builtEpoch() >= sequencer.requiredBuildEpoch()', 'true']],
     seenBy: paper('sequencer-paper'),
   },
   {

@@ -69,12 +69,12 @@ export const ThreadFlag = {
   /** The thread has run several jobs at once, so a crash cannot be attributed to one job. */
   CONCURRENT: 1,
   /** The thread is about to be terminated on purpose, so its exit costs no attempt. */
-  ENDING: 2,
+  TERMINATING: 2,
   /** The thread's jobs were released, and it takes no more jobs. */
   STOPPED: 4,
   /** The thread is exiting with running jobs, so a later shutdown does not refund their attempts. */
   CRASHED: 8,
-  /** Like ENDING, for a migration. Removed if the migration fails. */
+  /** Like TERMINATING, for a migration. Removed if the migration fails. */
   MIGRATING: 16,
 } as const;
 export type ThreadFlag = (typeof ThreadFlag)[keyof typeof ThreadFlag];

@@ -340,7 +340,7 @@ table('a stop refunds every attempt, and rejects a take that was in flight', () 
   jobs.apply([STOP_THREADS, [THREAD_A, THREAD_B], 0]);
   assert.equal([jobs.get('a')?.attempt, keysOf(jobs, 'running')], [0, ['b', 'c']]);
   assert.is(jobs.take(THREAD_A, 0), undefined);
-  jobs.apply([FLAG_THREADS, [REMOTE], ThreadFlag.ENDING]);
+  jobs.apply([FLAG_THREADS, [REMOTE], ThreadFlag.TERMINATING]);
   for (const thread of [THREAD_A, THREAD_B, REMOTE]) jobs.end(thread, 0);
   assert.equal([keysOf(jobs, 'waiting'), keysOf(jobs, 'failed')], [['a', 'c'], ['b']]);
   assert.equal([jobs.get('c')?.attempt, [...jobs.flaggedThreads()]], [0, []]);
@@ -459,12 +459,12 @@ table('a crash counts against an isolated job only if it has been alone since it
 
 table('a failed migration does not clear the flag set by drain()', () => {
   const jobs = new Jobs<number>();
-  jobs.apply([FLAG_THREADS, [THREAD_A], ThreadFlag.ENDING]);
+  jobs.apply([FLAG_THREADS, [THREAD_A], ThreadFlag.TERMINATING]);
   for (const code of [FLAG_THREADS, UNFLAG_THREADS] as const) {
     jobs.apply([code, [THREAD_A, THREAD_B], ThreadFlag.MIGRATING]);
   }
   assert.equal(
-    [[...jobs.flaggedThreads()], jobs.hasFlag(THREAD_A, ThreadFlag.ENDING)],
+    [[...jobs.flaggedThreads()], jobs.hasFlag(THREAD_A, ThreadFlag.TERMINATING)],
     [[THREAD_A], true],
   );
 });

@@ -222,7 +222,7 @@ function recover<T>(
   if (length > 1) table.addFlag([thread], ThreadFlag.CONCURRENT);
   const wasAlone = !table.hasFlag(thread, ThreadFlag.CONCURRENT);
   const wasOrderly =
-    table.hasFlag(thread, ThreadFlag.ENDING) || table.hasFlag(thread, ThreadFlag.MIGRATING);
+    table.hasFlag(thread, ThreadFlag.TERMINATING) || table.hasFlag(thread, ThreadFlag.MIGRATING);
   const crashed: CrashedAttempt<T>[] = [];
   for (const key of keys) {
     const job = table.get(key);

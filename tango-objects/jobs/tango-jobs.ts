@@ -506,7 +506,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       .filter((thread) => thread >= first && thread <= last)
       .filter((thread) => !this.#table.hasFlag(thread, ThreadFlag.CRASHED));
     if (threads.length === 0) return;
-    await this.#durably(() => this.#change([FLAG_THREADS, threads, ThreadFlag.ENDING]));
+    await this.#durably(() => this.#change([FLAG_THREADS, threads, ThreadFlag.TERMINATING]));
   }
 
   /** Waits for the disk regardless of the object's durability: the process may exit after drain(). */

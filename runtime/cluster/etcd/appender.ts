@@ -132,7 +132,7 @@ export class Appender {
     if (succeeded) {
       const number = found[2]!.version;
       this.#follower.appended(key, revision, number, value);
-      return { mark: { batches: number, base: 0 }, liveRevision: since };
+      return { mark: { batches: number, baseRevision: 0 }, liveRevision: since };
     }
     const [last, trim, member, own] = found;
     if (trim === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
@@ -141,7 +141,7 @@ export class Appender {
       const cause = this.#follower.divergedError();
       throw new EtcdFailure('refused', cause.message, cause);
     }
-    return { mark: { batches: last?.version ?? 0, base: trim.modRevision }, liveRevision };
+    return { mark: { batches: last?.version ?? 0, baseRevision: trim.modRevision }, liveRevision };
   }
 }
 

@@ -100,7 +100,7 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
   // but a trim in between means starting over.
   if (first.more) {
     const mark = await readMark(client, { keepsAlive: false });
-    if (mark.base !== found.base.modRevision) return readContents(client, known);
+    if (mark.baseRevision !== found.base.modRevision) return readContents(client, known);
   }
   const storedBatches = all.flatMap(({ key, createRevision }) => {
     const name = keys.batchOf(key);
@@ -179,7 +179,7 @@ export interface LogEnd {
   /** The number of batches ever appended, including trimmed ones. */
   readonly batches: number;
   /** The revision at which the base key was last modified. Every trim increases it. */
-  readonly base: number;
+  readonly baseRevision: number;
 }
 
 export async function readMark(client: EtcdClient, options: RequestOptions): Promise<LogEnd> {
@@ -188,9 +188,12 @@ export async function readMark(client: EtcdClient, options: RequestOptions): Pro
   const kvs = await readLinearizable(client, range, options);
   const head = kvs.find(({ key }) => key === keys.head);
   const base = kvs.find(({ key }) => key === keys.base);
-  // If the log has been deleted, `base` is Infinity, so the follower never reaches the mark. It reports the
-  // deletion instead.
-  return { batches: head?.version ?? 0, base: base?.modRevision ?? Number.POSITIVE_INFINITY };
+  // If the log has been deleted, `baseRevision` is Infinity, so the follower never reaches the mark. It
+  // reports the deletion instead.
+  return {
+    batches: head?.version ?? 0,
+    baseRevision: base?.modRevision ?? Number.POSITIVE_INFINITY,
+  };
 }
 
 type ReadBatch = readonly [StoredBatch, Uint8Array | undefined];

@@ -128,7 +128,7 @@ export class Follower {
   async readMark(patience: RequestOptions): Promise<LogEnd> {
     const { batches, base } = this.#seen;
     const mark = await readMark(this.#client, patience);
-    if (mark.batches >= batches && mark.base >= base.modRevision) return mark;
+    if (mark.batches >= batches && mark.baseRevision >= base.modRevision) return mark;
     await this.#checkHistory();
     return this.readMark(patience);
   }
@@ -385,8 +385,8 @@ export class Follower {
     this.#waiters.check();
   }
 
-  #has({ batches, base }: LogEnd): boolean {
-    return this.#seen.batches >= batches && this.#seen.base.modRevision >= base;
+  #has({ batches, baseRevision }: LogEnd): boolean {
+    return this.#seen.batches >= batches && this.#seen.base.modRevision >= baseRevision;
   }
 
   #end(error: TangoError): void {

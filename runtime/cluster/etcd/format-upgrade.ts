@@ -33,7 +33,7 @@ export async function upgradeFormat(
     ],
     success: [
       { put: { key: keys.meta, value: encodeMeta(meta) } },
-      ...(base === undefined ? [] : renaming(client, base)),
+      ...(base === undefined ? [] : baseRenameOperations(client, base)),
     ],
     failure: [{ range: { key: keys.meta } }, { range: { ...keys.liveKeys, keysOnly: true } }],
   });
@@ -51,7 +51,7 @@ export async function upgradeFormat(
  * upgrade also counts as a trimmed batch. A follower that has missed it finds a gap before the next batch,
  * and reads the keys again.
  */
-function renaming({ keys }: EtcdClient, { value }: KeyValue) {
+function baseRenameOperations({ keys }: EtcdClient, { value }: KeyValue) {
   const base = fromValue<Base>(value);
   return [
     { delete: { key: keys.baseOfFormat1 } },

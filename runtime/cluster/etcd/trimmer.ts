@@ -70,7 +70,7 @@ export class Trimmer {
     if (!answer.succeeded && found!.modRevision <= modRevision)
       throw this.#follower.divergedError();
     const base = answer.succeeded ? answer.revision : found!.modRevision;
-    await this.#follower.reach({ batches: 0, base }, this.#client.timeoutMs);
+    await this.#follower.reach({ batches: 0, baseRevision: base }, this.#client.timeoutMs);
     // If the value matches, an earlier attempt succeeded and its response was lost.
     return answer.succeeded || value.equals(found!.value);
   }

@@ -22,7 +22,7 @@ export class ViewScan {
   #order = this.unvisited.keys();
 
   /**
-   * @internal Use `Playback.standing`.
+   * @internal Use `Playback.startViewScan`.
    * @param unfinished A set that contains this instance at least while it has unvisited views.
    * @param tryVisit Runs its argument if the views are not being changed, and returns whether it did.
    * @param visit The visitor, called once for each view.

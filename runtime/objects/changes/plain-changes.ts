@@ -215,7 +215,7 @@ export class PlainChanges {
     const { client, playback } = this.#context;
     const { sequencer } = client.memory;
     const tail = client.tail();
-    const next = sequencer.nextOf({ has: (one) => one === stream }, playback.position, tail);
+    const next = sequencer.nextCandidate({ has: (one) => one === stream }, playback.position, tail);
     if (next < tail) playback.tryPlayTo(tail);
   }
 

@@ -34,7 +34,9 @@ export class StateEncoder {
 
   constructor(context: CheckpointContext) {
     this.#context = context;
-    this.#viewScan = context.playback.standing((object, player) => this.#freeze(object, player));
+    this.#viewScan = context.playback.startViewScan((object, player) =>
+      this.#freeze(object, player),
+    );
   }
 
   /** The size of each encoded state, in bytes. */

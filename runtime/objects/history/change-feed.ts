@@ -221,7 +221,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
         await this.#learnNames(trimmed);
         // The directory has forgotten objects dropped in that range, so their changes cannot be ruled out.
         if (this.#context.directory.forgotten >= entries.position) throw error;
-        await run(entries.skipTrimmed(trimmed, this.#chosen()));
+        await run(entries.skipTrimmed(trimmed, this.#reportableObjects()));
       }
     }
   }
@@ -232,7 +232,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   }
 
   /** Returns all objects whose changes the feed may report, including dropped objects. */
-  #chosen(): ChosenObject[] {
+  #reportableObjects(): ChosenObject[] {
     const { entries, dropped } = this.#context.directory;
     const names = this.#names;
     const all: ChosenObject[] = [];
@@ -305,7 +305,7 @@ class CommittedEntries {
       const { limit } = reach;
       if (this.#streams !== undefined) {
         const { sequencer } = this.#client.memory;
-        this.#position = sequencer.nextOf(this.#streams, this.#position, limit);
+        this.#position = sequencer.nextCandidate(this.#streams, this.#position, limit);
       }
       const position = this.#position;
       if (position >= limit) return undefined;

@@ -72,7 +72,7 @@ export class KnownCheckpoints {
   }
 }
 
-class Found {
+class CheckpointCache {
   /** The checkpoints that the current state may depend on. */
   readonly recent = new KnownCheckpoints();
   readonly all = new KnownCheckpoints();
@@ -80,11 +80,11 @@ class Found {
   sections: { readonly position: Position; readonly all: Sections } | undefined;
 }
 
-const foundByClient = new WeakMap<LogClient, Found>();
+const cacheByClient = new WeakMap<LogClient, CheckpointCache>();
 
-function foundOf(client: LogClient): Found {
-  let found = foundByClient.get(client);
-  if (found === undefined) foundByClient.set(client, (found = new Found()));
+function checkpointCacheOf(client: LogClient): CheckpointCache {
+  let found = cacheByClient.get(client);
+  if (found === undefined) cacheByClient.set(client, (found = new CheckpointCache()));
   return found;
 }
 
@@ -98,7 +98,7 @@ export function* checkpointsInLog(
   position: Position = Number.POSITIVE_INFINITY,
 ): Procedure<CheckpointTable> {
   const { sequencer, usage } = client.memory;
-  const found = foundOf(client);
+  const found = checkpointCacheOf(client);
   const recent = yield* found.recent.from(client, loader, () => usage.stateStart());
   const start = usage.stateStart();
   const isEnough =
@@ -161,7 +161,7 @@ export function* sectionsOf(
   loader: EntryLoader,
   position: Position,
 ): Procedure<Sections> {
-  const found = foundOf(client);
+  const found = checkpointCacheOf(client);
   if (found.sections?.position === position) return found.sections.all;
   const encoded = yield* indexAt(loader, position);
   if (encoded === undefined) throw trimmedError(position);
@@ -173,7 +173,7 @@ export function* sectionsOf(
 
 /** Drops cached sections that are older than the checkpoint record at `position`. */
 export function forgetSections(client: LogClient, position: Position): void {
-  const found = foundOf(client);
+  const found = checkpointCacheOf(client);
   if (found.sections && found.sections.position < position) found.sections = undefined;
 }
 

@@ -170,7 +170,7 @@ export class Judge {
       const entry = this.recent.get(at);
       if (entry === undefined) {
         const { sequencer, verdicts } = this.#client.memory;
-        const next = sequencer.nextOf(reads, at, position);
+        const next = sequencer.nextCandidate(reads, at, position);
         if (next === at) return verdicts.get(position, index);
         at = next - 1;
       } else if (isTouched(reads, entry.records, entry.records.length, entry.aborted)) return false;
@@ -200,7 +200,7 @@ export class Judge {
         one.isTouched = isTouched(one.reads, records, one.index, aborted);
       }
       for (; !one.isTouched && one.next < position; one.next++) {
-        one.next = this.#client.memory.sequencer.nextOf(one.reads, one.next, position);
+        one.next = this.#client.memory.sequencer.nextCandidate(one.reads, one.next, position);
         if (one.next === position) break;
         const entry = yield* this.#entryAt(one.next, found);
         const conflicts = isTouched(one.reads, entry.records, entry.records.length, entry.aborted);

@@ -104,7 +104,7 @@ export class Playback {
    * Returns a set of views to capture. `capture` is called for each view in it, at the latest BEFORE it
    * changes.
    */
-  standing(capture: (object: ObjectId, player: Player) => void): ViewScan {
+  startViewScan(capture: (object: ObjectId, player: Player) => void): ViewScan {
     const tryCapture = (body: () => void): boolean => {
       if (this.isFrozen || this.isApplying) return false;
       this.#runObjectCode(body);
@@ -230,7 +230,7 @@ export class Playback {
   /** Skips the entries of other streams, as far as the sequencer's memory identifies them. */
   #skipUnhosted(end: Position): void {
     const { sequencer } = this.#client.memory;
-    this.position = sequencer.nextOf(this.#streams, this.position, end);
+    this.position = sequencer.nextCandidate(this.#streams, this.position, end);
   }
 
   *#play(end: Position): Procedure<void> {

@@ -102,7 +102,7 @@ export function isLong(
 ): boolean {
   let at = from;
   for (let left = many; left > 0; left--) {
-    at = memory.sequencer.nextOf(streams, at, limit) + 1;
+    at = memory.sequencer.nextCandidate(streams, at, limit) + 1;
     if (at > limit) return false;
   }
   return true;

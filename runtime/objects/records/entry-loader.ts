@@ -85,7 +85,7 @@ export class EntryLoader {
         if (batch === undefined) break;
         loaded.push({ position, batch });
         records += typeof batch === 'string' ? 1 : batch.records.length;
-        position = sequencer.nextOf(streams, position + 1, limit);
+        position = sequencer.nextCandidate(streams, position + 1, limit);
       }
       return loaded;
     } finally {

@@ -10,14 +10,14 @@ export function repeatedIn(value: unknown): ReadonlySet<object> {
     if (seen.has(one)) repeated.add(one);
     else {
       seen.add(one);
-      for (const inner of innerOf(one)) visit(inner);
+      for (const inner of childrenOf(one)) visit(inner);
     }
   };
   visit(value);
   return repeated;
 }
 
-function innerOf(value: object): Iterable<unknown> {
+function childrenOf(value: object): Iterable<unknown> {
   if (value instanceof Map) return [...value].flat(1);
   if (value instanceof Set) return value;
   const found = classOf(value);

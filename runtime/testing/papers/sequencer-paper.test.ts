@@ -113,7 +113,7 @@ onBothLinks('the tail stays above all writes while a new sequencer is built', {}
   const repaired = log.run(BERTA, repair);
   log.stepUntil(BERTA, stepsOf(40));
   assert.ok(log.memory.layoutStore.newestEpoch() > 1);
-  assert.ok(sequencer.builtEpoch() < sequencer.requiredBuild(), 'it is not built yet');
+  assert.ok(sequencer.builtEpoch() < sequencer.requiredBuildEpoch(), 'it is not built yet');
   assert.is(log.clients[CARLA].tail(), 5);
   assert.is(log.read(CARLA, 4), 'entry 4');
   sequencer.unlock();
@@ -333,7 +333,7 @@ onBothLinks('a sequencer rejects requests until its stream state is built', {}, 
     const built = log.run(BERTA, REPLACE);
     log.stepUntil(BERTA, () => log.map().epoch === 2);
     const { sequencer } = log.memory;
-    assert.equal([sequencer.builtEpoch(), sequencer.requiredBuild()], [1, 2]);
+    assert.equal([sequencer.builtEpoch(), sequencer.requiredBuildEpoch()], [1, 2]);
     for (const type of [SEQUENCER_NEXT, SEQUENCER_TAILS]) {
       const early = log.ran(CARLA, () => ask(log.map().sequencer, type, 2, { extra: [RED] }));
       assert.is(early.outcome, SEQUENCER_BUSY);

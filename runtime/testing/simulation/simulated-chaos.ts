@@ -222,7 +222,7 @@ export class Chaos {
    */
   #loseSequencer(observer: Observer): void {
     const { sequencer } = this.#log.memory;
-    if (sequencer.builtEpoch() >= sequencer.requiredBuild()) return;
+    if (sequencer.builtEpoch() >= sequencer.requiredBuildEpoch()) return;
     const known = Math.max(sequencer.trimMark(), sequencer.decidedMark());
     const least = Math.max(this.#log.map().active.from, known);
     const tail = Math.max(least, sequencer.tail() - 1 - this.#random.below(8));

@@ -44,7 +44,7 @@ export class Invariants {
     const map = this.#log.map();
     if (map.epoch !== this.#epoch) this.#changed(map.projection);
     if (map.sequencer === NO_SEQUENCER) return;
-    const isBuilt = sequencer.builtEpoch() >= sequencer.requiredBuild();
+    const isBuilt = sequencer.builtEpoch() >= sequencer.requiredBuildEpoch();
     if (isBuilt && sequencer.tail() <= this.#highest) {
       assert(false, `acknowledged positions are below the tail: position=${this.#highest}`);
     }

@@ -23,12 +23,12 @@ const grants = suite('grant ring interleavings');
 
 type Pass = (memory: SequencerMemory, from: number, to: number) => number;
 
-const passing: Pass = (memory, from, to) => memory.nextOf(WANTED, from, to);
+const passing: Pass = (memory, from, to) => memory.nextCandidate(WANTED, from, to);
 
 /** Broken on purpose: trusts the loaded words without checking the tail again. */
 const skipsTailCheck: Pass = (memory, from, to) => {
   memory.grantRingCovers = () => true;
-  return memory.nextOf(WANTED, from, to);
+  return memory.nextCandidate(WANTED, from, to);
 };
 
 function grant(memory: SequencerMemory, owner: number, stream: number): number {

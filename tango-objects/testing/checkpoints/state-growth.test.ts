@@ -277,7 +277,7 @@ test('jobs', () => {
     [job.DELETE, 'absent'],
     [job.COMPLETE, ...run('absent', 9)],
     [job.LATE_ERROR, 'a', text(100), 1, NOW, 'late'],
-    [job.FLAG_THREADS, [1], job.ThreadFlag.ENDING],
+    [job.FLAG_THREADS, [1], job.ThreadFlag.TERMINATING],
     [job.RECOVER, 1, NOW, []],
     [job.PAUSE, 1, 2],
   );
