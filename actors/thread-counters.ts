@@ -41,7 +41,7 @@ export const APPENDED_BYTES = THREAD_COUNTERS.indexOf('appendedBytes');
  * - `disturbedAppends`: Appends that met an obstacle, such as a seal or a filled position.
  * - `sparedAppends`: Appends on the mailbox link that bypassed the actors.
  * - `reads`: Reads of single log positions.
- * - `fetches`: Entries fetched from storage units, including those of streams.
+ * - `fetches`: Entries fetched from storage units, including fetches by stream readers.
  * - `repairs`: Values copied down a chain on behalf of a writer that had not finished.
  * - `fills`: Holes filled with junk.
  * - `trims`: Trims of a position or of a prefix.

@@ -5,7 +5,7 @@ import { createMembers, joinPools, stopMembers } from './pool-members.ts';
 
 const test = suite('pool members');
 
-test('a stop returns the latest thread at each index, including those of nested pools', () => {
+test('a stop returns the latest thread at each index, including threads in nested pools', () => {
   const [inner, outer] = [createMembers(4), createMembers(4)];
   assert.ok(joinPools([outer], 0, 7));
   assert.ok(joinPools([inner, outer], 3, 8));

@@ -140,7 +140,7 @@ unitMemory('never lowers the sealed epoch when it is wiped', () => {
   assert.is(unit.slots.sealedEpoch(), 9);
 });
 
-unitMemory('counts its tenants, also those of a claimant that was taken over', () => {
+unitMemory('counts its tenants, including the tenants of a claimant that was taken over', () => {
   const unit = fresh();
   for (let tenancy = 1; tenancy <= 5; tenancy++) {
     unit.slots.tryWrite(unit.slots.watermark(), REFERENCE);

@@ -55,7 +55,7 @@ export function openWindow(
   countBytes(memory, contents);
 }
 
-/** Estimates the log's usage without reading entries, by assuming that those of a segment have equal size. */
+/** Estimates the log's usage without reading entries, by assuming one entry size per segment. */
 function countBytes({ usage }: LogMemory, { end, recordBytes }: JournalContents): void {
   for (const [i, { first }] of end.segments.entries()) {
     const positions = (end.segments[i + 1]?.first ?? end.mark) - first;

@@ -29,8 +29,8 @@ export function* lastSections({ client, playback }: HistoryContext): Procedure<S
 }
 
 /**
- * Counts the changes of each stream in [from, to), including those of aborted transactions. If there are
- * many positions, the counts are estimated from samples.
+ * Counts the changes of each stream in [from, to), including changes in aborted transactions. If there
+ * are many positions, the counts are estimated from samples.
  */
 export function* countChanges(
   { client, playback }: HistoryContext,

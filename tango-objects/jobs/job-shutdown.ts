@@ -1,7 +1,7 @@
 /**
  * Orderly stops of other threads. The stopping thread writes to every jobs object itself, without opening it,
  * because the threads that run the jobs may be blocked in a computation. Nothing here throws or rejects: if
- * a write fails, the jobs are recovered like those of a crashed thread.
+ * a write fails, the jobs are recovered as if their thread had crashed.
  */
 import { updateOf } from '../../runtime/objects/records/record-writer.ts';
 import { ANY_GENERATION } from '../../runtime/objects/sessions/own-session.ts';

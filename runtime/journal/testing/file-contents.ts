@@ -151,7 +151,7 @@ export class FileContents {
     this.#unsynced = new Map(retained);
   }
 
-  /** Makes all cached sectors durable, including those of a failed sync. */
+  /** Makes all cached sectors durable, including the sectors that a failed sync did not write. */
   settle(): void {
     for (const unsynced of this.#unsynced.values()) unsynced.isGivenUp = false;
     this.sync();

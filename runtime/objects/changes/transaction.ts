@@ -150,8 +150,8 @@ export class Transaction {
   }
 
   /**
-   * Returns the durability of the result: `requested` if given, or else that of the changed objects. The
-   * result of a transaction without an effect also depends on the objects that it has read.
+   * Returns the durability of the result: `requested` if given, or else the changed objects' durability.
+   * The result of a transaction without an effect also depends on the objects that it has read.
    */
   durability(requested: Durability | undefined, hasEffect: boolean): Durability | undefined {
     if (this.nestedNeedsDurability) return 'commit';

@@ -45,7 +45,7 @@ export class Checkpointer {
   readonly #tools: CheckpointTools;
   /** The checkpoint that this thread is writing. */
   #run: CheckpointRun | undefined;
-  /** The number of this thread's last mark. Marks of checkpoints are numbered above those of OtherMark. */
+  /** The number of this thread's last mark. Checkpoint marks are numbered above all OtherMark values. */
   #markNumber: number = OtherMark.STILL_WRITING;
   /** Whether a checkpoint or a measurement is using the encoder. */
   #isEncoding = false;

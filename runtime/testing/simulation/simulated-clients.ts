@@ -105,7 +105,7 @@ export class SimulatedClients {
     }
   }
 
-  /** The number of checkpoints in progress, including those of dead clients. */
+  /** The number of checkpoints in progress, including checkpoints that dead clients started. */
   get checkpoints(): number {
     return this.#checkpoints;
   }

@@ -16,7 +16,7 @@ const READ_ONLY_CHANCE = 0.3;
 /** A list that reaches this length is replaced by a new list. */
 const LENGTH_MAX = 30;
 
-/** A JSON report about a transaction. The fields of later notes override those of earlier notes. */
+/** A JSON report about a transaction. A field in a later note overrides its earlier value. */
 export interface Note {
   readonly client: number;
   readonly number: number;
