@@ -10,7 +10,7 @@ import { exposeControl } from './control.ts';
 import { type LogBuffers, LogMemory } from './log-memory.ts';
 import type { ActorId } from './message.ts';
 import { hostLookupOf } from './placement.ts';
-import { newTally } from './thread-counters.ts';
+import { Counter, Tally } from './thread-counters.ts';
 
 /** The `workerData` of an actor thread. The port is transferred, and everything else is cloned. */
 export interface ActorThreadData {
@@ -84,11 +84,11 @@ export function runActorThread(
   flight.leave();
   hosted?.(host);
   let stopped = false;
-  const counters = newTally(memory.counters.recordOf(data.thread));
+  const counters = new Tally(memory.counters.recordOf(data.thread));
   const task: PollTask = {
     poll: () => {
       const hasWorked = host.poll();
-      if (hasWorked) counters.received = host.received;
+      if (hasWorked) counters.set(Counter.RECEIVED, host.received);
       // Beat after any work, so that a busy thread does not seem stalled. An idle one beats when it wakes.
       if (hasWorked) memory.threads.beat(data.thread);
       return hasWorked;
@@ -98,7 +98,7 @@ export function runActorThread(
     yieldsAfterWork: () => servesIo,
     servesIo,
     onSleepChange: (isAsleep) => {
-      if (isAsleep) counters.sleeps++;
+      if (isAsleep) counters.add(Counter.SLEEPS);
     },
   };
   const control: ActorThreadControl = {

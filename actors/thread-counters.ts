@@ -25,9 +25,29 @@ export const THREAD_COUNTERS = [
   'conflicts',
 ] as const;
 
-/** Indexes into `own` and `shared`. The fast path uses them to avoid calling the accessors. */
-export const APPENDS = THREAD_COUNTERS.indexOf('appends');
-export const APPENDED_BYTES = THREAD_COUNTERS.indexOf('appendedBytes');
+/** The index of each counter in THREAD_COUNTERS, and in a thread's record. */
+export const Counter = {
+  RECEIVED: 0,
+  SLEEPS: 1,
+  APPENDS: 2,
+  APPENDED_BYTES: 3,
+  TIMED_APPENDS: 4,
+  TIMED_APPEND_NS: 5,
+  DISTURBED_APPENDS: 6,
+  SPARED_APPENDS: 7,
+  READS: 8,
+  FETCHES: 9,
+  REPAIRS: 10,
+  FILLS: 11,
+  TRIMS: 12,
+  CHECKPOINTS: 13,
+  RECONFIGURATIONS: 14,
+  CONFLICTS: 15,
+} as const;
+export type Counter = (typeof Counter)[keyof typeof Counter];
+
+/** The fast path indexes `own` and `shared` with these constants, which saves calls and property loads. */
+export const { APPENDS, APPENDED_BYTES } = Counter;
 
 /**
  * The name of a counter that each thread maintains and `stats()` reports. Counters never decrease.
@@ -51,44 +71,38 @@ export const APPENDED_BYTES = THREAD_COUNTERS.indexOf('appendedBytes');
  */
 export type ThreadCounter = (typeof THREAD_COUNTERS)[number];
 
-/**
- * The counters of one log client or actor host. They start at 0 and are used like fields: `tally.reads++`.
- */
-export type Tally = SharedTally & Record<ThreadCounter, number>;
-
-/** Creates a tally that adds to `record` (see CounterTable.recordOf). Tallies of one thread may share it. */
-export function newTally(record: Float64Array): Tally {
-  return new SharedTally(record) as Tally;
-}
-
-class SharedTally {
+/** The counters of one log client or actor host. They start at 0. */
+export class Tally {
   /** The counts of this tally alone. */
   readonly own: Float64Array = new Float64Array(THREAD_COUNTERS.length);
   /** The thread's record, which includes the counts of earlier threads with the same index. */
   shared: Float64Array;
 
-  static {
-    for (const [index, name] of THREAD_COUNTERS.entries()) {
-      Object.defineProperty(SharedTally.prototype, name, {
-        get(this: SharedTally): number {
-          return this.own[index];
-        },
-        set(this: SharedTally, value: number): void {
-          this.shared[index] += value - this.own[index];
-          this.own[index] = value;
-        },
-      });
-    }
-  }
-
+  /** @param record The thread's record (see CounterTable.recordOf). Tallies of one thread may share it. */
   constructor(record: Float64Array) {
     this.shared = record;
   }
 
+  /** Returns the count of this tally alone. */
+  get(counter: Counter): number {
+    return this.own[counter];
+  }
+
+  /** Adds to the count of this tally and to the thread's record. */
+  add(counter: Counter, amount = 1): void {
+    this.own[counter] += amount;
+    this.shared[counter] += amount;
+  }
+
+  /** Sets the count of this tally, and adds the difference to the thread's record. */
+  set(counter: Counter, total: number): void {
+    this.add(counter, total - this.own[counter]);
+  }
+
   /** Records the duration of a timed append. */
-  recordAppendTime(this: Tally, ms: number): void {
-    this.timedAppends++;
-    this.timedAppendNs += Math.round(ms * 1e6);
+  recordAppendTime(ms: number): void {
+    this.add(Counter.TIMED_APPENDS);
+    this.add(Counter.TIMED_APPEND_NS, Math.round(ms * 1e6));
   }
 
   /** Stops writing to shared memory. Call it BEFORE this thread's index can be reused. */

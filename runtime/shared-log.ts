@@ -1,6 +1,8 @@
 /** The public API of the shared log: `tango.log`. */
+
 import { slowTailOf } from '../actors/log-memory.ts';
 import type { Projection } from '../actors/projection.ts';
+import { Counter } from '../actors/thread-counters.ts';
 import { checkKeys, checkPosition, checkSignal, invalid } from '../common/arguments.ts';
 import { type EntriesContext, type EntriesOptions, readEntries } from './entries.ts';
 import { unlessAborted } from './log/abort.ts';
@@ -432,7 +434,7 @@ export class SharedLog {
     const { client } = this.#link;
     const entry = readComplete(client, position);
     if (entry === undefined) return toPublicEntry(await this.#run(readPosition(client, position)));
-    client.counters.reads++;
+    client.counters.add(Counter.READS);
     return toPublicEntry(entry);
   }
 

@@ -2,9 +2,11 @@
  * The requests that a thread sends to its process's gateway. To append, the thread stages the payload in a
  * storage unit's memory, and the gateway copies it from there. The staged payload is never published.
  */
+
 import { clientActor, type UnitId } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
 import { gatewayThread } from '../../actors/placement.ts';
+import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
@@ -74,8 +76,8 @@ function append(
   client.run(sendStaged(client, staged, request), {
     done: (position) => {
       client.space.inFlight -= bytes;
-      client.counters.appends++;
-      client.counters.appendedBytes += payload.length;
+      client.counters.add(Counter.APPENDS);
+      client.counters.add(Counter.APPENDED_BYTES, payload.length);
       completion.done(position);
     },
     failed: (error) => {

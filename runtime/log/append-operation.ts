@@ -15,7 +15,7 @@ import { type Message, MessageType } from '../../actors/message.ts';
 import { MESSAGE_HEADER_WORDS } from '../../actors/message-codec.ts';
 import { type Extent, NO_SEQUENCER } from '../../actors/projection.ts';
 import { URGENT } from '../../actors/sequencer.ts';
-import { APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
+import { APPENDS_PER_TIMED, Counter } from '../../actors/thread-counters.ts';
 import { ENTRY_ALIGNMENT, EntryKind, payloadOffset } from '../../shared-memory/entry-layout.ts';
 import { type EntryHeader, stageHeader } from '../../shared-memory/entry-writer.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
@@ -183,8 +183,8 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     const { position } = this.header;
     const { counters, context, memory } = this.#client;
     memory.views.wakeWaiters();
-    counters.appends++;
-    counters.appendedBytes += this.header.payloadBytes;
+    counters.add(Counter.APPENDS);
+    counters.add(Counter.APPENDED_BYTES, this.header.payloadBytes);
     this.#client.space.add(this.header.payloadBytes, this.header.streamCount);
     if (this.#startMs !== undefined) counters.recordAppendTime(context.now() - this.#startMs);
     this.#end()?.done(position);
@@ -218,7 +218,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   }
 
   #interrupt(outcome: number, unused?: number): void {
-    this.#client.counters.disturbedAppends++;
+    this.#client.counters.add(Counter.DISTURBED_APPENDS);
     this.#client.finish(this, { outcome, epoch: this.header.epoch, unused });
   }
 

@@ -3,9 +3,11 @@
  * filling a hole, and trimming. Each starts at the head, because the head decides what a position holds.
  * The other replicas follow in order.
  */
+
 import { type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
 import type { ProjectionMap } from '../../actors/projection.ts';
+import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
@@ -122,7 +124,7 @@ function* fillInUnits(client: LogAccess, position: Position): Procedure<LogEntry
       atHead = yield* chain.request(0, MessageType.UNIT_FILL);
       if (atHead === undefined) continue;
       if (atHead === SlotOutcome.FULL) throw noSlotError(position);
-      if (atHead === SlotOutcome.OK) client.counters.fills++;
+      if (atHead === SlotOutcome.OK) client.counters.add(Counter.FILLS);
     }
     const entry = yield* followHead(chain, atHead);
     if (entry !== undefined && chain.isCurrent) return entry;
@@ -169,7 +171,7 @@ function* copyDown(chain: Chain): Procedure<LogEntry | undefined> {
     if (state === SlotOutcome.UNWRITTEN) {
       state = yield* copyTo(chain, i);
       if (state === undefined) return undefined;
-      if (state === SlotOutcome.OK) client.counters.repairs++;
+      if (state === SlotOutcome.OK) client.counters.add(Counter.REPAIRS);
     }
     if (state === SlotOutcome.JUNK) {
       // This is possible only under a later projection, in which the head and its entry have been removed.
@@ -284,7 +286,7 @@ export function* trimPosition(client: LogAccess, position: Position): Procedure<
     // chain.
     if ((yield* trimRebuildTargets(chain)) && (yield* trimAll(chain)) !== undefined) break;
   }
-  client.counters.trims++;
+  client.counters.add(Counter.TRIMS);
 }
 
 /**
@@ -334,7 +336,7 @@ export function* trimPrefix(
   const position = Math.min(end, lowestHold());
   sequencer.raiseTrimMark(position);
   yield* dropFromUnits(client, position);
-  client.counters.trims++;
+  client.counters.add(Counter.TRIMS);
 }
 
 /**

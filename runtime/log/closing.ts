@@ -2,8 +2,10 @@
  * What close() does for a log on disk. Changes with `durability: 'later'` are acknowledged before they are
  * durable, so close() either waits until the durable mark has reached the tail, or rejects.
  */
+
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
+import { Counter } from '../../actors/thread-counters.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
@@ -18,7 +20,7 @@ import type { MailboxLink } from './mailbox-link.ts';
  */
 export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError | undefined> {
   const { client } = link;
-  if (!link.acknowledgesEarly || client.counters.appends === 0) return undefined;
+  if (!link.acknowledgesEarly || client.counters.get(Counter.APPENDS) === 0) return undefined;
   const { sequencer, threads } = client.memory;
   const tail = client.tail();
   // The wait rejects if the owner exits in the meantime. The durable mark decides in that case too.

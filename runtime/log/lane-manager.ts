@@ -6,7 +6,12 @@ import type { UnitId } from '../../actors/actor-ids.ts';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { NO_SEQUENCER, type ProjectionMap } from '../../actors/projection.ts';
 import type { LogCapacity } from '../../actors/sequencer.ts';
-import { APPENDED_BYTES, APPENDS, APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
+import {
+  APPENDED_BYTES,
+  APPENDS,
+  APPENDS_PER_TIMED,
+  Counter,
+} from '../../actors/thread-counters.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { type AppendGuard, DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
 import { WAKE_ON_LOG, WAKE_STREAM_BITS } from '../../shared-memory/view-table.ts';
@@ -60,7 +65,7 @@ export class LaneManager {
       flight.leave();
     }
     if (position === DECLINED) {
-      counters.disturbedAppends++;
+      counters.add(Counter.DISTURBED_APPENDS);
       return DECLINED;
     }
     client.sequence = sequence;

@@ -5,7 +5,7 @@ import { isUnitActor, type UnitId, unitIndex } from '../../actors/actor-ids.ts';
 import { knowsTail, type LogMemory, tailOf } from '../../actors/log-memory.ts';
 import { type ActorId, Message, MessageType } from '../../actors/message.ts';
 import { ProjectionMap } from '../../actors/projection.ts';
-import { newTally, type Tally } from '../../actors/thread-counters.ts';
+import { Tally } from '../../actors/thread-counters.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { PayloadScratch } from '../../shared-memory/entry-writer.ts';
@@ -89,7 +89,7 @@ export abstract class LogAccess {
     this.incarnation = options.incarnation;
     this.times = options.times;
     this.flight = options.flight;
-    this.counters = newTally(options.memory.counters.recordOf(options.flight.thread));
+    this.counters = new Tally(options.memory.counters.recordOf(options.flight.thread));
     this.link = options.link;
     this.membership = options.membership;
     this.#repair = options.repair;

@@ -7,6 +7,7 @@
 import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import { hostLookupOf } from '../../actors/placement.ts';
+import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { Idle, type PollTask } from '../../shared-memory/idle.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
@@ -116,7 +117,7 @@ export class MailboxLink {
       // Replies from etcd take milliseconds, so the event loop must not block to wait for them.
       servesIo: !memory.capabilities.appendsLocally,
       onSleepChange: (isAsleep) => {
-        if (isAsleep) this.client.counters.sleeps++;
+        if (isAsleep) this.client.counters.add(Counter.SLEEPS);
       },
     };
   }
@@ -287,7 +288,7 @@ export class MailboxLink {
   #processMessages(): boolean {
     if (this.#left) return false;
     const hasWorked = this.#host.poll();
-    if (hasWorked) this.client.counters.received = this.#host.received;
+    if (hasWorked) this.client.counters.set(Counter.RECEIVED, this.#host.received);
     return hasWorked;
   }
 

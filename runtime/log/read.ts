@@ -1,4 +1,5 @@
 /** Reads a position from the last replica of its chain, without messages (protocol.md#read-at-tail). */
+import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { fillPosition } from './chain.ts';
 import type { LogAccess } from './log-access.ts';
@@ -15,7 +16,7 @@ export function readComplete(client: LogAccess, position: Position): LogEntry | 
   const found = new PositionReader(client).read(position, copyEntry);
   if (found === 'undecided') return undefined;
   if (typeof found === 'string') return { kind: found, position };
-  client.counters.fetches++;
+  client.counters.add(Counter.FETCHES);
   return found;
 }
 
@@ -24,7 +25,7 @@ export function readComplete(client: LogAccess, position: Position): LogEntry | 
  * paper), and then fills it. Throws ERR_UNWRITTEN at or beyond the tail, without filling.
  */
 export function* readPosition(client: LogAccess, position: Position): Procedure<LogEntry> {
-  client.counters.reads++;
+  client.counters.add(Counter.READS);
   const complete = readComplete(client, position);
   if (complete !== undefined) return complete;
   if (position >= client.tail()) throw unwrittenError(position);

@@ -7,6 +7,7 @@
 import { MessageType } from '../../actors/message.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import { SEQUENCER_BUSY } from '../../actors/sequencer.ts';
+import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
@@ -129,7 +130,7 @@ export class StreamReader {
       }
       return count;
     } finally {
-      this.#client.counters.fetches += count;
+      this.#client.counters.add(Counter.FETCHES, count);
     }
   }
 

@@ -8,6 +8,7 @@
  * may die at any point: any thread that finds a seal without a next projection finishes the
  * reconfiguration, and a spare that the caller had claimed is claimed and wiped again.
  */
+
 import { hostIndexOf, sequencerActor, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { DRAIN_CHECK_MS, DRAIN_CHECK_MS_MAX } from '../../actors/config.ts';
 import { slowTailOf, tailOf } from '../../actors/log-memory.ts';
@@ -24,6 +25,7 @@ import {
 } from '../../actors/next-projection.ts';
 import { NO_SEQUENCER, type Projection, type ProjectionMap } from '../../actors/projection.ts';
 import { REPLACED } from '../../actors/sequencer.ts';
+import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { Quiescence } from '../../shared-memory/quiescence.ts';
 import { Deadline, timeoutError } from '../log/deadline.ts';
@@ -67,7 +69,7 @@ export function* reconfigure(client: LogAccess, plan: Plan): Procedure<Projectio
     const change = plan(client);
     if (change === undefined) break;
     if (yield* attempt(client, change, deadline)) {
-      if (change.joined === undefined) client.counters.reconfigurations++;
+      if (change.joined === undefined) client.counters.add(Counter.RECONFIGURATIONS);
       break;
     }
     if (deadline.passed)

@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util';
 import type { LogMemory } from '../../actors/log-memory.ts';
-import { THREAD_COUNTERS, type ThreadCounter } from '../../actors/thread-counters.ts';
+import { Counter, THREAD_COUNTERS, type ThreadCounter } from '../../actors/thread-counters.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { type ProcessTable, processOf } from '../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
@@ -131,13 +131,13 @@ export function withMemory(
   sizes: StateSizes,
 ): TangoStats {
   const { latest } = sizes;
-  const { appends } = client.counters;
+  const appends = client.counters.get(Counter.APPENDS);
   const limit = dataBytesMax(client);
   let used: number | undefined;
   const read = (): number => {
     if (used !== undefined) return used;
     // Stats that were saved for a comparison must not include what this thread has changed since.
-    const hasChanged = client.counters.appends !== appends;
+    const hasChanged = client.counters.get(Counter.APPENDS) !== appends;
     const now = sizes.readSync();
     used = (hasChanged ? latest : now).used;
     return used;

@@ -15,6 +15,7 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
+import { Counter } from '../../../actors/thread-counters.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import { ANY_STREAM } from '../playback/priority.ts';
@@ -374,7 +375,7 @@ export class Transactions {
 
   #publishConflict({ reads }: Commit, attempt: number): void {
     const { client, nameOf } = this.#context;
-    client.counters.conflicts++;
+    client.counters.add(Counter.CONFLICTS);
     publish('conflict', () => ({
       attempt,
       reads: reads.map(({ object, key }) => ({

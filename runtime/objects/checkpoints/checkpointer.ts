@@ -6,6 +6,7 @@
  * checkpoint-turns.ts extends this across processes. Within a thread, checkpoints and measurements share one
  * encoder, and a checkpoint cancels a measurement.
  */
+import { Counter } from '../../../actors/thread-counters.ts';
 import { isSameProcess } from '../../../shared-memory/process-table.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
@@ -173,7 +174,7 @@ export class Checkpointer {
     const beganMs = client.context.now();
     this.#run = new CheckpointRun(this.#context, this.#tools);
     const covered = yield* this.#run.write(relocates);
-    client.counters.checkpoints++;
+    client.counters.add(Counter.CHECKPOINTS);
     const ms = client.context.now() - beganMs;
     publish('checkpoint', () => ({ position: covered, bytes: this.#stateBytes, ms }));
     return covered;

@@ -9,7 +9,9 @@
  * Checkpoints are exempt from the limit, so changes never compete with them for space. Changes wait for a
  * checkpoint only if they have outrun it (backpressure.ts).
  */
+
 import { nominalBytes } from '../../../actors/log-memory.ts';
+import { Counter } from '../../../actors/thread-counters.ts';
 import type { UsageSnapshot } from '../../../shared-memory/log-usage.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import {
@@ -117,7 +119,8 @@ export class Compaction {
    */
   isDue(): boolean {
     const { client, requests } = this.#context;
-    const { appendedBytes, appends } = client.counters;
+    const appendedBytes = client.counters.get(Counter.APPENDED_BYTES);
+    const appends = client.counters.get(Counter.APPENDS);
     const checks =
       appendedBytes >= this.checksAgainAt.bytes || appends >= this.checksAgainAt.appends;
     if (checks) {
@@ -155,11 +158,11 @@ export class Compaction {
     try {
       // Take the request FIRST, so that a request that cannot be met is not retried at every change.
       const requested = requests.take();
-      const written = client.counters.checkpoints;
+      const written = client.counters.get(Counter.CHECKPOINTS);
       if (this.#isTrimDue()) yield* this.#trim();
       if (isForced || this.#isCheckpointDue()) yield* this.#tryCheckpoint(isForced);
       else if (requested !== undefined) yield* checkpointer.cover(requested);
-      if (client.counters.checkpoints !== written) yield* this.#afterCheckpoint();
+      if (client.counters.get(Counter.CHECKPOINTS) !== written) yield* this.#afterCheckpoint();
     } finally {
       this.#isRunning = false;
     }
@@ -202,9 +205,9 @@ export class Compaction {
     const isDue = (): boolean =>
       this.#garbage.bytes() >= Math.max(garbageMin, garbagePerCost * this.#garbage.cost());
     if (!this.isOn || !isDue()) return;
-    const written = client.counters.checkpoints;
+    const written = client.counters.get(Counter.CHECKPOINTS);
     yield* checkpointer.tryWrite(isDue, {});
-    if (client.counters.checkpoints !== written) yield* this.#trim();
+    if (client.counters.get(Counter.CHECKPOINTS) !== written) yield* this.#trim();
   }
 
   /** Whether a checkpoint has failed, and enough may have been deleted since for the next one to fit. */

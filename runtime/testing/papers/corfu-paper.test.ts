@@ -14,6 +14,7 @@ import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import { runSeeds } from '../../../actors/testing/simulation/simulate-seeds.ts';
 import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
+import { Counter } from '../../../actors/thread-counters.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { stageHeader } from '../../../shared-memory/entry-writer.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';
@@ -472,7 +473,7 @@ corfu('a read at or beyond the tail decides nothing and does not disturb a later
     assert.equal(log.at(position), ['unwritten', 'unwritten']);
   }
   assert.is(log.appended(ANNE, 'first'), 0);
-  assert.is(log.clients[ANNE].counters.disturbedAppends, 0);
+  assert.is(log.clients[ANNE].counters.get(Counter.DISTURBED_APPENDS), 0);
 });
 
 // protocol.md#head-decides, #backpointers

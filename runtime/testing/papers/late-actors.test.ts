@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
 import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
+import { Counter } from '../../../actors/thread-counters.ts';
 import { SimulatedLog } from '../simulation/simulated-log.ts';
 
 /** More appends than a client needs to decide that the actors are slow. */
@@ -16,7 +17,7 @@ function countBypasses(delayMs: number, append: (log: SimulatedLog) => void): nu
   const log = new SimulatedLog(new Simulation({ seed: 1, faults }));
   append(log);
   assert.is(log.tail, APPENDS);
-  return log.clients[0].counters.sparedAppends;
+  return log.clients[0].counters.get(Counter.SPARED_APPENDS);
 }
 
 late('are bypassed by many appends, but still probed occasionally', () => {

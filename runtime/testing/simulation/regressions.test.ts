@@ -5,6 +5,7 @@ import { clientActor } from '../../../actors/actor-ids.ts';
 import { Message, MessageType } from '../../../actors/message.ts';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
 import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
+import { Counter } from '../../../actors/thread-counters.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { completePosition, fillPosition, trimPrefix } from '../../log/chain.ts';
@@ -204,7 +205,7 @@ function fillsOfVoided(seed: number, link: LinkKind): number {
   for (let position = 0; position < log.tail; position++) {
     assert.is(log.isHole(position), false, `seed ${seed}, position ${position}`);
   }
-  return log.clients[0].counters.fills;
+  return log.clients[0].counters.get(Counter.FILLS);
 }
 
 regressions('a position that was trimmed, and then lost, counts as trimmed', () => {

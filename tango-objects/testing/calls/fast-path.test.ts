@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DISK_FULL } from '../../../actors/sequencer.ts';
+import { Counter } from '../../../actors/thread-counters.ts';
 import { ANY_STREAM } from '../../../runtime/objects/playback/priority.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
@@ -25,10 +26,10 @@ async function untilFast(tango: Tango): Promise<void> {
   await until('a change takes the fast path', () => {
     const [wasOpen, disturbed] = [
       !calls.isPending && path.tryOpen(),
-      client.counters.disturbedAppends,
+      client.counters.get(Counter.DISTURBED_APPENDS),
     ];
     counter.increaseSync(1);
-    return wasOpen && client.counters.disturbedAppends === disturbed;
+    return wasOpen && client.counters.get(Counter.DISTURBED_APPENDS) === disturbed;
   });
 }
 

@@ -3,6 +3,7 @@
  * They are instrumented to report digests and outcomes to `AgreementChecker` and to mark rare events.
  */
 
+import { Counter } from '../../../actors/thread-counters.ts';
 import type { Completion } from '../../../runtime/log/deferred.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import type { Position } from '../../../runtime/log/log-entry.ts';
@@ -227,9 +228,12 @@ export class ObjectHost {
     const { mark } = this.#options;
     const run = compaction.run.bind(compaction);
     compaction.run = function* () {
-      const [checkpoints, trimMark] = [counters.checkpoints, memory.sequencer.trimMark()];
+      const [checkpoints, trimMark] = [
+        counters.get(Counter.CHECKPOINTS),
+        memory.sequencer.trimMark(),
+      ];
       yield* run();
-      if (counters.checkpoints > checkpoints) mark('checkpoint during compaction');
+      if (counters.get(Counter.CHECKPOINTS) > checkpoints) mark('checkpoint during compaction');
       if (memory.sequencer.trimMark() > trimMark) mark('trim during compaction');
     };
   }
