@@ -99,7 +99,11 @@ function* handleTokenRejection(
   switch (outcome) {
     case SlotOutcome.SEALED:
     case ACTOR_EXITED:
-      return yield* waitBeforeRetry(client, deadline, epoch, outcome, client.map.sequencer);
+      return yield* waitBeforeRetry(client, deadline, {
+        epoch,
+        outcome,
+        actor: client.map.sequencer,
+      });
     case SEQUENCER_BUSY:
       // At the grant limit, the sequencer issues no tokens until the journal has caught up.
       if (sequencer.tail() >= sequencer.grantLimit()) yield* waitForJournal(client);
@@ -220,7 +224,7 @@ function* writeChain(
         break;
       case ACTOR_EXITED:
         // The unit may have served the last request before it exited. Check what the position holds.
-        yield* waitBeforeRetry(client, deadline, epoch, outcome, to, position);
+        yield* waitBeforeRetry(client, deadline, { epoch, outcome, actor: to, position });
         return yield* resolveOutcome(client, append, deadline);
       default:
         assert(false, `unexpected outcome of a write: outcome=${outcome}`);

@@ -94,7 +94,8 @@ function* requestFromUnit(
   for (;;) {
     const { outcome } = yield* call(request);
     if (outcome === SlotOutcome.SEALED || outcome === ACTOR_EXITED) {
-      yield* waitBeforeRetry(client, deadline, request.epoch, outcome, request.to, position);
+      const { epoch, to: actor } = request;
+      yield* waitBeforeRetry(client, deadline, { epoch, outcome, actor, position });
       return undefined;
     }
     if (outcome !== NO_ANSWER) return outcome;

@@ -93,6 +93,17 @@ export function* waitForNewProjection(
   }
 }
 
+interface FailedRequest {
+  /** The epoch in which the request was sent. */
+  readonly epoch: number;
+  /** SEALED or ACTOR_EXITED. */
+  readonly outcome: number;
+  /** The receiver of the request. */
+  readonly actor: ActorId;
+  /** The position at which the caller may have written an entry. It is added to a timeout error. */
+  readonly position?: number | undefined;
+}
+
 /**
  * Waits until a request that failed with SEALED or ACTOR_EXITED is worth retrying. After an exit, another
  * thread has to host `actor`. That usually comes with a projection above `epoch`, but an actor can also
@@ -101,10 +112,7 @@ export function* waitForNewProjection(
 export function* waitBeforeRetry(
   client: LogAccess,
   deadline: Deadline,
-  epoch: number,
-  outcome: number,
-  actor: ActorId,
-  position?: number,
+  { epoch, outcome, actor, position }: FailedRequest,
 ): Procedure<void> {
   if (outcome !== ACTOR_EXITED)
     return yield* waitForNewProjection(client, deadline, epoch, position);

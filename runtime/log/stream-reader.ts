@@ -206,7 +206,11 @@ export class StreamReader {
         return reply.position;
       }
       if (reply.outcome === SlotOutcome.SEALED || reply.outcome === ACTOR_EXITED) {
-        yield* waitBeforeRetry(client, deadline, epoch, reply.outcome, sequencer);
+        yield* waitBeforeRetry(client, deadline, {
+          epoch,
+          outcome: reply.outcome,
+          actor: sequencer,
+        });
       }
       if (reply.outcome === SEQUENCER_BUSY) yield* waitForSequencer(deadline, backoff);
       if (reply.outcome === NO_ANSWER && deadline.passed) {
