@@ -12,6 +12,9 @@ const ABANDONED = 'the thread that opened the log has exited; open the log in a 
 
 type Threads = Pick<ThreadTable, 'closed' | 'notice'>;
 
+/** The callbacks of whenReported(), by error. */
+const reportCallbacks = new WeakMap<TangoError, () => void>();
+
 export class OpenState {
   readonly #threads: Threads;
   #isClosedHere = false;
@@ -94,9 +97,15 @@ export class OpenState {
         : memoryError(error, 'store less in this process, or raise its memory limit');
     // An error that the application threw already has the right stack.
     if (!(translated instanceof TangoError)) return translated;
+    reportCallbacks.get(translated)?.();
     if (translated.code === 'ERR_LOG_FULL') publish('full', () => ({ error: translated }));
     return withCaller(translated, edge);
   }
+}
+
+/** Runs `callback` just before a blocking call throws `error`, or an async call rejects with it. */
+export function whenReported(error: TangoError, callback: () => void): void {
+  reportCallbacks.set(error, callback);
 }
 
 /** Returns whether `error` reports an orderly close, as opposed to an owner that exited without closing. */

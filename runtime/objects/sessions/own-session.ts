@@ -15,7 +15,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { ProcessTable } from '../../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import type { ViewTable } from '../../../shared-memory/view-table.ts';
-import { publish } from '../records/log.ts';
+import { publish, whenReported } from '../records/log.ts';
 
 /**
  * Identifies a session, under which a thread holds locks and ephemeral nodes. A thread whose session
@@ -132,10 +132,18 @@ export class OwnSession {
     return term < this.losses;
   }
 
-  /** Returns the error for a rejected change, and counts the loss as reported. */
+  /**
+   * Returns the error for a rejected change. The loss counts as reported only once the error reaches the
+   * caller. An async caller gets it later, and changes that are made until then must be rejected too.
+   */
   refusal(): TangoError {
-    this.hear();
-    return expiredError();
+    const error = expiredError();
+    const { losses } = this;
+    whenReported(error, () => {
+      // If another session has been lost in the meantime, that loss needs its own error.
+      if (this.losses === losses) this.hear();
+    });
+    return error;
   }
 
   /** Counts all losses as reported to the application, so that new changes are accepted. */

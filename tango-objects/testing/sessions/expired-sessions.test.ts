@@ -152,6 +152,40 @@ for (const link of ['direct', 'mailbox']) {
   });
 }
 
+for (const link of ['direct', 'mailbox']) {
+  for (const call of ['set', 'setSync', 'transactSync'] as const) {
+    expired(`${call} is rejected after a read drains a rejected change: ${link}`, async () => {
+      const { tango, expire } = await opened({ link });
+      const map = await tango.map<string, number>('map');
+      await (await tango.lock('l')).acquire();
+      const earlier = codeOf(() => map.set('a', 1));
+      expire();
+      assert.is(map.get('a'), undefined);
+      const later = codeOf(() =>
+        call === 'transactSync' ? tango.transactSync(() => map.setSync('b', 1)) : map[call]('b', 1),
+      );
+      assert.equal([await earlier, await later], ['ERR_SESSION_EXPIRED', 'ERR_SESSION_EXPIRED']);
+      assert.equal([...map.keys()], []);
+      map.setSync('c', 1);
+    });
+  }
+}
+
+expired('a late rejection for one loss does not count as the report of the next loss', async () => {
+  const { tango, expire } = await opened();
+  const map = await tango.map<string, number>('map');
+  const [first, second] = [await tango.lock('first'), await tango.lock('second')];
+  await first.acquire();
+  const earlier = codeOf(() => map.set('a', 1));
+  expire();
+  assert.throws(() => map.setSync('b', 1), /locks and ephemeral nodes are lost/);
+  const hold = second.tryAcquireSync();
+  expire();
+  assert.is(hold?.isHeld, false);
+  assert.is(await earlier, 'ERR_SESSION_EXPIRED');
+  assert.is(await codeOf(() => map.setSync('c', 1)), 'ERR_SESSION_EXPIRED');
+});
+
 for (const call of ['setSync', 'deleteSync'] as const) {
   expired(`${call} is rejected after it drains a rejected transaction`, async () => {
     const { tango, expire } = await opened({ link: 'mailbox' });
