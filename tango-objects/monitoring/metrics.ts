@@ -7,8 +7,9 @@ import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkLabels, familyText, type Sample } from './metrics-text.ts';
 import { elementsOf, readIfAvailable } from './object-info.ts';
 
-/** The maximum number of objects in `object_elements`. Each is a series that Prometheus must store. */
+/** The maximum number of objects in `jobs` and in `object_elements`. Prometheus must store each series. */
 const OBJECTS_MAX = 100;
+const JOB_STATES = ['waiting', 'running', 'failed'] as const;
 const RESERVED_LABELS = ['object', 'class', 'state'];
 
 /** The options of {@link Tango.metrics}. */
@@ -56,7 +57,7 @@ export function metricsText(
 }
 
 function objectSamples({ hosted }: HistoryContext): Record<'jobs' | 'elements', Sample[]> {
-  const jobs: Sample[] = [];
+  const queues: { readonly value: number; readonly samples: Sample[] }[] = [];
   const elements: Sample[] = [];
   for (const { object: view, name: object, type } of hosted.byId.values()) {
     readIfAvailable(() => {
@@ -65,10 +66,17 @@ function objectSamples({ hosted }: HistoryContext): Record<'jobs' | 'elements', 
       elements.push({ labels: { object, class: typeNameOf(type) }, value });
       if (!(view instanceof TangoJobs)) return;
       const stats = view.stats();
-      for (const state of ['waiting', 'running', 'failed'] as const) {
-        jobs.push({ labels: { object, state }, value: stats[state] });
-      }
+      const samples = JOB_STATES.map((state) => ({
+        labels: { object, state },
+        value: stats[state],
+      }));
+      queues.push({ value: stats.waiting + stats.running + stats.failed, samples });
     });
   }
-  return { jobs, elements: elements.sort((a, b) => b.value - a.value).slice(0, OBJECTS_MAX) };
+  return { jobs: largest(queues).flatMap(({ samples }) => samples), elements: largest(elements) };
+}
+
+/** Returns the OBJECTS_MAX items with the highest values. Sorts `items` in place. */
+function largest<T extends { readonly value: number }>(items: T[]): T[] {
+  return items.sort((a, b) => b.value - a.value).slice(0, OBJECTS_MAX);
 }

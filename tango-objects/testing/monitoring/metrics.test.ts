@@ -199,6 +199,19 @@ metrics('a measurement yields to a checkpoint in its thread', async () => {
   assert.is(await measured, undefined);
 });
 
+metrics('reports all job states of the 100 queues with the most jobs, and no others', async () => {
+  const tango = await logs.open();
+  for (let i = 0; i < 102; i++) await tango.jobs(`empty ${i}`);
+  await (await tango.jobs('busy')).add('job');
+  const lines = tango.metrics().match(/^tangolog_jobs\{.*/gm) ?? [];
+  assert.is(lines.length, 3 * 100);
+  assert.equal(lines.slice(0, 3), [
+    'tangolog_jobs{object="busy",state="waiting"} 1',
+    'tangolog_jobs{object="busy",state="running"} 0',
+    'tangolog_jobs{object="busy",state="failed"} 0',
+  ]);
+});
+
 metrics('mergeMetrics groups the samples of two logs by metric', async () => {
   const [one, other] = [await logs.open(), await logs.open()];
   for (const tango of [one, other]) await tango.jobs('a} "b"\n');
