@@ -135,6 +135,8 @@ commands(
           rejected.err,
           /^ERR_LOCKED: the directory of a log is already open in this process: /,
         );
+        const remedy = command === 'export' ? 'call tango.export()' : 'verify a copy';
+        assert.match(rejected.err, `; close the store first, or ${remedy}`);
       }
     });
     const before = stateOf(crashed);
@@ -144,6 +146,17 @@ commands(
     assert.equal(stateOf(crashed), before, 'the lock of the dead process is there as well');
   },
 );
+
+commands('import explains the order of its arguments if they are swapped', async () => {
+  const [file, target] = [join(folder, 'swapped.jsonl'), join(folder, 'swapped')];
+  writeFileSync(file, '');
+  const remedy = 'the order is tangolog import <dir> [file]';
+  const swapped = await run('import', file, target);
+  assert.match(swapped.err, `it is a file: dir=${file} file=${target}; ${remedy}`);
+  const fileOnly = await run('import', file);
+  assert.match(fileOnly.err, `it is a file: dir=${file}; ${remedy}`);
+  assert.equal([swapped.code, fileOnly.code, existsSync(target)], [2, 1, false]);
+});
 
 commands('verify reports the location of damage, and changes nothing', async () => {
   const damaged = join(folder, 'damaged');

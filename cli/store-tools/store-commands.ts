@@ -1,6 +1,7 @@
 /** The commands `tangolog inspect`, `verify`, `export` and `import`: options, output and exit codes. */
+import { statSync } from 'node:fs';
 import { Command } from 'commander';
-import { TangoError } from '../../common/tango-error.ts';
+import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
 import { interruptible, SIGNALS } from '../interrupts.ts';
 import { count } from '../text/counts.ts';
@@ -10,6 +11,17 @@ import { bytesOption, UsageError } from '../text/option-values.ts';
 const DIRECTORY = 'directory of a store, as given to open({ directory })';
 const OPENING = 'opening the store';
 const EXIT = 'Exit: 0 success, 1 failure, 2 usage error.';
+
+/** The remedies that a command appends to its error messages. */
+type Remedies = Partial<Record<TangoErrorCode, string>>;
+
+const VERIFY_REMEDIES: Remedies = {
+  ERR_LOCKED: 'close the store first, or verify a copy made with tango.backup()',
+};
+const EXPORT_REMEDIES: Remedies = {
+  ERR_LOCKED: 'close the store first, or call tango.export() in the process that has it open',
+};
+const IMPORT_REMEDIES: Remedies = { ERR_LOG_FULL: 'import with a larger --log-bytes' };
 
 export function storeCommands(onExit: (code: number) => void): Command[] {
   return [inspectCommand(), verifyCommand(), exportCommand(onExit), importCommand()];
@@ -44,7 +56,7 @@ function verifyCommand(): Command {
       withErrorCode(async () => {
         const { verifyStore } = await import('./verify-store.ts');
         print(await withProgress(OPENING, (report) => verifyStore(directory, report)));
-      }),
+      }, VERIFY_REMEDIES),
     );
 }
 
@@ -80,7 +92,7 @@ function exportCommand(onExit: (code: number) => void): Command {
         }
         if (!isStandard(file)) print(`exported ${count(objects, 'object')} to ${file}`);
         if (missing.length > 0) onExit(1);
-      }),
+      }, EXPORT_REMEDIES),
     );
 }
 
@@ -108,6 +120,7 @@ function importCommand(): Command {
     .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT}`)
     .action((directory: string, file: string | undefined, { logBytes, partial }: ImportFlags) =>
       withErrorCode(async () => {
+        checkImportOrder(directory, file);
         const { importStore } = await import('./import-store.ts');
         const { openInput } = await import('./export-source.ts');
         const source = await openInput(isStandard(file) ? undefined : file);
@@ -124,7 +137,7 @@ function importCommand(): Command {
           for (const one of notes) console.error(`note: ${one}`);
           print(`imported ${count(objects, 'object')} into ${directory}`);
         }).finally(() => source.destroy());
-      }),
+      }, IMPORT_REMEDIES),
     );
 }
 
@@ -137,18 +150,33 @@ function directoryOf(text: string): string {
   throw new UsageError('the directory path must not be empty');
 }
 
+/** Throws if the directory argument is a file, which usually means that the arguments are swapped. */
+function checkImportOrder(directory: string, file: string | undefined): void {
+  try {
+    if (!statSync(directory).isFile()) return;
+  } catch {
+    // The import creates a missing directory, and reports any other problem with the path.
+    return;
+  }
+  const values = `dir=${directory}${file === undefined ? '' : ` file=${file}`}`;
+  const text =
+    `the first argument must be the directory for the new store, but it is a file: ${values}; ` +
+    'the order is tangolog import <dir> [file]';
+  throw isStandard(file) ? new TangoError('ERR_INVALID_ARGUMENT', text) : new UsageError(text);
+}
+
 function isStandard(file: string | undefined): file is undefined | '-' {
   return file === undefined || file === '-';
 }
 
 /** Runs a command, and prefixes the message of a TangoError with its code, so that scripts can match it. */
-async function withErrorCode(run: () => Promise<void>): Promise<void> {
+async function withErrorCode(run: () => Promise<void>, remedies: Remedies = {}): Promise<void> {
   try {
     await run();
   } catch (error) {
     if (error instanceof TangoError) {
-      const hint = error.code === 'ERR_LOG_FULL' ? '; import with a larger --log-bytes' : '';
-      throw new Error(`${error.code}: ${error.message}${hint}`);
+      const remedy = remedies[error.code];
+      throw new Error(`${error.code}: ${error.message}${remedy ? `; ${remedy}` : ''}`);
     }
     throw error;
   }

@@ -124,9 +124,14 @@ export class LockQueues {
     return queue === undefined || queue.length < queue.permits;
   }
 
+  /** Returns the number of permits with which the lock is in use, or undefined if it is unused. */
+  permitsOf(lock: string): number | undefined {
+    return this.#queues.get(lock)?.permits;
+  }
+
   /** Returns false if the lock is in use with a different number of permits. */
   allowsPermits(lock: string, permits: number): boolean {
-    return (this.#queues.get(lock)?.permits ?? permits) === permits;
+    return (this.permitsOf(lock) ?? permits) === permits;
   }
 
   has(request: Request): boolean {

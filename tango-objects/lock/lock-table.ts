@@ -7,8 +7,8 @@
  * the changes of all locks.
  */
 
-import { abortedError, invalid } from '../../common/arguments.ts';
-import type { TangoError } from '../../common/tango-error.ts';
+import { abortedError } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { Durability } from '../../runtime/log/durability.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
@@ -371,13 +371,8 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
    * the log does not show that yet.
    */
   #holdOf(request: OwnRequest, token: number): LockHold | undefined {
-    if (token === PERMITS_MISMATCH) {
-      throw invalid(
-        'permits',
-        request.permits,
-        'the number that the current holders of the lock use',
-      );
-    }
+    if (token === PERMITS_MISMATCH)
+      throw permitsError(request, this.#queues.permitsOf(request.lock));
     const own = this.#sessions?.own;
     if (token === EXPIRED || own?.isLive(request.session) !== true) return undefined;
     const isHeld = (): boolean => {
@@ -414,4 +409,13 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
 function toLockHolder({ token, session }: Holder): LockHolder {
   return { token, writer: incarnationOf(session) };
+}
+
+/** @param inUse The holders' number of permits, or undefined if the lock has been released since. */
+function permitsError({ lock, permits }: Request, inUse: number | undefined): TangoError {
+  const values = `lock=${lock} permits=${permits}${inUse ? ` permitsInUse=${inUse}` : ''}`;
+  const text =
+    `the lock is in use with a different number of permits: ${values}; ` +
+    'pass the same permits to every tango.lock() call for this name';
+  return new TangoError('ERR_INVALID_ARGUMENT', text);
 }

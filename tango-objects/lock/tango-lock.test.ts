@@ -151,6 +151,7 @@ locks('rejects a different number of permits while it is in use', async () => {
   assert.is(await codeOf(() => one.acquire()), 'ERR_INVALID_ARGUMENT');
   assert.is(await codeOf(() => one.tryAcquire()), 'ERR_INVALID_ARGUMENT');
   assert.is(await codeOf(() => one.tryAcquireSync()), 'ERR_INVALID_ARGUMENT');
+  assert.throws(() => one.tryAcquireSync(), /: lock=l permits=1 permitsInUse=3; pass the same/);
   assert.equal([three.holders.length, three.waiting], [1, 0]);
   await hold.release();
   assert.is((await one.acquire()).token, 2);

@@ -243,6 +243,17 @@ options('stores values as bytes in the log and in checkpoints if there is a code
   assert.equal([sorted.first(), sorted.get('z')], [['z', 258], 258]);
 });
 
+options('rejects an async update function, even if the codec would accept a promise', async () => {
+  const tango = await logs.open();
+  const codec = { encode: () => new Uint8Array(1), decode: (): unknown => 0 };
+  const message = /update\(\) must not be async or return a promise: map=\w+; await other work/;
+  for (const map of [await tango.map('plain'), await tango.map('coded', { codec })]) {
+    assert.is(await codeOf(() => map.update('k', async () => 1)), 'ERR_INVALID_ARGUMENT');
+    assert.throws(() => map.updateSync('k', () => Promise.reject(new Error('late'))), message);
+    assert.is(map.size, 0);
+  }
+});
+
 options('reports an error of a codec to its caller and keeps the map usable', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('map', {

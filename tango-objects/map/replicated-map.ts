@@ -4,6 +4,7 @@
  */
 import { types } from 'node:util';
 import { checkFunction, invalid } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
@@ -482,8 +483,22 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
       deadline = this.stored.deadline(this.keyOf(key));
     }
     const value = fn(this.valueCodec === undefined ? mutableCopyOf(before) : before);
+    if (typeof value === 'object' && types.isPromise(value))
+      throw asyncUpdateError(this.name, value);
     if (deadline === NEVER) this.setSync(key, value);
     else this.setUntilSync(key, value, deadline);
     return value;
   }
+}
+
+/** Returns the error for an update function that returned `result`. A later rejection becomes its cause. */
+function asyncUpdateError(map: string, result: Promise<unknown>): TangoError {
+  const text =
+    `the function passed to update() must not be async or return a promise: map=${map}; ` +
+    'await other work before the call, and return the new value directly';
+  const error = new TangoError('ERR_INVALID_ARGUMENT', text);
+  result.catch((cause) => {
+    error.cause = cause;
+  });
+  return error;
 }
