@@ -56,7 +56,7 @@ export function screen(stats: DashboardStats): string[] {
     '',
     ...chainLines(stats),
     '',
-    threadColumns('thread', 'roles', 'appends/s', 'reads/s', 'messages/s'),
+    threadColumns('thread', 'roles', 'appends/s', 'log reads/s', 'messages/s'),
     ...threads.map(threadLine),
     ...(moreThreads === 0 ? [] : [`and ${formatInteger(moreThreads)} more`]),
     ...(earlier.length === 0 ? [] : ['', ...earlier]),
@@ -126,11 +126,11 @@ function chainLines({ ranges, units, earlierRanges, spareUnits, size }: Dashboar
         ? 'lost'
         : chain.map((unit) => `${unit} (${used.get(unit) ?? percent(0)})`).join(' → '),
     );
-    const end = to === undefined ? 'on' : `to ${formatInteger(to)}`;
-    return `chains from ${formatInteger(from)} ${end}: ${chains.join(', ')}`;
+    const end = to === undefined ? 'and above' : `to ${formatInteger(to - 1)}`;
+    return `positions ${formatInteger(from)} ${end}: units ${chains.join(', ')}`;
   });
   const more = earlierRanges === 0 ? '' : `, ${formatCount(earlierRanges, 'earlier range')}`;
-  const log = size === undefined ? '' : `; the log: ${describeSize(size)}`;
+  const log = size === undefined ? '' : `; log size: ${describeSize(size)}`;
   return [...lines.reverse(), `${formatCount(spareUnits, 'spare unit')}${more}${log}`];
 }
 

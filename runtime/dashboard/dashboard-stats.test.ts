@@ -81,7 +81,7 @@ dashboardStats('describes the changes between two projections', () => {
       { from: 4000, extents: [{ chain: [0, 4], start: 2000 }] },
     ],
   };
-  const said = 'epoch 2: with unit 4, a new sequencer, a new range from position 4,000';
+  const said = 'epoch 2: unit 4 added, a new sequencer, a new range from position 4,000';
   assert.is(describeChange(FIRST, next), said);
   const short: Projection = {
     ...next,

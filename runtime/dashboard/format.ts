@@ -12,8 +12,8 @@ interface ShownRate {
 export const RATES: readonly ShownRate[] = [
   { title: 'Appends', name: 'positions', show: (value) => `${formatShort(value)}/s` },
   { title: 'Append time', name: 'appendNs', show: shortTime },
-  { title: 'Reads', name: 'reads', show: (value) => `${formatShort(value)}/s` },
-  { title: 'Bytes', name: 'appendedBytes', show: (value) => `${shortBytes(value)}/s` },
+  { title: 'Log reads', name: 'reads', show: (value) => `${formatShort(value)}/s` },
+  { title: 'Bytes added', name: 'appendedBytes', show: (value) => `${shortBytes(value)}/s` },
   { title: 'Trimmed', name: 'trimmed', show: (value) => `${formatShort(value)}/s` },
 ];
 
@@ -23,8 +23,8 @@ export const COUNTS: readonly (readonly [name: ThreadCounter, title: string])[] 
   ['checkpoints', 'checkpoints'],
   ['repairs', 'entries repaired'],
   ['fills', 'holes filled'],
-  ['disturbedAppends', 'disturbed appends'],
-  ['conflicts', 'conflicts'],
+  ['disturbedAppends', 'appends retried'],
+  ['conflicts', 'transaction conflicts'],
 ];
 
 const THREE_DIGITS = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
@@ -70,10 +70,10 @@ export function percent(share: number): string {
   return value < 100 && value > 99 ? '> 99 %' : `${Math.round(value)} %`;
 }
 
-/** Formats a log's size like `12 MB, 4 % of 268 MB` or `12 MB on disk, no limit`. */
+/** Formats a log's size like `12 MB, 4 % of 268 MB` or `12 MB on disk, no limit set`. */
 export function describeSize({ bytes, limit, hasWindow }: LogSize): string {
   const used = `${shortBytes(bytes)}${hasWindow ? ' on disk' : ''}`;
-  if (limit === undefined) return `${used}, no limit`;
+  if (limit === undefined) return `${used}, no limit set`;
   return `${used}, ${percent(bytes / limit)} of ${shortBytes(limit)}`;
 }
 

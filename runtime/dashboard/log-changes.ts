@@ -33,11 +33,11 @@ export function describeChange(before: Projection, after: Projection): string {
   const gone = [...old].filter((unit) => !now.has(unit));
   const added = [...now].filter((unit) => !old.has(unit));
   const parts = [
-    ...(gone.length > 0 ? [`without ${formatUnits(gone)}`] : []),
-    ...(added.length > 0 ? [`with ${formatUnits(added)}`] : []),
+    ...(gone.length > 0 ? [`${formatUnits(gone)} removed`] : []),
+    ...(added.length > 0 ? [`${formatUnits(added)} added`] : []),
   ];
   if (after.sequencer !== before.sequencer || after.sequencerSince !== before.sequencerSince) {
-    parts.push(after.sequencer === NO_SEQUENCER ? 'without a sequencer' : 'a new sequencer');
+    parts.push(after.sequencer === NO_SEQUENCER ? 'sequencer removed' : 'a new sequencer');
   }
   const [oldFrom, from] = [before, after].map(({ ranges }) => ranges[ranges.length - 1].from);
   if (from > oldFrom) parts.push(`a new range from position ${from.toLocaleString('en')}`);

@@ -76,7 +76,7 @@ function chainsPanel(statistics: DashboardStats): Html {
   const all = ranges.map((range) => rangeRow(range, statistics)).reverse();
   const earlier =
     earlierRanges > 0 ? ` ${formatCount(earlierRanges, 'earlier range')} not shown.` : '';
-  const log = size === undefined ? '' : html`<p>The log: ${describeSize(size)}</p>`;
+  const log = size === undefined ? '' : html`<p>Log size: ${describeSize(size)}</p>`;
   return html`${log}${all}<p><small>${formatCount(spareUnits, 'spare unit')}.${earlier}</small></p>`;
 }
 
@@ -84,10 +84,10 @@ function chainsPanel(statistics: DashboardStats): Html {
 function rangeRow({ from, to, extents }: Range, statistics: DashboardStats): Html {
   if (to === undefined) {
     const chains = extents.map((extent) => chainRow(extent, statistics));
-    return html`<h3>from ${formatInteger(from)} on</h3>${chains}`;
+    return html`<h3>Positions ${formatInteger(from)} and above</h3>${chains}`;
   }
   const chains = extents.map(({ chain }) => (chain.length === 0 ? 'lost' : chain.join(' → ')));
-  const range = `from ${formatInteger(from)} to ${formatInteger(to)}`;
+  const range = `Positions ${formatInteger(from)} to ${formatInteger(to - 1)}`;
   return html`<p><small>${range}:</small> ${chains.join(', ')}</p>`;
 }
 
@@ -122,12 +122,12 @@ function threadsPanel({ threads, moreThreads }: DashboardStats): Html {
       ? ''
       : html`<p class="note"><small>And ${formatInteger(moreThreads)} more.</small></p>`;
   return html`<table class="threads"><thead><tr><th>thread</th><th>roles</th><th>appends/s</th>
-<th>reads/s</th><th>messages/s</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
+<th>log reads/s</th><th>messages/s</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
 }
 
 function threadRow(statistics: DashboardThread): Html {
   const { thread, isAlive, isThis, rates } = statistics;
-  const what = `${describeRoles(statistics)}${isThis ? ' (serves this page)' : ''}`;
+  const what = `${describeRoles(statistics)}${isThis ? ' (dashboard)' : ''}`;
   const cell = (value = 0): Html => html`<td>${value === 0 ? '' : formatShort(value)}</td>`;
   const ended = isAlive ? '' : 'exited: ';
   return html`<tr class="${isAlive ? '' : 'dead'}"><td>${thread}</td><td>${ended}${what}</td>
@@ -135,7 +135,7 @@ ${cell(rates?.appends)}${cell(rates?.reads)}${cell(rates?.received)}</tr>`;
 }
 
 function changesPanel({ changes }: DashboardStats): Html {
-  if (changes.length === 0) return html`<p><small>no events since the log was opened</small></p>`;
+  if (changes.length === 0) return html`<p><small>No events since the log was opened.</small></p>`;
   const rows = changes.map(
     ({ secondsAgo, what }) =>
       html`<li><small>${formatAge(secondsAgo)}</small><span>${what}</span></li>`,
@@ -157,13 +157,16 @@ function tapePanel({ tape, decidedMark, durableMark }: DashboardStats): Html {
   const { from, to, last } = tape;
   if (from === to)
     return html`<p>The log is empty: everything below ${formatInteger(to)} is trimmed.</p>`;
-  const disk = durableMark === undefined ? '' : `, durable below ${formatInteger(durableMark)}`;
+  const disk =
+    durableMark === undefined
+      ? ''
+      : ` Positions below ${formatInteger(durableMark)} are on disk (green).`;
   return html`${overview(tape, durableMark)}
-<p class="ends"><small>${formatInteger(from)}, the trim mark</small>
-<small>${formatInteger(to)}, the tail</small></p>
+<p class="ends"><small>oldest position: ${formatInteger(from)}</small>
+<small>next position (tail): ${formatInteger(to)}</small></p>
 <h3>The last ${last.length} positions</h3>${positions(last)}
 <p class="legend">${legend(tape)}</p>
-<p><small>Decided below ${formatInteger(decidedMark)}${disk}.</small></p>`;
+<p><small>All positions below ${formatInteger(decidedMark)} are written.${disk}</small></p>`;
 }
 
 function overview({ from, to, cells }: Tape, durableMark: number | undefined): Html {

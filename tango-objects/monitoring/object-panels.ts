@@ -49,14 +49,22 @@ function objectsPanel({ objects, used }: Survey, client: LogClient, showsData: b
 <td>${elements === undefined ? '–' : formatInteger(elements)}</td>
 <td>${bytes === 0 ? '–' : shortBytes(bytes)}</td><td>${changes === 0 ? '' : formatShort(changes)}</td></tr>`;
   });
-  const usage = `${shortBytes(used)} of ${shortBytes(dataBytesMax(client))}`;
   const notes = [
-    `All objects take ${usage}.`,
+    `The objects use ${shortBytes(used)} in total.`,
+    `${limitSource(client)} allows up to ${shortBytes(dataBytesMax(client))}.`,
     objects.hasMore ? 'Only the busiest and largest objects are shown.' : '',
-    showsData ? '' : 'Entries of maps and single jobs are shown at the dataUrl of this dashboard.',
+    showsData
+      ? ''
+      : 'To see map entries and jobs, open the dataUrl that tango.dashboard() returns.',
   ];
   return html`<table class="named"><thead><tr><th>object</th><th>elements</th><th>bytes</th>
 <th>changes/s</th></tr></thead><tbody>${rows}</tbody></table>${note(notes.join(' '))}`;
+}
+
+/** Names what limits the total size of the objects. */
+function limitSource({ memory, space }: LogClient): string {
+  if (memory.sizes.hasWindow && space.capacity() < space.limit) return 'Free disk space';
+  return Number.isFinite(memory.usage.limit()) ? "The log's size limit" : 'A log in memory';
 }
 
 function locksPanel({ locks }: Survey, memory: LogMemory): Html {
@@ -71,7 +79,7 @@ function locksPanel({ locks }: Survey, memory: LogMemory): Html {
 <td>${formatInteger(waiting)}</td></tr>`;
   });
   return html`<table class="named"><thead><tr><th>lock</th><th>held by</th><th>waiting</th></tr>
-</thead><tbody>${rows}</tbody></table>${locks.hasMore ? note('Further locks are held.') : ''}`;
+</thead><tbody>${rows}</tbody></table>${locks.hasMore ? note('More locks are held than are shown.') : ''}`;
 }
 
 /**
@@ -86,14 +94,14 @@ function threadOf({ threads, processes }: LogMemory, writer: number): string {
     const isAlive = threads.state(thread) === ThreadState.ALIVE;
     if (isAlive && threads.incarnation(thread) === writer) return `thread ${thread}`;
   }
-  return 'an ended thread';
+  return 'an exited thread';
 }
 
 function jobsPanel({ jobs }: Survey, showsData: boolean): Html {
   if (jobs.rows.length === 0) return note('There are no jobs.');
   const rows = jobs.rows.map((row) => html`${countsRow(row)}${showsData ? jobRows(row) : ''}`);
-  const more = jobs.hasMore ? note('Further objects have jobs.') : '';
-  return html`<table class="named"><thead><tr><th>object</th><th>waiting</th><th>running</th>
+  const more = jobs.hasMore ? note('More job queues exist than are shown.') : '';
+  return html`<table class="named"><thead><tr><th>queue</th><th>waiting</th><th>running</th>
 <th>failed</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
 }
 
@@ -101,7 +109,7 @@ function countsRow({ name, waiting, running, failed, lateMs }: JobsRow): Html {
   const late =
     lateMs < LATE_MS
       ? ''
-      : html` <small class="busy">first due ${formatAge(lateMs / 1000)}</small>`;
+      : html` <small class="busy">oldest job was due ${formatAge(lateMs / 1000)}</small>`;
   return html`<tr><td><bdi>${formatText(name)}</bdi>${late}</td><td>${formatInteger(waiting)}</td>
 <td>${formatInteger(running)}</td>
 <td class="${failed > 0 ? 'failed' : ''}">${formatInteger(failed)}</td></tr>`;
