@@ -7,7 +7,7 @@ import { latencyResult, recordWarm } from '../harness/measure.ts';
 import { randomNumbers } from '../harness/random.ts';
 import { PLAYED_BY } from '../workloads/clients/playback-client.ts';
 import { PLAIN_RECORDS, ringLatency, ringRate } from './mailboxes/bare-ring.ts';
-import { pingMessages, startWorker } from './mailboxes/mailbox-bench-peer.ts';
+import { pingMessages, startWorker } from './mailboxes/mailbox-bench-protocol.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
 const MIB = 2 ** 20;

@@ -10,7 +10,7 @@ const clusteredLog = suite('clustered log');
 
 const SIZES = { entryBytesMax: 65_536, logBytes: Infinity, backpointers: 4 };
 const OLD_DEFAULT = 268_435_456;
-const USUAL = { ...SIZES, storageUnits: 2 };
+const DEFAULT_SIZES = { ...SIZES, storageUnits: 2 };
 
 let cluster: EtcdCluster;
 let admin: EtcdAdmin;
@@ -45,7 +45,7 @@ if (ETCD_VERSION === undefined) {
 }
 
 test('a new log stores its sizes, including the defaults', async () => {
-  assert.equal(await sizesWith('new', { backpointers: 8 }), { ...USUAL, backpointers: 8 });
+  assert.equal(await sizesWith('new', { backpointers: 8 }), { ...DEFAULT_SIZES, backpointers: 8 });
   const meta = JSON.parse(await admin.value('new/meta'));
   assert.equal(meta, {
     format: 2,
@@ -55,16 +55,16 @@ test('a new log stores its sizes, including the defaults', async () => {
     backpointers: 8,
     chains: 1,
   });
-  const { logBytes } = USUAL;
-  assert.equal(await sizesWith('new', { logBytes }), { ...USUAL, backpointers: 8 });
+  const { logBytes } = DEFAULT_SIZES;
+  assert.equal(await sizesWith('new', { logBytes }), { ...DEFAULT_SIZES, backpointers: 8 });
   assert.is(await sizesWith('new', { backpointers: 4 }), 'ERR_INVALID_ARGUMENT');
 });
 
 test('a log created without stored sizes uses the original defaults', async () => {
   await admin.put('unsaid/meta', '{"format":1}');
   await admin.put('unsaid/log/base', '{"revision":0,"position":0,"batches":0}');
-  assert.equal(await sizesWith('unsaid'), USUAL);
-  assert.equal(await sizesWith('unsaid', USUAL), USUAL);
+  assert.equal(await sizesWith('unsaid'), DEFAULT_SIZES);
+  assert.equal(await sizesWith('unsaid', DEFAULT_SIZES), DEFAULT_SIZES);
   assert.is(await sizesWith('unsaid', { entryBytesMax: 4096 }), 'ERR_INVALID_ARGUMENT');
 });
 
@@ -76,28 +76,28 @@ test('a log of format 1 has a limit unless its logBytes is the old default', asy
     const prefix = `old-${logBytes}`;
     await admin.put(`${prefix}/meta`, JSON.stringify({ format: 1, logBytes }));
     await admin.put(`${prefix}/log/base`, '{"revision":0,"position":0,"batches":0}');
-    assert.equal(await sizesWith(prefix, { logBytes }), { ...USUAL, logBytes });
-    assert.equal(await sizesWith(prefix), { ...USUAL, logBytes: limit });
+    assert.equal(await sizesWith(prefix, { logBytes }), { ...DEFAULT_SIZES, logBytes });
+    assert.equal(await sizesWith(prefix), { ...DEFAULT_SIZES, logBytes: limit });
   }
 });
 
 test('the old default is a limit when it is given for a new log', async () => {
   await sizesWith('chosen', { logBytes: OLD_DEFAULT });
-  assert.equal(await sizesWith('chosen'), { ...USUAL, logBytes: OLD_DEFAULT });
+  assert.equal(await sizesWith('chosen'), { ...DEFAULT_SIZES, logBytes: OLD_DEFAULT });
 });
 
 test('when processes raise the limit concurrently, the largest value wins', async () => {
   await sizesWith('race', { logBytes: 2 ** 20 });
   await Promise.all([22, 25, 21, 24, 23].map((bits) => sizesWith('race', { logBytes: 2 ** bits })));
-  assert.equal(await sizesWith('race'), { ...USUAL, logBytes: 2 ** 25 });
+  assert.equal(await sizesWith('race'), { ...DEFAULT_SIZES, logBytes: 2 ** 25 });
 });
 
 test('the log has the same capacity in each process, whatever its replica count', async () => {
-  assert.equal(await sizesWith('wide', { storageUnits: 4 }), { ...USUAL, storageUnits: 4 });
-  assert.equal(await sizesWith('wide'), { ...USUAL, storageUnits: 4 });
-  assert.equal(await sizesWith('wide', { replicas: 1 }), USUAL);
+  assert.equal(await sizesWith('wide', { storageUnits: 4 }), { ...DEFAULT_SIZES, storageUnits: 4 });
+  assert.equal(await sizesWith('wide'), { ...DEFAULT_SIZES, storageUnits: 4 });
+  assert.equal(await sizesWith('wide', { replicas: 1 }), DEFAULT_SIZES);
   assert.equal(await sizesWith('wide', { storageUnits: 6, replicas: 3 }), {
-    ...USUAL,
+    ...DEFAULT_SIZES,
     storageUnits: 6,
   });
   assert.is(await sizesWith('wide', { storageUnits: 2 }), 'ERR_INVALID_ARGUMENT');

@@ -18,7 +18,7 @@ import {
   NO_RECORD,
 } from '../../../shared-memory/mailbox.ts';
 import { measureRate, type Rounds, recordLatencies, recordWarm } from '../../harness/measure.ts';
-import { spinForRecord } from './mailbox-bench-peer.ts';
+import { spinForRecord } from './mailbox-bench-protocol.ts';
 
 const WORKER = new URL(
   `./bare-ring-worker${extname(fileURLToPath(import.meta.url))}`,

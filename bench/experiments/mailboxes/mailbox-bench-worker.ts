@@ -17,7 +17,7 @@ import {
   spinForSpace,
   TIMEOUT_MS,
   type WorkerTask,
-} from './mailbox-bench-peer.ts';
+} from './mailbox-bench-protocol.ts';
 
 const RELEASE_RECORDS = 64;
 

@@ -19,7 +19,7 @@ import {
   spinForRecord,
   spinForSpace,
   startWorker,
-} from './mailbox-bench-peer.ts';
+} from './mailbox-bench-protocol.ts';
 
 const UNIT = 'records/s';
 
@@ -70,7 +70,7 @@ function sendRecords(
       sender.publish();
       index = spinForSpace(sender);
     }
-    words[index + KIND_WORD] = number === count ? RecordKind.LAST : RecordKind.USUAL;
+    words[index + KIND_WORD] = number === count ? RecordKind.LAST : RecordKind.NOT_LAST;
     for (let word = KIND_WORD + 1; word < RECORD_WORDS; word++) words[index + word] = number;
     if (number % batch === 0) sender.publish();
   }
@@ -108,7 +108,7 @@ async function postMessages(
 }
 
 function messageOf(number: number, isLast: boolean): SmallMessage {
-  const kind = isLast ? RecordKind.LAST : RecordKind.USUAL;
+  const kind = isLast ? RecordKind.LAST : RecordKind.NOT_LAST;
   return { kind, position: number, epoch: 1, stream: 2, length: 64, first: number, second: number };
 }
 

@@ -23,7 +23,7 @@ import {
   startWorker,
   TIMEOUT_MS,
   type WorkerMode,
-} from './mailbox-bench-peer.ts';
+} from './mailbox-bench-protocol.ts';
 
 const parameters = {
   ringWords: { quick: 4096, full: 4096 },
@@ -63,7 +63,7 @@ function pingMailbox(
   let number = 0;
   recordLatencies(histogram, count, () => {
     const index = spinForSpace(sender);
-    words[index + KIND_WORD] = RecordKind.USUAL;
+    words[index + KIND_WORD] = RecordKind.NOT_LAST;
     for (let word = KIND_WORD + 1; word < RECORD_WORDS; word++) words[index + word] = number;
     sender.publish();
     const answer = spinForRecord(receiver);

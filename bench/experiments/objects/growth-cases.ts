@@ -11,7 +11,7 @@ export type Timed = () => number | Promise<number>;
 export interface GrowthCase {
   readonly name: string;
   /** The dimension that grows. It names the parameter that holds the small size. */
-  readonly of: GrowthSize;
+  readonly dimension: GrowthSize;
   readonly options?: (size: number) => OpenOptions;
   readonly prepare: (tango: Tango, size: number) => Promise<Timed>;
 }
@@ -37,35 +37,39 @@ const OTHER = 'other';
 export const CASES: readonly GrowthCase[] = [
   {
     name: 'open the first of N objects after a checkpoint',
-    of: 'objects',
+    dimension: 'objects',
     prepare: (tango, size) => prepareManyObjects(tango, size, openFirst),
   },
   {
     name: 'open the next of N objects after a checkpoint',
-    of: 'objects',
+    dimension: 'objects',
     prepare: (tango, size) => prepareManyObjects(tango, size, openNext),
   },
   {
     name: 'open the first map after N checkpoints',
-    of: 'checkpoints',
+    dimension: 'checkpoints',
     prepare: (tango, size) => prepareManyCheckpoints(tango, size, openFirst),
   },
   {
     name: 'open the next map after N checkpoints',
-    of: 'checkpoints',
+    dimension: 'checkpoints',
     prepare: (tango, size) => prepareManyCheckpoints(tango, size, openNext),
   },
   {
     name: 'open a tiny map changed just now among N entries',
-    of: 'entries',
+    dimension: 'entries',
     prepare: prepareManyEntries,
   },
-  { name: "get from a 'log' map of N keys set at once", of: 'keys', prepare: getFromLog },
-  { name: 'one of N updates at once', of: 'updates', prepare: updateConcurrently },
-  { name: 'one of N transactions at once', of: 'transactions', prepare: transactConcurrently },
+  { name: "get from a 'log' map of N keys set at once", dimension: 'keys', prepare: getFromLog },
+  { name: 'one of N updates at once', dimension: 'updates', prepare: updateConcurrently },
+  {
+    name: 'one of N transactions at once',
+    dimension: 'transactions',
+    prepare: transactConcurrently,
+  },
   {
     name: 'playSync of a small entry, entryBytesMax of N KiB',
-    of: 'entryKib',
+    dimension: 'entryKib',
     options: (kib) => ({ entryBytesMax: kib * 1024 }),
     prepare: playSmall,
   },

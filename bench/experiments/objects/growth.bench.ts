@@ -32,13 +32,13 @@ export const experiment: Experiment<typeof parameters> = {
   description: 'How much slower an operation gets when an unrelated size grows tenfold.',
   parameters,
   async run(values, report) {
-    for (const one of CASES) report.add(await measure(one, values[one.of], values));
+    for (const one of CASES) report.add(await measure(one, values[one.dimension], values));
   },
 };
 
 /** Alternates between the two sizes, so that drift of the machine and code warm-up affect both equally. */
 async function measure(one: GrowthCase, size: number, rounds: Rounds): Promise<Result> {
-  const { name, of, options = () => ({}), prepare } = one;
+  const { name, dimension, options = () => ({}), prepare } = one;
   const sizes = [size, size * TIMES];
   await using small = await open({ ...LOG_OPTIONS, ...options(sizes[0]) });
   await using large = await open({ ...LOG_OPTIONS, ...options(sizes[1]) });
@@ -57,6 +57,6 @@ async function measure(one: GrowthCase, size: number, rounds: Rounds): Promise<R
     value: after / before,
     details: { N: before, '10 N': after },
     detailsUnit: 'ns',
-    parameters: { [of]: size },
+    parameters: { [dimension]: size },
   };
 }

@@ -40,7 +40,7 @@ export interface WorkerTask {
 export const RECORD_WORDS = 8;
 /** The index of the word that holds a record's kind. */
 export const KIND_WORD = 1;
-export const RecordKind = { USUAL: 0, LAST: 1 } as const;
+export const RecordKind = { NOT_LAST: 0, LAST: 1 } as const;
 
 /** The postMessage equivalent of a record, with the same number of fields. */
 export interface SmallMessage {
@@ -100,8 +100,8 @@ export async function pingMessages(
   histogram: Histogram,
   count: number,
 ): Promise<void> {
-  const usual = { kind: RecordKind.USUAL, position: 1, epoch: 1, stream: 2 };
-  const message: SmallMessage = { ...usual, length: 64, first: 3, second: 4 };
+  const notLast = { kind: RecordKind.NOT_LAST, position: 1, epoch: 1, stream: 2 };
+  const message: SmallMessage = { ...notLast, length: 64, first: 3, second: 4 };
   await recordLatenciesAsync(histogram, count, async () => {
     worker.postMessage(message);
     await once(worker, 'message');
