@@ -34,7 +34,7 @@ if (process.argv[1] !== undefined && realpathSync(process.argv[1]) === path) {
  */
 function onBrokenOutput(error: NodeJS.ErrnoException): void {
   // EPIPE means that the process reading the pipe, such as `head`, has closed it.
-  const reason = error.code === 'EPIPE' ? 'its reader has ended' : error.message;
+  const reason = error.code === 'EPIPE' ? 'the reader closed the pipe' : error.message;
   // If standard error itself is broken, only the exit code reports the failure.
   console.error(`the output cannot be written: ${reason}`);
   process.exit(EXIT_FAILED);

@@ -8,6 +8,7 @@
  * may die at any point: any thread that finds a seal without a next projection finishes the
  * reconfiguration, and a spare that the caller had claimed is claimed and wiped again.
  */
+
 import { hostIndexOf, sequencerActor, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { DRAIN_CHECK_MS, DRAIN_CHECK_MS_MAX } from '../../actors/config.ts';
 import { slowTailOf, tailOf } from '../../actors/log-memory.ts';
@@ -15,15 +16,16 @@ import { type ActorId, MessageType } from '../../actors/message.ts';
 import {
   cloned,
   forgetRanges,
-  grown,
   joined,
   type Rebuild,
-  refilled,
+  withAddedChains,
   withoutUnits,
+  withRefilledChains,
   withSequencer,
 } from '../../actors/next-projection.ts';
 import { NO_SEQUENCER, type Projection, type ProjectionMap } from '../../actors/projection.ts';
 import { REPLACED } from '../../actors/sequencer.ts';
+import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { Quiescence } from '../../shared-memory/quiescence.ts';
 import { Deadline, timeoutError } from '../log/deadline.ts';
@@ -73,7 +75,7 @@ export function* reconfigure(client: LogAccess, plan: Plan): Procedure<Projectio
     const change = plan(client);
     if (change === undefined) break;
     if (yield* attempt(client, change, deadline)) {
-      if (change.joined === undefined) client.counters.reconfigurations++;
+      if (change.joined === undefined) client.counters.add(Counter.RECONFIGURATIONS);
       break;
     }
     if (deadline.passed)
@@ -230,7 +232,7 @@ function nextProjection(
     tail: tailOf(memory, map),
   };
   if (change.lost !== undefined) return withoutUnits(current, { ...refill, lost: change.lost });
-  if (change.refill) return refilled(current, refill) ?? unchanged(current);
+  if (change.refill) return withRefilledChains(current, refill) ?? unchanged(current);
   if (change.joined !== undefined) {
     return { projection: joined(current, change.joined), taken: [] };
   }
@@ -239,7 +241,7 @@ function nextProjection(
   for (let i = 0; i < change.add; i += replicas) chains.push(units.slice(i, i + replicas));
   // Also check the units, because a sequencer that is not built yet may not know what has been written.
   const at = Math.max(tailOf(memory, map), slowTailOf(memory, map));
-  return { projection: grown(current, chains, at), taken: units.slice(0, change.add) };
+  return { projection: withAddedChains(current, chains, at), taken: units.slice(0, change.add) };
 }
 
 function unchanged(current: Projection): { projection: Projection; taken: readonly UnitId[] } {

@@ -66,8 +66,10 @@ function* copyRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> 
       yield* pause(LOCKED_PAUSE_MS);
       continue;
     }
-    const isSame = sequencer.builtEpoch() === built && sequencer.requiredBuild() <= built;
-    const end = isSame ? Math.min(records.length + RECORDS_PER_LOCK, sequencer.streamsKnown) : 0;
+    const isSameBuild = sequencer.builtEpoch() === built && sequencer.requiredBuildEpoch() <= built;
+    const end = isSameBuild
+      ? Math.min(records.length + RECORDS_PER_LOCK, sequencer.streamsKnown)
+      : 0;
     for (let record = records.length; record < end; record++) {
       const positions = Array.from({ length: sequencer.backpointers }, (_, i) =>
         sequencer.streamPosition(record, i),
@@ -77,7 +79,7 @@ function* copyRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> 
     const isComplete = records.length >= sequencer.streamsKnown;
     sequencer.unlock();
     // The copy is valid only if all records come from the same build of the same sequencer.
-    if (!isSame) return undefined;
+    if (!isSameBuild) return undefined;
     if (isComplete) return records;
     yield* pause(0);
   }

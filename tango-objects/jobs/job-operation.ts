@@ -83,12 +83,12 @@ export const ThreadFlag = {
   /** The thread has run several jobs at once, or died with other threads, so its crash counts as shared. */
   CONCURRENT: 1,
   /** drain() timed out while the thread was running jobs, so its exit costs no attempt. */
-  ENDING: 2,
+  TERMINATING: 2,
   /** The thread's jobs were released, and it takes no more jobs. */
   STOPPED: 4,
   /** The thread is exiting with running jobs, so a later shutdown does not refund their attempts. */
   CRASHED: 8,
-  /** Like ENDING, for a migration. Removed if the migration fails. */
+  /** Like TERMINATING, for a migration. Removed if the migration fails. */
   MIGRATING: 16,
 } as const;
 export type ThreadFlag = (typeof ThreadFlag)[keyof typeof ThreadFlag];

@@ -144,7 +144,7 @@ export class Appender {
     if (succeeded) {
       const number = found[2]!.version;
       this.#follower.appended(key, revision, number, value);
-      return { mark: { batches: number, base: 0 }, liveRevision: expectedLiveRevision };
+      return { mark: { batches: number, baseRevision: 0 }, liveRevision: expectedLiveRevision };
     }
     const [storedHead, storedBase, storedLive, storedBatch] = found;
     if (storedBase === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
@@ -159,7 +159,7 @@ export class Appender {
       throw new EtcdFailure('refused', cause.message, cause);
     }
     return {
-      mark: { batches: storedHead?.version ?? 0, base: storedBase.modRevision },
+      mark: { batches: storedHead?.version ?? 0, baseRevision: storedBase.modRevision },
       liveRevision,
     };
   }

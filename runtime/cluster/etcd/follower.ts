@@ -132,7 +132,7 @@ export class Follower {
   async readMark(requestOptions: RequestOptions): Promise<LogEnd> {
     const { batches, base } = this.#seen;
     const mark = await readMark(this.#client, requestOptions);
-    if (mark.batches >= batches && mark.base >= base.modRevision) return mark;
+    if (mark.batches >= batches && mark.baseRevision >= base.modRevision) return mark;
     await this.#checkHistory();
     return this.readMark(requestOptions);
   }
@@ -391,8 +391,8 @@ export class Follower {
     this.#waiters.check();
   }
 
-  #hasReached({ batches, base }: LogEnd): boolean {
-    return this.#seen.batches >= batches && this.#seen.base.modRevision >= base;
+  #hasReached({ batches, baseRevision }: LogEnd): boolean {
+    return this.#seen.batches >= batches && this.#seen.base.modRevision >= baseRevision;
   }
 
   #end(error: TangoError): void {

@@ -70,7 +70,7 @@ export class Trimmer {
     if (!response.succeeded && found!.modRevision <= modRevision)
       throw this.#follower.divergedError();
     const base = response.succeeded ? response.revision : found!.modRevision;
-    await this.#follower.reach({ batches: 0, base }, this.#client.timeoutMs);
+    await this.#follower.reach({ batches: 0, baseRevision: base }, this.#client.timeoutMs);
     // If the value matches, an earlier attempt succeeded and its response was lost.
     return response.succeeded || value.equals(found!.value);
   }

@@ -226,7 +226,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
         // If the directory no longer knows an object that was dropped in the trimmed range, the feed may have
         // missed its changes.
         if (this.#context.directory.forgotten >= entries.position) throw error;
-        await run(entries.skipTrimmed(trimmed, this.#chosen()));
+        await run(entries.skipTrimmed(trimmed, this.#reportableObjects()));
       }
     }
   }
@@ -237,7 +237,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   }
 
   /** Returns all objects whose changes the feed may report, including dropped objects. */
-  #chosen(): ChosenObject[] {
+  #reportableObjects(): ChosenObject[] {
     const { entries, dropped } = this.#context.directory;
     const names = this.#names;
     const all: ChosenObject[] = [];
@@ -311,7 +311,7 @@ class CommittedEntries {
       const { limit } = reach;
       if (this.#streams !== undefined) {
         const { sequencer } = this.#client.memory;
-        this.#position = sequencer.nextOf(this.#streams, this.#position, limit);
+        this.#position = sequencer.nextCandidate(this.#streams, this.#position, limit);
       }
       const position = this.#position;
       if (position >= limit) return undefined;

@@ -8,7 +8,7 @@ import { unknownFormat } from '../../../common/unknown-format.ts';
 import type { Payload } from '../../../shared-memory/payload-copy.ts';
 import { joinWords } from '../../../shared-memory/words.ts';
 import type { ObjectKey } from '../values/object-key.ts';
-import { textOf } from '../values/string-cache.ts';
+import { decodeLatin1 } from '../values/string-cache.ts';
 import type { Position } from './log.ts';
 
 /** A special key length that stands for the whole object. */
@@ -97,7 +97,7 @@ export class RecordReader {
     const isWide = length >= WIDE;
     this.at += isWide ? 2 * (length - WIDE) : length;
     if (this.at > this.end) throw this.corrupt('length');
-    if (!isWide) return textOf(this.bytes, start, length);
+    if (!isWide) return decodeLatin1(this.bytes, start, length);
     return this.bytes.toString('utf16le', start, this.at);
   }
 

@@ -4,7 +4,7 @@
  * function, because calls dominate the cost before the JIT has optimized the code. See value-format.ts for
  * the format.
  */
-import { textOf } from './string-cache.ts';
+import { decodeLatin1 } from './string-cache.ts';
 import {
   ASCII_TEXT,
   DOUBLE,
@@ -81,7 +81,7 @@ export function decodeFlat(bytes: Buffer, start: number, end: number): unknown[]
     else if (head >= SHORT_TEXT) {
       const characters = head & SHORT_TEXT_MAX;
       if (at + characters > end) return undefined;
-      values[i] = textOf(bytes, at, characters);
+      values[i] = decodeLatin1(bytes, at, characters);
       at += characters;
     } else if (head === SHORT_INTEGER) {
       values[i] = ((bytes[at] | (bytes[at + 1] << 8)) << 16) >> 16;

@@ -7,7 +7,7 @@ const CACHE_SLOTS = 2048;
 const cache: string[] = new Array(CACHE_SLOTS).fill('');
 
 /** Decodes bytes [from, from + length) as a Latin-1 string. Returns the cached string if there is one. */
-export function textOf(bytes: Buffer, from: number, length: number): string {
+export function decodeLatin1(bytes: Buffer, from: number, length: number): string {
   if (length > LENGTH_MAX) return bytes.toString('latin1', from, from + length);
   let hash = length;
   for (let i = 0; i < length; i++) hash = (Math.imul(hash, 31) + bytes[from + i]) | 0;

@@ -2,7 +2,7 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import { unknownFormat } from '../../../common/unknown-format.ts';
 import { Stack } from './stack.ts';
-import { textOf } from './string-cache.ts';
+import { decodeLatin1 } from './string-cache.ts';
 import * as format from './value-format.ts';
 
 /** The property names of an object. */
@@ -72,7 +72,7 @@ export class ValueDecoder {
     if (head >= format.SMALL_INTEGER) return head & format.SMALL_INTEGER_MAX;
     if (head >= format.SHORT_TEXT) {
       const length = head & format.SHORT_TEXT_MAX;
-      return textOf(this.#bytes, this.#skip(length), length);
+      return decodeLatin1(this.#bytes, this.#skip(length), length);
     }
     if (head >= format.SHORT_ARRAY) return this.#array(head & format.SHORT_ARRAY_MAX);
     return this.#other(head);
