@@ -1,13 +1,13 @@
 /** The main thread's handle on the load threads of `tangolog run`, for any workload. */
 
-import { MessageChannel, Worker } from 'node:worker_threads';
-import { type Controlled, connectControl } from '../../actors/control.ts';
+import type { Controlled } from '../../actors/control.ts';
 import type { TangoHandle } from '../../index.ts';
 import {
   allocateCounters,
   CounterTable,
   type CounterValues,
 } from '../../shared-memory/counters.ts';
+import { ControlledThread } from './controlled-thread.ts';
 import { newLatencies, percentileOf } from './latencies.ts';
 import type { RunThreadControl, RunThreadData } from './serve-load.ts';
 import { ServiceMarks } from './service-gaps.ts';
@@ -26,26 +26,18 @@ export interface RunThreadsOptions<Names extends readonly string[], Workload> {
   readonly names: Names;
 }
 
-interface RunThread<Control> {
-  readonly worker: Worker;
-  readonly control: Controlled<Control>;
-  readonly exited: Promise<void>;
-}
-
 export class RunThreads<
   Control extends RunThreadControl,
   Workload,
   const Names extends readonly string[],
 > {
   readonly #options: RunThreadsOptions<Names, Workload>;
-  readonly #threads: RunThread<Control>[];
+  readonly #threads: ControlledThread<Control>[];
   readonly #counters: CounterTable<Names>;
   readonly #counterBytes: SharedArrayBuffer;
   readonly #latencies: readonly Float64Array[];
   /** The acknowledgement times of all threads. */
   readonly marks = new ServiceMarks();
-  /** The first uncaught error of a thread, which explains why the thread exited. */
-  #failure: unknown;
 
   constructor(options: RunThreadsOptions<Names, Workload>) {
     const { names, threads } = options;
@@ -58,16 +50,11 @@ export class RunThreads<
 
   /** Resolves once every thread is attached. */
   async ready(): Promise<void> {
-    await this.#awaitAll((control) => control.attached());
+    await Promise.all(this.#threads.map((thread) => thread.ready()));
   }
 
-  /**
-   * Calls a method of one thread. If a thread has crashed, rejects with its uncaught error, which is more
-   * informative than the failed call.
-   */
   call<T>(thread: number, invoke: (control: Controlled<Control>) => Promise<T>): Promise<T> {
-    const answer = invoke(this.#threads[thread].control);
-    return answer.catch((error) => Promise.reject(this.#failure ?? error));
+    return this.#threads[thread].call(invoke);
   }
 
   /** Calls a method of every thread, and returns one promise per thread. */
@@ -77,7 +64,7 @@ export class RunThreads<
 
   /** Ends the round. Each thread stops once its operations in flight have completed. */
   async pause(): Promise<void> {
-    await this.#awaitAll((control) => control.pause());
+    await Promise.all(this.callAll((control) => (control as Controlled<RunThreadControl>).pause()));
   }
 
   /** Returns the counters summed over all threads. They may lag slightly. */
@@ -91,10 +78,8 @@ export class RunThreads<
   }
 
   /** Terminates a thread and resolves once it has exited. Only then may a replacement start. */
-  async kill(thread: number): Promise<void> {
-    const { worker, exited } = this.#threads[thread];
-    await worker.terminate();
-    await exited;
+  kill(thread: number): Promise<void> {
+    return this.#threads[thread].kill();
   }
 
   /** Starts a replacement for a killed thread. */
@@ -105,11 +90,10 @@ export class RunThreads<
   /** Asks every thread to detach and exit, and terminates any thread that does not. */
   async leave(): Promise<void> {
     await Promise.all(
-      this.#threads.map(async ({ control, worker, exited }) => {
-        const late = setTimeout(() => worker.terminate(), EXIT_MS_MAX);
-        // The call fails if the thread has already died, which is fine.
-        await control.leave().catch(() => {});
-        await exited;
+      this.#threads.map(async (thread) => {
+        const late = setTimeout(() => thread.kill(), EXIT_MS_MAX);
+        // The run is already verified, so a thread that fails now does not change its result.
+        await thread.close().catch(() => {});
         clearTimeout(late);
       }),
     );
@@ -120,31 +104,16 @@ export class RunThreads<
     await Promise.all(this.#threads.map((_, thread) => this.kill(thread)));
   }
 
-  async #awaitAll(invoke: (control: Controlled<RunThreadControl>) => Promise<void>): Promise<void> {
-    await Promise.all(this.callAll((control) => invoke(control as Controlled<RunThreadControl>)));
-  }
-
-  #start(thread: number): RunThread<Control> {
+  #start(thread: number): ControlledThread<Control> {
     const { entry, tango, workload } = this.#options;
-    const { port1, port2 } = new MessageChannel();
-    const shared = {
+    const data: RunThreadData<Workload> = {
+      tango,
+      workload,
+      thread,
       counters: this.#counterBytes,
       latency: this.#latencies[thread],
       marks: this.marks.buffer,
     };
-    const own = { thread, control: port2 };
-    const workerData: RunThreadData<Workload> = { tango, workload, ...shared, ...own };
-    const name = `tangolog run ${thread}`;
-    const worker = new Worker(entry, { name, workerData, transferList: [port2] });
-    worker.on('error', (error) => {
-      this.#failure ??= error;
-    });
-    const exited = new Promise<void>((resolve) => {
-      worker.once('exit', () => {
-        port1.close();
-        resolve();
-      });
-    });
-    return { worker, control: connectControl<Control>(port1, name, exited), exited };
+    return new ControlledThread(entry, data, `tangolog run ${thread}`);
   }
 }

@@ -1,8 +1,8 @@
 /** The startup of a load thread of `tangolog run`: it attaches, and exposes its load to the main thread. */
-import { type MessagePort, workerData } from 'node:worker_threads';
-import { exposeControl } from '../../actors/control.ts';
+import { workerData } from 'node:worker_threads';
 import { attach, type Tango, type TangoHandle } from '../../index.ts';
 import { type Counters, CounterTable } from '../../shared-memory/counters.ts';
+import { serveControl } from './controlled-thread.ts';
 import { recordLatency } from './latencies.ts';
 import { ServiceMarks } from './service-gaps.ts';
 
@@ -14,7 +14,6 @@ export interface RunThreadData<Workload> {
   readonly counters: SharedArrayBuffer;
   readonly latency: Float64Array;
   readonly marks: SharedArrayBuffer;
-  readonly control: MessagePort;
 }
 
 /** The dependencies of a load. */
@@ -29,25 +28,18 @@ export interface LoadContext<Workload, Name extends string> {
 
 /** The methods that the main thread can call on any load. */
 export interface RunThreadControl {
-  /** Does nothing. The call completes once the thread is attached. */
-  attached(): void;
   /** Stops the load. load() resolves once all operations in flight have completed. */
   pause(): void;
-  leave(): Promise<void>;
 }
 
-type RunLoad = Omit<RunThreadControl, 'leave'>;
-
 /** The base class of one thread's load, which runs until it is paused. */
-export abstract class Load<Workload, Name extends string> implements RunLoad {
+export abstract class Load<Workload, Name extends string> implements RunThreadControl {
   protected readonly parts: LoadContext<Workload, Name>;
   protected isLoading = false;
 
   constructor(parts: LoadContext<Workload, Name>) {
     this.parts = parts;
   }
-
-  attached(): void {}
 
   pause(): void {
     this.isLoading = false;
@@ -79,22 +71,24 @@ export abstract class Load<Workload, Name extends string> implements RunLoad {
  * Attaches to the log and serves the main thread's calls. Resolves after setup; the open port keeps the
  * thread alive.
  */
-export async function serveLoad<Workload, const Names extends readonly string[]>(
+export function serveLoad<Workload, const Names extends readonly string[]>(
   names: Names,
-  make: (parts: LoadContext<Workload, Names[number]>) => RunLoad | Promise<RunLoad>,
+  make: (
+    parts: LoadContext<Workload, Names[number]>,
+  ) => RunThreadControl | Promise<RunThreadControl>,
 ): Promise<void> {
-  const data = workerData as RunThreadData<Workload>;
-  const { workload, thread, control } = data;
-  const tango = await attach(data.tango);
-  const load = await make({
-    tango,
-    workload,
-    thread,
-    counters: new CounterTable(names, data.counters).countersOf(thread),
-    latency: data.latency,
-    marks: new ServiceMarks(data.marks),
+  return serveControl(async () => {
+    const data = workerData as RunThreadData<Workload>;
+    const { workload, thread } = data;
+    const tango = await attach(data.tango);
+    const load = await make({
+      tango,
+      workload,
+      thread,
+      counters: new CounterTable(names, data.counters).countersOf(thread),
+      latency: data.latency,
+      marks: new ServiceMarks(data.marks),
+    });
+    return Object.assign(load, { [Symbol.asyncDispose]: () => tango.close() });
   });
-  // Close the port only after the reply has been sent.
-  const leave = () => tango.close().then(() => void setImmediate(() => control.close()));
-  exposeControl<RunThreadControl>(Object.assign(load, { leave }), control);
 }
