@@ -4,6 +4,7 @@ import { Command, Option } from 'commander';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { nominalBytes } from '../../actors/log-memory.ts';
 import { actorThreadsFor } from '../../actors/placement.ts';
+import { ENTRY_BYTES_MIN } from '../../runtime/testing/simulation/payloads.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import { UNIT_BYTES_MIN, unitSizes } from '../../shared-memory/unit-memory.ts';
 import { interruptible } from '../interrupts.ts';
@@ -20,7 +21,6 @@ import {
   wordOption,
 } from '../text/option-values.ts';
 import { runLogJob } from './log/log-job.ts';
-import { ENTRY_BYTES_MIN } from './log/log-load.ts';
 import { OPENING_BALANCE } from './money/bank.ts';
 import { MONEY_ENTRY_BYTES, runMoneyJob } from './money/money-job.ts';
 import { OtherLoad } from './other-load.ts';

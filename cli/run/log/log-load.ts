@@ -6,6 +6,7 @@
  */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import type { StreamCursor, TangoError } from '../../../index.ts';
+import { identityOf, mix, Payloads } from '../../../runtime/testing/simulation/payloads.ts';
 import { Load, type LoadContext, type RunThreadControl } from '../serve-load.ts';
 
 /** The parameters shared by all threads. Must be structured-cloneable. */
@@ -17,8 +18,6 @@ export interface LogWorkload {
   readonly sharedStreams: number;
 }
 
-/** The smallest payload that holds the thread and sequence numbers. */
-export const ENTRY_BYTES_MIN = 16;
 export const COUNTER_NAMES = ['appended', 'played'] as const;
 type CounterName = (typeof COUNTER_NAMES)[number];
 type LogLoadContext = LoadContext<LogWorkload, CounterName>;
@@ -68,48 +67,8 @@ export function streamsOf(workload: LogWorkload, thread: number, sequence: numbe
   return next === shared ? [shared, thread] : [next, thread, shared];
 }
 
-/** Generates deterministic payloads in a reusable buffer. */
-export class Payloads {
-  readonly #words: Uint32Array;
-  readonly #bytes: Uint8Array;
-
-  constructor(entryBytes: number) {
-    this.#words = new Uint32Array(Math.ceil(entryBytes / 4));
-    this.#bytes = new Uint8Array(this.#words.buffer, 0, entryBytes);
-  }
-
-  /** Returns the payload of an append. The bytes are valid until the next call. */
-  make(thread: number, sequence: number): Uint8Array {
-    const words = this.#words;
-    words[0] = thread;
-    words[1] = sequence;
-    words[2] = sequence / 2 ** 32;
-    let state = mix(thread, sequence) | 1;
-    for (let i = 3; i < words.length; i++) {
-      state ^= state << 13;
-      state ^= state >>> 17;
-      state ^= state << 5;
-      words[i] = state;
-    }
-    return this.#bytes;
-  }
-}
-
-/** Reads the thread and sequence numbers from a payload. */
-export function identityOf(payload: Uint8Array): { thread: number; sequence: number } {
-  const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
-  const sequence = view.getUint32(4, true) + view.getUint32(8, true) * 2 ** 32;
-  return { thread: view.getUint32(0, true), sequence };
-}
-
 export function digestOf(digest: number, position: number): number {
   return (Math.imul(digest, 31) + position) | 0;
-}
-
-function mix(thread: number, sequence: number): number {
-  let hash = Math.imul(thread + 1, 0x9e37_79b1) ^ Math.imul(sequence + 1, 0x85eb_ca77);
-  hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b_3c6d);
-  return hash ^ (hash >>> 13);
 }
 
 /** The methods that the main thread can call. */

@@ -7,11 +7,12 @@ import {
   type Difference,
   VerificationError,
 } from '../../../runtime/testing/simulation/log-scan.ts';
+import { Payloads } from '../../../runtime/testing/simulation/payloads.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { Tango as TangoOfObjects } from '../../../tango-objects/tango.ts';
 import { untilRecovered } from '../log-health.ts';
-import { digestOf, type LogWorkload, Payloads, streamsOf } from './log-load.ts';
+import { digestOf, type LogWorkload, streamsOf } from './log-load.ts';
 import { checkPlayed, checkReplicas, ExpectedEntries, scanLog } from './verify.ts';
 
 const ENTRIES = 200;

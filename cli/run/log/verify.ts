@@ -19,15 +19,18 @@ import {
   VerificationError,
   type Wanted,
 } from '../../../runtime/testing/simulation/log-scan.ts';
+import {
+  type Identity,
+  identityOf,
+  Payloads,
+} from '../../../runtime/testing/simulation/payloads.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import {
   type Appended,
   digestOf,
-  identityOf,
   type LogWorkload,
   NOT_APPENDED,
-  Payloads,
   type Played,
   streamsOf,
 } from './log-load.ts';
@@ -38,12 +41,6 @@ const JUNK: Wanted = {
   outcomes: [SlotOutcome.JUNK],
   words: 'junk, because no append was acknowledged',
 };
-
-/** Identifies an append. */
-export interface Identity {
-  readonly thread: number;
-  readonly sequence: number;
-}
 
 /** The acknowledged appends at the positions [from, to). */
 export class ExpectedEntries {

@@ -3,6 +3,7 @@
  * before it starts and again after it is acknowledged.
  */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
+import { ENTRY_BYTES_MIN, Payloads } from '../../../runtime/testing/simulation/payloads.ts';
 import type { TangoCounter } from '../../counter/tango-counter.ts';
 import type { TangoLock } from '../../lock/tango-lock.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
@@ -10,7 +11,6 @@ import type { Tango } from '../../tango.ts';
 import {
   ACCOUNTS,
   OPENING_BALANCE,
-  payloadOf,
   type Reporter,
   STREAM,
   type Transfer,
@@ -29,7 +29,7 @@ const WORKS: readonly Work[] = [
 /** The probability of using a synchronous call. */
 const BLOCKING = 0.1;
 /** Payloads are large enough that the log's memory and file segments are soon reused. */
-const REPEATS_MAX = 160;
+const ENTRY_BYTES_MAX = 3500;
 
 interface WorkOptions {
   /** Whether synchronous calls are allowed. */
@@ -87,7 +87,7 @@ export class DiskBank {
       const what = random.pick(WORKS);
       const blocks = random.chance(BLOCKING) && mayBlock;
       if (what === 'transfer') await this.#transfer(teller, number++, random, blocks);
-      else if (what === 'append') await this.#append(nextText(teller, random), blocks);
+      else if (what === 'append') await this.#append(randomPayload(random), blocks);
       else if (what === 'look') await this.#readLast();
       else if (what === 'count') await this.#count(blocks);
       else await this.#lock();
@@ -112,10 +112,11 @@ export class DiskBank {
     this.tellers.setSync(teller, number);
   }
 
-  async #append(text: string, blocks: boolean): Promise<void> {
+  async #append(payload: Uint8Array, blocks: boolean): Promise<void> {
+    const text = textOf(payload);
     this.#report({ kind: 'appends', text });
     const { log } = this.#tango;
-    const [payload, options] = [payloadOf(text), { streams: [STREAM] }];
+    const options = { streams: [STREAM] };
     const position = blocks ? log.appendSync(payload, options) : await log.append(payload, options);
     this.#report({ kind: 'appended', text, position });
   }
@@ -142,6 +143,8 @@ export class DiskBank {
   }
 }
 
-function nextText(teller: string, random: Random): string {
-  return `${teller}:${random.word() >>> 0} ${1 + random.below(REPEATS_MAX)};`;
+/** Returns a payload whose identity is 64 random bits, and is therefore unique. */
+function randomPayload(random: Random): Uint8Array {
+  const bytes = ENTRY_BYTES_MIN + random.below(ENTRY_BYTES_MAX - ENTRY_BYTES_MIN + 1);
+  return new Payloads(bytes).make(random.word() >>> 0, random.word() >>> 0);
 }

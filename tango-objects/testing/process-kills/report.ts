@@ -1,4 +1,5 @@
 /** The reports, one per line, that a process sends about an on-disk log before it is killed. */
+import { checkedIdentityOf } from '../../../runtime/testing/simulation/payloads.ts';
 
 export interface Transfer {
   readonly teller: string;
@@ -56,19 +57,8 @@ export const OPENING_BALANCE = 100;
 /** The stream of the entries that are appended directly to the log. */
 export const STREAM = 7;
 
-const encoder = new TextEncoder();
-const decoder = new TextDecoder();
-
-/** Returns an entry's payload: `text`, repeated as many times as the number at its end. */
-export function payloadOf(text: string): Uint8Array {
-  return encoder.encode(text.repeat(Number(text.slice(text.indexOf(' ') + 1, -1))));
-}
-
-/** Returns the text of a payload. Throws unless the payload matches `payloadOf()`. */
+/** Returns the text that identifies an entry in the reports. Throws if the payload is corrupt. */
 export function textOf(payload: Uint8Array): string {
-  const all = decoder.decode(payload);
-  const [text] = /^\S+ \d+;/.exec(all) ?? [''];
-  if (text === '' || Buffer.compare(payloadOf(text), payload) !== 0)
-    throw new Error(`no entry: ${all}`);
-  return text;
+  const { thread, sequence } = checkedIdentityOf(payload);
+  return `${thread}:${sequence}`;
 }

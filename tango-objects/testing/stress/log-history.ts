@@ -7,8 +7,10 @@ import {
   type LoggedOperation,
 } from '../../../runtime/testing/simulation/log-checker.ts';
 import { checkStream, scannedPositions } from '../../../runtime/testing/simulation/log-scan.ts';
-import { STREAMS, valueIn } from './log-entries.ts';
+import { checkedIdentityOf } from '../../../runtime/testing/simulation/payloads.ts';
 import type { ClientRecord } from './object-history.ts';
+
+export const STREAMS = [1, 2, 3, 4] as const;
 
 /**
  * The input of a journal record. A read returns `Found`, a play returns `Played`, and the other calls
@@ -147,4 +149,9 @@ export function checkCursors(
       return [`client ${client} was handed ${got} of stream ${stream}, not ${expected}`];
     });
   });
+}
+
+/** Returns the value that is unique to an entry's append. Throws if the payload is corrupt. */
+export function valueIn(payload: Uint8Array): number {
+  return checkedIdentityOf(payload).sequence;
 }

@@ -1,11 +1,12 @@
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import type { StreamCursor } from '../../../runtime/shared-log.ts';
+import { ENTRY_BYTES_MIN, Payloads } from '../../../runtime/testing/simulation/payloads.ts';
 import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';
-import { ENTRY_BYTES_MAX, ENTRY_BYTES_MIN, payloadOf, STREAMS, valueIn } from './log-entries.ts';
-import { type Found, foundIn, type LogCall, type Played } from './log-history.ts';
+import { type Found, foundIn, type LogCall, type Played, STREAMS, valueIn } from './log-history.ts';
 import { isTangoError, StressClient, type StressClientOptions } from './object-client.ts';
 
+const ENTRY_BYTES_MAX = 400;
 const SYNC_CHANCE = 0.2;
 /** Most reads target this many positions below the tail, where entries are being written. */
 const NEAR = 32;
@@ -57,7 +58,7 @@ export class LogStressClient extends StressClient {
     const bytes = ENTRY_BYTES_MIN + random.below(ENTRY_BYTES_MAX - ENTRY_BYTES_MIN + 1);
     const streams = STREAMS.filter(() => random.chance(0.3));
     return this.perform({ kind: 'append', value } satisfies LogCall, () =>
-      tango.log[isSync ? 'appendSync' : 'append'](payloadOf(value, bytes), { streams }),
+      tango.log[isSync ? 'appendSync' : 'append'](new Payloads(bytes).make(0, value), { streams }),
     );
   }
 

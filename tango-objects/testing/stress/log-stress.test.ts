@@ -8,12 +8,12 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import type { LogEntry } from '../../../runtime/log/log-entry.ts';
 import { checkPlayback, scannedPositions } from '../../../runtime/testing/simulation/log-scan.ts';
+import { Payloads } from '../../../runtime/testing/simulation/payloads.ts';
 import { amount, IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { planKill, VICTIM_KINDS } from './kill-plan.ts';
 import { type KillStressOptions, killStress } from './kill-stress.ts';
-import { payloadOf, valueIn } from './log-entries.ts';
-import { auditBatch, checkBatch, checkCursors, operationsOf } from './log-history.ts';
+import { auditBatch, checkBatch, checkCursors, operationsOf, valueIn } from './log-history.ts';
 import type { ClientRecord } from './object-history.ts';
 
 const CYCLES = amount('CYCLES_KILL', { short: 4, long: 80 });
@@ -92,10 +92,11 @@ stress('plans kills deterministically and according to the weights', () => {
 
 stress('detects a payload that mixes two entries', () => {
   const value = 2 ** 40 + 1;
-  for (const bytes of [8, 9, 400]) assert.is(valueIn(payloadOf(value, bytes)), value);
-  const mixed = payloadOf(value, 100);
-  mixed.set(payloadOf(value + 1, 100).subarray(50), 50);
-  assert.throws(() => valueIn(mixed), /mixed of two: value=\d+, byte=50 of 100/);
+  for (const bytes of [16, 17, 400]) assert.is(valueIn(new Payloads(bytes).make(0, value)), value);
+  const mixed = new Payloads(100).make(0, value);
+  assert.throws(() => valueIn(mixed.subarray(0, 99)), /a payload is corrupt/);
+  mixed.set(new Payloads(100).make(0, value + 1).subarray(50), 50);
+  assert.throws(() => valueIn(mixed), /corrupt: thread=0, sequence=\d+, byte=50 of 100/);
 });
 
 const TIMES = { client: 3, call: 10, return: 20 };
@@ -134,7 +135,7 @@ stress('detects entries that a cursor skipped or delivered twice', () => {
   const entries: LogEntry[] = [10, 11, 12, 13, 14].map((position) => ({
     kind: 'data',
     position,
-    payload: payloadOf(position, 8),
+    payload: new Payloads(16).make(0, position),
     streams: position === 12 ? [2] : [1, 2],
     writer: { thread: 1, sequence: position },
   }));
