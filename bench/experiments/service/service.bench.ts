@@ -23,6 +23,7 @@ const SQLITE_SERVICE = fileURLToPath(
 );
 const PEER = 'better-sqlite3';
 const REQUESTS_PER_VISIT = 10;
+const RESPONSE_MS_MAX = 30_000;
 const PHASES = ['requests, cold', 'requests, warm'];
 
 const parameters = {
@@ -69,7 +70,7 @@ async function measure(program: string, clients: number, phases: readonly number
   try {
     const [line] = await Promise.race([once(service.stdout!, 'data'), failed]);
     const port = Number(/:(\d+)/.exec(String(line))?.[1]);
-    while (sockets.length < clients) sockets.push(connect(port, '127.0.0.1').setEncoding('utf8'));
+    while (sockets.length < clients) sockets.push(connectTo(port));
     const rates: number[] = [];
     let next = 0;
     for (const visitors of phases) {
@@ -87,6 +88,16 @@ async function measure(program: string, clients: number, phases: readonly number
     await exited;
     rmSync(directory, { recursive: true });
   }
+}
+
+/** Opens a connection that fails after `RESPONSE_MS_MAX` without traffic, which rejects `sendRequest`. */
+function connectTo(port: number): Socket {
+  const socket = connect(port, '127.0.0.1').setEncoding('utf8');
+  return socket.setTimeout(RESPONSE_MS_MAX, () => {
+    // An idle connection has no request to reject.
+    if (socket.listenerCount('data') === 0) return;
+    socket.destroy(new Error(`the service did not respond: ms=${RESPONSE_MS_MAX}`));
+  });
 }
 
 async function visit(socket: Socket, visitor: number): Promise<void> {
