@@ -1,6 +1,7 @@
 /** All experiments, in the order in which they run and are listed. */
 
 import type { Experiment } from '../harness/experiment.ts';
+import { ledgers, namespace } from './coordination-experiments.ts';
 import { experiment as corfuSmr } from './corfu/corfu-smr.bench.ts';
 import { experiment as corfuStore } from './corfu/corfu-store.bench.ts';
 import { failover, replaceUnit, unitFailure } from './fault-experiments.ts';
@@ -18,7 +19,6 @@ import {
 import { experiment as mailboxThroughput } from './mailboxes/one-to-one-mailbox-throughput.bench.ts';
 import { experiment as mailboxLatency } from './mailboxes/ping-pong-mailbox-latency.bench.ts';
 import { experiment as tokenThroughput } from './mailboxes/token-throughput.bench.ts';
-import { experiment as namespace } from './namespaces/namespace.bench.ts';
 import {
   durableSet,
   objectGet,
@@ -26,6 +26,7 @@ import {
   objectSet,
   objects,
   objectViews,
+  plainLoops,
   registerViews,
 } from './object-experiments.ts';
 import { experiment as adapters } from './objects/adapters.bench.ts';
@@ -34,8 +35,6 @@ import { experiment as dashboard } from './objects/dashboard.bench.ts';
 import { experiment as elements } from './objects/elements.bench.ts';
 import { experiment as expiry } from './objects/expiry.bench.ts';
 import { experiment as growth } from './objects/growth.bench.ts';
-import { experiment as ledgers } from './objects/ledgers.bench.ts';
-import { experiment as plainLoops } from './objects/plain-loops.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
 import { experiment as size } from './objects/size.bench.ts';

@@ -101,6 +101,39 @@ export const objectSet = pointsExperiment({
   },
 });
 
+const LOOP_KEYS = 1000;
+/** The point of each loop. Gets and sets run in bursts, so that reading the clock costs nothing. */
+const LOOPS = {
+  get: pointOn({ writeRatio: 0, burst: LOOP_KEYS }),
+  setSync: pointOn({ writeRatio: 1, burst: LOOP_KEYS }),
+  transaction: { workload: 'transactions', knobs: { reads: 0, writes: 0, updates: 1 } },
+  turn: pointOn({ writeRatio: 1, burst: LOOP_KEYS, call: 'promise' }),
+};
+
+export const plainLoops = pointsExperiment({
+  name: 'plain-loops',
+  title: 'Single calls with warm code',
+  description: 'Reads, sets and small transactions of one thread, compared with lmdb and SQLite.',
+  parameters: {
+    loops: { quick: ['turn'], full: ['get', 'setSync', 'transaction', 'turn'] } as const,
+    keys: { quick: ['strings'], full: ['strings', 'integers'] },
+    seconds: { quick: 0.01, full: 1 },
+  },
+  rows: ({ loops, keys: kinds }) =>
+    loops.flatMap((name) =>
+      kinds.map((keys): Row => {
+        const { workload, knobs } = LOOPS[name];
+        const distribution = keys === 'strings' ? keys : 'uniform';
+        const pointIn = (store: string): MeasuredPoint => ({
+          workload,
+          knobs: { ...knobs, keys: LOOP_KEYS, distribution, store },
+        });
+        const peers = { lmdb: pointIn('lmdb'), 'better-sqlite3': pointIn('sqlite') };
+        return { name, unit: 'ops/s', parameters: { keys }, ...pointIn('tangolog'), peers };
+      }),
+    ),
+});
+
 export const durableSet = pointsExperiment({
   name: 'durable-set',
   title: 'Sets on disk',

@@ -37,8 +37,11 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Measu
   readonly histogram?: string;
   /** The metric is multiplied by this factor. */
   readonly factor?: number;
-  /** The limit in the row's unit, or a function that computes it from the median metrics. */
-  readonly limit?: number | ((figures: Figures) => number | Promise<number>);
+  /**
+   * The limit: a value in the row's unit, a point that yields the value, or a function that computes the
+   * value from the median metrics.
+   */
+  readonly limit?: number | MeasuredPoint | ((figures: Figures) => number | Promise<number>);
   /** Points whose value is reported for comparison. A peer that cannot run on this machine is omitted. */
   readonly peers?: Readonly<Record<string, MeasuredPoint>>;
 }
@@ -80,7 +83,8 @@ export function pointsExperiment<P extends Own>(plan: RowsPlan<P>): Experiment<P
       const rows = await plan.rows(values, report);
       const points = new Points(report);
       const measured = rows.filter((row) => points.add(row));
-      for (const { peers = {} } of measured) {
+      for (const { peers = {}, limit } of measured) {
+        if (typeof limit === 'object') points.add(limit);
         for (const peer of Object.values(peers)) points.add(peer);
       }
       if (repeats === 1 && seconds < MEASURED_SECONDS_MIN)
@@ -153,7 +157,7 @@ class Points {
       const isEmpty = (): boolean =>
         result.figures.count === 0 ||
         result.figures.rate_per_s === 0 ||
-        rows.some((row) => keyOf(row) === key && !hasValue(row, result));
+        rows.some((row) => usesPoint(row, key) && !hasValue(row, result));
       for (let long = 0.1; isEmpty() && long < QUICK_SECONDS_MAX; long *= 4)
         result = await run(long);
       this.#trials.set(key, [result]);
@@ -194,6 +198,10 @@ function keyOf({ workload, knobs, rate }: MeasuredPoint): string {
   return JSON.stringify([workload, knobs, rate]);
 }
 
+function usesPoint(row: Row, key: string): boolean {
+  return [row, ...Object.values(row.peers ?? {})].some((point) => keyOf(point) === key);
+}
+
 /** Returns true if the trial ran long enough to yield the row's value, which may count rare events. */
 function hasValue({ unit, figure, histogram = 'latency' }: Row, trial: TrialResult): boolean {
   if (figure === undefined) return histogram in trial.histograms;
@@ -202,12 +210,17 @@ function hasValue({ unit, figure, histogram = 'latency' }: Row, trial: TrialResu
 
 async function resultOf(row: Row, trials: readonly TrialResult[], points: Points): Promise<Result> {
   const { name, unit, parameters, limit, peers = {} } = row;
+  const measuredValue = (point: MeasuredPoint): number | undefined => {
+    const measured = points.trialsOf(point);
+    return measured && figureOf(row, measured).value;
+  };
   const beside: Record<string, number> = {};
   for (const [peer, point] of Object.entries(peers)) {
-    const measured = points.trialsOf(point);
-    if (measured !== undefined) beside[peer] = figureOf(row, measured).value;
+    const value = measuredValue(point);
+    if (value !== undefined) beside[peer] = value;
   }
-  const found = typeof limit === 'function' ? await limit(mediansOf(trials)) : limit;
+  const given = typeof limit === 'object' ? measuredValue(limit) : limit;
+  const found = typeof given === 'function' ? await given(mediansOf(trials)) : given;
   return {
     name,
     unit,

@@ -1,6 +1,7 @@
 /** Seeded random numbers and key distributions, so that every run makes the same choices. */
 
-export type Distribution = 'uniform' | 'zipf';
+/** `strings` is uniform, and `keyAt` converts each key to a string. */
+export type Distribution = 'uniform' | 'zipf' | 'strings';
 
 const LIMIT = 2 ** 32;
 /** Scrambles the seed: xorshift is stuck at 0, and nearby seeds would start with similar numbers. */
@@ -22,9 +23,19 @@ export function randomOf(seed: number): () => number {
 /** Returns a generator of keys in [0, keys). */
 export function keysOf(distribution: Distribution, keys: number, seed: number): () => number {
   const random = randomOf(seed);
-  if (distribution === 'uniform') return () => Math.floor(random() * keys);
+  if (distribution !== 'zipf') return () => Math.floor(random() * keys);
   const zipf = zipfOf(keys);
   return () => zipf(random());
+}
+
+/** The string keys by index. They are cached, because building a string costs more than a read. */
+const textKeys: string[] = [];
+
+/** Returns the key that a store receives for `index`. A string key is typed as a number, like all keys. */
+export function keyAt(distribution: Distribution, index: number): number {
+  if (distribution !== 'strings') return index;
+  textKeys[index] ??= `key${index}`;
+  return textKeys[index] as unknown as number;
 }
 
 /** Returns `count` integers in [0, limit). */

@@ -2,6 +2,7 @@
  * Adapters for lmdb and SQLite, whose file all threads share. Writes are synced only if the file is on
  * disk.
  */
+import type { Distribution } from '../harness/random.ts';
 import {
   type KeyedCalls,
   type ObjectAccess,
@@ -15,8 +16,8 @@ export interface FileLocation {
   readonly store: 'lmdb' | 'sqlite';
   readonly path: string;
   readonly isOnDisk: boolean;
-  /** True if the keys are strings, even though the calls are typed with numbers. */
-  readonly hasTextKeys?: boolean;
+  /** With `strings`, the keys are strings, even though the calls are typed with numbers. */
+  readonly distribution?: Distribution;
 }
 
 export interface FileStore extends AsyncDisposable {
@@ -72,12 +73,12 @@ const MAP_BYTES = 2 ** 33;
 /** The key that stores the next key to push. lmdb 3.5 cannot iterate backwards over integer keys. */
 const NEXT = 2 ** 32 - 1;
 
-function openLmdb({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
+function openLmdb({ path, isOnDisk, distribution }: FileLocation): FileStore {
   // By default, lmdb acknowledges a write before it is durable. `overlappingSync: false` prevents that.
   const options = { path, noSubdir: true, noSync: !isOnDisk, overlappingSync: false };
   const database = (loadPeer('lmdb') as Lmdb).open({
     ...options,
-    keyEncoding: hasTextKeys ? 'ordered-binary' : 'uint32',
+    keyEncoding: distribution === 'strings' ? 'ordered-binary' : 'uint32',
     mapSize: MAP_BYTES,
   });
   let isInTransaction = false;
@@ -158,12 +159,12 @@ type Sqlite = new (path: string, options: { timeout: number }) => SqliteDatabase
 /** Longer than any wait for another thread's write. A write that timed out would inflate the rate. */
 const BUSY_MS_MAX = 60_000;
 
-function openSqlite({ path, isOnDisk, hasTextKeys }: FileLocation): FileStore {
+function openSqlite({ path, isOnDisk, distribution }: FileLocation): FileStore {
   const Database = loadPeer('better-sqlite3') as Sqlite;
   const database = new Database(path, { timeout: BUSY_MS_MAX });
   database.pragma('journal_mode = WAL');
   database.pragma(`synchronous = ${isOnDisk ? 'FULL' : 'OFF'}`);
-  const [type, layout] = hasTextKeys ? ['TEXT', 'WITHOUT ROWID'] : ['INTEGER', ''];
+  const [type, layout] = distribution === 'strings' ? ['TEXT', 'WITHOUT ROWID'] : ['INTEGER', ''];
   database.exec(
     `CREATE TABLE IF NOT EXISTS pairs (key ${type} PRIMARY KEY, value INTEGER) ${layout}`,
   );

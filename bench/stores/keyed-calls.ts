@@ -13,6 +13,7 @@ export const KINDS = [
   'queue',
   'sorted-map',
   'lock',
+  'ledgers',
 ] as const;
 export type ObjectKind = (typeof KINDS)[number];
 
@@ -25,6 +26,10 @@ export const kindKnob: KnobDefinition = {
 
 /** The number of entries that one read of a sorted map returns. */
 export const RANGE = 10;
+/** The entry size of the paper's ledgers (Tango, section 6.3). */
+export const LEDGER_ENTRY_BYTES = 4096;
+/** The number of entries in a full ledger. */
+export const LEDGER_ENTRIES = 5000;
 
 /**
  * The operations on one object. Each either returns a promise or has taken effect when it returns. For a
@@ -94,6 +99,8 @@ export function objectOf(kind: ObjectKind, calls: KeyedCalls): ObjectCalls {
       };
       return { read: once, write: once };
     }
+    case 'ledgers':
+      throw new Error('only tangolog has ledgers');
   }
 }
 

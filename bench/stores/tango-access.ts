@@ -1,8 +1,16 @@
 /** The adapter for tangolog's objects. */
-import { attach, type Tango, type TangoHandle, type TangoLock } from '../../index.ts';
+import {
+  attach,
+  type Tango,
+  type TangoHandle,
+  type TangoLedgers,
+  type TangoLock,
+} from '../../index.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import {
   isAdding,
+  LEDGER_ENTRIES,
+  LEDGER_ENTRY_BYTES,
   type ObjectAccess,
   type ObjectCalls,
   type ObjectKind,
@@ -98,7 +106,38 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
       const wait = async () => (await lock.acquire()).release();
       return { blocking: { read: block, write: block }, awaited: { read: wait, write: wait } };
     }
+    case 'ledgers':
+      return ledgerCallsOf(await tango.ledgers(NAME));
   }
+}
+
+/**
+ * A write appends to the client's own ledger, which is replaced when it is full so that the log does not fill
+ * up. A read returns an entry of a separate, full ledger, which the first read creates.
+ */
+function ledgerCallsOf(ledgers: TangoLedgers): CallStyles {
+  const entry = new Uint8Array(LEDGER_ENTRY_BYTES).fill(1);
+  let own = ledgers.createSync();
+  let full: number | undefined;
+  const ledgerFor = (number: number): number => {
+    if ((number + 1) % LEDGER_ENTRIES === 0) {
+      ledgers.deleteSync(own);
+      own = ledgers.createSync();
+    }
+    return own;
+  };
+  const read = (key: number): unknown => {
+    if (full === undefined) {
+      full = ledgers.createSync();
+      for (let i = 0; i < LEDGER_ENTRIES; i++) ledgers.appendSync(full, entry);
+    }
+    return ledgers.read(full, key % LEDGER_ENTRIES, (key % LEDGER_ENTRIES) + 1);
+  };
+  return callStylesOf(
+    read,
+    (_key, number) => ledgers.appendSync(ledgerFor(number), entry),
+    (_key, number) => ledgers.append(ledgerFor(number), entry),
+  );
 }
 
 /** Acquires and releases the lock, spinning while another thread holds it. */

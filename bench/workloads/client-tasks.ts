@@ -1,6 +1,7 @@
 /** Opens the client for a task of any workload. */
 import type { AppendTask } from './clients/append-client.ts';
 import type { FillTask } from './clients/fill-client.ts';
+import { type NodeTask, openNodeClient } from './clients/node-client.ts';
 import { type ObjectTask, openObjectClient } from './clients/object-client.ts';
 import { openPlaybackClient, type PlaybackTask } from './clients/playback-client.ts';
 import { openReadClient, type ReadTask } from './clients/read-client.ts';
@@ -17,6 +18,7 @@ export type ClientTask =
   | PlaybackTask
   | TransactionTask
   | ObjectTask
+  | NodeTask
   | ViewTask;
 
 /** Opens a client in the calling thread. `time` is the clock of its load. */
@@ -35,6 +37,8 @@ export async function openClient(task: ClientTask, time: ThreadTime): Promise<Lo
       return openTransactionClient(task);
     case 'object':
       return openObjectClient(task);
+    case 'node':
+      return openNodeClient(task);
     case 'view':
       return openViewClient(task, time);
     default:

@@ -92,9 +92,10 @@ export const keys: KnobDefinition = {
 
 export const distribution: KnobDefinition = {
   name: 'distribution',
-  description: "how keys are chosen; zipf is YCSB's skewed distribution",
+  description:
+    "how keys are chosen; zipf is YCSB's skewed distribution; strings is uniform with string keys",
   defaultValue: 'uniform',
-  values: ['uniform', 'zipf'],
+  values: ['uniform', 'zipf', 'strings'],
 };
 
 /** Returns the value of a numeric knob. */

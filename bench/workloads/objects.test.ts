@@ -41,6 +41,16 @@ workload('reads in bursts while another client writes at a target rate', async (
   assert.ok(taken.figures.taken_per_s >= 0);
 });
 
+workload('appends to ledgers and reads them', async () => {
+  await runTiny(objects, { object: 'ledgers', window: 8 });
+  assert.match(rejectionOf(objects, { object: 'ledgers', store: 'postMessage' }), /not support/);
+});
+
+workload('accepts string keys only for a map', async () => {
+  await runTiny(objects, { distribution: 'strings', keys: 100 });
+  assert.match(rejectionOf(objects, { distribution: 'strings', object: 'list' }), /^string keys/);
+});
+
 workload('rejects points that a store does not support', () => {
   assert.match(
     rejectionOf(objects, { store: 'zookeeper' }),

@@ -99,7 +99,7 @@ const SURVIVES: Readonly<Record<Store, Partial<Record<Durability, string>>>> = {
 };
 
 const OF_KEYS = ['map', 'set', 'counter', 'register'] as const;
-/** The object kinds that each store supports. A store that is not listed supports all kinds. */
+/** The object kinds that each store supports. Other stores support all, but only tangolog has ledgers. */
 const KINDS: Partial<Record<Store, readonly ObjectKind[]>> = {
   lmdb: [...OF_KEYS, 'list', 'queue', 'sorted-map'],
   sqlite: [...OF_KEYS, 'list', 'queue', 'sorted-map'],
@@ -242,8 +242,13 @@ function checkAbilities(store: Store, point: Point): void {
       'level has no transactions, so threads cannot share a counter: object=counter',
     );
   }
-  if (KINDS[store]?.includes(object) === false) {
+  if (KINDS[store]?.includes(object) === false || (object === 'ledgers' && store !== 'tangolog')) {
     throw new UsageError(`${store} does not support this kind of object: object=${object}`);
+  }
+  const supportsText = object === 'map' && ['tangolog', 'lmdb', 'sqlite'].includes(store);
+  if (wordOf(point, 'distribution') === 'strings' && !supportsText) {
+    const given = `store=${store}, object=${object}`;
+    throw new UsageError(`string keys need a map in tangolog, lmdb or sqlite: ${given}`);
   }
   if (store !== 'tangolog' && wordOf(point, 'link') !== knob.link.defaultValue) {
     throw new UsageError(`only tangolog has a choice of links: store=${store}, link=mailbox`);

@@ -1,6 +1,7 @@
 /** The registry of the workloads that a sweep can run. */
 import { failover } from './failover.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
+import { namespace } from './namespace.ts';
 import { objects } from './objects.ts';
 import { startup } from './startup.ts';
 import { transactions } from './transactions.ts';
@@ -16,6 +17,7 @@ export const workloads: readonly Workload[] = [
   playback,
   transactions,
   objects,
+  namespace,
   views,
   startup,
   failover,

@@ -1,7 +1,7 @@
 /** A client that reads and writes one shared object, in any of the stores. */
 
 import type { Distribution } from '../../harness/random.ts';
-import { keysOf, randomOf } from '../../harness/random.ts';
+import { keyAt, keysOf, randomOf } from '../../harness/random.ts';
 import { type FileLocation, openFileAccess } from '../../stores/file-access.ts';
 import type { ObjectAccess, ObjectCalls, ObjectKind } from '../../stores/keyed-calls.ts';
 import { type LevelLocation, openLevelAccess } from '../../stores/level-access.ts';
@@ -69,7 +69,9 @@ class Operations {
   constructor(task: ObjectTask) {
     const seed = task.client * SEEDS_PER_CLIENT;
     this.#task = task;
-    this.#key = keysOf(task.distribution, task.keys, seed);
+    const { distribution } = task;
+    const index = keysOf(distribution, task.keys, seed);
+    this.#key = distribution === 'strings' ? () => keyAt(distribution, index()) : index;
     this.#random = randomOf(seed + 1);
   }
 
@@ -147,16 +149,21 @@ export async function openAccess(
 }
 
 /** Populates the object. Write number 0 sets a value or, for a set, adds the key. */
-async function fill(access: ObjectAccess, { object, keys }: ObjectTask): Promise<void> {
+async function fill(
+  access: ObjectAccess,
+  { object, keys, distribution }: ObjectTask,
+): Promise<void> {
   const { awaited, blocking, transact } = access;
   const count = FILLED.has(object) ? keys : 1;
   if (blocking !== undefined && transact !== undefined) {
     return transact(() => {
-      for (let key = 0; key < count; key++) blocking.write(key, 0);
+      for (let key = 0; key < count; key++) blocking.write(keyAt(distribution, key), 0);
     });
   }
   for (let first = 0; first < count; first += FILLED_AT_ONCE) {
     const length = Math.min(FILLED_AT_ONCE, count - first);
-    await Promise.all(Array.from({ length }, (_, i) => awaited?.write(first + i, 0)));
+    await Promise.all(
+      Array.from({ length }, (_, i) => awaited?.write(keyAt(distribution, first + i), 0)),
+    );
   }
 }

@@ -1,7 +1,7 @@
 /** A client whose transactions read some keys of a map and write others (Tango, SOSP 2013, section 6.2). */
 import { attach, type TangoMap } from '../../../index.ts';
 import type { Distribution } from '../../harness/random.ts';
-import { keysOf, randomOf } from '../../harness/random.ts';
+import { keyAt, keysOf, randomOf } from '../../harness/random.ts';
 import type { FileLocation } from '../../stores/file-access.ts';
 import { openPairs } from '../../stores/pairs.ts';
 import type { TangoLocation } from '../../stores/tango-access.ts';
@@ -99,7 +99,8 @@ async function openStore(task: TransactionTask): Promise<Store> {
     const pairs = await openPairs(task);
     if (own === 'keys' || client === 0) {
       pairs.transact(() => {
-        for (let key = first; key < first + keys; key++) pairs.set(key, 0);
+        for (let key = first; key < first + keys; key++)
+          pairs.set(keyAt(task.distribution, key), 0);
       });
     }
     const transactSync = (body: () => void) => pairs.transact(body);
@@ -112,9 +113,9 @@ async function openStore(task: TransactionTask): Promise<Store> {
   }
   const tango = await attach(task.handle, { link: task.link });
   const map = await tango.map<number, number>(own === 'map' ? `own-${client}` : 'shared');
-  if (own !== 'nothing' || client === 0) await fill(map, first, keys);
+  if (own !== 'nothing' || client === 0) await fill(map, first, task);
   const common = sharePercent > 0 ? await tango.map<number, number>(COMMON) : map;
-  if (sharePercent > 0 && client === 0) await fill(common, 0, keys);
+  if (sharePercent > 0 && client === 0) await fill(common, 0, task);
   return {
     map: numbersOf(map),
     common: numbersOf(common),
@@ -128,10 +129,17 @@ function numbersOf(map: TangoMap<number, number>): NumberMap {
   return { get: (key) => map.get(key), set: (key, value) => map.setSync(key, value) };
 }
 
-async function fill(map: TangoMap<number, number>, from: number, keys: number): Promise<void> {
+async function fill(
+  map: TangoMap<number, number>,
+  from: number,
+  task: TransactionTask,
+): Promise<void> {
+  const { keys, distribution } = task;
   for (let first = 0; first < keys; first += FILL_BATCH_SIZE) {
     const length = Math.min(FILL_BATCH_SIZE, keys - first);
-    await Promise.all(Array.from({ length }, (_, i) => map.set(from + first + i, 0)));
+    await Promise.all(
+      Array.from({ length }, (_, i) => map.set(keyAt(distribution, from + first + i), 0)),
+    );
   }
 }
 
@@ -172,7 +180,7 @@ class TransactionMaker {
   #choose(count: number): readonly number[] {
     const chosen: number[] = [];
     while (chosen.length < count) {
-      const key = this.#first + this.#key();
+      const key = keyAt(this.#task.distribution, this.#first + this.#key());
       if (!chosen.includes(key)) chosen.push(key);
     }
     return chosen;

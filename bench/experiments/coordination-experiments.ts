@@ -1,0 +1,96 @@
+/** Experiments on the two services of the Tango paper (section 6.3): TangoZK and TangoBK. */
+import { LEDGER_ENTRIES, LEDGER_ENTRY_BYTES } from '../stores/keyed-calls.ts';
+import { NODE_CALLS } from '../stores/node-calls.ts';
+import type { Knobs } from '../workloads/workload.ts';
+import { pointsExperiment, type Row } from './points-experiment.ts';
+
+/** Blocking calls per clock reading. A read can be nearly as cheap as reading the clock. */
+const CALLS_AT_ONCE = 16;
+/** The numbers of calls in flight. 0 selects blocking calls. */
+const windows = { quick: [0, 64], full: [0, 1, 64] };
+
+export const namespace = pointsExperiment({
+  name: 'namespace',
+  title: 'Namespace calls, moves and watches',
+  description:
+    'TangoZK: calls of 1 and 2 threads, moves and watch events, compared with ZooKeeper.',
+  parameters: {
+    threads: { quick: [2], full: [1, 2] },
+    windows: { ...windows, quick: [0] },
+    seconds: { quick: 0.01, full: 0.2 },
+    repeats: { quick: 1, full: 2 },
+  },
+  rows({ threads: counts, windows: all }, report) {
+    report.note(
+      'The paper, 18 clients: about 200,000 transactions/s in independent namespaces, and ' +
+        'about 20,000 atomic moves/s between two (Tango, section 6.3). ZooKeeper has no such move.',
+    );
+    const pointOn = (knobs: Knobs) => ({ workload: 'namespace', knobs });
+    const peersOf = (knobs: Knobs) => ({ zookeeper: pointOn({ ...knobs, store: 'zookeeper' }) });
+    const rows = NODE_CALLS.flatMap((operation) =>
+      counts.flatMap((threads) =>
+        // One node is moved back and forth, so moves cannot be concurrent.
+        all
+          .filter((one) => operation !== 'move' || one <= 1)
+          .map((one): Row => {
+            const { parameters, window, call } = callStyleOf(one);
+            const knobs = { operation, clients: threads, window };
+            return {
+              name: operation === 'multi' ? 'multi of 2' : operation,
+              unit: 'calls/s',
+              parameters: { threads, ...parameters },
+              ...pointOn({ ...knobs, call, burst: one === 0 ? CALLS_AT_ONCE : 1 }),
+              ...(operation === 'move' ? {} : { peers: peersOf(knobs) }),
+            };
+          }),
+      ),
+    );
+    const watch = { operation: 'watch' };
+    const event = { name: 'set to watch event', unit: 'ns', parameters: { threads: 2 } };
+    return [...rows, { ...event, histogram: 'event', ...pointOn(watch), peers: peersOf(watch) }];
+  },
+});
+
+export const ledgers = pointsExperiment({
+  name: 'ledgers',
+  title: 'Ledgers of 4 KiB entries',
+  description: 'TangoBK: ledger appends by 1 and 2 writers, and reads, compared with the bare log.',
+  parameters: { writers: { quick: [1, 2], full: [1, 2] }, windows },
+  rows({ writers: counts, windows: all }, report) {
+    report.note(
+      'The limits are the same appends, with the same window, and random reads on the bare log. ' +
+        'The paper, with 18 nodes: more than 200,000 writes of 4 KB per second (Tango, section 6.3).',
+    );
+    const entryBytes = LEDGER_ENTRY_BYTES;
+    const appends = counts.flatMap((writers) =>
+      all.map((one): Row => {
+        const { parameters, ...style } = callStyleOf(one);
+        const knobs = { clients: writers, ...style };
+        return {
+          name: 'append',
+          unit: 'appends/s',
+          parameters: { writers, ...parameters },
+          workload: 'objects',
+          knobs: { ...knobs, object: 'ledgers', writeRatio: 1 },
+          limit: { workload: 'append', knobs: { ...knobs, entryBytes, streams: 0 } },
+        };
+      }),
+    );
+    const read: Row = {
+      name: 'read',
+      unit: 'reads/s',
+      parameters: { entries: LEDGER_ENTRIES },
+      workload: 'objects',
+      knobs: { object: 'ledgers', writeRatio: 0, keys: LEDGER_ENTRIES },
+      limit: { workload: 'read', knobs: { entryBytes, entries: LEDGER_ENTRIES } },
+    };
+    return [...appends, read];
+  },
+});
+
+/** Converts an element of `windows` to the knobs `window` and `call`, and to the parameters of a row. */
+function callStyleOf(inFlight: number) {
+  const window = Math.max(1, inFlight);
+  const parameters = { call: inFlight === 0 ? 'blocking' : 'awaited', window };
+  return { window, call: inFlight === 0 ? 'usual' : 'promise', parameters };
+}
