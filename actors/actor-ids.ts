@@ -24,8 +24,8 @@ export function unitIndex(unit: UnitId): number {
   return unit & (UNIT_MEMORIES_MAX - 1);
 }
 
-export function unitId(index: number, generation: number): UnitId {
-  return index + UNIT_MEMORIES_MAX * generation;
+export function unitId(index: number, tenancy: number): UnitId {
+  return index + UNIT_MEMORIES_MAX * tenancy;
 }
 
 /** Returns the tenancy (the wipe count) that the unit's memory has while it belongs to this unit. */

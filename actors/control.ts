@@ -32,7 +32,7 @@ function endpoint(port: MessagePort): Endpoint {
 
 /** Serves `methods` on `port`. Thrown errors reach the caller with their class and code. */
 export function exposeControl<T extends object>(methods: T, port: MessagePort): void {
-  const answer: Dispatcher = async (name, args) => {
+  const dispatch: Dispatcher = async (name, args) => {
     try {
       const method = (methods as Record<string, Method>)[name];
       if (typeof method !== 'function') {
@@ -46,7 +46,7 @@ export function exposeControl<T extends object>(methods: T, port: MessagePort): 
       return { error: TangoError.from(error).toJSON() };
     }
   };
-  loadComlink().expose(answer, endpoint(port));
+  loadComlink().expose(dispatch, endpoint(port));
 }
 
 /**
@@ -72,15 +72,15 @@ export function connectControl<T extends object>(
   port.unref();
   const callRemote = async (name: string, args: unknown[]): Promise<unknown> => {
     if (exitError !== undefined) throw exitError;
-    let stop: (error: TangoError) => void = () => {};
+    let rejectCall: (error: TangoError) => void = () => {};
     const answered = new Promise<Outcome>((resolve, reject) => {
-      stop = reject;
+      rejectCall = reject;
       const failed = (cause: unknown): void => {
         const text = `the arguments and the result of a control call must be cloneable: name=${name}`;
         reject(new TangoError('ERR_INVALID_ARGUMENT', text, { cause }));
       };
       if (pending.size === 0) port.ref();
-      pending.add(stop);
+      pending.add(rejectCall);
       remote(name, args).then((outcome) => resolve(outcome as Outcome), failed);
     });
     try {
@@ -88,7 +88,7 @@ export function connectControl<T extends object>(
       if ('error' in outcome) throw TangoError.from(outcome.error);
       return outcome.value;
     } finally {
-      pending.delete(stop);
+      pending.delete(rejectCall);
       if (pending.size === 0) port.unref();
     }
   };

@@ -185,9 +185,9 @@ function refilledRanges(
   // An extent without a survivor may have held any position below the log's tail, and a spare must not
   // report such a position as unwritten. So query all extents, and also use the known tail: the extent may
   // have lost its units, and with them their limits, in an earlier epoch.
-  const isUnknown = extents.some(({ chain }, i) => affected[i] && chain.length === 0);
-  const slowTail = affectedTail(current, affected, isUnknown, writtenLimitOf);
-  const tail = isUnknown ? Math.max(slowTail, knownTail) : slowTail;
+  const hasLostExtent = extents.some(({ chain }, i) => affected[i] && chain.length === 0);
+  const slowTail = affectedTail(current, affected, hasLostExtent, writtenLimitOf);
+  const tail = hasLostExtent ? Math.max(slowTail, knownTail) : slowTail;
   const rows = Math.ceil((tail - from) / extents.length);
   const split = from + rows * extents.length;
   const next: Range = {
@@ -223,12 +223,12 @@ function affectedTail(
   all: boolean,
   writtenLimitOf: WrittenLimitOf,
 ): number {
-  const asked = new Set<UnitId>();
+  const queried = new Set<UnitId>();
   for (const [i, { chain }] of activeOf(current.ranges).extents.entries()) {
-    if (all || affected[i]) for (const unit of chain) asked.add(unit);
+    if (all || affected[i]) for (const unit of chain) queried.add(unit);
   }
   return new ProjectionMap(current).tailFrom((unit) =>
-    asked.has(unit) ? writtenLimitOf(unit) : 0,
+    queried.has(unit) ? writtenLimitOf(unit) : 0,
   );
 }
 

@@ -67,8 +67,11 @@ export function firstProjection(units: number, replicas: number, sequencer: Acto
 export function checkProjection(projection: Projection): void {
   const { epoch, sequencerSince, ranges } = projection;
   assert(Number.isSafeInteger(epoch) && epoch >= 1, 'an epoch must be a positive integer');
-  const named = Number.isSafeInteger(sequencerSince) && sequencerSince >= 1;
-  assert(named && sequencerSince <= epoch, 'sequencerSince must be from 1 to the current epoch');
+  const isValidSince = Number.isSafeInteger(sequencerSince) && sequencerSince >= 1;
+  assert(
+    isValidSince && sequencerSince <= epoch,
+    'sequencerSince must be from 1 to the current epoch',
+  );
   assert(ranges.length > 0 && ranges[0].from === 0, 'the ranges must start at position 0');
   /** For each unit, the end of the addresses that earlier ranges use. */
   const usedTo = new Map<UnitId, number>();

@@ -154,7 +154,7 @@ export class Attachment {
    * `onClosed` is called if the owner closes the log or exits, unless leave() was called first.
    */
   static async register(address: SocketAddress, onClosed: () => void): Promise<Attachment> {
-    const socket = await connected(address.path);
+    const socket = await connectToOwner(address.path);
     const answer = await new Promise<Answer>((resolve, reject) => {
       const closed = (cause?: unknown): void => {
         socket.destroy();
@@ -214,7 +214,7 @@ export class Attachment {
  * Connects to the owner, retrying while its backlog is full. Rejects with ERR_CLOSED if it is not
  * listening.
  */
-async function connected(path: string): Promise<Socket> {
+async function connectToOwner(path: string): Promise<Socket> {
   for (;;) {
     const socket = connect(path);
     try {

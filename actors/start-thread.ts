@@ -60,8 +60,8 @@ function unsupported(what: string, cause: unknown): TangoError {
 /** Splits NODE_OPTIONS into arguments, following Node's quoting rules. */
 function splitOptions(text: string): string[] {
   const words = text.match(/(?:[^ "]|"(?:\\.|[^"\\])*")+/g) ?? [];
-  const plain = (_: string, quoted: string): string => quoted.replace(/\\(.)/g, '$1');
-  return words.map((word) => word.replace(/"((?:\\.|[^"\\])*)"/g, plain));
+  const unescaped = (_: string, quoted: string): string => quoted.replace(/\\(.)/g, '$1');
+  return words.map((word) => word.replace(/"((?:\\.|[^"\\])*)"/g, unescaped));
 }
 
 function withoutApplicationOptions(words: readonly string[]): string[] {

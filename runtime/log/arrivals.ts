@@ -21,11 +21,11 @@ export class Arrivals {
    * Rejects with ERR_ABORTED, or with the error that `hasArrived` throws.
    *
    * @param hasArrived Returns whether new entries have already arrived.
-   * @param news A mask of the streams to wait for (see ViewTable). Defaults to any append.
+   * @param wakeMask A mask of the streams to wait for (see ViewTable). Defaults to any append.
    */
-  async next(hasArrived: () => boolean, signal?: AbortSignal, news?: number): Promise<void> {
+  async next(hasArrived: () => boolean, signal?: AbortSignal, wakeMask?: number): Promise<void> {
     // Register the wait BEFORE the check, so that any append after the check sends a notification.
-    const version = this.#table.prepareToWait(news);
+    const version = this.#table.prepareToWait(wakeMask);
     // Yield even then: a caller that always finds new entries must not monopolize the thread.
     if (hasArrived()) return yieldToEventLoop();
     this.#pendingWait ??= this.#wait(version);

@@ -42,7 +42,7 @@ export function* untilDurable(
   if (!capabilities.hasDurableMark) return;
   while (sequencer.durableMark() < position) {
     if (mayBlock) checkJournal(client);
-    yield* ask(client, MessageType.JOURNAL_SYNC, position);
+    yield* requestFromJournal(client, MessageType.JOURNAL_SYNC, position);
   }
 }
 
@@ -68,7 +68,7 @@ function checkJournal(client: LogAccess): void {
 /** Waits until the trim mark is durable. */
 export function* untilTrimsDurable(client: LogAccess): Procedure<void> {
   if (!client.memory.capabilities.hasDurableMark) return;
-  while (!(yield* ask(client, MessageType.JOURNAL_SYNC, 0))) checkJournal(client);
+  while (!(yield* requestFromJournal(client, MessageType.JOURNAL_SYNC, 0))) checkJournal(client);
 }
 
 /** Waits until `isDone()` returns true, or until the disk rejects writes. */
@@ -80,7 +80,8 @@ export function* untilRejected(client: LogAccess, isDone: () => boolean): Proced
 export function* persistTrim(client: LogAccess, position: Position): Procedure<void> {
   if (!client.memory.capabilities.hasDurableMark) return;
   yield* untilDurable(client, position + 1);
-  while (!(yield* ask(client, MessageType.JOURNAL_TRIM, position))) checkJournal(client);
+  while (!(yield* requestFromJournal(client, MessageType.JOURNAL_TRIM, position)))
+    checkJournal(client);
 }
 
 /** Wakes the journal, which otherwise only polls. Returns once it has written, or the request times out. */
@@ -96,7 +97,11 @@ function send(client: LogAccess, type: MessageType, position: Position): Procedu
 /**
  * Sends a request to the journal. Returns false if there was no reply, so that it may not have been served.
  */
-function* ask(client: LogAccess, type: MessageType, position: Position): Procedure<boolean> {
+function* requestFromJournal(
+  client: LogAccess,
+  type: MessageType,
+  position: Position,
+): Procedure<boolean> {
   const { outcome } = yield* send(client, type, position);
   if (outcome === SlotOutcome.OK) return true;
   const hasEnded = client.memory.sequencer.rejectReason() === JOURNAL_ENDED;
@@ -214,9 +219,10 @@ export class DurableResults {
     const { journalStats, writeLock } = this.#client.memory;
     // A thread with several callers has other work to do, and must not block on the disk.
     const isAlone = this.#thread.inlineSync?.isClosed === false && this.#waiting.length === 1;
-    const isQuick = writeLock.isAvailable && journalStats[JournalStat.LAST_MS] < INLINE_SYNC_MS_MAX;
+    const isSyncFast =
+      writeLock.isAvailable && journalStats[JournalStat.LAST_MS] < INLINE_SYNC_MS_MAX;
     this.#soloStreak = isAlone ? this.#soloStreak + 1 : 0;
-    if (!isAlone || !isQuick) {
+    if (!isAlone || !isSyncFast) {
       // Ask at the end of the tick, so that one sync covers all the changes of the tick.
       if (!this.#isRequestScheduled) this.#thread.schedule(() => this.requestSync(), true);
       this.#isRequestScheduled = true;

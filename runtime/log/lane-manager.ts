@@ -69,9 +69,9 @@ export class LaneManager {
       return DECLINED;
     }
     client.sequence = sequence;
-    let news = WAKE_ON_LOG;
-    for (let i = 0; i < streams.length; i++) news |= 1 << (streams[i] % WAKE_STREAM_BITS);
-    client.memory.views.wakeWaiters(news);
+    let wakeMask = WAKE_ON_LOG;
+    for (let i = 0; i < streams.length; i++) wakeMask |= 1 << (streams[i] % WAKE_STREAM_BITS);
+    client.memory.views.wakeWaiters(wakeMask);
     const { own, shared } = counters;
     own[APPENDS]++;
     shared[APPENDS]++;

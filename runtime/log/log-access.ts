@@ -204,8 +204,8 @@ export abstract class LogAccess {
 
   /** Returns this thread's staging area in `unit`, or NOWHERE if the unit has been removed. */
   staging(unit: UnitId): StagingArea {
-    const place = this.#stagingAreas[unitIndex(unit)];
-    if (place?.unit === unit) return place.staging;
+    const area = this.#stagingAreas[unitIndex(unit)];
+    if (area?.unit === unit) return area.staging;
     return this.map.has(unit) ? this.stagingOf(unit) : NO_STAGING;
   }
 
@@ -227,7 +227,7 @@ export abstract class LogAccess {
     this.memory.sequencer.recover(this.incarnation);
     this.space.flush();
     this.inFlight(() => {
-      for (const place of this.#stagingAreas) place?.staging.leave();
+      for (const area of this.#stagingAreas) area?.staging.leave();
     });
   }
 

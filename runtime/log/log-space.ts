@@ -14,7 +14,7 @@ const PADDING_BYTES = 4;
 /** The overhead in bytes of an entry without streams. */
 export const ENTRY_BYTES = ENTRY_HEADER_BYTES + PADDING_BYTES;
 /** Above this fraction of a unit, free space is counted in whole chunks, whose unused ends then matter. */
-const COUNTED_SHARE = 1 / 4;
+const COUNT_CHUNKS_SHARE = 1 / 4;
 /** The reserve for deletions is at most half a segment of the store's file. */
 const [RESERVE_BYTES_MAX, RESERVE_SHARE] = [1024 * 1024, 1 / 64];
 
@@ -25,8 +25,8 @@ interface SpaceClient {
 
 /** Formats the sizes for an error about a limit. `used` and `free` add up to `max`, unless it is exceeded. */
 export function describeSizes(needed: number, used: number, max: number): string {
-  const [whole, most] = [Math.floor(used), Math.max(0, Math.floor(max))];
-  return `needed=${Math.ceil(needed)}, free=${Math.max(0, most - whole)}, used=${whole}, max=${most}`;
+  const [usedBytes, maxBytes] = [Math.floor(used), Math.max(0, Math.floor(max))];
+  return `needed=${Math.ceil(needed)}, free=${Math.max(0, maxBytes - usedBytes)}, used=${usedBytes}, max=${maxBytes}`;
 }
 
 /** One thread's space accounting. All sizes are summed over the chains, and count one replica per chain. */
@@ -134,7 +134,7 @@ export class LogSpace {
     if (memory.sizes.hasWindow) return Math.max(0, memory.usage.diskFree() - this.#backlog());
     const { count, chunkBytes } = memory.unit(0).chunks;
     const [all, used] = [count * chunkBytes * this.chains, this.used()];
-    if (used < all * COUNTED_SHARE) return all - used;
+    if (used < all * COUNT_CHUNKS_SHARE) return all - used;
     const fewest = Math.min(...map.units().map((unit) => memory.unit(unit).chunks.freeCount()));
     return fewest * chunkBytes * this.chains;
   }

@@ -60,7 +60,7 @@ export class MailboxLink {
   readonly #inlineSync: InlineSync | undefined;
   readonly #host: ActorHost;
   readonly #idle: Idle;
-  readonly #duty: PollTask;
+  readonly #pollTask: PollTask;
   /**
    * Referenced while operations are in progress: a pending Atomics.waitAsync does not keep a thread alive.
    */
@@ -97,16 +97,20 @@ export class MailboxLink {
       this.kick();
     };
     this.#inlineSync = options.ownStep?.(this.client);
-    const schedule = (task: () => void, isAtOnce: boolean): void =>
-      isAtOnce ? this.atTickEnd(task) : setImmediate(task);
-    const waiting: DurableResultsHost = { kick: kickNow, inlineSync: this.#inlineSync, schedule };
+    const schedule = (task: () => void, inThisTick: boolean): void =>
+      inThisTick ? this.atTickEnd(task) : setImmediate(task);
+    const resultsHost: DurableResultsHost = {
+      kick: kickNow,
+      inlineSync: this.#inlineSync,
+      schedule,
+    };
     this.#disk = memory.capabilities.hasDurableMark
-      ? new DurableResults(this.client, waiting)
+      ? new DurableResults(this.client, resultsHost)
       : undefined;
     this.durableResults = this.durableResultsFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);
     let settled = 0;
-    this.#duty = {
+    this.#pollTask = {
       poll: () => {
         settled = this.client.settled;
         return this.#processMessages();
@@ -147,7 +151,7 @@ export class MailboxLink {
       this.startIdleTimer();
     } else if (!this.#idle.running) {
       this.#keepAlive.ref();
-      this.#idle.run(this.#duty);
+      this.#idle.run(this.#pollTask);
     } else if (this.#idle.asleep && !this.#isProcessingScheduled) {
       this.#isProcessingScheduled = true;
       setImmediate(() => {
@@ -203,7 +207,7 @@ export class MailboxLink {
     const wasBlocked = this.client.isBlocked;
     this.client.isBlocked = true;
     try {
-      this.#idle.runSync(this.#duty, () => done() || this.#hasLeft());
+      this.#idle.runSync(this.#pollTask, () => done() || this.#hasLeft());
     } finally {
       this.client.isBlocked = wasBlocked;
     }

@@ -6,10 +6,10 @@ import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { Membership } from './client-options.ts';
 
 export function membershipOf({ hosts, threads }: LogMemory): Membership {
-  const directory = hostLookupOf(hosts);
+  const threadOfActor = hostLookupOf(hosts);
   return {
     receiverOf: (actor) => {
-      const host = directory(actor);
+      const host = threadOfActor(actor);
       return host < 0 ? 0 : threads.tenant(host);
     },
     lives: (incarnation) => threads.isAlive(incarnation),

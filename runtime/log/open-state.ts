@@ -88,7 +88,7 @@ export class OpenState {
   }
 
   /** Returns the error that the application gets for `error`, with the stack of its call. */
-  #translate(error: unknown, edge?: (...args: never) => unknown): unknown {
+  #translate(error: unknown, entryPoint?: (...args: never) => unknown): unknown {
     // Actor threads exit when the log closes, so that case is reported as ERR_CLOSED.
     const isExit = error instanceof TangoError && error.code === 'ERR_ACTOR_EXITED';
     const translated =
@@ -99,7 +99,7 @@ export class OpenState {
     if (!(translated instanceof TangoError)) return translated;
     reportCallbacks.get(translated)?.();
     if (translated.code === 'ERR_LOG_FULL') publish('full', () => ({ error: translated }));
-    return withCaller(translated, edge);
+    return withCaller(translated, entryPoint);
   }
 }
 

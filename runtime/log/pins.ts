@@ -32,19 +32,19 @@ export function closePins(client: LogAccess): void {
   pinsByClient.delete(client);
 }
 
-/** Pins the log from `position` on until release(), until `owner` is garbage-collected, or until an abort. */
+/** Pins the log from `position` on until release(), until `reader` is garbage-collected, or until an abort. */
 export function pinLog(
   client: LogAccess,
-  owner: object,
+  reader: object,
   position: Position,
   signal?: AbortSignal,
 ): Pin {
   const pins = pinsByClient.get(client);
   if (pins === undefined || signal?.aborted) return NO_PIN;
-  return new OpenPin(pins, owner, position, signal);
+  return new OpenPin(pins, reader, position, signal);
 }
 
-/** A pin must not refer to its owner, or the owner could never be garbage-collected. */
+/** A pin must not refer to its reader, or the reader could never be garbage-collected. */
 class OpenPin implements Pin {
   static readonly #abandoned = new FinalizationRegistry<Pin>((pin) => pin.release());
   readonly #pins: ThreadPins;
@@ -54,7 +54,7 @@ class OpenPin implements Pin {
 
   constructor(
     pins: ThreadPins,
-    owner: object,
+    reader: object,
     position: Position,
     signal: AbortSignal | undefined,
   ) {
@@ -62,7 +62,7 @@ class OpenPin implements Pin {
     this.#position = position;
     this.#stopListening = whenAborted(signal, this.release.bind(this));
     pins.add(position);
-    OpenPin.#abandoned.register(owner, this, this);
+    OpenPin.#abandoned.register(reader, this, this);
   }
 
   advance(position: Position): void {

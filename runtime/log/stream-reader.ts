@@ -30,7 +30,7 @@ import { TimeSlice } from './time-slices.ts';
 
 /** The poll interval while a call waits for the previous call on the same reader. */
 const BUSY_POLL_MS = 0.05;
-const STRIDES_PER_CLOCK_READ = 64;
+const STEPS_PER_CLOCK_READ = 64;
 
 /** What a backward walk found at a position: backpointers to follow, nothing useful, or a trimmed prefix. */
 type WalkResult = 'linked' | 'nothing' | 'trimmed';
@@ -225,7 +225,7 @@ export class StreamReader {
    */
   *#walk(tail: Position, found: Position[], maxCount: number): Procedure<void> {
     const pointers = this.#pointers;
-    const slice = new TimeSlice(this.#client.context, STRIDES_PER_CLOCK_READ);
+    const slice = new TimeSlice(this.#client.context, STEPS_PER_CLOCK_READ);
     let lowest = tail;
     while (found.length <= maxCount) {
       if (slice.isOver()) yield* slice.next();
@@ -237,7 +237,7 @@ export class StreamReader {
         lowest = position;
       }
       if (pointers.complete) return;
-      const result = yield* this.#stride(lowest);
+      const result = yield* this.#loadEarlierPointers(lowest);
       if (result === 'linked') continue;
       if (result === 'trimmed') return;
       // Every pointer leads to junk, so scan the log backwards instead (protocol.md#junk-in-streams).
@@ -247,7 +247,7 @@ export class StreamReader {
   }
 
   /** Loads the backpointers of the oldest entry in #pointers that has usable backpointers. */
-  *#stride(lowest: Position): Procedure<WalkResult> {
+  *#loadEarlierPointers(lowest: Position): Procedure<WalkResult> {
     const pointers = this.#pointers;
     const candidates = pointers.positions.slice(0, pointers.count);
     for (let i = candidates.length - 1; i >= 0; i--) {
@@ -255,8 +255,8 @@ export class StreamReader {
       if (result === 'trimmed') return result;
       const { positions, count, complete } = pointers;
       // The new pointers are usable only if they lead below the positions found so far.
-      const leadsOn = complete || (count > 0 && positions[count - 1] < lowest);
-      if (result === 'linked' && leadsOn) return result;
+      const leadsLower = complete || (count > 0 && positions[count - 1] < lowest);
+      if (result === 'linked' && leadsLower) return result;
     }
     return 'nothing';
   }

@@ -165,7 +165,7 @@ export class Kernel implements ActorEnvironment {
 
   /** Runs one step of a live actor. An exception from the actor fails the run. */
   perform(instance: SimulatedActor, event: SimulationEvent): void {
-    let passed = false;
+    let caughtSignal = false;
     this.running = instance;
     instance.running = true;
     try {
@@ -173,12 +173,12 @@ export class Kernel implements ActorEnvironment {
     } catch (error) {
       // Ignore other errors from a dying actor: a real thread would never have run that code.
       if (!instance.dying) throw this.failure(error, `${instance.actor.role}#${instance.self}`);
-      passed = error instanceof KillSignal && error.life === instance;
+      caughtSignal = error instanceof KillSignal && error.life === instance;
     } finally {
       instance.running = false;
       this.running = undefined;
     }
-    if (instance.dying) this.#endWithin(instance, passed);
+    if (instance.dying) this.#removeAfterStep(instance, caughtSignal);
   }
 
   /** Runs test code. An exception fails the run. */
@@ -257,28 +257,28 @@ export class Kernel implements ActorEnvironment {
     if (instance.isDead) return;
     const now = this.#now;
     if (event.kind === EventKind.START) this.start(instance);
-    else if (event.kind !== EventKind.WAKE) this.#due(event, instance);
+    else if (event.kind !== EventKind.WAKE) this.#runTimerOrAction(event, instance);
     else if (instance.stalledUntil <= now) this.#stalls.end(instance, now);
   }
 
   /** Handles a TIMER or ACT event. */
-  #due(event: SimulationEvent, instance: SimulatedActor): void {
+  #runTimerOrAction(event: SimulationEvent, instance: SimulatedActor): void {
     if (this.#postpone(instance, event)) return;
     this.start(instance);
     if (instance.isDead) return;
     const isTimer = event.kind === EventKind.TIMER;
     if (isTimer) this.counts.timers += 1;
-    const happening = isTimer ? TraceEvent.TIMER : TraceEvent.ACTED;
-    this.trace.actor(this.#now, happening, instance.self, event.timer);
+    const traced = isTimer ? TraceEvent.TIMER : TraceEvent.ACTED;
+    this.trace.actor(this.#now, traced, instance.self, event.timer);
     this.perform(instance, event);
   }
 
   /** Returns true if the event was postponed, because its actor has a low priority or is stalled. */
   #postpone(instance: SimulatedActor, event: SimulationEvent): boolean {
     const now = this.#now;
-    const isFirst = event.deferred || !this.#priorities.defers(instance, now);
+    const isDue = event.deferred || !this.#priorities.defers(instance, now);
     event.deferred = true;
-    if (isFirst) return this.#stalls.queueIfStalled(instance, event, now, this.faults);
+    if (isDue) return this.#stalls.queueIfStalled(instance, event, now, this.faults);
     this.queue.push(instance.deferredTo, DEFERRED_TIE, event);
     return true;
   }
@@ -290,9 +290,9 @@ export class Kernel implements ActorEnvironment {
     else event.action?.();
   }
 
-  #endWithin(instance: SimulatedActor, passed: boolean): void {
+  #removeAfterStep(instance: SimulatedActor, caughtSignal: boolean): void {
     if (instance.signalled) this.counts.killsInStep += 1;
-    if (instance.signalled && !passed) {
+    if (instance.signalled && !caughtSignal) {
       this.counts.swallowed += 1;
       this.trace.actor(this.#now, TraceEvent.SWALLOWED, instance.self);
     }

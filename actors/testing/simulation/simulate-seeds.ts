@@ -50,7 +50,7 @@ export interface SeedOutcome {
 }
 
 /** The number of trace lines retained when SEED selects a single seed. */
-const TRACE_LINES_OF_ONE = 400;
+const SINGLE_SEED_TRACE_LINES = 400;
 
 export class SeedReport {
   readonly name: string;
@@ -88,9 +88,9 @@ export function runSeeds(options: SeedOptions): SeedReport {
   const report = new SeedReport(options.name, chosen !== undefined);
   const from = Number(chosen ?? options.from ?? process.env.FIRST_SEED ?? 1);
   const end = chosen === undefined ? from + options.count : from + 1;
-  const how = report.single ? { traceLines: TRACE_LINES_OF_ONE, ...options } : options;
+  const runOptions = report.single ? { traceLines: SINGLE_SEED_TRACE_LINES, ...options } : options;
   for (let seed = from; seed < end; seed++) {
-    const { marks, worlds } = runSeed(seed, how);
+    const { marks, worlds } = runSeed(seed, runOptions);
     report.seeds += 1;
     if (marks !== undefined) report.add(marks);
     for (const world of worlds) {
@@ -143,8 +143,8 @@ export function runSeed(seed: number, options: SeedRun): SeedOutcome {
     cutShort = error instanceof SimulationError && error.step > steps;
     if (!cutShort) throw new SeedFailure(seed, options, traceOf(worlds), error);
   }
-  const happened = worlds.reduce((sum, { counts }) => sum + Math.min(counts.steps, steps), 0);
-  return { worlds, marks, steps: happened, cutShort };
+  const totalSteps = worlds.reduce((sum, { counts }) => sum + Math.min(counts.steps, steps), 0);
+  return { worlds, marks, steps: totalSteps, cutShort };
 }
 
 export function traceOf(worlds: readonly Simulation[]): string {

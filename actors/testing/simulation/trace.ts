@@ -98,12 +98,12 @@ export class Trace {
   }
 
   #line(index: number): string {
-    const at = this.#place(index);
+    const at = this.#offsetOf(index);
     const [time, event, from, to, type, operation, position, outcome, value, epoch] =
       this.#records.slice(at, at + COLUMNS);
     const what = EVENT_NAMES.get(event)?.toLowerCase() ?? '?';
     const head = `${time.toFixed(3).padStart(12)} ms  ${what.padEnd(9)} `;
-    if (!ofMessage(event)) return `${head} ${this.#named(from)} ${value}`;
+    if (!isMessageEvent(event)) return `${head} ${this.#named(from)} ${value}`;
     const name = MESSAGE_TYPE_NAMES.get(type) ?? `type ${type}`;
     const fields = { operation, epoch, position, outcome, value };
     const text = Object.entries(fields).map(([field, number]) => `${field}=${number}`);
@@ -114,14 +114,14 @@ export class Trace {
     return `${this.#roles.get(id) ?? 'actor'}#${id}`;
   }
 
-  #place(index: number): number {
+  #offsetOf(index: number): number {
     return (Number.isFinite(this.#capacity) ? index % this.#capacity : index) * COLUMNS;
   }
 
   /** Stores the common fields of a record and returns its index, or -1 if no records are retained. */
   #storeHead(time: number, event: TraceEvent, from: ActorId, to: ActorId): number {
     if (this.#capacity === 0) return -1;
-    const at = this.#place(this.#count);
+    const at = this.#offsetOf(this.#count);
     this.#count += 1;
     const records = this.#records;
     if (Array.isArray(records) && at === records.length) {
@@ -149,9 +149,9 @@ export class Trace {
   }
 }
 
-function ofMessage(event: number): boolean {
-  const isEarly = event >= TraceEvent.SENT && event <= TraceEvent.VANISHED;
-  return isEarly || event === TraceEvent.REPEATED;
+function isMessageEvent(event: number): boolean {
+  const isInRange = event >= TraceEvent.SENT && event <= TraceEvent.VANISHED;
+  return isInRange || event === TraceEvent.REPEATED;
 }
 
 function invert(names: Readonly<Record<string, number>>): ReadonlyMap<number, string> {
