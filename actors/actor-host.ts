@@ -1,7 +1,7 @@
 /**
- * Runs the actors of one thread. Each call of poll() drains the mailboxes, delivers each message to its
- * actor and fires the timers that are due. It then publishes all outgoing messages and wakes each receiver
- * once.
+ * Runs the actors of one thread. Each call of poll() reads a batch of messages from each mailbox and delivers
+ * them to their actors. Some calls also fire the timers that are due. Finally, poll() publishes the outgoing
+ * messages and wakes their receivers.
  *
  * The host neither spins nor sleeps; shared-memory/idle.ts does that. It allocates no memory for messages
  * between threads unless a mailbox is full.
@@ -25,6 +25,7 @@ const BATCH_MESSAGES_MAX = 256;
 const PUBLISH_EVERY = 16;
 /** Timers are checked once in this many calls of poll(). A call takes well under a microsecond. */
 const POLLS_PER_CLOCK_READ = 16;
+/** The number of possible actor ids, which have 16 bits. */
 const ACTOR_IDS = 0x1_0000;
 
 /** Returns the thread that hosts an actor, or NO_THREAD. */
@@ -73,8 +74,10 @@ export class ActorHost {
   readonly #local: Int32Array[] = [];
   #peers: Peer[] = [];
   #peerOf: (Peer | undefined)[] = [];
+  /** The thread table's membership version when the peers were last refreshed. */
   #membership = -1;
   #membershipChanged = false;
+  /** The total number of messages in the peers' `spill` queues. */
   #spilled = 0;
   #isInFlight = false;
   #polls = 0;
@@ -199,7 +202,8 @@ export class ActorHost {
     this.#enterFlight();
     const index = this.#actorIndex[message.to];
     const hosted = index < 0 ? this.#adoptActor(message.to) : this.#actors[index];
-    // Drop messages for an actor that belonged to a previous thread with this index.
+    // Drop the message if this thread cannot host the actor, such as a client of an earlier thread with the
+    // same index.
     hosted?.actor.receive(message, hosted);
   }
 
@@ -223,7 +227,8 @@ export class ActorHost {
   }
 
   #spill(peer: Peer, message: Message): void {
-    // UNIT_RECLAIM has no reply to limit its rate. One queued request covers all later ones for the unit.
+    // UNIT_RECLAIM has no reply to limit its rate. One queued request per unit is enough, because it reclaims
+    // whatever is trimmed by the time it arrives.
     if (message.type === MessageType.UNIT_RECLAIM) {
       if (peer.reclaims.has(message.to)) return;
       peer.reclaims.add(message.to);

@@ -7,9 +7,12 @@ import type { ActorId } from './message.ts';
  */
 export type UnitId = number;
 
-/** Must be a power of two. A unit id is its memory's index + UNIT_MEMORIES_MAX × the number of wipes. */
+/**
+ * The maximum number of buffers for storage units, including spares. It must be a power of two. A unit's id
+ * is the index of its buffer ("memory") + UNIT_MEMORIES_MAX × the number of times that it was wiped.
+ */
 export const UNIT_MEMORIES_MAX = 128;
-/** Each new sequencer gets the next of this many ids, round robin. */
+/** The number of actor ids for sequencers. A replacement's id is derived from its epoch, modulo this. */
 export const SEQUENCERS_MAX = 16;
 
 const FIRST_SEQUENCER = 1;
@@ -20,6 +23,7 @@ export function sequencerActor(index: number): ActorId {
   return FIRST_SEQUENCER + (index % SEQUENCERS_MAX);
 }
 
+/** Returns the index of the unit's memory. */
 export function unitIndex(unit: UnitId): number {
   return unit & (UNIT_MEMORIES_MAX - 1);
 }
@@ -33,7 +37,10 @@ export function unitTenancy(unit: UnitId): number {
   return Math.floor(unit / UNIT_MEMORIES_MAX);
 }
 
-/** Returns the actor of a unit's memory. All units that occupy the memory share it, as ids have 16 bits. */
+/**
+ * Returns the actor of a unit's memory. Successive units in one memory share the actor id, because it has too
+ * few bits for the tenancy.
+ */
 export function unitActor(unit: UnitId): ActorId {
   return FIRST_UNIT + unitIndex(unit);
 }
@@ -42,6 +49,7 @@ export function isUnitActor(actor: ActorId): boolean {
   return actor >= FIRST_UNIT && actor < FIRST_CLIENT;
 }
 
+/** Returns the index of the memory that a unit's actor serves. */
 export function unitIndexOf(actor: ActorId): number {
   return actor - FIRST_UNIT;
 }

@@ -1,8 +1,9 @@
 /**
  * Starts, supervises and stops the actor threads. It runs in the thread that owns the log.
  *
- * An actor thread may exit at any instruction. The exit is recorded in the thread table only AFTER the
- * worker's `exit` event, when the thread can no longer write to shared memory.
+ * An actor thread may exit at any instruction. This class records the exit in the thread table only AFTER the
+ * worker's `exit` event, when the thread can no longer write to shared memory. The monitor (watch.ts) may
+ * have recorded it already.
  */
 import { existsSync } from 'node:fs';
 import { MessageChannel, type Worker } from 'node:worker_threads';
@@ -75,7 +76,8 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   /**
    * Starts all actor threads and waits until they are ready. If that fails, all threads are terminated. If
-   * `waitUntilReady` is false, returns immediately, and startDeferred() starts the threads later.
+   * `waitUntilReady` is false, it returns immediately, and the threads start after DEFERRED_MS or when
+   * startDeferred() is called. Under Node's permission model it always waits.
    */
   static async start<Data extends ActorThreadData>(
     options: ActorSystemOptions<Data>,
@@ -93,8 +95,8 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     try {
       for (let thread = 0; thread < actorThreads; thread++) system.#spawn(thread);
       await Promise.all(system.#threads.map(({ control }) => control.ready()));
-      // Idle actor threads must not keep the process alive. Unref them now; a later unref could undo
-      // #stop().
+      // Idle actor threads must not keep the process alive. Unref them now, because a later unref could undo
+      // the ref() in #stop().
       for (const { worker } of system.#threads) worker.unref();
       return system;
     } catch (error) {
@@ -128,7 +130,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   async kill(thread: ThreadIndex): Promise<void> {
     throwIfDeno('killing a thread of the log');
     this.startDeferred();
-    // A thread that could not be started yet appears stalled, but there is nothing to terminate.
+    // There is nothing to terminate if the thread could not be created yet.
     if (this.#deferred !== undefined && thread >= this.#threads.length) return;
     const { worker, exited } = this.#threadAt(thread);
     await worker.terminate();
@@ -149,10 +151,11 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     return found;
   }
 
-  /** Asks all threads to stop, and terminates those that do not stop in time. */
+  /** Asks all threads to stop, and terminates any that exceeds STOP_MS_MAX, except the journal's. */
   async close(): Promise<void> {
     await this.#cancelStarts();
-    // The journal FIRST: the monitor seals the log when a thread exits, and then no hole can be filled.
+    // Stop the journal FIRST. The monitor seals the log when a thread exits, and the journal could then no
+    // longer fill the holes among its last entries.
     const journal = this.#threads[journalThread(this.#options.memory.sizes)];
     journal?.worker.ref();
     await journal?.control.stop().catch(() => {});

@@ -43,12 +43,11 @@ interface ResidentActor extends Actor {
   onMembership?(): void;
 }
 
-/**
- * What an entry module supplies: the actors that start with the thread, and a factory for those that move
- * there.
- */
+/** The actors of a thread and their hooks, as supplied by the thread's entry module. */
 export interface HostedActors {
+  /** The actors that start with the thread. */
   readonly specs: readonly { readonly id: ActorId; readonly actor: ResidentActor }[];
+  /** Creates an actor when its first message arrives. Returns undefined if this thread cannot host it. */
   readonly adopt: (id: ActorId) => Actor | undefined;
   /** Resolves once this thread has registered with the monitor. */
   readonly watched?: Promise<void>;
@@ -89,7 +88,8 @@ export function runActorThread(
     poll: () => {
       const hasWorked = host.poll();
       if (hasWorked) counters.set(Counter.RECEIVED, host.received);
-      // Beat after any work, so that a busy thread does not seem stalled. An idle one beats when it wakes.
+      // Record a heartbeat after any work, so that a busy thread does not seem stalled. An idle thread
+      // records one whenever it wakes.
       if (hasWorked) memory.threads.beat(data.thread);
       return hasWorked;
     },

@@ -1,6 +1,6 @@
 /**
  * The actor interface. The same actors run on worker threads (actor-host.ts) and in the simulator
- * (simulation.ts).
+ * (testing/simulation/).
  */
 import type { ActorId, Message } from './message.ts';
 
@@ -14,8 +14,9 @@ export interface ActorContext {
   now(): number;
   random(): number;
   /**
-   * Sends a copy of `message`, with `from` set to this actor. Never blocks. Messages between two actors
-   * arrive in order, except in the simulator.
+   * Sends a copy of `message`, with `from` set to this actor. Never blocks. The message is dropped if no live
+   * thread hosts the receiver. Messages between two actors arrive in order, but the simulator may also
+   * reorder, drop or duplicate them.
    */
   send(message: Message): void;
   /** Calls `onTimer(timer)` once, `delayMs` from now or later. */
@@ -23,7 +24,7 @@ export interface ActorContext {
 }
 
 export interface Actor {
-  /** A name for this kind of actor, used in thread names, traces and counters. */
+  /** A name for this kind of actor, shown in the simulator's traces and errors. */
   readonly role: string;
   start?(context: ActorContext): void;
   /** Handles a message. It must not block, await, or retain `message`, which is reused after the call. */

@@ -9,7 +9,10 @@ import type { ActorId } from './message.ts';
 import { Sequencer, SequencerHandler } from './sequencer.ts';
 import { StorageUnit } from './storage-unit.ts';
 
-/** Creates the unit or sequencer actor `id` on `thread`. It serves requests even after moving elsewhere. */
+/**
+ * Creates the unit or sequencer actor `id` on `thread`. If the actor later moves to another thread, this
+ * instance still serves the requests that reach it.
+ */
 export function adoptedActor(memory: LogMemory, id: ActorId, thread: ThreadIndex): Actor {
   const latest = new LatestProjection(memory.layoutStore);
   if (isUnitActor(id)) {
@@ -26,11 +29,11 @@ export function sequencerOf(memory: LogMemory, latest: LatestProjection, incarna
 }
 
 /**
- * Returns a function that identifies the unit's current placement on `thread` (see HostTable.stay). The
- * function returns 0 if the unit is hosted elsewhere or is not in the latest projection.
+ * Returns a function that identifies the unit's current placement on `thread` (see HostTable.placementId).
+ * The function returns 0 if the unit is hosted elsewhere or is not in the latest projection.
  *
- * Call that function in a flight. Before a thread wipes the memory, it stores a projection without the unit
- * and then waits for all flights.
+ * Call that function in a flight. The memory of a unit that it finds is then not wiped until the flight ends,
+ * because a thread that wipes first stores a projection without the unit, and then waits for all flights.
  */
 export function placementOf(
   memory: LogMemory,

@@ -22,8 +22,12 @@ export const MAILBOX_WORDS_MIN = 4 * 1024;
 /** The maximum number of messages that a thread may queue for full mailboxes. Beyond it, the thread fails. */
 export const SPILL_MESSAGES_MAX = 64 * 1024;
 
+/** The maximum number of positions that the hole filler examines in one round. */
 export const FILL_ROUND_POSITIONS_MAX = 65_536;
-/** The first and the longest interval at which a seal or a trim polls for earlier flights to end. */
+/**
+ * The first and the longest interval at which a reconfiguration or a reclaim polls for earlier flights to
+ * end.
+ */
 export const DRAIN_CHECK_MS = 0.005;
 export const DRAIN_CHECK_MS_MAX = 1;
 

@@ -4,7 +4,10 @@ import { unknownFormat } from '../common/unknown-format.ts';
 import { EntryKind } from '../shared-memory/entry-layout.ts';
 import { isCheckpointPart } from './stream-checkpoint.ts';
 
-/** The payload size of a system entry that trims one position. Stream checkpoint parts are always longer. */
+/**
+ * The payload size of a system entry that trims one position. A part of a stream checkpoint is always longer,
+ * so the size identifies the entry.
+ */
 export const TRIM_BYTES = 8;
 
 /**

@@ -8,10 +8,13 @@ import type { WriteOnceRegisters } from '../shared-memory/write-once-registers.t
 import { allocateRegisters } from '../shared-memory/write-once-registers.ts';
 import { checkProjection, type Projection, ProjectionMap } from './projection.ts';
 
-/** The capacity is only reserved. Each epoch uses a few hundred bytes of actual memory. */
+/**
+ * The capacity of the store. It is virtual memory: each epoch uses only a few hundred bytes of physical
+ * memory.
+ */
 const EPOCHS_MAX = 1024 * 1024;
 const AREA_BYTES = 256 * 1024 * 1024;
-/** The fraction of the capacity that is reserved for repairs. */
+/** The fraction of the capacity that only repairs may use. Requested reconfigurations may not. */
 const RESERVE = 1 / 64;
 
 export function allocateLayoutStore(): SharedArrayBuffer {

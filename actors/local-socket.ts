@@ -69,7 +69,7 @@ export function removeStaleSockets(folder: string): void {
     try {
       if (lstatSync(path).isSocket()) unlinkSync(path);
     } catch {
-      // Another process has already removed the file, or we lack the permission.
+      // Another process has already removed the file, or this process lacks the permission.
     }
   }
 }
@@ -109,7 +109,7 @@ function isSocketFile(path: string): boolean {
 
 /**
  * Returns whether the thread that listens at `path` has closed this connection. It neither blocks nor needs
- * the event loop. The peer must have no more data to send.
+ * the event loop. The peer must have no more data to send, because the check would consume a byte.
  */
 export function hasPeerClosed(socket: Socket, path: string): boolean {
   // Node has already seen the end of the stream, but has not emitted 'close' yet.

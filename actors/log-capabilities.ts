@@ -12,8 +12,8 @@ export interface LogCapabilities {
    */
   readonly hasDurableMark: boolean;
   /**
-   * This process assigns the positions, so an append waits for no other process. Otherwise appends go through
-   * the gateway, and an entry that the process placed by itself would take the position of another entry.
+   * This process assigns the positions, so an append waits for no other process. If false, etcd assigns them,
+   * and every append must go through the gateway.
    */
   readonly appendsLocally: boolean;
   /** Other processes use the log too, and the storage units hold this process's copy of it. */

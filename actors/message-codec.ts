@@ -4,7 +4,9 @@
  *   word 0  length in words     4  position, low
  *        1  to | from << 16     5  position, high 21 bits | outcome << 24
  *        2  operation           6  value
- *        3  epoch | type << 24  7  tenant · 8… extra
+ *        3  epoch | type << 24  7  tenant
+ *
+ * The words of `extra` follow from word 8.
  */
 import { assert } from '../shared-memory/assert.ts';
 import { highWord, joinWords } from '../shared-memory/words.ts';

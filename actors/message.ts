@@ -2,12 +2,12 @@
 
 export type ActorId = number;
 
-/** The maximum number of words in `extra`, which carries stream ids or stream headers. */
+/** The maximum number of words in `extra`, which carries lists such as stream ids or stream headers. */
 export const EXTRA_WORDS_MAX = 320;
 
 /**
- * The message types, described in docs/internals/messages.md. Requests are named as verbs and replies in
- * the past tense. A reply's type is its request's type + 1.
+ * The message types, described in docs/internals/messages.md. Requests are named as verbs and replies in the
+ * past tense. A reply's type is its request's type + 1. UNIT_RECLAIM has no reply.
  */
 export const MessageType = {
   SEQUENCER_NEXT: 1,
@@ -54,16 +54,21 @@ export class Message {
   /** An id that the requester chooses and the reply echoes. */
   operation = 0;
   /**
-   * The incarnation of the requesting thread, which the reply echoes. Thread indexes alone are not unique.
+   * The incarnation of the requesting thread, which the reply echoes. It lets a thread ignore replies to an
+   * earlier thread that had the same index.
    */
   tenant = 0;
   epoch = 0;
-  /** A position, an address or a mark. It is a non-negative safe integer. */
+  /**
+   * A position in the log, an address in a unit, or the payload's size in GATEWAY_APPEND. It is a
+   * non-negative safe integer.
+   */
   position = 0;
   /** The outcome in a reply, or a small argument in a request. */
   outcome = 0;
-  /** A reference, a count or a second small argument. */
+  /** One 32-bit argument or result, such as the reference to a staged entry. */
   value = 0;
+  /** The number of words of `extra` that are in use. */
   extraCount = 0;
   readonly extra: Int32Array = new Int32Array(EXTRA_WORDS_MAX);
 

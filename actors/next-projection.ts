@@ -7,7 +7,8 @@
  *                    [s ────────────── ∞)   A, X
  *   [from ──────────────────────────── ∞)   A, X      joined, when X holds the rows below s, too
  *
- * A "row" is one position in each extent of a range, and corresponds to one address in each unit.
+ * Each line of the diagram shows a range and its chain. A "row" is one position in each extent of a range,
+ * and corresponds to one address in each unit.
  *
  * Invariant: no step changes the address of a position that may have been granted. `s` is a whole number of
  * rows above `from`, so extents that lost no unit retain their mapping, and their units need no seal.
@@ -27,6 +28,7 @@ import {
 /** Returns 1 + the highest address ever claimed in a unit, or 0 if the unit cannot be read. */
 export type WrittenLimitOf = (unit: UnitId) => number;
 
+/** The inputs for adding spares to chains that have fewer than `replicas` units. */
 interface Refill {
   /** Wiped, unused units, in the order in which they are to be assigned. */
   readonly spares: readonly UnitId[];
@@ -39,6 +41,7 @@ interface Refill {
 
 interface Refilled {
   readonly projection: Projection;
+  /** The spares that the projection uses. */
   readonly taken: UnitId[];
 }
 
@@ -55,7 +58,7 @@ export interface Rebuild {
   readonly source: UnitId;
 }
 
-/** Returns the same mapping in the next epoch. It follows a seal whose purpose is unknown. */
+/** Returns the same mapping in the next epoch. Installing it ends a seal without changing any chain. */
 export function cloned(current: Projection): Projection {
   return withRanges(current, current.ranges);
 }
@@ -90,7 +93,8 @@ export function withRefilledChains(current: Projection, refill: Refill): Refille
 }
 
 /**
- * Adds one extent for each of `chains`, starting at position `at`. No position from `at` on may be granted.
+ * Adds one extent for each of `chains`, starting at position `at`. The caller must ensure that no position
+ * from `at` on has been granted. Chains that have lost all their units end at `at`.
  */
 export function withAddedChains(
   current: Projection,
@@ -143,7 +147,10 @@ export function joined(current: Projection, rebuild: Rebuild): Projection {
   return withRanges(current, current.ranges.with(r, { ...range, extents }));
 }
 
-/** Replaces the ranges that end at or below the trimmed `position` with a single range without replicas. */
+/**
+ * Replaces the ranges that end at or below `position` with a single range without replicas. Everything below
+ * `position` must have been trimmed, or evicted to the store's file.
+ */
 export function forgetRanges(ranges: readonly Range[], position: number): readonly Range[] {
   const retained = ranges.filter(({ to }) => to === undefined || to > position);
   const to = retained[0].from;
@@ -182,12 +189,12 @@ function refilledRanges(
   const taken = assignSpares(spares, short, replicas);
   if (taken.length === 0) return { projection: withRanges(current, ranges), taken };
 
-  // An extent without a survivor may have held any position below the log's tail, and a spare must not
-  // report such a position as unwritten. So query all extents, and also use the known tail: the extent may
-  // have lost its units, and with them their limits, in an earlier epoch.
-  const hasLostExtent = extents.some(({ chain }, i) => affected[i] && chain.length === 0);
-  const slowTail = affectedTail(current, affected, hasLostExtent, writtenLimitOf);
-  const tail = hasLostExtent ? Math.max(slowTail, knownTail) : slowTail;
+  // If an extent has no survivor, what it held is unknown. It may have held any position below the log's
+  // tail, and a spare must not report such a position as unwritten. So query all extents, and also use the
+  // known tail: the extent may have lost its units, and with them their limits, in an earlier epoch.
+  const isUnknown = extents.some(({ chain }, i) => affected[i] && chain.length === 0);
+  const slowTail = affectedTail(current, affected, isUnknown, writtenLimitOf);
+  const tail = isUnknown ? Math.max(slowTail, knownTail) : slowTail;
   const rows = Math.ceil((tail - from) / extents.length);
   const split = from + rows * extents.length;
   const next: Range = {
@@ -237,7 +244,10 @@ interface Rows {
   readonly to: number;
 }
 
-/** Returns the first unit that extends this chain in a later range and has the addresses `rows` unused. */
+/**
+ * Returns the first unit that a later range adds to `chain`, and that stores nothing at the addresses `rows`.
+ * `r` is the index of the chain's range.
+ */
 function missingFrom(
   ranges: readonly Range[],
   r: number,

@@ -20,7 +20,10 @@ export interface Placement {
 /** The maximum number of threads for the sequencer and the storage units. */
 export const ACTOR_THREADS_MAX = 64;
 
-/** Returns the default number of actor threads: a quarter of the cores, and at least one. */
+/**
+ * Returns the default number of threads for the sequencer and the units: a quarter of the cores, and at least
+ * one.
+ */
 export function actorThreadsFor(cores: number): number {
   return Math.min(ACTOR_THREADS_MAX, Math.max(1, Math.floor(cores / 4)));
 }
@@ -35,19 +38,23 @@ export function gatewayThread(threads: ActorThreads): ThreadIndex {
   return threads.isClustered === true ? ioThread(threads) : NO_THREAD;
 }
 
-/** Returns the thread of the journal or the gateway. It waits for I/O, so it hosts no other actor. */
+/**
+ * Returns the thread of the journal or the gateway. It waits for I/O, so it hosts no other actor. Returns
+ * NO_THREAD for a log in memory.
+ */
 export function ioThread({ actorThreads, isKept, isClustered }: ActorThreads): ThreadIndex {
   return isKept === true || isClustered === true ? actorThreads - 2 : NO_THREAD;
 }
 
-/** Returns the number of threads that can host the sequencer and the storage units. */
+/** Returns the number of actor threads other than the housekeeper's, the journal's and the gateway's. */
 export function hostingThreads(threads: ActorThreads): number {
   return threads.actorThreads - (ioThread(threads) === NO_THREAD ? 1 : 2);
 }
 
 /**
- * Places the sequencer on the first thread, and the units round robin on the others. With enough threads,
- * the replicas of a chain are on different threads.
+ * Places the sequencer on the first thread, and the units round robin on the others. A single thread hosts
+ * them all. With enough threads, the replicas of a chain are on different threads. `actorThreads` is the
+ * result of hostingThreads().
  */
 export function placeActors(actorThreads: number, units: number): Placement {
   const unitThreads = Array.from({ length: units }, (_, unit) =>

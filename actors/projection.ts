@@ -13,7 +13,8 @@ import type { UnitId } from './actor-ids.ts';
 import type { ActorId } from './message.ts';
 
 /**
- * Marks a projection without a sequencer. Appends then probe from the slow tail (protocol.md#no-sequencer).
+ * Marks a projection without a sequencer. Appends then try successive positions, starting at the slow tail
+ * (protocol.md#no-sequencer).
  */
 export const NO_SEQUENCER: ActorId = 0;
 
@@ -120,6 +121,7 @@ export class ProjectionMap {
   readonly projection: Projection;
   readonly epoch: number;
   readonly sequencer: ActorId;
+  /** The last range, to which new entries go. */
   readonly active: Range;
   readonly #ranges: readonly Range[];
   readonly #units = new Set<UnitId>();
@@ -176,8 +178,8 @@ export class ProjectionMap {
   }
 
   /**
-   * Returns the first position that has no slot, given each unit's first address without a slot. Returns
-   * the start of the active range if one of its chains is lost.
+   * Returns the first position for which some replica has no slot yet. `addressLimitOf` returns a unit's
+   * first address without a slot. Returns the start of the active range if one of its chains is lost.
    */
   limitFrom(addressLimitOf: (unit: UnitId) => number): number {
     const { from, extents } = this.active;
@@ -193,7 +195,10 @@ export class ProjectionMap {
     return limit;
   }
 
-  /** Translates a prefix trim at `position` into the address to trim below in each unit, heads first. */
+  /**
+   * Translates a prefix trim at `position` into the address below which each unit must be trimmed. The result
+   * lists each chain head first, and a unit once for each of its ranges. `unitsOf` can add units to a chain.
+   */
   prefixAddresses(position: number, unitsOf = (chain: readonly UnitId[]) => chain) {
     const addresses: { unit: UnitId; address: number }[] = [];
     for (const { from, to, extents } of this.#ranges) {

@@ -1,8 +1,9 @@
 /**
- * Registers attached threads with the owner of the log. The owner has no Worker object for such a thread,
- * so each thread maintains a local socket connection instead. The owner claims a thread index when the
- * connection opens, and releases it when the connection closes. If a thread dies, its socket is closed
- * after its last instruction, so a death can never leak an index.
+ * Registers attached threads with the owner of the log. The owner has no Worker object for such a thread, so
+ * each thread maintains a local socket connection instead. The owner claims a thread index when it receives
+ * the secret, and releases it when the connection closes. If a thread dies, its socket is closed after its
+ * last instruction, so a death can never leak an index. All of this needs the owner's event loop; watch.ts
+ * detects deaths while that is blocked.
  *
  *   thread                      owner
  *     │── secret ─────────────────▶│
@@ -150,8 +151,9 @@ export class Attachment {
   }
 
   /**
-   * Connects to the owner and obtains a thread index. Rejects with ERR_TOO_MANY_THREADS or ERR_CLOSED.
-   * `onClosed` is called if the owner closes the log or exits, unless leave() was called first.
+   * Connects to the owner and obtains a thread index. Rejects with ERR_TOO_MANY_THREADS, ERR_CLOSED, or
+   * ERR_INVALID_ARGUMENT for a wrong secret. `onClosed` is called if the owner closes the log or exits,
+   * unless leave() was called first.
    */
   static async register(address: SocketAddress, onClosed: () => void): Promise<Attachment> {
     const socket = await connectToOwner(address.path);
@@ -186,9 +188,9 @@ export class Attachment {
   }
 
   /**
-   * Checks whether the owner has closed the connection. It is meant for a thread whose event loop is
-   * blocked, and which therefore gets no `onClosed`. The check is rate-limited, so it is cheap to call
-   * often.
+   * Checks whether the owner has closed the connection. It is meant for a thread whose event loop is blocked,
+   * and which therefore gets no `onClosed`. It inspects the socket at most once per PROBE_MS, so it is cheap
+   * to call often.
    */
   readonly isOwnerGone = (): boolean => {
     if (!this.#isOwnerGone && performance.now() >= this.#nextProbeMs) {
@@ -198,7 +200,7 @@ export class Attachment {
     return this.#isOwnerGone;
   };
 
-  /** Releases the thread index, and resolves once the socket is closed. */
+  /** Closes the connection, and resolves once it is closed. The owner then releases the thread index. */
   async leave(): Promise<void> {
     this.#socket.removeAllListeners('close');
     if (this.#socket.destroyed) return;

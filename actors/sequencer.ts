@@ -1,6 +1,7 @@
 /**
  * The sequencer grants positions, and returns the previous positions of each stream with the grant. A grant
- * is only permission to try a position; the write decides who gets it.
+ * is only permission to try a position; the first write to the head of the position's chain decides what it
+ * holds.
  *
  * The state is in shared memory, under a lock that records its holder. A request can therefore be executed
  * either by the sequencer's actor or by the client itself. Invariant: neither the epoch nor the tail ever
@@ -14,7 +15,10 @@ import type { Actor, ActorContext } from './actor.ts';
 import { STREAMS_PER_ENTRY_MAX } from './config.ts';
 import { Message, MessageType } from './message.ts';
 
-/** This and the following codes are outcomes of SEQUENCER_NEXT, besides SlotOutcome.OK, SEALED and FULL. */
+/**
+ * The entry or the log would have too many streams. The codes from here to STORE_REPLACED are outcomes of
+ * SEQUENCER_NEXT, in addition to SlotOutcome.OK, SEALED and FULL.
+ */
 export const TOO_MANY_STREAMS = 32;
 /**
  * Retry later: the lock is held (perhaps by a dead thread), the state is not built, or the disk is lagging.
@@ -29,14 +33,21 @@ export const JOURNAL_ENDED = 36;
 /** The store was deleted or replaced while it was open. */
 export const STORE_REPLACED = 37;
 
-/** A `value` for SEQUENCER_NEXT: the entry frees space, so it is accepted even if the disk is full. */
+/**
+ * A `value` for SEQUENCER_NEXT: the entry is needed to free space, so it is accepted even if the disk is
+ * full.
+ */
 export const URGENT = 1;
 
-/** A `value` for SEQUENCER_SEAL: reject all requests until the state has been built for a later epoch. */
+/**
+ * A `value` for SEQUENCER_SEAL: the sequencer is being replaced, so requests in later epochs get
+ * SEQUENCER_BUSY until its state has been built.
+ */
 export const REPLACED = 1;
 
 /**
- * Attempts to take the lock before replying SEQUENCER_BUSY. They last about ten times the longest request.
+ * The number of attempts to acquire the lock before replying SEQUENCER_BUSY. Together they last about ten
+ * times as long as the longest request holds the lock.
  */
 const LOCK_ATTEMPTS_MAX = 200;
 
@@ -50,6 +61,7 @@ export class SequencerHandler {
   readonly #memory: SequencerMemory;
   readonly #capacity: LogCapacity;
   readonly #incarnation: number;
+  /** A reusable buffer for the latest positions of a stream. */
   readonly #earlier: Float64Array;
   readonly #isDurable: boolean;
   /** A cached limit for grants. It is safe to reuse, because the limit never decreases within an epoch. */
@@ -127,7 +139,8 @@ export class SequencerHandler {
 
   #next({ extra, extraCount }: Message, reply: Message): void {
     const memory = this.#memory;
-    // The tail advances BEFORE the reply is sent, so a tail read after the append returns is above it.
+    // The tail advances BEFORE the reply is sent, so a thread that reads the tail after the append has
+    // returned finds it above the entry.
     const position = memory.grantNext(extra, extraCount, reply.extra);
     if (position < 0) {
       reply.outcome = TOO_MANY_STREAMS;
@@ -138,7 +151,8 @@ export class SequencerHandler {
   }
 
   /**
-   * Replies with the tail, and the header that stream `extra[0]` would get there (protocol.md#sync-first).
+   * Replies with the tail, and the backpointers that an entry of stream `extra[0]` would get there
+   * (protocol.md#sync-first).
    */
   #tails(request: Message, reply: Message): void {
     const memory = this.#memory;

@@ -15,8 +15,8 @@ interface StorageUnitOptions {
   readonly memory: UnitMemory;
   readonly quiescence: Quiescence;
   /**
-   * Identifies the unit's placement on this thread, or returns 0 if it is elsewhere. Only its host
-   * reclaims.
+   * Identifies the unit's placement on this thread, or returns 0 if it is elsewhere. Only the unit's current
+   * host thread reclaims its memory.
    */
   readonly placement: () => number;
 }
@@ -83,7 +83,7 @@ export class StorageUnit implements Actor {
     this.#reclaiming = false;
     // These checks run in a flight. A thread that wipes the memory waits for this flight, and so does the
     // unit's next host before it reclaims. If the unit moved or was wiped earlier, the wait above may have
-    // missed later flights, so give up.
+    // missed later flights, so abandon this reclaim.
     if (this.#placement() !== this.#placementId || this.#memory.tenancy() !== this.#tenancy) return;
     this.#memory.slots.reclaimSlots(this.#reclaimTo);
     this.#memory.chunks.reclaim(this.#reclaimTo);

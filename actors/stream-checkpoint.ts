@@ -6,10 +6,13 @@
  *           base                                1 × 64 bit
  *           records: stream, K positions        (1 + K) × 64 bit each, -1 if absent
  *
- * The records are captured one by one while grants continue, so each is exact for some moment at or after
- * the base. The scan finds every position granted at or above the base, unless it became junk. If a record
- * contains such a position too, both refer to the same grant.
+ * K is the number of backpointers per stream. The records are captured one by one while grants continue, so
+ * each is exact for some moment at or after the base. A new sequencer therefore also scans the log from the
+ * base, which finds every position granted since then unless it became junk. A position that is both in a
+ * record and in the scan belongs to the same grant.
  */
+
+/** Identifies a payload as a part of a checkpoint. */
 const MAGIC = 0x7061_7274;
 const HEADER_BYTES = 24;
 

@@ -46,7 +46,10 @@ export const Counter = {
 } as const;
 export type Counter = (typeof Counter)[keyof typeof Counter];
 
-/** The fast path indexes `own` and `shared` with these constants, which saves calls and property loads. */
+/**
+ * The fast path indexes `Tally.own` and `Tally.shared` with these constants, which saves calls and property
+ * loads.
+ */
 export const { APPENDS, APPENDED_BYTES } = Counter;
 
 /**
@@ -58,14 +61,14 @@ export const { APPENDS, APPENDED_BYTES } = Counter;
  * - `appendedBytes`: Payload bytes of the appended entries.
  * - `timedAppends`: Appends whose duration was sampled (one in 64).
  * - `timedAppendNs`: The total duration of the sampled appends, in nanoseconds.
- * - `disturbedAppends`: Appends that met an obstacle, such as a seal or a filled position.
- * - `sparedAppends`: Appends on the mailbox link that bypassed the actors.
+ * - `disturbedAppends`: Appends whose first attempt did not complete, for example because of a seal.
+ * - `sparedAppends`: Appends on the mailbox link that bypassed the actors by writing shared memory directly.
  * - `reads`: Reads of single log positions.
  * - `fetches`: Entries fetched from storage units, including fetches by stream readers.
- * - `repairs`: Values copied down a chain on behalf of a writer that had not finished.
+ * - `repairs`: Entries copied to a replica on behalf of a writer that had not finished.
  * - `fills`: Holes filled with junk.
  * - `trims`: Trims of a position or of a prefix.
- * - `checkpoints`: Checkpoints of the objects written.
+ * - `checkpoints`: Checkpoints of the objects that the thread has written.
  * - `reconfigurations`: Changes of the projection, not counting a rebuilt unit joining its chain.
  * - `conflicts`: Transaction attempts that failed because of a conflict.
  */

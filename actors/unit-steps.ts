@@ -2,7 +2,7 @@
  * Executes a request to a storage unit (protocol.md#write-once). The functions have no state outside shared
  * memory, so either the unit's actor or the client itself can call them.
  *
- * The caller must be in flight. Then either the request sees a seal, or the sealing thread waits for the
+ * The caller must be in a flight. Then either the request sees a seal, or the sealing thread waits for the
  * request (protocol.md#flight). Checking the epoch and changing the slot are thus atomic with respect to a
  * seal.
  */
@@ -10,7 +10,10 @@ import { SlotOutcome } from '../shared-memory/slots-layout.ts';
 import type { UnitMemory } from '../shared-memory/unit-memory.ts';
 import { type Message, MessageType } from './message.ts';
 
-/** Executes `request`, whose `position` is a unit address, and writes the result to `reply`. Never blocks. */
+/**
+ * Executes `request`, whose `position` is a unit address, and writes the result to `reply`. Never blocks.
+ * UNIT_RECLAIM is handled in storage-unit.ts instead.
+ */
 export function serveUnit(memory: UnitMemory, request: Message, reply: Message): void {
   const { slots } = memory;
   if (request.type === MessageType.UNIT_SEAL) return seal(memory, request, reply);
@@ -41,7 +44,7 @@ export function leavesGarbage(type: number): boolean {
 
 /**
  * Seals the unit, or replies SEALED if a higher epoch is already sealed (protocol.md#epoch). The requester
- * is responsible for waiting for threads in flight.
+ * must then wait for the flights in progress, which may not have seen the seal.
  */
 function seal({ slots }: UnitMemory, request: Message, reply: Message): void {
   slots.seal(request.epoch);

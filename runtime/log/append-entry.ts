@@ -4,11 +4,18 @@ import type { LogAccess } from './log-access.ts';
 import type { Position, StreamId } from './log-entry.ts';
 import { type Procedure, pause } from './procedure.ts';
 
+/** The interval at which a procedure checks whether its appends have completed. */
 const POLL_MS = 0.05;
-/** The most concurrent appends to etcd. A round trip is slow, and a checkpoint consists of many entries. */
+/**
+ * The maximum number of concurrent appends to etcd. A round trip is slow, and a checkpoint consists of many
+ * entries.
+ */
 const CONCURRENCY_MAX = 64;
 
-/** Runs several appends concurrently. Their positions may be in a different order than the calls. */
+/**
+ * Runs a series of appends. With etcd they run concurrently, so their positions may be in a different order
+ * than the calls.
+ */
 export class EntryAppends {
   readonly #client: LogAccess;
   readonly urgent: boolean;
@@ -25,7 +32,8 @@ export class EntryAppends {
   }
 
   /**
-   * Starts appending a copy of the payload. Throws if any append has failed.
+   * Starts appending a copy of the payload, and waits until another append may start. Throws if any append
+   * has failed.
    *
    * @param appended Called with the entry's position, at the latest before end() returns.
    */

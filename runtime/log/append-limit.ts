@@ -1,4 +1,7 @@
-/** Applies `logBytes` to the entries of `log.append`. Checkpoints and internal entries are exempt. */
+/**
+ * Applies `logBytes` to the entries of `log.append`. Changes of objects are limited in runtime/objects/
+ * instead. Checkpoints and internal entries are exempt.
+ */
 import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';

@@ -1,12 +1,13 @@
 /**
  * The state of one append on the slow path. An append takes this path if it uses messages, or if the Lane
- * (the fast path) has declined it.
+ * (the fast path) has declined it. Appends to etcd go to the gateway instead.
  *
  *   prepare   stage the payload (or copy it, if the chain depends on the position)
- *   begin     token ──▶ head ──▶ … ──▶ tail ──▶ appended (protocol.md#chain-order)
+ *   begin     token ──▶ head ──▶ … ──▶ last replica ──▶ appended (protocol.md#chain-order)
  *
- * At the first reply that is not OK, finishAppend() in append-procedure.ts takes over. The normal case uses
- * pooled objects, because running a generator for each append would take twice as long.
+ * finishAppend() in append-procedure.ts takes over at the first reply that is not OK, and from the start on
+ * the direct link or without a sequencer. This class handles the normal case with pooled objects, because
+ * running a generator for each append would take twice as long.
  */
 
 import { unitActor } from '../../actors/actor-ids.ts';
@@ -63,10 +64,12 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   hasToken = false;
   /** The index in the chain of the replica to write next. 0 is the head. */
   index = 0;
+  /** The address of the granted position in the units of `extent`. */
   address = 0;
   extent: Extent = NO_EXTENT;
   /** Set if the payload is lost, because every storage unit that held a staged copy has been removed. */
   isStagingGone = false;
+  /** Whether the append counts against the client's flow-control window (procedure-runs.ts). */
   inWindow = false;
   /** The size in words of the largest request or reply of this append. */
   size = 0;
@@ -109,15 +112,16 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     this.#headersWords = streams.length * (1 + memory.sizes.backpointers / 2);
     this.size = MESSAGE_HEADER_WORDS + this.#headersWords;
     if (map.active.extents.length === 1) return this.#stage(map.active.extents[0], payload);
-    // With several chains, the token decides which chain gets the entry. Copy the payload, because the
-    // caller may change it before then. slice() would not copy a Buffer.
+    // With several chains, the granted position decides which chain gets the entry. Copy the payload, because
+    // the caller may change it before then. slice() would not copy a Buffer.
     this.#copy = new Uint8Array(payload);
     return true;
   }
 
   begin(): void {
     const { map, link } = this.#client;
-    // On the direct link, the lane has already declined this append, so go straight to the procedure.
+    // On the direct link, there are no messages to send, so the procedure performs the whole append.
+    // NO_ANSWER makes it begin by requesting a token.
     if (link === 'direct') {
       return this.#client.finish(this, { outcome: NO_ANSWER, epoch: map.epoch });
     }

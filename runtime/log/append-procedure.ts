@@ -1,7 +1,7 @@
 /**
- * Finishes an append that was interrupted, following the table of reactions in docs/internals/messages.md.
- * The meaning of a reply depends on which replica of the chain sent it. An append recognizes its own entry
- * by the writer id in the header, never by the payload.
+ * Finishes an append that was interrupted, following the tables of outcomes in docs/internals/messages.md.
+ * The meaning of a reply depends on which replica of the chain sent it. An append recognizes its own entry by
+ * the writer id in the header, never by the payload.
  */
 
 import { unitActor } from '../../actors/actor-ids.ts';
@@ -38,7 +38,10 @@ import type { LogEntry } from './log-entry.ts';
 import { lostError } from './position-reader.ts';
 import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
-/** 'done': every replica holds the entry. 'lost': the position holds another entry or junk. */
+/**
+ * 'done': every replica holds the entry. 'lost': the append has lost this position, which does not hold its
+ * entry and never will, so it needs a new token.
+ */
 type WriteOutcome = 'done' | 'lost';
 
 /** Resumes `append` after `interruption`. Returns once the entry is in the log, and throws otherwise. */
@@ -54,7 +57,7 @@ export function* finishAppend(
     const answered = append.hasToken ? answer : undefined;
     if (!append.hasToken) yield* takeToken(client, append, deadline, answer);
     if ((yield* writeChain(client, append, deadline, answered)) === 'done') return;
-    // The position went to another entry or was filled, so the append needs a new token.
+    // The entry cannot be written at this position, so the append needs a new token.
     append.hasToken = false;
   }
 }
@@ -169,7 +172,8 @@ function* writeChain(
   /** Set once a write to the head got no reply, so that the head may or may not hold the entry. */
   let uncertain = false;
   if (chain.length === 0) {
-    // A range that has lost a chain ends above the tail. Tokens for that chain's positions are skipped.
+    // The lost chain has been replaced, but the new range may begin above the tail. Skip the chain's
+    // positions below the new range.
     if (position < client.map.active.from) return 'lost';
     throw lostError(client, position);
   }
@@ -189,7 +193,7 @@ function* writeChain(
         append.index++;
         break;
       case SlotOutcome.WRITTEN:
-        // Past the head, the entry must be this one: a reader or a filler has copied it down the chain.
+        // After the head, the entry can only be this append's: another thread has copied it down the chain.
         if (atHead && !(yield* isOurs(client, append))) return 'lost';
         append.index++;
         break;
@@ -197,8 +201,8 @@ function* writeChain(
         assert(atHead, 'a replica must not hold junk if its head holds an entry');
         return 'lost';
       case SlotOutcome.TRIMMED:
-        // Past the head, another thread has completed the entry and it was then trimmed: the append
-        // succeeded.
+        // After the head, this means that another thread has completed the entry and it was then trimmed: the
+        // append succeeded.
         if (!atHead) append.index++;
         else if (!uncertain) return 'lost';
         else if (client.isEvicted(position)) return yield* resolveOutcome(client, append, deadline);
@@ -292,7 +296,10 @@ function* resolveOutcome(
   return writer.thread === writerThread && writer.sequence === writerSequence ? 'done' : 'lost';
 }
 
-/** Fills the append's position. If the head has the entry but a replica is full, the outcome is unknown. */
+/**
+ * Fills the append's position. ERR_LOG_FULL becomes ERR_TIMEOUT (outcome unknown), because the head may hold
+ * the entry even though another replica has no space for it.
+ */
 function* fillOwnPosition(client: LogAccess, append: AppendOperation): Procedure<LogEntry> {
   try {
     return yield* fillPosition(client, append.header.position);

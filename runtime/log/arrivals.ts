@@ -1,4 +1,7 @@
-/** Waits until another thread appends. The wait does not keep the thread alive: see beginWait(). */
+/**
+ * Waits until another thread appends. The wait does not keep the thread alive; callers use beginWait() in
+ * endless-waits.ts for that.
+ */
 import type { ViewTable } from '../../shared-memory/view-table.ts';
 import { unlessAborted, yieldToEventLoop } from './abort.ts';
 
@@ -26,7 +29,8 @@ export class Arrivals {
   async next(hasArrived: () => boolean, signal?: AbortSignal, wakeMask?: number): Promise<void> {
     // Register the wait BEFORE the check, so that any append after the check sends a notification.
     const version = this.#table.prepareToWait(wakeMask);
-    // Yield even then: a caller that always finds new entries must not monopolize the thread.
+    // Yield even if entries have arrived: a caller that always finds new entries must not monopolize the
+    // thread.
     if (hasArrived()) return yieldToEventLoop();
     this.#pendingWait ??= this.#wait(version);
     return unlessAborted(this.#pendingWait, signal);

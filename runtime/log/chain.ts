@@ -21,8 +21,8 @@ import { lostError, PositionReader } from './position-reader.ts';
 import { ACTOR_EXITED, type Call, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
 /**
- * The chain of one position under one projection. Requests are retried until they get a final reply. If the
- * projection changes, the caller calls begin() and starts again from the head.
+ * The chain of one position under one projection. Requests are retried until they get a reply or the deadline
+ * passes. If the projection changes, the caller calls begin() and starts again from the head.
  */
 export class Chain {
   readonly client: LogAccess;
@@ -195,9 +195,9 @@ function* trimAll(chain: Chain): Procedure<LogEntry | undefined> {
     const outcome = yield* chain.request(index, MessageType.UNIT_TRIM);
     if (outcome === undefined) return undefined;
     if (outcome !== SlotOutcome.UNWRITTEN) continue;
-    // Only a prefix trim can overtake a writer. Filling here would briefly show junk in place of the
-    // writer's entry. Raising the replica's watermark to the head's watermark decides and trims in one
-    // step.
+    // The replica is unwritten although the head is trimmed, so a prefix trim has overtaken the writer.
+    // Filling the replica would briefly show junk in place of the writer's entry. Raising its watermark to
+    // the head's watermark decides and trims the position in one step.
     yield* finishPrefixTrim(chain.client, chain.units, index, chain.epoch);
     return undefined;
   }
@@ -205,9 +205,10 @@ function* trimAll(chain: Chain): Procedure<LogEntry | undefined> {
 }
 
 /**
- * Stages a copy of the entry at `address` from unit `source` in unit `target`. It must run within one
- * flight. The copy is not yet published, and the caller must call settle() on it whatever happens next.
- * Returns undefined if the entry or either unit is gone. Throws ERR_LOG_FULL if the target has no space.
+ * Stages a copy of the entry at `address` from unit `source` in unit `target`. It must run within one flight.
+ * The copy is not yet published, and the caller must call settle() on it whatever happens next. Returns
+ * undefined if the entry or either unit is gone, or the projection has changed. Throws ERR_LOG_FULL if the
+ * target has no space.
  */
 export function stageCopy(
   client: LogAccess,
@@ -304,7 +305,10 @@ function* trimRebuildTargets(chain: Chain): Procedure<boolean> {
   return chain.isCurrent;
 }
 
-/** Returns the units that are being rebuilt from `chain`: those that a later range adds to its units. */
+/**
+ * Returns the units that are being rebuilt from `chain`: the other members of every chain that contains all
+ * of its units.
+ */
 function rebuildTargetsOf(map: ProjectionMap, chain: readonly UnitId[]): Set<UnitId> {
   const copies = new Set<UnitId>();
   for (const { extents } of map.projection.ranges) {
@@ -318,7 +322,7 @@ function rebuildTargetsOf(map: ProjectionMap, chain: readonly UnitId[]): Set<Uni
 
 /**
  * Trims the positions below `end` on every replica. `end` must not exceed the tail. Positions at or above
- * `lowestHold()` are retained.
+ * `lowestHold()` are retained. With etcd, the gateway performs the trim in every process.
  */
 export function* trimPrefix(
   client: LogAccess,

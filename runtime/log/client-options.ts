@@ -5,9 +5,11 @@ import type { ActorId } from '../../actors/message.ts';
 export interface ClientTimes {
   /** How long a reader waits for an unwritten position below the tail before filling it. */
   readonly holeFillMs: number;
-  /** How long a request waits for a reply before it is retried. */
+  /**
+   * How long a request waits for a reply before it is retried. The actual wait can be up to twice as long.
+   */
   readonly requestMs: number;
-  /** How long an operation may take before it fails. */
+  /** How long an operation may retry before it fails. Waiting for the disk has no time limit. */
   readonly operationMs: number;
   /** How long an operation waits for etcd before it fails. Defaults to `operationMs`. */
   readonly clusterMs?: number | undefined;
@@ -28,12 +30,13 @@ export const DEFAULT_TIMES: ClientTimes = {
 /**
  * How a thread reaches the sequencer and the storage units.
  *
- * - `'direct'`: the thread performs their steps itself, on shared memory. No other thread has to be awake.
+ * - `'direct'`: the thread executes its own requests on shared memory, without waiting for any actor.
  * - `'mailbox'`: the thread sends messages to their actors and waits for the replies. Checkpoints bypass
  *   the actors, and so do single appends while the actors respond slowly. `stats().all.sparedAppends`
- *   counts these appends.
+ *   counts both kinds.
  *
- * Threads with different links can use the same log at the same time.
+ * Threads with different links can use the same log at the same time. With etcd, appends go through the
+ * process's connection to etcd on either link.
  */
 export type LinkKind = 'mailbox' | 'direct';
 

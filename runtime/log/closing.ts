@@ -23,7 +23,8 @@ export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError 
   if (!link.acknowledgesEarly || client.counters.get(Counter.APPENDS) === 0) return undefined;
   const { sequencer, threads } = client.memory;
   const tail = client.tail();
-  // The wait rejects if the owner exits in the meantime. The durable mark decides in that case too.
+  // The wait rejects if the owner exits in the meantime. Ignore that, because the durable mark still shows
+  // whether the changes were flushed.
   await link.run(untilDurableOrRejected(client, tail)).catch(() => {});
   if (sequencer.durableMark() >= tail || threads.closed()) return undefined;
   return unflushedChangesError(sequencer.rejectReason());
@@ -40,7 +41,10 @@ export async function waitForWriteLock({ writeLock, threads }: LogMemory): Promi
   }
 }
 
-/** For the owner, after the journal has stopped. Throws if acknowledged changes may be missing on disk. */
+/**
+ * For the owner, after the journal has stopped. Makes the sequencer reject further appends, and throws if
+ * acknowledged changes may be missing on disk.
+ */
 export function checkDurableEnd(client: LogAccess): void {
   const { sequencer, journalStats } = client.memory;
   // The journal may have died before it could tell the sequencer to reject further appends.

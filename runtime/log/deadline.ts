@@ -41,7 +41,10 @@ export class RepairBackoff {
     this.#endMs = client.context.now() + client.times.takeoverMs;
   }
 
-  /** Whether waiting would deadlock: this thread is blocked, and its migration holds the sequencer's lock. */
+  /**
+   * Whether waiting would deadlock: this thread is in a blocking call, and holds the sequencer's lock because
+   * it is migrating the log to etcd.
+   */
   get wouldDeadlock(): boolean {
     return this.#client.isBlocked && this.#client.isMigrating;
   }
@@ -118,15 +121,18 @@ export function* waitBeforeRetry(
     return yield* waitForNewProjection(client, deadline, epoch, position);
   if (client.map.epoch <= epoch && !client.refreshProjection()) {
     if (deadline.passed) throw timeoutError('an actor', 'its threads keep exiting', position);
-    // Always pause once. A client that is leaving also gets ACTOR_EXITED, and stops procedures only at a
-    // pause.
+    // Pause at least once. LogClient.leave() answers every request with ACTOR_EXITED, and can stop a
+    // procedure only while it pauses.
     yield* pause(FIRST_PAUSE_MS);
   }
   const isServed = (): boolean => client.membership.receiverOf(actor) !== 0;
   yield* waitForNewProjection(client, deadline, epoch, position, isServed);
 }
 
-/** Waits briefly for a sequencer that is busy or being built. Patience eventually replaces a broken one. */
+/**
+ * Waits briefly for a sequencer that is busy or being built. If the sequencer stays unavailable, `backoff`
+ * repairs the log, which replaces a broken sequencer.
+ */
 export function* waitForSequencer(deadline: Deadline, backoff: RepairBackoff): Procedure<void> {
   if (deadline.passed) throw timeoutError('the sequencer', 'it is not serving requests');
   if (backoff.wouldDeadlock)

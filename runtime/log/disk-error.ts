@@ -3,8 +3,8 @@ import { DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer
 import { TangoError } from '../../common/tango-error.ts';
 
 /**
- * Returns whether `error` is ERR_DISK_FULL. That error means that nothing was changed. It must be reported
- * without waiting for the disk, because the caller may be the one to free space.
+ * Returns whether `error` is ERR_DISK_FULL. From a change, that error means that nothing was changed. It must
+ * be reported without waiting for the disk, because the caller may be the one to free space.
  */
 export function isDiskFullError(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_DISK_FULL';
@@ -20,7 +20,7 @@ export function journalDownError(state: string): TangoError {
 /**
  * The error with which close() reports lost changes.
  *
- * @param reason DISK_FULL, DISK_FAILED or STORE_REPLACED, or 0 if a thread has died.
+ * @param reason Why the log rejects writes, such as DISK_FULL or DISK_FAILED, or 0 if a thread has died.
  */
 export function unflushedChangesError(reason: number): TangoError {
   const code = reason === DISK_FULL ? 'ERR_DISK_FULL' : 'ERR_DISK_FAILED';
@@ -29,7 +29,7 @@ export function unflushedChangesError(reason: number): TangoError {
   return new TangoError(code, text);
 }
 
-/** Converts the result of `sequencer.refused()` to an error. `state` says what became of the change. */
+/** Converts the result of `sequencer.rejectReason()` to an error. `state` says what became of the change. */
 export function diskError(reason: number, state: string): TangoError {
   if (reason === JOURNAL_ENDED) {
     const text = 'the log was closed before the operation completed';

@@ -18,18 +18,22 @@ const POLL_MS = 1;
 /** The pause before a retry after the journal's thread has died, while its replacement starts. */
 const JOURNAL_RESTART_MS = 5;
 /**
- * If the last sync took longer than this, async callers leave the next to the journal instead of blocking.
+ * An async caller syncs the file in its own thread ("inline") only if the last sync took less than this.
+ * Otherwise it leaves the sync to the journal, so as not to block the event loop.
  */
 const INLINE_SYNC_MS_MAX = 1;
 /**
- * After this many consecutive results with a single caller, the thread syncs in the same tick. Only one in
- * this many results then waits a tick to see whether other callers could share the sync.
+ * An inline sync normally waits for the next event-loop tick, so that other callers can share it. After this
+ * many consecutive results with no other caller, the thread syncs in the same tick instead. One in this many
+ * results still waits, to detect new callers.
  */
 const SOLO_STREAK_MAX = 16;
 const MAY_BE_LOST = 'the latest changes may be lost';
 
 /**
- * Waits, without a timeout, until every position below `position` is durable. Throws ERR_DISK_FAILED.
+ * Waits, without a timeout, until every position below `position` is durable. On a full disk it waits for
+ * space. Returns at once unless the log is on disk. Throws ERR_DISK_FAILED, or ERR_ACTOR_EXITED if the
+ * journal has stopped for good or cannot be restarted.
  *
  * @param mayBlock Whether a blocking call may depend on this wait. See checkJournal().
  */
@@ -46,7 +50,10 @@ export function* untilDurable(
   }
 }
 
-/** Waits until every position below `position` is durable, or until the disk is full or has failed. */
+/**
+ * Waits until every position below `position` is durable, or until the log rejects writes, for example
+ * because the disk is full or has failed.
+ */
 export function* untilDurableOrRejected(client: LogAccess, position: Position): Procedure<void> {
   const { sequencer, capabilities } = client.memory;
   if (!capabilities.hasDurableMark) return;
@@ -71,7 +78,7 @@ export function* untilTrimsDurable(client: LogAccess): Procedure<void> {
   while (!(yield* requestFromJournal(client, MessageType.JOURNAL_SYNC, 0))) checkJournal(client);
 }
 
-/** Waits until `isDone()` returns true, or until the disk rejects writes. */
+/** Waits until `isDone()` returns true, or until the log rejects writes. */
 export function* untilRejected(client: LogAccess, isDone: () => boolean): Procedure<void> {
   while (!isDone() && client.memory.sequencer.rejectReason() === 0) yield* pause(POLL_MS);
 }
@@ -95,7 +102,8 @@ function send(client: LogAccess, type: MessageType, position: Position): Procedu
 }
 
 /**
- * Sends a request to the journal. Returns false if there was no reply, so that it may not have been served.
+ * Sends a request to the journal, and returns true if it succeeded. Returns false if there was no reply, so
+ * the caller must retry. Throws if the journal reports a failure or has stopped for good.
  */
 function* requestFromJournal(
   client: LogAccess,
@@ -111,7 +119,10 @@ function* requestFromJournal(
   return false;
 }
 
-/** Returns the end of the durable prefix of the log. Only entries below it may be sent out of the process. */
+/**
+ * Returns the position below which entries may be sent out of the process: the end of the durable prefix for
+ * a log on disk, and otherwise the tail.
+ */
 export function durableTail(client: LogAccess): Position {
   const { sequencer, capabilities } = client.memory;
   return capabilities.hasDurableMark
@@ -136,7 +147,8 @@ interface Waiter {
 export interface InlineSync {
   readonly isClosed: boolean;
   /**
-   * Writes and syncs the pending entries, unless another thread is writing or it cannot write now. Blocks.
+   * Writes and syncs the pending entries, and blocks meanwhile. Does nothing if this thread cannot write now,
+   * for example because another thread is writing.
    */
   tryWrite(): void;
   close(): void;
@@ -154,9 +166,9 @@ export interface DurableResultsHost {
 }
 
 /**
- * Holds back the results of this thread's calls until the log is durable up to its tail at that time.
- * Callers share syncs (group commit). A lone caller on a fast disk syncs the file itself, which saves
- * waking the journal's thread.
+ * Holds back the results of this thread's calls until the log is durable up to where its tail was when the
+ * result became available. Callers share syncs (group commit). A lone caller on a fast disk syncs the file
+ * itself, which saves waking the journal's thread.
  */
 export class DurableResults {
   readonly #client: LogAccess;

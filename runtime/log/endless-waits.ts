@@ -3,10 +3,10 @@
  * left to end, such as a forgotten take() in a test. The main thread warns once, and includes the stack of
  * the call if the call is its own.
  *
- * A worker records in the thread table that only a wait keeps it alive (it is "held"). Once all workers
- * have been held for a while, the main thread unrefs its timer, and `beforeExit` shows whether it has any
- * other work. It must not do so earlier: other `beforeExit` listeners, in a test framework or in a program
- * that closes its log, would assume that the process is exiting.
+ * A worker records in the thread table that only a wait keeps it alive (it is "held", which is unrelated to
+ * holds on positions). Once all workers have been held for a while, the main thread unrefs its timer, and
+ * `beforeExit` shows whether it has any other work. It must not do so earlier: other `beforeExit` listeners,
+ * in a test framework or in a program that closes its log, would assume that the process is exiting.
  */
 import { isMainThread } from 'node:worker_threads';
 import { stackOf } from '../../common/tango-error.ts';
@@ -31,7 +31,7 @@ export interface WaitingClient {
 }
 
 const clients = new Set<WaitingClient>();
-/** The pending waits, oldest first. `place` holds the stack of the call. */
+/** The pending waits, oldest first. `callSite` holds the stack of the call, if a warning may need it. */
 const waits = new Set<{ readonly hasSignal: boolean; readonly callSite: Error | undefined }>();
 /** The poll timer. It is referenced during a wait, which keeps the thread alive. */
 let pollTimer: Timer | undefined;

@@ -44,15 +44,15 @@ export interface TangoEvents {
     readonly error: unknown;
   };
   /**
-   * Published when this thread learns that the log has other storage units or another sequencer. `epoch` is
-   * the epoch of the new projection.
+   * Published when this thread adopts a new projection, usually because a storage unit or the sequencer was
+   * replaced. `epoch` is the epoch of the new projection.
    */
   readonly reconfigured: { readonly epoch: number };
 }
 
 /**
- * The most events that may be queued. A thread that only makes blocking calls never runs the microtasks
- * that deliver them, and must not run out of memory.
+ * The maximum number of queued events. Further events are dropped. A thread that only makes blocking calls
+ * never runs the microtasks that deliver them, and must not run out of memory.
  */
 const QUEUED_MAX = 10_000;
 

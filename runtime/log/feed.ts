@@ -15,15 +15,16 @@ import { type Pin, pinLog } from './pins.ts';
 import { timeSliced } from './time-slices.ts';
 
 /**
- * The pause after a read that found nothing, which doubles each time. Other threads may constantly append
- * entries that are not for this feed, and every notification costs those threads time.
+ * The pause after a read that found nothing, before the feed asks to be notified of appends. It doubles each
+ * time, because other threads may constantly append entries that are not for this feed, and every
+ * notification costs those threads time.
  */
 const [PAUSE_MS, PAUSE_MS_MAX] = [1, 25];
 
 export interface FeedSource<T> {
   /** The lowest position that the source has yet to read. */
   readonly position: Position;
-  /** Reads the next item below `reach.limit`. Resolves to undefined if there is none at present. */
+  /** Reads the next item below `readLimit.limit`. Resolves to undefined if there is none at present. */
   next(readLimit: ReadLimit): Promise<T | undefined>;
 }
 
@@ -75,7 +76,8 @@ export function feedIterable<T>(
   // Weak references, so that an abandoned iterator can be garbage-collected, which releases its pin.
   let feeds: WeakRef<Feed<T>>[] = [];
   let hasEnded = false;
-  // The function owns the pin, because a caller may retain the function without the iterable.
+  // The pin lasts until this function is garbage-collected, because a caller may retain the function without
+  // the iterable.
   const newFeed = (): Feed<T> => {
     const feed = new Feed(client, bounds, newSource());
     pin.release();

@@ -1,6 +1,7 @@
 /**
- * Manages a thread's Lane: creates a lane for each projection, and checks the conditions that prevent
- * appends before opening it. Checks for rare conditions belong here rather than in Lane.append.
+ * Manages a thread's Lane (shared-memory/lane.ts, the fast path for appends): creates a lane for each
+ * projection, and checks the conditions that prevent appends before opening it. Checks for rare conditions
+ * belong here rather than in Lane.append.
  */
 import type { UnitId } from '../../actors/actor-ids.ts';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
@@ -34,7 +35,10 @@ export class LaneManager {
     this.#capacity = capacity;
   }
 
-  /** Calls Lane.append in a new flight, reopening the lane if necessary, and counts the append. */
+  /**
+   * Calls Lane.append in a new flight, reopening the lane if necessary, and counts the append. Returns the
+   * position, or DECLINED if the caller must use the slow path.
+   */
   append(
     payload: Uint8Array,
     streams: ArrayLike<number>,
@@ -104,7 +108,8 @@ export class LaneManager {
     const client = this.#client;
     const { memory } = client;
     const { sequencer, threads } = memory;
-    // Load the count BEFORE checking anything: a condition that arises later then changes the count again.
+    // Load the notice count BEFORE checking anything. A condition that arises later increments the count,
+    // which makes the lane decline (protocol.md#notices).
     const notices = threads.notices();
     this.#lane?.close();
     if (!client.isCurrent) client.refreshProjection();

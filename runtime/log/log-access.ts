@@ -25,7 +25,10 @@ const START_ACTORS_BYTES = 4 * 1024 * 1024;
 export interface AppendRequest {
   readonly payload: Uint8Array;
   readonly streams: ArrayLike<number>;
-  /** Whether the entry frees space, like a checkpoint. Neither the limit nor a full disk rejects it. */
+  /**
+   * Whether the entry is needed to free space, like a checkpoint. Neither the size limit nor a full disk
+   * rejects it.
+   */
   readonly urgent: boolean;
   readonly kind: EntryKind;
 }
@@ -50,7 +53,10 @@ export interface LogAccessOptions
 
 export abstract class LogAccess {
   readonly memory: LogMemory;
-  /** The thread's incarnation. It identifies the thread as a writer of entries and a tenant of chunks. */
+  /**
+   * The thread's incarnation. It identifies the thread as a writer of entries and as the holder of leases on
+   * chunks.
+   */
   readonly incarnation: number;
   readonly times: ClientTimes;
   readonly flight: Flight;
@@ -71,7 +77,10 @@ export abstract class LogAccess {
   isBlocked = false;
   /** Starts the actor threads if the owner has deferred starting them. */
   startActors = (): void => {};
-  /** Called after one in APPENDS_PER_TIMED fast-path appends. They never wait, so polling happens here. */
+  /**
+   * Called after one in APPENDS_PER_TIMED fast-path appends. A loop of such appends never waits, so this is
+   * where it can detect that the owner has exited (owner-polling.ts).
+   */
   onTimedAppend = (): void => {};
   /** The sequence number of this thread's last append. */
   sequence = 0;
@@ -99,7 +108,8 @@ export abstract class LogAccess {
 
   /**
    * Appends `payload` to `streams`. The caller has validated the arguments. The call copies the payload and
-   * does not block. `completion` gets the position once every replica of the chain holds the entry.
+   * does not block. `completion` gets the position once every replica of the chain holds the entry, which may
+   * be before the entry is on disk.
    */
   abstract append(
     payload: Uint8Array,
@@ -113,7 +123,8 @@ export abstract class LogAccess {
   abstract run<T>(procedure: Procedure<T>, completion: Completion<T>): void;
 
   /**
-   * Returns the next position to be granted. Refreshes the projection, as an old sequencer's tail is stale.
+   * Returns the next position to be granted. It first adopts the latest projection, which determines how the
+   * tail is computed.
    */
   tail(): number {
     if (!this.isCurrent) this.refreshProjection();
@@ -122,8 +133,8 @@ export abstract class LogAccess {
 
   /**
    * Returns whether `position`, which must not exceed the tail, is still the tail. This costs two atomic
-   * loads once the sequencer is known to be serving, because it grants all tokens until the next
-   * projection.
+   * loads once the sequencer is known to be serving, because only the sequencer can advance the tail until
+   * the next projection.
    */
   isTail(position: number): boolean {
     const { memory } = this;
@@ -202,7 +213,7 @@ export abstract class LogAccess {
     }
   }
 
-  /** Returns this thread's staging area in `unit`, or NOWHERE if the unit has been removed. */
+  /** Returns this thread's staging area in `unit`, or NO_STAGING if the unit has been removed. */
   staging(unit: UnitId): StagingArea {
     const area = this.#stagingAreas[unitIndex(unit)];
     if (area?.unit === unit) return area.staging;
@@ -222,7 +233,11 @@ export abstract class LogAccess {
     return this.#stagingAreas[index].staging;
   }
 
-  /** Releases the staging chunks that no append is using. They are leased again when they are needed. */
+  /**
+   * Releases the staging chunks that no append is using. Chunks are leased again when they are needed. It
+   * also publishes this thread's byte count, and abandons the sequencer's lock if an error left this thread
+   * holding it.
+   */
   releaseChunks(): void {
     this.memory.sequencer.recover(this.incarnation);
     this.space.flush();

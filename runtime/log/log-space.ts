@@ -7,15 +7,21 @@ import { WORD_BYTES } from '../../shared-memory/words.ts';
 
 /** Appends pause when more than this many bytes wait for the disk, and resume when half of that is left. */
 const BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
-/** How often a thread adds its count to the shared total per step of LogUsage. */
+/** A thread adds its byte count to the shared total this many times per LogUsage.step bytes. */
 const FLUSHES_PER_STEP = 8;
 /** The average padding of an entry, which is half of the alignment. */
 const PADDING_BYTES = 4;
 /** The overhead in bytes of an entry without streams. */
 export const ENTRY_BYTES = ENTRY_HEADER_BYTES + PADDING_BYTES;
-/** Above this fraction of a unit, free space is counted in whole chunks, whose unused ends then matter. */
+/**
+ * Once this fraction of the units is used, free() counts whole free chunks instead of subtracting the used
+ * bytes, because the unused ends of chunks then matter.
+ */
 const COUNT_CHUNKS_SHARE = 1 / 4;
-/** The reserve for deletions is at most half a segment of the store's file. */
+/**
+ * `reserveBytes` is this share of the log's nominal size, up to the maximum. It is thus at most half a
+ * segment of the store's file.
+ */
 const [RESERVE_BYTES_MAX, RESERVE_SHARE] = [1024 * 1024, 1 / 64];
 
 interface SpaceClient {
@@ -26,7 +32,8 @@ interface SpaceClient {
 /** Formats the sizes for an error about a limit. `used` and `free` add up to `max`, unless it is exceeded. */
 export function describeSizes(needed: number, used: number, max: number): string {
   const [usedBytes, maxBytes] = [Math.floor(used), Math.max(0, Math.floor(max))];
-  return `needed=${Math.ceil(needed)}, free=${Math.max(0, maxBytes - usedBytes)}, used=${usedBytes}, max=${maxBytes}`;
+  const free = Math.max(0, maxBytes - usedBytes);
+  return `needed=${Math.ceil(needed)}, free=${free}, used=${usedBytes}, max=${maxBytes}`;
 }
 
 /** One thread's space accounting. All sizes are summed over the chains, and count one replica per chain. */
@@ -34,11 +41,13 @@ export class LogSpace {
   /** The bytes of this thread's appends that are in progress. */
   inFlight = 0;
   readonly #client: SpaceClient;
+  /** The bytes that each of an entry's streams adds to its header. */
   readonly streamBytes: number;
+  /** The value of `pending` at which it is added to the shared total. */
   readonly flushBytes: number;
   /**
    * The part of free() that only deletions and checkpoints may use. The journal allocates it in the store's
-   * file in advance, so that other files cannot use it up. It is 0 for a log in memory.
+   * file in advance, so that other files cannot use it up. It is 0 unless the log is on disk.
    */
   readonly reserveBytes: number;
   /** The bytes that this thread has appended but not yet added to the shared total. */
@@ -79,7 +88,10 @@ export class LogSpace {
     return this.#client.map.active.extents.length;
   }
 
-  /** The bytes that `logBytes` allows, or Infinity for an unlimited store. A log in memory has a limit. */
+  /**
+   * The bytes that `logBytes` allows, or Infinity for an unlimited store. Only a store can be unlimited: in
+   * memory or in etcd, the maximum size of a unit also applies.
+   */
   get limit(): number {
     const { sizes, usage } = this.#client.memory;
     return Math.min(usage.limit(), sizes.hasWindow ? Infinity : UNIT_BYTES_MAX) * this.chains;

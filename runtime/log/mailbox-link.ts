@@ -1,6 +1,6 @@
 /**
  * Hosts the log client in an application thread, on either kind of link. It delivers the client's messages
- * and timers, from the event loop for async calls and from a blocking loop for `Sync` calls. It runs, and
+ * and timers, from the event loop for async calls and from a blocking loop for `Sync` calls. It polls, and
  * keeps the thread alive, only while operations are in progress.
  */
 
@@ -33,9 +33,13 @@ import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';
 import { isSliceOver, settleNextTick } from './time-slices.ts';
 
+/** The time limit of work(). */
 const WORK_MS = 2;
+/** The longest delay that Node's timers accept. */
 const FOREVER_MS = 0x7fff_ffff;
+/** The poll interval of drained(). */
 const DRAIN_POLL_MS = 1;
+/** The delay of the idle timer. See startIdleTimer(). */
 const IDLE_AFTER_MS = 100;
 /** A blocked thread checks whether the owner has exited once per this many loop iterations. */
 const ITERATIONS_PER_POLL = 32;
@@ -44,9 +48,12 @@ export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'mem
   readonly kind: LinkKind;
   readonly thread: ThreadIndex;
   readonly repair: NonNullable<LogClientOptions['repair']>;
-  /** Whether results wait, by default, until they are durable. */
+  /** Whether results wait, by default, until they are durable (`durability: 'commit'`). */
   readonly waitsForDisk?: boolean | undefined;
-  /** Lets this thread write the store's file. If it is undefined, only the journal writes the file. */
+  /**
+   * Creates the InlineSync with which this thread writes the store's file itself. If it is undefined, only
+   * the journal writes the file.
+   */
   readonly ownStep?: ((client: LogClient) => InlineSync) | undefined;
 }
 
@@ -126,7 +133,7 @@ export class MailboxLink {
     };
   }
 
-  /** Called each time the idle timer fires. The timer runs again only after another startIdleTimer(). */
+  /** Called each time the idle timer fires, which is once per startIdleTimer() that starts it. */
   onIdle = (): void => {};
 
   /**
@@ -134,7 +141,10 @@ export class MailboxLink {
    */
   pollOwner = (): void => {};
 
-  /** Keeps the thread alive while `what` is pending. Use it only BEFORE the first operation. */
+  /**
+   * Keeps the thread alive while `what` is pending. Use it only BEFORE the first operation, because
+   * operations ref and unref the same timer.
+   */
   async keepAliveUntil(what: Promise<void>): Promise<void> {
     this.#keepAlive.ref();
     await what;
@@ -222,8 +232,8 @@ export class MailboxLink {
   }
 
   /**
-   * Like `durableResults`, for a call that may specify its own durability. Records any use of 'later' for
-   * close().
+   * Returns the DurableResults that a call with this `durability` must wait for, or undefined if it need not
+   * wait. A use of 'later' is recorded, so that close() reports changes that it cannot flush.
    */
   durableResultsFor(durability: Durability | undefined): DurableResults | undefined {
     if (durability !== 'later') return durability === undefined ? this.durableResults : this.#disk;
@@ -258,7 +268,10 @@ export class MailboxLink {
     if (this.#idleTimer === undefined) this.startIdleTimer();
   }
 
-  /** Returns whether this thread is the owner and is blocked, so that it cannot replace a dead journal. */
+  /**
+   * Returns true if the journal's thread has died, and this thread is the owner and is in a blocking call, so
+   * that it cannot start a replacement. The owner has the first index after the actor threads.
+   */
   readonly #blocksJournalRestart = (): boolean => {
     const { isBlocked, memory } = this.client;
     return isBlocked && this.thread === memory.sizes.actorThreads && isJournalMissing(memory);

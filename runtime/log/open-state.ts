@@ -25,7 +25,10 @@ export class OpenState {
     this.#threads = threads;
   }
 
-  /** Closes the log for this thread only. The owner's close is recorded in shared memory. */
+  /**
+   * Closes the log for this thread only. When the owner closes the log for all threads, it sets a flag in the
+   * thread table instead.
+   */
   close(): void {
     this.#isClosedHere = true;
     this.#threads.notice();
@@ -60,6 +63,7 @@ export class OpenState {
     if (this.#isClosedHere || (++this.#calls & CHECK_MASK) === 0) this.check();
   }
 
+  /** Settles like `result`, but translates an error for the application. */
   async run<T>(result: Promise<T>): Promise<T> {
     try {
       return await result;
@@ -68,6 +72,7 @@ export class OpenState {
     }
   }
 
+  /** Returns the result of `body`, but translates an error for the application. */
   runSync<T>(body: () => T): T {
     try {
       return body();
@@ -87,7 +92,10 @@ export class OpenState {
     throw this.#translate(error);
   }
 
-  /** Returns the error that the application gets for `error`, with the stack of its call. */
+  /**
+   * Returns the error that the application gets for `error`, with the stack of its call. withCaller()
+   * explains `entryPoint`.
+   */
   #translate(error: unknown, entryPoint?: (...args: never) => unknown): unknown {
     // Actor threads exit when the log closes, so that case is reported as ERR_CLOSED.
     const isExit = error instanceof TangoError && error.code === 'ERR_ACTOR_EXITED';

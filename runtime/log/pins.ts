@@ -1,7 +1,7 @@
 /**
  * Pins mark the positions that a thread's open feeds and snapshots still need. The thread publishes its
- * lowest pin (view-table.ts), and automatic trims stop there. Only a log with an explicit `historyBytes`
- * has pins: otherwise a forgotten feed would make the log grow without bound.
+ * lowest pin (view-table.ts), and automatic trims stop there unless the log runs out of space. Only a log
+ * with an explicit `historyBytes` has pins: otherwise a forgotten feed would make the log grow without bound.
  */
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ViewTable } from '../../shared-memory/view-table.ts';
@@ -32,7 +32,10 @@ export function closePins(client: LogAccess): void {
   pinsByClient.delete(client);
 }
 
-/** Pins the log from `position` on until release(), until `reader` is garbage-collected, or until an abort. */
+/**
+ * Pins the log from `position` on, for `reader` (a feed or a snapshot). The pin ends when it is released,
+ * `reader` is garbage-collected, or `signal` is aborted.
+ */
 export function pinLog(
   client: LogAccess,
   reader: object,

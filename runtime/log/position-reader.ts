@@ -1,11 +1,13 @@
 /**
- * Reads a position from the last replica of its chain, without waiting and without locks. An entry that is
- * missing there is incomplete, and no reader may return it until it has been copied down the chain.
+ * Reads a position from the last replica of its chain, without waiting and without locks. An entry that has
+ * not reached that replica is incomplete, and no reader may return it until it has been copied down the
+ * chain. A position that has been evicted from memory is read from the store's file, which blocks.
  *
  *   at(position) ──▶ 'entry' ──▶ copy what `reader` has located ──▶ isValid()? ──▶ use the copy
  *
- * The projection may be replaced during the read. A result, above all that a position is lost, is therefore
- * valid only if the projection is still the latest afterwards.
+ * The projection may be replaced during the read. A result is therefore valid only if the projection is still
+ * the latest afterwards. For 'entry', the caller checks that with isValid() after copying; at() checks it for
+ * every other result.
  */
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
@@ -14,7 +16,10 @@ import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 
-/** 'undecided' means unwritten, or trimmed on only some replicas. readPosition() decides such a position. */
+/**
+ * 'undecided' means unwritten in the last replica, or trimmed on only some replicas. readPosition() in
+ * read.ts decides such a position.
+ */
 export type PositionState = 'entry' | 'junk' | 'trimmed' | 'undecided';
 
 export class PositionReader {

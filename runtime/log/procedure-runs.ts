@@ -1,11 +1,16 @@
-/** Runs operations and limits how many are in progress. Each runs until it has to wait for its client. */
+/**
+ * Runs operations and limits how many are in progress. An operation runs synchronously until it has to wait
+ * for a reply or a timer.
+ */
 import type { Message } from '../../actors/message.ts';
 import type { Completion } from './deferred.ts';
 import { AFTER_PAUSE, type Answer, answerOf, type Effect, type Procedure } from './procedure.ts';
 import { Queue } from './queue.ts';
 import type { RequestHandler } from './request-table.ts';
 
-/** The most procedures that may be in progress at once, with one request each. Further ones are queued. */
+/**
+ * The maximum number of procedures in progress, each with at most one request. Further procedures are queued.
+ */
 export const PROCEDURES_MAX = 1024;
 
 export interface Operation {
@@ -26,6 +31,7 @@ export interface Performer {
 export class Window {
   readonly #waiting = new Queue<Operation>();
   #freeCapacity: number;
+  /** The queued operation that leave() is currently starting. */
   #admitted: Operation | undefined;
 
   constructor(capacity: number) {
@@ -43,8 +49,8 @@ export class Window {
   leave(operation: Operation): void {
     if (operation.inWindow) this.#freeCapacity += operation.size;
     operation.inWindow = false;
-    // If an operation completes inside its begin(), the outer loop starts the next. Recursion could
-    // overflow.
+    // If an operation completes inside its begin(), the outer loop starts the next. Recursion could overflow
+    // the stack.
     if (this.#waiting.length === 0 || operation === this.#admitted) return;
     const outer = this.#admitted;
     try {

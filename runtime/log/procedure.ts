@@ -1,6 +1,7 @@
 /**
- * Resumable procedures. Each client protocol is written once, as a generator that yields requests and is
- * resumed with the answers. Async calls, blocking calls and the simulator all drive the same generator.
+ * Resumable procedures. An operation that needs several requests, such as a fill or a trim, is written as a
+ * generator that yields requests and is resumed with the answers. Async calls, blocking calls and the
+ * simulator all drive the same generator.
  */
 import type { ActorId, Message, MessageType } from '../../actors/message.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
@@ -30,6 +31,7 @@ export type Effect = Call | { readonly pauseMs: number };
 export type Procedure<T> = Generator<Effect, T, Answer>;
 
 const EMPTY = new Int32Array(0);
+/** The empty answer with which a procedure is started, or resumed after a pause. */
 export const AFTER_PAUSE: Answer = { outcome: SlotOutcome.OK, position: 0, value: 0, extra: EMPTY };
 
 export function answerOf(message: Message): Answer {
@@ -37,7 +39,9 @@ export function answerOf(message: Message): Answer {
   return { outcome, position, value, extra: extraCount === 0 ? EMPTY : extra.slice(0, extraCount) };
 }
 
-/** Copies `request` into `message`, and returns `message`. The sender's fields are left unchanged. */
+/**
+ * Copies `request` into `message`, and returns `message`. It does not set `from`, `operation` or `tenant`.
+ */
 export function fillRequest(message: Message, request: Call): Message {
   message.to = request.to;
   message.type = request.type;

@@ -6,7 +6,10 @@
 export class Queue<T> implements Iterable<T> {
   /** The sentinel node of the circular list. It has no element, and sits between the last and the first. */
   readonly #sentinel: QueueNode<T>;
-  /** `length` and `first` are read-only for callers. They are fields, since every change reads them. */
+  /**
+   * `length` and `first` are read-only for callers. They are fields rather than getters, because they are
+   * read on hot paths.
+   */
   length = 0;
   first: T | undefined;
 

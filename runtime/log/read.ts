@@ -1,4 +1,7 @@
-/** Reads a position from the last replica of its chain, without messages (protocol.md#read-at-tail). */
+/**
+ * Reads positions from the last replica of their chain (protocol.md#read-at-tail). A read sends no request
+ * unless it has to fill a hole.
+ */
 import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { fillPosition } from './chain.ts';
@@ -11,7 +14,7 @@ import { type Procedure, pause } from './procedure.ts';
 const FIRST_PAUSE_MS = 0.02;
 const PAUSE_MS_MAX = 1;
 
-/** Returns the entry at `position` if the whole chain holds it, or undefined if it is still undecided. */
+/** Returns what `position` holds (an entry, junk or trimmed), or undefined if it is still undecided. */
 export function readComplete(client: LogAccess, position: Position): LogEntry | undefined {
   const found = new PositionReader(client).read(position, copyEntry);
   if (found === 'undecided') return undefined;
@@ -21,8 +24,8 @@ export function readComplete(client: LogAccess, position: Position): LogEntry | 
 }
 
 /**
- * Reads `position`. If it is undecided, waits up to `holeFillMs` for the writer (100 ms in the Tango
- * paper), and then fills it. Throws ERR_UNWRITTEN at or beyond the tail, without filling.
+ * Reads `position`. If it is undecided, waits up to `holeFillMs` for the writer, and then fills it. Throws
+ * ERR_UNWRITTEN at or beyond the tail, without filling.
  */
 export function* readPosition(client: LogAccess, position: Position): Procedure<LogEntry> {
   client.counters.add(Counter.READS);

@@ -1,7 +1,7 @@
 /**
- * The table of requests that await a reply. A request's number consists of a slot and a 16-bit generation,
- * so duplicate and late replies match no request. Replies to an earlier thread with the same index are
- * filtered out before they get here, by the message's `tenant`.
+ * The table of requests that await a reply. A request's number consists of its slot in this table and a
+ * 16-bit generation that counts the slot's reuses, so duplicate and late replies match no request. Replies to
+ * an earlier thread with the same index are filtered out before they get here, by the message's `tenant`.
  */
 import type { Message } from '../../actors/message.ts';
 import { assert } from '../../shared-memory/assert.ts';
@@ -21,7 +21,7 @@ export class RequestTable {
   readonly #generations: number[] = [];
   /** The incarnation of the thread to which each request was sent. */
   readonly #receivers: number[] = [];
-  /** The period in which each request was issued. */
+  /** The timeout period in which each request was issued. See overdue(). */
   readonly #issuedIn: number[] = [];
   readonly #free: number[] = [];
   #period = 0;

@@ -1,6 +1,6 @@
 /**
- * Implements `log.trim()` and `log.trimPrefix()`. They return only once the trim is durable
- * (protocol.md#durable), so that a position that was read as trimmed cannot reappear after a crash.
+ * Implements `log.trim()` and `log.trimPrefix()`. On disk or in etcd, they return only once the trim is
+ * durable (protocol.md#durable), so that a position that was read as trimmed cannot reappear after a crash.
  */
 
 import { TangoError } from '../../common/tango-error.ts';
@@ -16,6 +16,7 @@ import { decidePosition } from './read.ts';
 /** The number of positions to check before yielding to other work. */
 const POSITIONS_PER_SLICE = 4096;
 
+/** Trims one position. Throws ERR_UNSUPPORTED if its entry holds changes of objects. */
 export function* trimEntry(client: LogAccess, position: Position): Procedure<void> {
   yield* decidePosition(client, position);
   rejectObjectEntry(client, position);
@@ -25,10 +26,14 @@ export function* trimEntry(client: LogAccess, position: Position): Procedure<voi
   yield* trimPosition(client, position);
 }
 
+/**
+ * Trims the positions below `position`. On disk or in etcd, it throws ERR_UNSUPPORTED if any of them holds
+ * changes of objects.
+ */
 export function* trimBelow(client: LogAccess, position: Position): Procedure<void> {
   const { sequencer, capabilities } = client.memory;
   if (!capabilities.outlivesProcess) return yield* trimPrefix(client, position);
-  // Once the tail is durable, every position below it is decided.
+  // For a log on disk, this also ensures that every position below the tail is decided.
   yield* untilDurable(client, client.tail());
   // Reject a prefix with changes of objects. Running threads have already applied those changes, but the
   // next process to open the log could not rebuild the objects.

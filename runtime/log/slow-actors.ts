@@ -6,7 +6,7 @@
 import type { ActorContext } from '../../actors/actor.ts';
 import type { Completion } from './deferred.ts';
 
-/** The actors count as slow if most appends in a sample of APPENDS take longer than SLOW_MS. */
+/** The actors count as slow if more than half of SAMPLE_SIZE timed appends take longer than SLOW_MS. */
 const SAMPLE_SIZE = 32;
 const SLOW_MS = 0.1;
 /** The smaller sample size that is used if the actors were slow in the previous sample. */

@@ -1,7 +1,8 @@
 /**
  * Reads one stream in order (protocol.md#backpointers). sync() finds the stream's positions by following
- * backpointers from the tail, and next() reads them. Calling sync() before next() makes reads linearizable;
- * next() itself never contacts the sequencer.
+ * backpointers from the tail, and next() reads them. next() never contacts the sequencer, so it sees only the
+ * entries that the last sync() found. With etcd, sync() finds only the entries that this process has
+ * received.
  */
 
 import { MessageType } from '../../actors/message.ts';
@@ -30,6 +31,7 @@ import { TimeSlice } from './time-slices.ts';
 
 /** The poll interval while a call waits for the previous call on the same reader. */
 const BUSY_POLL_MS = 0.05;
+/** A backward walk checks its time slice once per this many steps. */
 const STEPS_PER_CLOCK_READ = 64;
 
 /** What a backward walk found at a position: backpointers to follow, nothing useful, or a trimmed prefix. */
@@ -46,7 +48,10 @@ export class StreamReader {
   /** Every position of the stream up to and including this one has been added to #positions. */
   #known: Position;
   #isBusy = false;
-  /** Whether the reader has a fixed start. If so, a prefix trim of unread entries is an error. */
+  /**
+   * Whether the reader has a fixed start, from `from` or from its first sync(). If so, a prefix trim of
+   * unread entries is an error.
+   */
   #anchored: boolean;
 
   /** @param from The first position to read. Defaults to the oldest entry that is not trimmed. */
@@ -78,7 +83,7 @@ export class StreamReader {
 
   /**
    * Finds the stream's positions below the tail. Returns the last unread position, or -1 if there is none.
-   * Throws ERR_TRIMMED if unread entries have been trimmed.
+   * Throws ERR_TRIMMED if the search reaches unread entries that a prefix trim has removed.
    */
   *sync(): Procedure<Position> {
     yield* this.#exclusively(this.#findPositions(Number.POSITIVE_INFINITY));

@@ -1,9 +1,9 @@
 /**
  * Splits long work into time slices, so that the event loop can run in between.
  *
- * Procedures count their steps with the class below. Public async calls use timeSliced(). Most of them return
- * an already resolved promise, so a loop that awaits them would starve timers and I/O, and the thread would
- * lose its session. Once the slice is used up, a call therefore settles in the next event-loop tick.
+ * Procedures count their steps with TimeSlice. Public async calls use timeSliced(). Most of those calls
+ * return an already resolved promise, so a loop that awaits them would starve timers and I/O, and the thread
+ * would lose its session. Once the slice is used up, a call therefore settles in the next event-loop tick.
  */
 
 import type { ActorContext } from '../../actors/actor.ts';
@@ -67,6 +67,7 @@ export function runTimeSliced<T>(call: () => Promise<T>): Promise<T> {
   return timeSliced(call());
 }
 
+/** Settles like `result`, but not before the next event-loop tick. */
 export async function settleNextTick<T>(result: Promise<T>): Promise<T> {
   const tick = yieldToEventLoop();
   try {

@@ -5,6 +5,7 @@ import type { Position } from './log-entry.ts';
 import { PositionReader } from './position-reader.ts';
 import { type Procedure, pause } from './procedure.ts';
 
+/** The number of positions to check before yielding to other work. */
 const POSITIONS_PER_SLICE = 4096;
 
 /**

@@ -19,11 +19,12 @@ export type EventKind = (typeof EventKind)[keyof typeof EventKind];
 
 export class SimulationEvent {
   readonly kind: EventKind;
+  /** The incarnation of the actor to which the event belongs. Undefined for MESSAGE and CALLBACK. */
   readonly life: SimulatedActor | undefined;
   readonly timer: number;
   readonly buffer: Int32Array | undefined;
   readonly action: (() => void) | undefined;
-  /** True once the event has had its chance to be deferred for actors of higher priority. */
+  /** True once the event has been considered for a delay by priority, which happens at most once. */
   deferred = false;
 
   constructor(

@@ -37,6 +37,7 @@ export class Kernel implements ActorEnvironment {
   running: SimulatedActor | undefined;
   /** Called for each death, at the time when it is detected. */
   onKilled: (id: ActorId) => void = () => {};
+  /** The root from which the independent random streams are forked. */
   readonly #streams: Random;
   readonly #scheduler: Random;
   readonly #stalls: Stalls;
@@ -232,6 +233,7 @@ export class Kernel implements ActorEnvironment {
     return new SimulationError(error, who, this.seed, this.#now, this.counts.steps);
   }
 
+  /** Draws a random tie-breaker. It is never 0, which is reserved for stalls (stalls.ts). */
   #tie(): number {
     return this.#scheduler.word() >>> 0 || 1;
   }
@@ -290,6 +292,9 @@ export class Kernel implements ActorEnvironment {
     else event.action?.();
   }
 
+  /**
+   * Removes an actor that died during its step. `caughtSignal` is true if its KillSignal reached the kernel.
+   */
   #removeAfterStep(instance: SimulatedActor, caughtSignal: boolean): void {
     if (instance.signalled) this.counts.killsInStep += 1;
     if (instance.signalled && !caughtSignal) {

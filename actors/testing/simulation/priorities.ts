@@ -1,7 +1,8 @@
 /**
- * Priority-based scheduling, after Burckhardt's PCT. Events of a low-priority actor are delayed, so that
- * actors of higher priority run first. At a few steps chosen in advance, the actor that is about to run
- * drops to the lowest priority, which lets the others run for a long time between two of its steps.
+ * Priority-based scheduling, after PCT (probabilistic concurrency testing, Burckhardt et al.). Events of a
+ * low-priority actor are delayed, so that actors of higher priority run first. At a few steps chosen in
+ * advance, the actor that is about to run drops to the lowest priority, which lets the others run for a long
+ * time between two of its steps.
  *
  * A priority is modelled as a bounded lag in virtual time, so no actor starves.
  */
@@ -40,7 +41,7 @@ export class Priorities {
     return this.#random.logarithmic(LAG_MIN_MS, Math.max(LAG_MIN_MS, lagMs));
   }
 
-  /** Returns whether the actor's current event is deferred. If so, it runs at `life.deferredTo`. */
+  /** Returns whether the actor's current event is deferred. If so, it runs at `instance.deferredTo`. */
   defers(instance: SimulatedActor, now: number): boolean {
     if (this.#counts.steps >= (this.#changes.at(-1) ?? Number.POSITIVE_INFINITY)) {
       this.#changes.pop();

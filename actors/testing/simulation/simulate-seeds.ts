@@ -23,7 +23,9 @@ export interface SeedRun {
   readonly name: string;
   /** The test's import.meta.url, for the command that reproduces a failure. Defaults to the main script. */
   readonly file?: string;
-  /** Stops a simulation after this many events. That is no failure, but the remaining checks are skipped. */
+  /**
+   * Stops a simulation after this many events. The seed does not fail, but the remaining checks are skipped.
+   */
   readonly steps?: number;
   /** The number of trace lines that each Simulation retains. */
   readonly traceLines?: number;
@@ -40,10 +42,11 @@ export interface SeedOptions extends SeedRun {
 
 /** The result of a seed that did not fail. */
 export interface SeedOutcome {
+  /** The simulations that the run created. */
   readonly worlds: readonly Simulation[];
   /** What `run` returned. */
   readonly marks: Marks | undefined;
-  /** The total number of events in all worlds. */
+  /** The total number of events in all of those simulations. */
   readonly steps: number;
   /** True if the limit `SeedRun.steps` stopped the run. */
   readonly cutShort: boolean;
@@ -70,7 +73,7 @@ export class SeedReport {
     for (const [mark, hits] of entries) this.marks.set(mark, (this.marks.get(mark) ?? 0) + hits);
   }
 
-  /** Throws if one of the marks was never hit. A single repeated seed need not hit them. */
+  /** Throws if one of the marks was never hit. The check is skipped if SEED selected a single seed. */
   expectMarks(names: readonly string[]): void {
     if (this.single) return;
     const missing = names.filter((mark) => !this.marks.get(mark));
@@ -139,7 +142,7 @@ export function runSeed(seed: number, options: SeedRun): SeedOutcome {
   try {
     marks = options.run(seed, createSimulation);
   } catch (error) {
-    // An event beyond the limit is never run, so its error can only be the limit itself.
+    // An event beyond the limit is never run, so an error at that step can only report the limit.
     cutShort = error instanceof SimulationError && error.step > steps;
     if (!cutShort) throw new SeedFailure(seed, options, traceOf(worlds), error);
   }

@@ -30,7 +30,7 @@ export interface ActorEnvironment {
   takeDrawnKill(): boolean;
 }
 
-/** Effects are numbered from 1. */
+/** Means that no kill is scheduled. Effects are numbered from 1. */
 const NEVER = 0;
 
 export class SimulatedActor implements ActorContext {

@@ -140,8 +140,9 @@ export class Simulation {
   }
 
   /**
-   * Kills an actor. Its timers and incoming messages are dropped, but messages that it has sent still
-   * arrive. If its own step is running, it dies before its next effect.
+   * Kills an actor. Its timers are dropped, and so are its incoming messages unless a new actor has its id
+   * when they arrive. Messages that it has sent still arrive. If its own step is running, it dies before its
+   * next effect.
    */
   kill(id: ActorId): void {
     const instance = this.#kernel.actors.get(id);

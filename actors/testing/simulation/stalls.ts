@@ -29,8 +29,8 @@ export class Stalls {
   }
 
   /**
-   * Queues the event and returns true if its actor is stalled. A running actor may start a stall here, with
-   * the probability `faults.stallRate`.
+   * Queues the event and returns true if its actor is stalled. An actor that is not stalled may start a stall
+   * here, with the probability `faults.stallRate`.
    */
   queueIfStalled(
     instance: SimulatedActor,

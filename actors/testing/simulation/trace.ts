@@ -11,6 +11,7 @@ export const TraceEvent = {
   SENT: 1,
   LOST: 2,
   DELIVERED: 3,
+  /** A message arrived at a dead or unknown actor. */
   VANISHED: 4,
   TIMER: 5,
   ACTED: 6,
@@ -18,8 +19,11 @@ export const TraceEvent = {
   WOKEN: 8,
   KILLED: 9,
   REMOVED: 10,
+  /** An actor caught its KillSignal. */
   SWALLOWED: 11,
+  /** The onKilled listeners were notified of a death. */
   TOLD: 12,
+  /** The network duplicated a message. */
   REPEATED: 13,
 } as const;
 export type TraceEvent = (typeof TraceEvent)[keyof typeof TraceEvent];
@@ -27,7 +31,7 @@ export type TraceEvent = (typeof TraceEvent)[keyof typeof TraceEvent];
 const EVENT_NAMES = invert(TraceEvent);
 const MESSAGE_TYPE_NAMES = invert(MessageType);
 
-/** Columns of a record: time, happening, from, to, then the fields of the message. */
+/** Columns of a record: time, event, from, to, then the fields of the message. */
 const COLUMNS = 10;
 const INITIAL_HASH = [0x9e3779b9 | 0, 0x243f6a88];
 
@@ -79,7 +83,10 @@ export class Trace {
     records[at + 9] = message.epoch;
   }
 
-  /** Records an event of an actor. `value` is a timer id or a duration in milliseconds. */
+  /**
+   * Records an event of an actor. `value` is a timer id, a stall's duration in milliseconds or, for WOKEN,
+   * the number of queued events.
+   */
   actor(time: number, event: TraceEvent, id: ActorId, value = 0): void {
     this.#mixHead(time, event, id, 0);
     this.#mix(lowWord(value));
