@@ -1,6 +1,6 @@
 /**
  * Hosts the log client in an application thread, on either kind of link. It delivers the client's messages
- * and timers, from the event loop for async calls and from a blocking loop for `Sync` calls. It runs, and
+ * and timers, from the event loop for async calls and from a blocking loop for `Sync` calls. It polls, and
  * keeps the thread alive, only while operations are in progress.
  */
 
@@ -33,9 +33,13 @@ import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';
 import { isSliceOver, settleNextTick } from './time-slices.ts';
 
+/** The time limit of work(). */
 const WORK_MS = 2;
+/** The longest delay that Node's timers accept. */
 const FOREVER_MS = 0x7fff_ffff;
+/** The poll interval of drained(). */
 const DRAIN_POLL_MS = 1;
+/** The delay of the idle timer. See startIdleTimer(). */
 const IDLE_AFTER_MS = 100;
 /** A blocked thread checks whether the owner has exited once per this many loop iterations. */
 const ITERATIONS_PER_POLL = 32;
@@ -44,9 +48,12 @@ export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'mem
   readonly kind: LinkKind;
   readonly thread: ThreadIndex;
   readonly repair: NonNullable<LogClientOptions['repair']>;
-  /** Whether results wait, by default, until they are durable. */
+  /** Whether results wait, by default, until they are durable (`durability: 'commit'`). */
   readonly waitsForDisk?: boolean | undefined;
-  /** Lets this thread write the store's file. If it is undefined, only the journal writes the file. */
+  /**
+   * Creates the InlineSync with which this thread writes the store's file itself. If it is undefined, only
+   * the journal writes the file.
+   */
   readonly ownStep?: ((client: LogClient) => InlineSync) | undefined;
 }
 
@@ -60,7 +67,7 @@ export class MailboxLink {
   readonly #inlineSync: InlineSync | undefined;
   readonly #host: ActorHost;
   readonly #idle: Idle;
-  readonly #duty: PollTask;
+  readonly #pollTask: PollTask;
   /**
    * Referenced while operations are in progress: a pending Atomics.waitAsync does not keep a thread alive.
    */
@@ -97,16 +104,20 @@ export class MailboxLink {
       this.kick();
     };
     this.#inlineSync = options.ownStep?.(this.client);
-    const schedule = (task: () => void, isAtOnce: boolean): void =>
-      isAtOnce ? this.atTickEnd(task) : setImmediate(task);
-    const waiting: DurableResultsHost = { kick: kickNow, inlineSync: this.#inlineSync, schedule };
+    const schedule = (task: () => void, inThisTick: boolean): void =>
+      inThisTick ? this.atTickEnd(task) : setImmediate(task);
+    const resultsHost: DurableResultsHost = {
+      kick: kickNow,
+      inlineSync: this.#inlineSync,
+      schedule,
+    };
     this.#disk = memory.capabilities.hasDurableMark
-      ? new DurableResults(this.client, waiting)
+      ? new DurableResults(this.client, resultsHost)
       : undefined;
     this.durableResults = this.durableResultsFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);
     let settled = 0;
-    this.#duty = {
+    this.#pollTask = {
       poll: () => {
         settled = this.client.settled;
         return this.#processMessages();
@@ -122,7 +133,7 @@ export class MailboxLink {
     };
   }
 
-  /** Called each time the idle timer fires. The timer runs again only after another startIdleTimer(). */
+  /** Called each time the idle timer fires, which is once per startIdleTimer() that starts it. */
   onIdle = (): void => {};
 
   /**
@@ -130,7 +141,10 @@ export class MailboxLink {
    */
   pollOwner = (): void => {};
 
-  /** Keeps the thread alive while `what` is pending. Use it only BEFORE the first operation. */
+  /**
+   * Keeps the thread alive while `what` is pending. Use it only BEFORE the first operation, because
+   * operations ref and unref the same timer.
+   */
   async keepAliveUntil(what: Promise<void>): Promise<void> {
     this.#keepAlive.ref();
     await what;
@@ -147,7 +161,7 @@ export class MailboxLink {
       this.startIdleTimer();
     } else if (!this.#idle.running) {
       this.#keepAlive.ref();
-      this.#idle.run(this.#duty);
+      this.#idle.run(this.#pollTask);
     } else if (this.#idle.asleep && !this.#isProcessingScheduled) {
       this.#isProcessingScheduled = true;
       setImmediate(() => {
@@ -203,7 +217,7 @@ export class MailboxLink {
     const wasBlocked = this.client.isBlocked;
     this.client.isBlocked = true;
     try {
-      this.#idle.runSync(this.#duty, () => done() || this.#hasLeft());
+      this.#idle.runSync(this.#pollTask, () => done() || this.#hasLeft());
     } finally {
       this.client.isBlocked = wasBlocked;
     }
@@ -218,8 +232,8 @@ export class MailboxLink {
   }
 
   /**
-   * Like `durableResults`, for a call that may specify its own durability. Records any use of 'later' for
-   * close().
+   * Returns the DurableResults that a call with this `durability` must wait for, or undefined if it need not
+   * wait. A use of 'later' is recorded, so that close() reports changes that it cannot flush.
    */
   durableResultsFor(durability: Durability | undefined): DurableResults | undefined {
     if (durability !== 'later') return durability === undefined ? this.durableResults : this.#disk;
@@ -254,7 +268,10 @@ export class MailboxLink {
     if (this.#idleTimer === undefined) this.startIdleTimer();
   }
 
-  /** Returns whether this thread is the owner and is blocked, so that it cannot replace a dead journal. */
+  /**
+   * Returns true if the journal's thread has died, and this thread is the owner and is in a blocking call, so
+   * that it cannot start a replacement. The owner has the first index after the actor threads.
+   */
   readonly #blocksJournalRestart = (): boolean => {
     const { isBlocked, memory } = this.client;
     return isBlocked && this.thread === memory.sizes.actorThreads && isJournalMissing(memory);

@@ -1,7 +1,8 @@
 /**
  * Reads one stream in order (protocol.md#backpointers). sync() finds the stream's positions by following
- * backpointers from the tail, and next() reads them. Calling sync() before next() makes reads linearizable;
- * next() itself never contacts the sequencer.
+ * backpointers from the tail, and next() reads them. next() never contacts the sequencer, so it sees only the
+ * entries that the last sync() found. With etcd, sync() finds only the entries that this process has
+ * received.
  */
 
 import { MessageType } from '../../actors/message.ts';
@@ -30,7 +31,8 @@ import { TimeSlice } from './time-slices.ts';
 
 /** The poll interval while a call waits for the previous call on the same reader. */
 const BUSY_POLL_MS = 0.05;
-const STRIDES_PER_CLOCK_READ = 64;
+/** A backward walk checks its time slice once per this many steps. */
+const STEPS_PER_CLOCK_READ = 64;
 
 /** What a backward walk found at a position: backpointers to follow, nothing useful, or a trimmed prefix. */
 type WalkResult = 'linked' | 'nothing' | 'trimmed';
@@ -46,7 +48,10 @@ export class StreamReader {
   /** Every position of the stream up to and including this one has been added to #positions. */
   #known: Position;
   #isBusy = false;
-  /** Whether the reader has a fixed start. If so, a prefix trim of unread entries is an error. */
+  /**
+   * Whether the reader has a fixed start, from `from` or from its first sync(). If so, a prefix trim of
+   * unread entries is an error.
+   */
   #anchored: boolean;
 
   /** @param from The first position to read. Defaults to the oldest entry that is not trimmed. */
@@ -78,7 +83,7 @@ export class StreamReader {
 
   /**
    * Finds the stream's positions below the tail. Returns the last unread position, or -1 if there is none.
-   * Throws ERR_TRIMMED if unread entries have been trimmed.
+   * Throws ERR_TRIMMED if the search reaches unread entries that a prefix trim has removed.
    */
   *sync(): Procedure<Position> {
     yield* this.#exclusively(this.#findPositions(Number.POSITIVE_INFINITY));
@@ -225,7 +230,7 @@ export class StreamReader {
    */
   *#walk(tail: Position, found: Position[], maxCount: number): Procedure<void> {
     const pointers = this.#pointers;
-    const slice = new TimeSlice(this.#client.context, STRIDES_PER_CLOCK_READ);
+    const slice = new TimeSlice(this.#client.context, STEPS_PER_CLOCK_READ);
     let lowest = tail;
     while (found.length <= maxCount) {
       if (slice.isOver()) yield* slice.next();
@@ -237,7 +242,7 @@ export class StreamReader {
         lowest = position;
       }
       if (pointers.complete) return;
-      const result = yield* this.#stride(lowest);
+      const result = yield* this.#loadEarlierPointers(lowest);
       if (result === 'linked') continue;
       if (result === 'trimmed') return;
       // Every pointer leads to junk, so scan the log backwards instead (protocol.md#junk-in-streams).
@@ -247,7 +252,7 @@ export class StreamReader {
   }
 
   /** Loads the backpointers of the oldest entry in #pointers that has usable backpointers. */
-  *#stride(lowest: Position): Procedure<WalkResult> {
+  *#loadEarlierPointers(lowest: Position): Procedure<WalkResult> {
     const pointers = this.#pointers;
     const candidates = pointers.positions.slice(0, pointers.count);
     for (let i = candidates.length - 1; i >= 0; i--) {
@@ -255,8 +260,8 @@ export class StreamReader {
       if (result === 'trimmed') return result;
       const { positions, count, complete } = pointers;
       // The new pointers are usable only if they lead below the positions found so far.
-      const leadsOn = complete || (count > 0 && positions[count - 1] < lowest);
-      if (result === 'linked' && leadsOn) return result;
+      const leadsLower = complete || (count > 0 && positions[count - 1] < lowest);
+      if (result === 'linked' && leadsLower) return result;
     }
     return 'nothing';
   }

@@ -11,6 +11,7 @@ export const TraceEvent = {
   SENT: 1,
   LOST: 2,
   DELIVERED: 3,
+  /** A message arrived at a dead or unknown actor. */
   VANISHED: 4,
   TIMER: 5,
   ACTED: 6,
@@ -18,8 +19,11 @@ export const TraceEvent = {
   WOKEN: 8,
   KILLED: 9,
   REMOVED: 10,
+  /** An actor caught its KillSignal. */
   SWALLOWED: 11,
+  /** The onKilled listeners were notified of a death. */
   TOLD: 12,
+  /** The network duplicated a message. */
   REPEATED: 13,
 } as const;
 export type TraceEvent = (typeof TraceEvent)[keyof typeof TraceEvent];
@@ -27,7 +31,7 @@ export type TraceEvent = (typeof TraceEvent)[keyof typeof TraceEvent];
 const EVENT_NAMES = invert(TraceEvent);
 const MESSAGE_TYPE_NAMES = invert(MessageType);
 
-/** Columns of a record: time, happening, from, to, then the fields of the message. */
+/** Columns of a record: time, event, from, to, then the fields of the message. */
 const COLUMNS = 10;
 const INITIAL_HASH = [0x9e3779b9 | 0, 0x243f6a88];
 
@@ -79,7 +83,10 @@ export class Trace {
     records[at + 9] = message.epoch;
   }
 
-  /** Records an event of an actor. `value` is a timer id or a duration in milliseconds. */
+  /**
+   * Records an event of an actor. `value` is a timer id, a stall's duration in milliseconds or, for WOKEN,
+   * the number of queued events.
+   */
   actor(time: number, event: TraceEvent, id: ActorId, value = 0): void {
     this.#mixHead(time, event, id, 0);
     this.#mix(lowWord(value));
@@ -98,12 +105,12 @@ export class Trace {
   }
 
   #line(index: number): string {
-    const at = this.#place(index);
+    const at = this.#offsetOf(index);
     const [time, event, from, to, type, operation, position, outcome, value, epoch] =
       this.#records.slice(at, at + COLUMNS);
     const what = EVENT_NAMES.get(event)?.toLowerCase() ?? '?';
     const head = `${time.toFixed(3).padStart(12)} ms  ${what.padEnd(9)} `;
-    if (!ofMessage(event)) return `${head} ${this.#named(from)} ${value}`;
+    if (!isMessageEvent(event)) return `${head} ${this.#named(from)} ${value}`;
     const name = MESSAGE_TYPE_NAMES.get(type) ?? `type ${type}`;
     const fields = { operation, epoch, position, outcome, value };
     const text = Object.entries(fields).map(([field, number]) => `${field}=${number}`);
@@ -114,14 +121,14 @@ export class Trace {
     return `${this.#roles.get(id) ?? 'actor'}#${id}`;
   }
 
-  #place(index: number): number {
+  #offsetOf(index: number): number {
     return (Number.isFinite(this.#capacity) ? index % this.#capacity : index) * COLUMNS;
   }
 
   /** Stores the common fields of a record and returns its index, or -1 if no records are retained. */
   #storeHead(time: number, event: TraceEvent, from: ActorId, to: ActorId): number {
     if (this.#capacity === 0) return -1;
-    const at = this.#place(this.#count);
+    const at = this.#offsetOf(this.#count);
     this.#count += 1;
     const records = this.#records;
     if (Array.isArray(records) && at === records.length) {
@@ -149,9 +156,9 @@ export class Trace {
   }
 }
 
-function ofMessage(event: number): boolean {
-  const isEarly = event >= TraceEvent.SENT && event <= TraceEvent.VANISHED;
-  return isEarly || event === TraceEvent.REPEATED;
+function isMessageEvent(event: number): boolean {
+  const isInRange = event >= TraceEvent.SENT && event <= TraceEvent.VANISHED;
+  return isInRange || event === TraceEvent.REPEATED;
 }
 
 function invert(names: Readonly<Record<string, number>>): ReadonlyMap<number, string> {
