@@ -30,9 +30,11 @@ export class ViewDigests {
   readonly #hosted: Hosted;
   readonly #scan: ViewScan;
   /**
-   * Digests for each mark, keyed by `covered`. `theirs` holds digests that arrived before ours were ready.
+   * The digests for each mark, keyed by the position after it. `theirs` holds the checkpoint's digests of the
+   * views that this thread has not encoded yet.
    */
   readonly #marks = new Map<Position, { own: Digests; theirs: Digests }>();
+  /** The position after the latest mark. */
   #covered: Position = 0;
   /** Objects whose state was too large when it was last encoded. */
   readonly #large = new Set<ObjectId>();

@@ -211,8 +211,7 @@ export class Views {
         }
         if (!isOfCheckpoint(mark)) return;
         this.compaction.onMark();
-        // Digests are compared only at the marks of other threads; a writer compares at its own marks
-        // itself.
+        // Skip this thread's own marks: that checkpoint's digests are computed from these same views.
         if (writer !== client.incarnation) this.#digests.onMark(position + 1);
       },
       onCheckpoint: (index) => {
@@ -226,7 +225,10 @@ export class Views {
     };
   }
 
-  /** Waits for a checkpoint, except while an object is being opened: other threads yield to this one then. */
+  /**
+   * Requests a checkpoint and waits for it. Does nothing while an object is being opened, because other
+   * threads may then be slowed down for this thread, and waiting would prolong that.
+   */
   *#awaitCheckpoint(position: Position): Procedure<void> {
     if (!this.isOpening) yield* this.requests.wait(position);
   }
@@ -320,8 +322,8 @@ export class Views {
   }
 
   /**
-   * Reads an update. If it is trimmed, a running transaction has to restart, since its views cannot
-   * advance.
+   * Like updateAt(). If the update was trimmed, also makes a running transaction restart, because its views
+   * cannot advance to learn the value's new location.
    */
   #updateAt(at: LogReference): Update | undefined {
     const update = this.updateAt(at);
@@ -330,6 +332,7 @@ export class Views {
     return update;
   }
 
+  /** Reads the update at a location, blocking if necessary. Returns undefined if it has been trimmed. */
   readonly updateAt = (at: LogReference): Update | undefined => {
     this.openState.check();
     try {
@@ -354,8 +357,8 @@ export class Views {
     // apply() sees the view as it is.
     if (this.playback.isApplying) return;
     this.openState.checkSampled();
-    // A read sees this thread's changes even if they were not awaited. In a cluster it does not wait for
-    // them, because that would block the whole thread.
+    // A read first completes this thread's pending changes, so it sees them even if they were not awaited. In
+    // a cluster it skips this and may miss them, because waiting for etcd would block the whole thread.
     const { client } = this;
     const { mayBePending } = this.#plain;
     if (mayBePending && client.memory.capabilities.appendsLocally && !client.isMigrating)

@@ -1,4 +1,4 @@
-/** The base class of all replicated objects. An object's view is changed only by apply(), in log order. */
+/** The base class of all replicated objects. Each thread builds its view by calling apply() in log order. */
 
 import { types } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -91,8 +91,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   /**
    * Applies an operation to the object's state, and returns the result for the caller of `update()`. Every
-   * thread calls it with the same operations in log order. No other method may change the state, except to
-   * restore it or to roll it back.
+   * thread calls it with the same operations in log order. A transaction may also call it speculatively, and
+   * rolls those calls back (see {@link tryOut}). No other method may change the state, except to restore it
+   * or to roll it back.
    *
    * It must be synchronous and deterministic: it must not use the clock, random numbers or other objects.
    * To reject the operation, change nothing and return a {@link TangoError}, which is thrown to the
@@ -115,9 +116,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
   protected check(_operation: Operation): void {}
 
   /**
-   * Returns false if {@link apply} would leave the current state unchanged. Nothing is then appended, and
-   * the caller gets the result of `apply()`. Define it to avoid log entries for operations such as
-   * deleting an absent key. The answer may depend only on the `keys` that were passed to `update()`.
+   * Returns false if {@link apply} would leave the current state unchanged. The operation is then usually not
+   * appended, and the caller still gets the result of `apply()`. Define it to avoid log entries for
+   * operations such as deleting an absent key. The answer may depend only on the `keys` that were passed to
+   * `update()`.
    *
    * @default Every operation is appended.
    */
@@ -197,9 +199,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /**
-   * Brings the state up to date, calls `read`, and returns its result. The state then includes every
-   * change that has completed in any thread. In a transaction, it is the transaction's snapshot plus its
-   * own changes. The call blocks only if another thread is in the middle of writing an entry.
+   * Brings the state up to date, calls `read`, and returns its result. The state then includes every change
+   * that has completed in any thread of this process. With etcd, call `tango.sync()` first to include other
+   * processes. In a transaction, the state is the transaction's snapshot plus its own changes. The call
+   * blocks while it catches up, which includes waiting for an entry that is still being written.
    *
    * @param read A synchronous function that reads the state without changing it. Its result is not copied
    *   or frozen, so return a copy of anything mutable.
@@ -253,7 +256,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return decodeValue(update.bytes, update.start, update.end) as Operation;
   }
 
-  /** @internal The ID of this thread's log client. It differs between threads and is never reused. */
+  /** @internal This thread's incarnation number. It differs between threads and is never reused. */
   protected get writer(): number {
     return this.#binding.writer;
   }
@@ -401,7 +404,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return undo.keep === undefined ? tried : nestable(tried, undo.keep);
   }
 
-  /** Saves the initial state, BEFORE the first change or restore. A recorded history starts from it. */
+  /**
+   * Saves the initial state, BEFORE the first change or restore. A checkpoint may list only changes, which
+   * are replayed on it.
+   */
   #saveInitialState(): void {
     if (!this.#isFresh) return;
     this.#isFresh = false;

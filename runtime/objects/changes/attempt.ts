@@ -6,8 +6,8 @@
  *            ├─▶ conflicted   something that the function read was changed before the commit
  *            └─▶ trimmed      something that the function read from the log was trimmed while it ran
  *
- * The entries from the snapshot on decide the commit, so they must not be trimmed. An attempt holds its
- * snapshot for exactly as long as it is pending.
+ * The entries from the snapshot on decide the commit, so they must not be trimmed. An attempt places a hold
+ * (playback/holds.ts) on its snapshot for exactly as long as it is pending.
  */
 
 import type { Holds } from '../playback/holds.ts';
@@ -46,8 +46,8 @@ export class Attempt<T> implements ChangeCompletion {
 
   /**
    * Commits on the fast path, at the position of the snapshot. No entry can conflict with a commit there, so
-   * the reads are left out, and a single change becomes a plain update (protocol.md#commit). Returns false if
-   * nothing was appended, usually because another entry has that position.
+   * the reads are left out, and a single change becomes an UPDATE record (protocol.md#commit). Returns false
+   * if nothing was appended, usually because another entry has that position.
    */
   tryCommitAtSnapshot(outbox: Outbox, generation: number): boolean {
     if (this.record === undefined) return false;

@@ -51,8 +51,9 @@ export class CallQueue extends Queue<Item> {
   }
 
   /**
-   * Blocks until all earlier calls have taken effect. Does nothing if it is called from an object's own
-   * code, such as checkpoint(), which sees the view as it is.
+   * Blocks until all earlier calls have taken effect. Does nothing if the caller could not wait for them:
+   * within a call that this queue is running, or in object code that runs during a flight, such as
+   * checkpoint(). Such code sees the view as it is.
    */
   drain(): void {
     if (this.#isDraining || this.#isResuming || this.#link.client.flight.isOnStack) return;

@@ -6,8 +6,8 @@
  * Many conditions can close the fast path: a closed log, a lost session, a checkpoint that is due, and more.
  * Checking all of them for each change would be too slow. Instead, any thread that causes such a condition
  * increments the shared notice count (ThreadTable.notice), or calls invalidate() if only its own fast path is
- * affected. The conditions are checked again only after that. While the fast path is closed, the outbox uses
- * its slow path.
+ * affected. The conditions are checked again only after that, or when the thread has appended enough for a
+ * compaction to be due. While the fast path is closed, the outbox uses its slow path.
  */
 
 import { APPENDED_BYTES, APPENDS } from '../../../actors/thread-counters.ts';
@@ -50,7 +50,7 @@ export class FastPath {
 
   /**
    * Whether the fast path is open: the last check of its conditions is still valid, and nothing is using the
-   * views. If so, the log is open and this thread knows of every dropped object.
+   * views (Playback.isBusy). If so, the log is open and this thread knows of every dropped object.
    */
   get isOpen(): boolean {
     const { client, playback } = this.#context;

@@ -67,7 +67,7 @@ export class Outbox {
   #lastNumber = 0;
   /** Whether a batch is on the slow path. */
   #isSending = false;
-  /** Whether the loop in send() is on the stack. */
+  /** Whether the loop in send() is running. */
   #isLooping = false;
   /** Settled when the outbox becomes idle. Undefined if no call is waiting for that. */
   #idle: Deferred<void> | undefined;
@@ -190,7 +190,7 @@ export class Outbox {
     const batch = yield* this.#takeAllowed();
     if (batch === undefined) return;
     priority.streams = batch.streams;
-    // Even without outcomes there is a hold, because a failed append has to search the log for its entry.
+    // Place a hold even if no outcome is needed, because a failed append has to search the log for its entry.
     const entry = this.#begin(batch, batch.asksOutcome ? playback.position : client.tail());
     // A read may play the entry before the append has completed.
     if (batch.asksOutcome) this.#awaited.set(entry.number, entry);
@@ -204,7 +204,7 @@ export class Outbox {
     this.#appended(entry, position);
   }
 
-  /** Numbers the entry for a batch, and holds the log from `held` on. */
+  /** Numbers the entry for a batch and, if `held` is given, prevents trimming from that position on. */
   #begin(batch: ChangeBatch, held: Position | undefined): OwnEntry {
     const { client, holds } = this.#context;
     if (held !== undefined) holds.hold(held);
@@ -267,7 +267,8 @@ export class Outbox {
   *#waitUntilReady(): CallSteps<void> {
     const { client, playback, priority } = this.#context;
     try {
-      // Restore the views from a checkpoint now. After the append, that could skip the entry and its outcome.
+      // Restore the views from a checkpoint now. A restore after the append could skip this thread's entry,
+      // whose outcome would then be lost.
       if (this.#isBehindTrim() && this.#queue.first?.asksOutcome)
         yield* runProcedure(client, playback.playTo(client.tail()));
       else if (priority.mustYield) yield* runProcedure(client, priority.waitForPriority());

@@ -3,8 +3,8 @@
  * sent together; a blocking change is sent at once.
  *
  * A change that appears to be a no-op, such as the deletion of a missing key, goes into the call queue
- * instead. When the calls before it have taken effect it is checked again, and it is appended only if it has
- * an effect by then.
+ * instead, unless it can share an entry with changes that are already queued. When the calls before it have
+ * taken effect it is checked again, and it is appended only if it has an effect by then.
  */
 
 import { TangoError } from '../../../common/tango-error.ts';
@@ -36,6 +36,7 @@ export interface ChangeContext extends ThreadContext {
 export interface PlainChange {
   readonly player: ObjectPlayer;
   readonly update: Update;
+  /** Whether the caller needs the value that apply() returns. */
   readonly asksResult: boolean;
   /** The session generation under which the change is made. Defaults to the current generation. */
   readonly generation: number | undefined;
@@ -77,7 +78,8 @@ export class PlainChanges {
     } catch (error) {
       return this.#unsharedPromise(durableResults, undefined, error);
     }
-    // A change that waits in the call queue, or may wait for space, must not delay the callers of others.
+    // A change that waits in the call queue, or is large and may wait for space, must not delay other
+    // changes.
     const needsOwnPromise =
       calls.first !== undefined || record.end - record.start > SHARED_BYTES_MAX;
     const promises =
@@ -197,7 +199,10 @@ export class PlainChanges {
     if (failure?.code === 'ERR_DROPPED') throw failure;
   }
 
-  /** Whether the change appears to have no effect, as far as that can be determined without waiting. */
+  /**
+   * Whether to pass the change to #sendUnlessNoOp(), because it appears to have no effect. May play the log,
+   * but never waits.
+   */
   #seemsNoOp({ player, update, operation }: PlainChange, generation: number): boolean {
     if (operation !== undefined && !player.mayLackEffect(operation)) return false;
     const { client, playback, session } = this.#context;

@@ -1,6 +1,6 @@
 /**
- * The promises of the changes made in one event-loop tick. The changes share one underlying promise, and
- * each caller gets a promise derived from it. There may be thousands of changes, and a closure for each
+ * The promises of a group of changes made in one event-loop tick. The changes share one underlying promise,
+ * and each caller gets a promise derived from it. There may be thousands of changes, and a closure for each
  * would cost more than the change itself.
  */
 
@@ -15,7 +15,9 @@ export class TickPromises {
   readonly #durableResults: DurableResults | undefined;
   /** The number of changes so far, which is also the index of the next change. */
   count = 0;
+  /** The number of changes that have neither completed nor failed. */
   #pending = 0;
+  /** The number of results that #nextResult() has returned. */
   #taken = 0;
   /** Outcomes and errors by index. Most changes have neither. */
   #outcomes: Outcome[] | undefined;
@@ -23,8 +25,8 @@ export class TickPromises {
   /** The error that waiting for the disk has produced. It applies to all the changes. */
   #diskError: unknown;
   /**
-   * Set if the disk has rejected a change. That is reported at once; the other changes then wait
-   * separately.
+   * Set if a change has failed because the disk is full. The group then settles without waiting for the disk,
+   * so that the error is not delayed, and each successful change waits for the disk separately.
    */
   #reportsEarly = false;
   #end = (): void => {};

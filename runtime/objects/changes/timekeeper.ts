@@ -1,7 +1,7 @@
 /**
- * Provides the time to the objects of a thread, and runs one timer for all their deadlines. The timer polls
- * instead of sleeping until the next deadline, because the clock may jump and other threads may set earlier
- * deadlines.
+ * Provides the time to the objects of a thread, and runs one timer that sweeps them: it deletes their expired
+ * entries. The timer polls instead of sleeping until the next deadline, because the clock may jump and other
+ * threads may set earlier deadlines.
  */
 
 import { performance, setTimeout } from '../../../shared-memory/real-time.ts';
@@ -10,11 +10,15 @@ import type { ThreadContext } from '../playback/thread-context.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Transactions } from './transactions.ts';
 
-/** The polling interval. A thread takes over from another at its second poll, which must be within 100 ms. */
+/**
+ * The polling interval. If the thread that was sweeping an object stops, another thread needs two polls to
+ * notice that and take over, and must do so within 100 ms.
+ */
 const POLL_MS = 40;
 /** A backlog is swept in slices for at most this long, followed by a pause for other work. */
 const SWEEP_MS_MAX = 2;
 const BACKLOG_PAUSE_MS = 1;
+/** The delay before a failed poll or sweep is repeated. */
 const FAILURE_PAUSE_MS = 1000;
 
 export interface TimeContext extends ThreadContext {
@@ -50,7 +54,7 @@ export class Timekeeper implements ObjectTime {
     if (this.#context.playback.isApplying) return Number.NEGATIVE_INFINITY;
     const { current } = this.#context.transactions;
     if (current === undefined) return Date.now();
-    // The attempt that sets a thread's first deadline started without reading the clock.
+    // Attempts record their start time only once some object has deadlines, so it may be missing.
     return (current.beganAt ??= Date.now());
   }
 
@@ -73,7 +77,8 @@ export class Timekeeper implements ObjectTime {
   }
 
   /**
-   * Call periodically. An idle thread has to learn of deadlines, because the thread that set them may exit.
+   * Call periodically. Polls if any thread has started to watch an object since the last call. Even an idle
+   * thread has to learn of new deadlines, because the thread that set them may exit.
    */
   maintain(): void {
     const watches = this.#context.client.memory.views.watches();
@@ -110,8 +115,8 @@ export class Timekeeper implements ObjectTime {
   }
 
   /**
-   * Sweeps an object until nothing is due. If `endMs` is reached first, moves the object to the end of the
-   * queue and returns true.
+   * Sweeps an object until nothing is due. If `endMs` is reached first, moves the object to the end of
+   * `#watched`, so that the other objects go first, and returns true.
    */
   async #sweepUntil(swept: Sweepable, endMs: number): Promise<boolean> {
     try {

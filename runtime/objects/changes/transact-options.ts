@@ -24,9 +24,10 @@ export interface TransactOptions {
    */
   readonly readOnly?: boolean | undefined;
   /**
-   * Whether the transaction reads this thread's state without first catching up with the log. It still
-   * sees one consistent snapshot, but may miss recent changes from other threads and processes. With etcd,
-   * this saves a read-only transaction a round trip. A retry after a conflict catches up first.
+   * Whether the transaction reads this thread's state without first catching up with the log. It still sees
+   * one consistent snapshot, but may miss recent changes from other threads and processes. With etcd, this
+   * saves a read-only transaction a round trip. A retry after a conflict sees the changes that caused the
+   * conflict.
    * @default `false`
    */
   readonly stale?: boolean | undefined;
@@ -39,7 +40,8 @@ export interface TransactOptions {
    * Whether the call waits until the transaction is durable on disk. It overrides the settings of the
    * objects and the log, and has no effect in memory or with etcd. See {@link Durability}.
    * @default The call waits if an object that it changes is set to `'commit'`, or if a nested transaction
-   *   asks for `'commit'`. A transaction without changes follows the objects that it read.
+   *   asks for `'commit'`. A transaction without changes waits if an object that it read is set to
+   *   `'commit'`.
    */
   readonly durability?: Durability | undefined;
 }
@@ -84,7 +86,8 @@ export function checkResult<T>(result: T): T {
   const { then } = result as { then?: unknown };
   if (typeof then !== 'function') return result;
   const error = asyncBody();
-  // The rest of the function is not part of the transaction. Warn if it fails, or that would go unnoticed.
+  // The rest of the function is not part of the transaction. Warn if it fails, since no caller sees that
+  // error.
   if (types.isPromise(result)) {
     result.catch((cause) => {
       error.cause ??= cause;

@@ -21,8 +21,9 @@ import {
 } from '../records/record.ts';
 import type { ObjectKey } from '../values/object-key.ts';
 
-/** Greater than every index. Unlike Infinity, it is a small integer that V8 stores without an allocation. */
+/** `#firstEffect` while no change has an effect. Unlike Infinity, V8 stores it without an allocation. */
 const NO_EFFECT = 2 ** 30 - 1;
+/** `#firstChangeIndexes` while only one object has been changed. It is shared to save an allocation. */
 const FIRST_ONLY = [0];
 
 /** A shared empty array. The first element replaces it, since push() would allocate space for 17 elements. */
@@ -35,10 +36,11 @@ export class Transaction {
   #reads: Read[] = NO_ELEMENTS;
   /** Whether any read depends on a whole object rather than on a key. */
   #readsWhole = false;
+  /** An index of `#reads`, built once they are too many for a linear search. */
   #byObject: ReadKeys | undefined;
   /**
-   * Each change uses about 270 bytes until the function returns. Packing them would cost a third of its
-   * time.
+   * The changes, in order. Each uses about 270 bytes of memory until the function returns. A more compact
+   * form would cost a third of the function's time.
    */
   #changes: Update[] = NO_ELEMENTS;
   /** The object that each change belongs to. */
@@ -59,7 +61,7 @@ export class Transaction {
   beganAt: number | undefined;
   /** See RunningTransaction.atEnd. */
   #endTasks: (() => void)[] | undefined;
-  /** Whether any object that was read waits for the disk. Undefined if nothing was read. */
+  /** Whether any object that was read has the durability 'commit'. Undefined if nothing was read. */
   readsNeedDurability: boolean | undefined;
   /** Whether any change waits for the disk. Undefined if nothing was changed. */
   changesNeedDurability: boolean | undefined;
@@ -68,8 +70,8 @@ export class Transaction {
 
   /**
    * @param bytesMax The limit for the encoded size of all changes.
-   * @param isStale Whether the snapshot may be out of date. It cannot show whether a change will have an
-   *   effect then, so all changes are committed.
+   * @param isStale Whether the snapshot may be out of date. Such a snapshot cannot show whether a change will
+   *   have an effect, so every change is assumed to have one.
    */
   constructor(snapshot: Position, bytesMax: number, isStale: boolean) {
     this.snapshot = snapshot;
@@ -77,10 +79,12 @@ export class Transaction {
     this.#isStale = isStale;
   }
 
+  /** Whether a nested transaction is in progress. */
   get isInPart(): boolean {
     return this.#savepoints.length > 0;
   }
 
+  /** Runs `changes`, which are housekeeping and do not affect whether the transaction waits for the disk. */
   unasked(changes: () => void): void {
     const { changesNeedDurability } = this;
     changes();
@@ -139,8 +143,9 @@ export class Transaction {
   }
 
   /**
-   * Returns the commit record, or undefined if no change has an effect. Each change was tested against the
-   * view at the time it was made, which equals the snapshot as long as no earlier change had an effect.
+   * Runs the atEnd() tasks, and returns the commit record, or undefined if no change has an effect. Each
+   * change was tested against the view at the time it was made, which equals the snapshot as long as no
+   * earlier change had an effect.
    */
   toCommitRecord(): Commit | undefined {
     if (this.#endTasks !== undefined) for (const task of this.#endTasks) task();
@@ -171,6 +176,9 @@ export class Transaction {
     return this.#reads.filter(({ object, key }) => key === undefined || !whole.has(object));
   }
 
+  /**
+   * Whether the read is already recorded. If it is not, and the index is in use, adds the read to the index.
+   */
   #isRead(object: ObjectId, key: ObjectKey | undefined): boolean {
     const reads = this.#reads;
     if (reads.length >= LINEAR_SEARCH_MAX)

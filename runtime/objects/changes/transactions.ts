@@ -72,7 +72,7 @@ export class Transactions {
     return running.some((client) => !client.memory.isSameAs(memory));
   }
 
-  /** See Tango.transact. Inside a transaction it runs synchronously, so that errors reach the outer one. */
+  /** See Tango.transact. A nested call runs synchronously, so that its errors reach the caller. */
   transact<T>(body: () => T, options?: TransactOptions): Promise<T> {
     if (this.isInBody) return Promise.resolve(this.transactSync(body, options));
     const { openState, calls, link, session, afterChange } = this.#context;
@@ -113,9 +113,9 @@ export class Transactions {
   }
 
   /**
-   * Runs a maintenance transaction that an object makes on behalf of all threads. It must not be called from
-   * a transaction function. It does not wait for the disk, and it ignores a lost session, so that the
-   * application's own calls report the loss. Never throws: errors are passed to `ended`.
+   * Runs a transaction that an object makes on behalf of all threads, for example to delete expired entries.
+   * It must not be called from a transaction function. It does not wait for the disk, and it ignores a lost
+   * session, so that the application's own calls report the loss. Never throws: errors are passed to `ended`.
    */
   inBackground(body: () => void, ended: (error?: unknown) => void): void {
     try {
@@ -305,7 +305,7 @@ export class Transactions {
     const transaction = new Transaction(snapshot, outbox.bytesMax, isStale);
     if (this.clock !== undefined) transaction.beganAt = this.clock();
     const attempt = new Attempt<T>(holds, snapshot);
-    // After a trim ended an attempt, also hold everything that the function may read from the log.
+    // If a trim ended the previous attempt, also hold every value that the function may read from the log.
     const lowest = wasTrimmed ? this.#lowestReference() : undefined;
     if (lowest !== undefined) holds.hold(lowest);
     // The views must stay at the snapshot, whatever the function calls.
@@ -385,7 +385,7 @@ export class Transactions {
     }));
   }
 
-  /** Returns the lowest position that this thread's views refer to, at most the position of the views. */
+  /** Returns the lowest log reference in this thread's views, or the views' position if there is none. */
   #lowestReference(): number {
     const { players, position } = this.#context.playback;
     let lowest: number = position;

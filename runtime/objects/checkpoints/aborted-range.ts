@@ -1,4 +1,8 @@
-/** Collects the verdicts that a checkpoint stores for the entries below its mark that must not be trimmed. */
+/**
+ * Collects the verdicts that a checkpoint stores. Entries just below its mark stay in the log, because
+ * transactions in progress may conflict with them. Judging those transactions requires knowing which of the
+ * retained records aborted.
+ */
 import type { CheckpointSummary } from '../base/checkpoint-table.ts';
 import type { Playback } from '../playback/playback.ts';
 import { lowestOf } from '../records/large-record.ts';

@@ -7,7 +7,9 @@ import { describeSizes, type Position, type Procedure, pause } from '../records/
 import type { LogGarbage } from './log-garbage.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 
-/** While a checkpoint is in progress or a hold prevents trimming, the log may reach this times its limit. */
+/**
+ * While a checkpoint is in progress or a hold prevents trimming, the log may exceed its limit by this factor.
+ */
 export const OVERSHOOT = 1.5;
 /** Changes wait once the log uses this share of the positions that its memory has slots for. */
 const POSITIONS_SHARE_MAX = 7 / 8;
@@ -69,7 +71,7 @@ export class Backpressure {
       const isHeld = client.space.used(hold) >= this.#garbage.bytesMin();
       // Do not wait for this thread's own hold: the change may be the commit that releases it.
       if (isHeld && holds.lowest === hold) return bytes <= client.space.free();
-      // Force one more checkpoint: a change in flight may have kept the last one from replacing anything.
+      // Force one more checkpoint. The last one may have replaced nothing, because a change was in flight.
       if (!isHeld && !client.space.isBoundByDisk() && this.#forcedAt !== client.tail()) {
         yield* compaction.runForSpace(true);
         if (!compaction.isWriting) this.#forcedAt = client.tail();

@@ -5,7 +5,7 @@
  *
  *   far behind ──▶ request ──▶ notice ──▶ another thread's next change writes a checkpoint ──▶ play the rest
  *
- * This is only an optimization: without an answer, the thread plays the whole log itself.
+ * This is only an optimization: if no thread responds, the requester plays the entries itself.
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
@@ -18,7 +18,7 @@ import { type LogClient, type Position, type Procedure, pause } from '../records
 const ENTRIES_MIN = 8192;
 /** How many entries a new thread plays per millisecond. It waits no longer than playing would take. */
 const PLAYED_PER_MS = 500;
-/** How long a busy thread needs to respond, and how long an idle thread does, which polls every 100 ms. */
+/** How long a busy thread and an idle thread need to respond. An idle thread polls only every 100 ms. */
 const [BUSY_MS, IDLE_MS] = [3, 120];
 const POLL_MS = 0.5;
 

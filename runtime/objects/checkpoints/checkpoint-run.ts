@@ -30,10 +30,10 @@ import { Relocation } from './relocation.ts';
 import type { CheckpointContext, StateEncoder } from './state-encoder.ts';
 import type { StateOffers } from './state-offers.ts';
 
-/** An object that is created just before the mark has no state yet, and makes another attempt necessary. */
+/** The most attempts to collect the states. One fails if an object is created just before its mark. */
 const ATTEMPTS_MAX = 10;
 
-/** The parts of the Checkpointer that outlive a run. */
+/** The components of the Checkpointer that outlive a run. */
 export interface CheckpointTools {
   readonly encoder: StateEncoder;
   readonly appender: RecordAppender;
@@ -98,6 +98,7 @@ export class CheckpointRun {
       if (!encoder.states.has(object)) sections.push(section);
     }
     encoder.clear();
+    // Omit the field if this run did not relocate, or if there was nothing to relocate.
     const relocated =
       this.#relocated || lowestReferenceIn(sections) < covered ? this.#relocated : undefined;
     const index = { ...summary, ...(relocated !== undefined && { relocated }), sections };
@@ -171,7 +172,7 @@ export class CheckpointRun {
     return mark.objects?.every((object) => states.has(object) || offered.has(object)) ?? false;
   }
 
-  /** Appends the values that views refer to again, so that the checkpoint replaces everything before them. */
+  /** Relocates the values that views refer to, so that their old locations can be trimmed. */
   *#relocate(companion: Playback): Procedure<void> {
     const { client, playback } = this.#context;
     const { appender, companions, lastStateBytes } = this.#tools;

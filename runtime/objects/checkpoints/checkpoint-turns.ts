@@ -20,8 +20,8 @@ export class CheckpointTurns {
   readonly #client: LogClient;
   readonly #appender: RecordAppender;
   /**
-   * The current writer, and what its checkpoint will cover. The turn ends with that checkpoint or at
-   * `endMs`.
+   * The turn is the right to write the next checkpoint. It belongs to `writer`, and ends when the checkpoint
+   * for `covered` is played, or at `endMs` if no heartbeat extends it.
    */
   #turn: { writer: number; covered: Position; endMs: number } | undefined;
 

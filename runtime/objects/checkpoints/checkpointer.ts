@@ -2,9 +2,10 @@
  * Starts the checkpoints of one thread, and measures the size of the data. compaction.ts decides when a
  * checkpoint is due, and checkpoint-run.ts writes it.
  *
- * Only one thread writes a checkpoint at a time. It holds AdvisoryLock.CHECKPOINT while it writes, and
- * checkpoint-turns.ts extends this across processes. Within a thread, checkpoints and measurements share one
- * encoder, and a checkpoint cancels a measurement.
+ * Normally only one thread writes a checkpoint at a time; the exception is a takeover from a stalled writer
+ * (writer-watch.ts). The writer holds AdvisoryLock.CHECKPOINT while it writes, and checkpoint-turns.ts
+ * extends this across processes. Within a thread, checkpoints and measurements share one encoder, and a
+ * checkpoint cancels a measurement.
  */
 import { Counter } from '../../../actors/thread-counters.ts';
 import { isSameProcess } from '../../../shared-memory/process-table.ts';
@@ -30,7 +31,7 @@ export interface Measurement {
   readonly states: Map<ObjectId, number>;
   /** The total that counts against the size limit. */
   readonly dataBytes: number;
-  /** The earliest deadline in the maps that this thread has not opened. */
+  /** The earliest deadline in the maps that this thread has not opened, or Infinity. */
   readonly nextDeadline: number;
 }
 
@@ -218,7 +219,7 @@ export class Checkpointer {
     return (yield* unlessCancelled(procedure, beat)) as T;
   }
 
-  /** Acquires the encoder and the right to write a checkpoint. Returns false if either is in use. */
+  /** Acquires the encoder and the checkpoint lock. Returns false if either is in use. */
   #tryAcquire(takesOver = false): boolean {
     this.#isEncoderWanted = this.#isEncoding;
     if (this.#isEncoding || this.turns.isHeldByOtherProcess) return false;
@@ -228,7 +229,7 @@ export class Checkpointer {
     return this.#isEncoding;
   }
 
-  /** Thaws all views, and releases the encoder and, if this thread owns it, the right. */
+  /** Thaws all views, and releases the encoder. Also releases the checkpoint lock if this thread holds it. */
   #release(): void {
     const { client } = this.#context;
     this.#run?.end();

@@ -2,12 +2,13 @@
  * Decides when to write a checkpoint and how much to trim. The rules are the same in memory, on disk and
  * over etcd:
  *
- *   checkpoint   when it would replace at least twice its own size, and at least 4 MiB
- *   trim         up to the newest checkpoint that leaves `historyBytes` of changes (history-trimmer.ts)
+ *   checkpoint   when it would replace at least twice its own size, and at least 4 MiB (less in a small log)
+ *   trim         up to the newest checkpoint that has `historyBytes` of changes after it (history-trimmer.ts)
  *
  * Both happen earlier if the log nears its limit or the disk fills up, and history is sacrificed first.
- * Checkpoints are exempt from the limit, so changes never compete with them for space. Changes wait for a
- * checkpoint only if they have outrun it (backpressure.ts).
+ * Checkpoints are exempt from the limit, and changes must leave space for the next one. Changes wait only if
+ * they have outrun the checkpoints, or if a hold prevents trimming (backpressure.ts). log-garbage.ts defines
+ * the terms cost and garbage.
  */
 
 import { nominalBytes } from '../../../actors/log-memory.ts';
@@ -60,10 +61,10 @@ export class Compaction {
   readonly #garbage: LogGarbage;
   readonly #writer: WriterWatch;
   #isRunning = false;
-  /** The log's total bytes at which history is trimmed next, and at which a failed checkpoint is retried. */
+  /** The values of usage.total() at which history is trimmed next, and a failed checkpoint is retried. */
   #trimAt = 0;
   #retryAt = 0;
-  /** The counters at the start of the last checkpoint that failed, until deletions have allowed a retry. */
+  /** The log's usage at the start of the last failed checkpoint. Cleared when deletions allow a retry. */
   #failedAt: UsageSnapshot | undefined;
   /** The tail at the end of the last runForSpace(). */
   #retriedAt: Position = -1;
@@ -150,7 +151,7 @@ export class Compaction {
     if (hasPinMoved || hasChanged || mayRetry) this.checksAgainAt = { bytes: 0, appends: 0 };
   }
 
-  /** Applies both rules once, and answers requests. With `isForced`, writes a checkpoint even if not due. */
+  /** Trims and writes a checkpoint if they are due or requested. `isForced` makes a checkpoint due. */
   *run(isForced = false): Procedure<void> {
     if (this.#isRunning) return;
     const { checkpointer, client, requests } = this.#context;
@@ -196,7 +197,10 @@ export class Compaction {
     return covered;
   }
 
-  /** Call before a store is closed. Writes a checkpoint if it is due or makes the next open much faster. */
+  /**
+   * Call before a store is closed. Compacts as usual. Then, to speed up the next open, writes a checkpoint if
+   * the garbage is at least `garbageMin` bytes and at least `garbagePerCost` times the checkpoint's cost.
+   */
   *runAtClose(garbagePerCost: number, garbageMin: number): Procedure<void> {
     const { checkpointer, client } = this.#context;
     while (this.#isRunning) yield* pause(WAIT_MS);

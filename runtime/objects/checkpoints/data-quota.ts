@@ -1,11 +1,13 @@
 /**
  * Enforces the limit on the data of all objects, which is a share of `logBytes` or of the disk's capacity.
- * The limit is a policy, so an estimate is sufficient. A change that frees data is never rejected.
+ * The limit is a policy, so an estimate is sufficient. This limit never rejects a change that frees data,
+ * although a full disk can. It does not apply if compaction is disabled.
  *
- * Each checkpoint measures the data. Far from the limit, every byte appended since then counts as growth,
- * and changes are not examined. Near the limit, each change is tracked: its object estimates its growth
- * (growth.ts). The data is measured again only if too many untracked bytes were appended, or before a
- * rejection that is in doubt.
+ * Each checkpoint measures the data, except one that another thread has requested. Far from the limit, every
+ * byte appended since then counts as growth, and changes are not examined. Near the limit, each change is
+ * tracked: its object estimates its growth (growth.ts). The data is measured again only if too many untracked
+ * bytes were appended, after a bulk removal such as clear(), or before a rejection if the estimate may be too
+ * high.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
@@ -21,16 +23,19 @@ import { type Growth, growthsOf } from './growth.ts';
 
 /** The share of the capacity that data may use. The log must fit two checkpoints and the changes between. */
 const DATA_SHARE = 0.45;
-/** Above this share of the maximum, every change is tracked and a warning is emitted once. */
+/** Above this share of dataBytesMax(), every change is tracked and a warning is emitted once. */
 const NEAR_SHARE = 0.8;
-/** The share of the maximum by which the estimate may be wrong before the data is measured again. */
+/** The share of dataBytesMax() by which the estimate may be wrong before the data is measured again. */
 const TOLERANCE = 1 / 64;
-/** After changes that amount to this share of the maximum, a rejection requires a new measurement. */
+/** After changes that amount to this share of dataBytesMax(), a rejection requires a new measurement. */
 const STALE_SHARE = 1 / 8;
-/** Otherwise, measurements before rejections use at most this share of the time. */
+/** Measurements that could be put off use at most this share of the thread's time. */
 const MEASURING_SHARE = 1 / 10;
 const RETRY_MS = 10;
-/** On a full disk, this share of the reserve is saved for a clear() or drop, and the checkpoint after it. */
+/**
+ * On a full disk, this share of the space reserved for deletions is saved for a clear() or a drop, and for
+ * the checkpoint after it.
+ */
 const BULK_REMOVAL_SHARE = 1 / 8;
 
 interface QuotaContext extends Pick<ThreadContext, 'client' | 'playback'> {
@@ -79,7 +84,7 @@ export class DataQuota {
     if (!this.isNear(0)) this.#context.client.memory.usage.track(OBJECT_BYTES, 0);
   }
 
-  /** Waits until the log has space for the changes of one entry. Returns the rejected changes with errors. */
+  /** Waits until the log has space for the changes of one entry. Returns each rejected change's error. */
   *rejectionsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
     const { client, compaction } = this.#context;
     let growths = yield* this.#growthsOf(changes);
@@ -155,8 +160,8 @@ export class DataQuota {
   }
 
   /**
-   * Whether to measure although the changes seem to fit. After a bulk removal this may reopen the fast
-   * path.
+   * Whether to measure although the changes seem to fit: either the estimate may be too low, or a bulk
+   * removal may have freed so much that a measurement would reopen the fast path.
    */
   #mayBeTooLow({ bytes, untrackedBytes, hasBulkRemovals }: DataEstimate): boolean {
     const { client, checkpointer } = this.#context;
@@ -205,7 +210,7 @@ export class DataQuota {
     return new TangoError('ERR_LOG_FULL', `${text}; delete something, or ${space.adviceOnLimit()}`);
   }
 
-  /** Rejects deletions that have used up their reserve on a full disk, so that they do not wait for space. */
+  /** Returns an error if the disk is so full that deletions of `bytes` exceed the space reserved for them. */
   #reserveError(bytes: number): TangoError | undefined {
     const { space } = this.#context.client;
     const free = Math.max(0, Math.floor(space.free() - BULK_REMOVAL_SHARE * space.reserveBytes));

@@ -10,7 +10,10 @@ import {
   type Update,
 } from '../records/record.ts';
 
-/** If encoding the state after each change would exceed this many bytes, the changes share one estimate. */
+/**
+ * If encoding the state after each change would exceed this many bytes in total, it is encoded only after the
+ * last change, and the growth is divided equally.
+ */
 const ENCODED_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface Growth {
@@ -54,8 +57,9 @@ export function growthsOf(
 }
 
 /**
- * All estimates refer to the same view, so what the earlier updates of a key have freed is subtracted.
- * `freed` records that, by key.
+ * Returns the growth of one update, or undefined if its object gives no estimate. All estimates refer to the
+ * same view, so two removals of one key would count its bytes twice. To prevent that, `freed` records what
+ * the earlier updates of each key have freed.
  */
 function estimate(
   update: Update,

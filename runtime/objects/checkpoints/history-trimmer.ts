@@ -28,7 +28,7 @@ export class HistoryTrimmer {
     return views.lowestPin(threads.count, (thread) => threads.state(thread) === ThreadState.ALIVE);
   }
 
-  /** Call after writing a checkpoint. Publishes that other threads need not read what it replaces. */
+  /** Call after writing a checkpoint. Publishes the position below which the log is only history. */
   *advanceStateStart(): Procedure<void> {
     const { client, playback } = this.#context;
     const newest = yield* newestCheckpoint(client, playback.loader);
@@ -36,7 +36,7 @@ export class HistoryTrimmer {
   }
 
   /**
-   * Trims up to the newest checkpoint that leaves `historyBytes` of changes and everything that is pinned.
+   * Trims up to the newest checkpoint after which `historyBytes` of changes and all pinned positions remain.
    * While `isTooLong` is true for what would remain, trims further, at most up to the newest checkpoint.
    */
   *trim(isTooLong: (from: Position) => boolean): Procedure<void> {
@@ -89,7 +89,10 @@ export class HistoryTrimmer {
     yield* this.#trimTo(Math.min(position, yield* replacedTo(client, playback.loader)));
   }
 
-  /** Trims below `position`. Trims nothing if a pin below `unpinnedTo` appears while waiting for the disk. */
+  /**
+   * Trims below `position`. Stops at the lowest hold. Trims nothing if a pin below `unpinnedTo` appears while
+   * the trim waits for the disk.
+   */
   *#trimTo(position: Position, unpinnedTo: Position = 0): Procedure<void> {
     const { client, lowestHold } = this.#context;
     if (Math.min(position, lowestHold()) <= client.memory.sequencer.trimMark()) return;

@@ -15,12 +15,14 @@ const GARBAGE_SHARE_MIN = 1 / 32;
 
 /** The last checkpoint that this thread has played. */
 interface LastCheckpoint {
+  /** See CheckpointSummary.limit. */
   readonly limit: Position;
   /** The lowest position that the checkpoint needs. */
   readonly start: Position;
   /** The checkpoint's size in the log, and how much of that is relocated values. */
   readonly cost: number;
   readonly relocated: number;
+  /** The size of the data that counts against the size limit. */
   readonly dataBytes: number;
 }
 
@@ -41,7 +43,9 @@ export class LogGarbage {
     this.#context = context;
   }
 
-  /** A checkpoint stores the states at its mark. They may shrink before its record is appended. */
+  /**
+   * Saves the element counts at a mark, since the views may shrink before the checkpoint's record arrives.
+   */
   onMark(): void {
     this.#countsAtMark = new Map();
     this.#addCounts(this.#countsAtMark);

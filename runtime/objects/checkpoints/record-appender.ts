@@ -1,5 +1,6 @@
 /**
- * Appends records directly, without the outbox: checkpoints, relocated values, and parts of large changes.
+ * Appends records directly, without the outbox: checkpoints, relocated values, expiries that free space, and
+ * the parts of large changes. An `urgent` append is exempt from the log's size limit.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT, EntryKind, entryFootprint } from '../../../shared-memory/entry-layout.ts';
@@ -26,10 +27,11 @@ import {
 import { encodeBatch, encodeRecord } from '../records/record-writer.ts';
 import { CHANGE_BYTES_MAX } from '../values/value-limits.ts';
 
+/** A record is split only if each part can hold more than this many bytes. */
 const PART_BYTES_MIN = 16;
 /** The approximate size of a state's section in a checkpoint index, without the positions of its parts. */
 const SECTION_BYTES = 32;
-/** Entries are sized so that this many fill a chunk with little waste. */
+/** Entries are sized so that this many fill a chunk of a storage unit with little waste. */
 const ENTRIES_PER_CHUNK = 8;
 /** The maximum overhead of an entry without streams. */
 const ENTRY_BYTES = entryFootprint(0, 0, 0) + ENTRY_ALIGNMENT;
@@ -137,7 +139,7 @@ export class RecordAppender {
   *inParts(record: BatchRecord, urgent?: boolean): Procedure<Large> {
     const bytes = encodeRecord(record);
     const parts = yield* this.parts([bytes], urgent);
-    // A record that depends on nothing gets its first part as snapshot, so no thread needs a verdict on it.
+    // A record without reads depends only on its parts, so the first part serves as its snapshot.
     const snapshot = Math.min(lowestRequiredPosition(record), parts[0]);
     return { kind: RecordKind.LARGE, snapshot, bytes: bytes.length, parts };
   }

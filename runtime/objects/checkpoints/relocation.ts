@@ -28,13 +28,14 @@ import { unlessTrimmed } from '../records/trimmed-range.ts';
 import type { RecordAppender } from './record-appender.ts';
 
 type Players = Iterable<readonly [ObjectId, Player]>;
-/** The references of each view into one section of the log. */
+/** The references of each view into one range of positions. A step is relocated as a whole. */
 type Step = Map<ObjectId, { readonly player: Player; readonly references: LogReference[] }>;
 
-/** The references are relocated in about this many steps or more, lowest first. */
+/** The references are divided into about this many steps, or more if the steps would be too large. */
 const STEPS = 16;
 /** A step is sorted without yielding. It is larger than this only if its references are close together. */
 const STEP_REFERENCES_MAX = 8192;
+/** The references are first distributed over this many equal ranges of positions, then merged into steps. */
 const PARTS = 4096;
 /** The number of objects and references between two checks of the clock. */
 const CLOCK_CHECK_INTERVAL = 64;
@@ -156,7 +157,7 @@ export class Relocation {
   }
 }
 
-/** Merges adjacent sections, so that each step except the last has at least `enough` references. */
+/** Merges adjacent buckets into steps, so that each step except the last has at least `enough` references. */
 function* joined(timeSlice: TimeSlice, parts: readonly Step[], enough: number): Procedure<Step[]> {
   const steps: Step[] = [];
   let taken = enough;

@@ -24,8 +24,9 @@ function* replacedByNewest(client: LogClient, loader: EntryLoader): Procedure<Po
 }
 
 /**
- * Returns the position below which the checkpoint makes the log unnecessary. Returns 0 if a record between
- * its mark and its record depends on entries below its limit. Throws ERR_TRIMMED.
+ * Returns the position below which the checkpoint makes the log unnecessary. Returns 0 if a change that was
+ * appended while the checkpoint was being written depends on entries below the checkpoint's limit. Throws
+ * ERR_TRIMMED.
  */
 export function* replacedBy(
   client: LogClient,
@@ -37,7 +38,7 @@ export function* replacedBy(
     if (timeSlice.isOver()) yield* timeSlice.next();
     const batch = yield* loader.load(position, ANY_STREAM);
     if (typeof batch === 'string') continue;
-    // The record's writer had died or had not held its snapshot. The next checkpoint will cover the record.
+    // The change's thread had died or had no hold on its snapshot. The next checkpoint will cover it.
     if (batch.records.some((record) => lowestRequiredPosition(record) < limit)) return 0;
   }
   // Referenced values were relocated above the limit. Any that could not be relocated must stay.

@@ -1,4 +1,7 @@
-/** Encodes the states of objects as of one position. It yields to the event loop while the views advance. */
+/**
+ * Encodes the states of objects as of one position. Encoding yields to the event loop, and playback may
+ * continue meanwhile. Each view is therefore frozen first, which preserves its state, and thawed afterwards.
+ */
 
 import { EncodedState, type FrozenBytes } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
@@ -49,7 +52,7 @@ export class StateEncoder {
     return this.unencodable.has(object) ? undefined : this.#context.hosted.healthy(object);
   }
 
-  /** Discards all states and thaws all views. Call it BEFORE taking views, and when done with the states. */
+  /** Discards all states and thaws all views. Call it BEFORE capturing views, and after using the states. */
   clear(): void {
     this.#viewScan.begin();
     for (const { thaw } of this.#frozen.values()) for (const _step of thaw?.() ?? []);

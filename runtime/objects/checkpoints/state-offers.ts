@@ -5,9 +5,9 @@
  *   checkpointer   list of objects ──▶ mark ──▶ own states …… offers ──▶ record
  *   another thread                      └──▶ views frozen at the mark ──▶ parts ──▶ list of sections
  *
- * An object's state comes from the thread that changed it last, so the state is appended only once. This is
- * only an optimization: the checkpointer does not wait long for an answer, and parts that no record lists
- * have no effect.
+ * The checkpointing thread requests the objects for which it has no view. Only the thread that changed such
+ * an object last offers its state, so the state is appended only once. This is only an optimization: the
+ * checkpointer does not wait long for an answer, and parts that no record lists have no effect.
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { AdvisoryLock, NO_STATES, STATES_COMING } from '../../../shared-memory/view-table.ts';
@@ -41,7 +41,10 @@ export class StateOffers {
     this.#encoder = new StateEncoder(context);
   }
 
-  /** Requests states, BEFORE the mark. Requests none if there are too many or the space is half used. */
+  /**
+   * Requests the states of `objects`, unless they are too many or half of the log's space is used. Call it
+   * BEFORE appending the mark.
+   */
   *request(objects: readonly ObjectId[]): Procedure<void> {
     const { views } = this.#context.client.memory;
     const { space } = this.#context.client;

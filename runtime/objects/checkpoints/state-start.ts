@@ -1,4 +1,4 @@
-/** Finds the part of a store that the current state of the objects depends on, and verifies it. */
+/** Finds the range of a store's log that the current state of the objects depends on, and verifies it. */
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import { KnownCheckpoints } from '../playback/checkpoints-in-log.ts';
 import { EntryLoader } from '../records/entry-loader.ts';

@@ -6,6 +6,7 @@ import type { LogClient } from '../records/log.ts';
 
 /** How long the writer may miss heartbeats. A large state adds time, since it may be encoded in one step. */
 const SILENT_MS = 200;
+/** The assumed speed of that encoding. */
 const BYTES_PER_MS = 20_000;
 
 export class WriterWatch {

@@ -1,6 +1,7 @@
 /**
- * Finds and caches the checkpoints in the log. Each record is read once; usually only its verdicts are
- * decoded.
+ * Finds and caches the checkpoints in the log. A search reads only the checkpoint records that it has not
+ * seen before, and decodes only their summaries. The sections, which locate each object's state, are decoded
+ * on demand.
  */
 import {
   CHECKPOINTS_ID,
@@ -48,8 +49,7 @@ export class KnownCheckpoints {
       try {
         yield* this.#addNewCheckpoints(client, loader, trimmed);
         this.#table = this.#table.from(trimmed);
-        // If the start has moved, some checkpoints may have been replaced and trimmed before they were
-        // read.
+        // Search again if the start has moved: checkpoints may have been trimmed before they were read.
         if (lowest() === trimmed) return this.#table;
       } catch (error) {
         if (!isTrimmedError(error) || lowest() === trimmed) throw error;
@@ -75,6 +75,7 @@ export class KnownCheckpoints {
 class CheckpointCache {
   /** The checkpoints that the current state may depend on. */
   readonly recent = new KnownCheckpoints();
+  /** All checkpoints, including those in the history. */
   readonly all = new KnownCheckpoints();
   /** The sections of the record that was read last. Most objects are opened from the same checkpoint. */
   sections: { readonly position: Position; readonly all: Sections } | undefined;
@@ -89,8 +90,9 @@ function checkpointCacheOf(client: LogClient): CheckpointCache {
 }
 
 /**
- * Returns the checkpoints that are needed to read the log from `position` on. Checkpoints in the history
- * are read only if `position` is in the history, which may be large, on disk, or even damaged.
+ * Returns the checkpoints that are needed to read the log from `position` on. The history is the part of the
+ * log that the current state no longer depends on. It may be large, on disk, or even damaged, so its
+ * checkpoints are read only if the recent checkpoints are not enough for `position`.
  */
 export function* checkpointsInLog(
   client: LogClient,
@@ -177,7 +179,7 @@ export function forgetSections(client: LogClient, position: Position): void {
   if (found.sections && found.sections.position < position) found.sections = undefined;
 }
 
-/** Returns the lowest position that any of the states refers to, or Infinity. */
+/** Returns the lowest position of any log reference in the states, or Infinity if they have none. */
 export function lowestReferenceIn(states: Iterable<Pick<Section, 'lowest'>>): Position {
   let least = Number.POSITIVE_INFINITY;
   for (const { lowest = least } of states) least = Math.min(least, lowest);

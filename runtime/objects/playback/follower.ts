@@ -1,6 +1,6 @@
 /**
- * Keeps the views of an idle thread near the tail, and writes checkpoints that other threads are waiting
- * for.
+ * A timer for idle threads. It limits how far their views fall behind the tail, and runs periodic
+ * housekeeping, such as writing a checkpoint that another thread is waiting for.
  */
 import { clearInterval, setInterval, type Timer } from '../../../shared-memory/real-time.ts';
 import type { LogClient, Position } from '../records/log.ts';

@@ -1,6 +1,6 @@
 /**
  * The positions that this thread needs, and that no thread may trim: for example the snapshot of a running
- * transaction, or the position from which it plays to an entry of its own. Only the lowest hold is
+ * transaction, or the entries that it must play to learn the outcome of its change. Only the lowest hold is
  * published to other threads (view-table.ts).
  */
 import type { ThreadIndex, ThreadTable } from '../../../shared-memory/thread-table.ts';

@@ -1,6 +1,7 @@
 /**
- * Decides whether a commit record takes effect (protocol.md#commit). It does if and only if no effective
- * change between its snapshot and the record modified something that it has read.
+ * Decides whether a commit record takes effect (protocol.md#commit). It does if and only if nothing that it
+ * has read was changed between its snapshot and the record, and it is within the two bounds described below.
+ * Aborted commits do not count as changes.
  *
  *   snapshot                    commit
  *      ▼                          ▼
@@ -8,9 +9,9 @@
  *      │ a │   │ b │   │   │ c │  │              the records before it in its own entry
  *
  * The verdict follows from the log alone. Every thread reaches the same verdict, whatever objects it hosts,
- * without asking other threads and without a decision record. Usually the entries in between were just
- * played, or belong to streams that the commit did not read (grant-ring.ts). Otherwise the thread uses a
- * verdict that another thread has cached (verdict-cache.ts), or reads the log.
+ * without asking other threads. Unlike in the Tango paper, no thread appends the verdict to the log. Usually
+ * the entries in between were just played, or belong to streams that the commit did not read (grant-ring.ts).
+ * Otherwise the thread uses a verdict that another thread has cached (verdict-cache.ts), or reads the log.
  *
  * Two bounds limit this work, and both depend only on positions. A commit aborts if it is CONFLICT_WINDOW
  * or more positions above its snapshot. It also aborts if its snapshot is below the limit of the last
@@ -44,6 +45,7 @@ class PendingEntry {
   index = 0;
   reads: ReadSet | undefined;
   next: Position = 0;
+  /** Whether a conflict with that record has been found. */
   isTouched = false;
 
   constructor(position: Position, records: Records) {
@@ -56,7 +58,7 @@ export class Judge {
   readonly #client: LogClient;
   readonly #loader: EntryLoader;
   readonly recent = new RecentEntries();
-  /** The checkpoints that existed when this playback began or jumped, and those that it has reached since. */
+  /** The checkpoints that existed when playback began or last skipped ahead, and those played since. */
   #checkpoints = new CheckpointTable();
 
   constructor(client: LogClient, loader: EntryLoader) {
@@ -86,7 +88,7 @@ export class Judge {
     this.#checkpoints.add({ ...verdicts, position });
   }
 
-  /** Returns the lowest snapshot, and the lowest part, with which a commit at `position` can succeed. */
+  /** Returns the limit for a record at `position`: it aborts if its snapshot or first part is below that. */
   limitAt(position: Position): Position {
     return this.#checkpoints.limitAt(position);
   }
@@ -104,7 +106,8 @@ export class Judge {
       const record = records[index];
       if (record.kind === RecordKind.LARGE) return undefined;
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
-      // An own commit reads only hosted objects, so it is valid if none has changed since its snapshot.
+      // This thread's own commit reads only hosted objects, so it is valid if none has changed since its
+      // snapshot.
       const isUnchanged =
         index === 0 && record.snapshot >= (isOwn ? this.recent.quietFrom : position);
       if (isUnchanged && !this.#isOutOfBounds(record, position)) continue;
@@ -150,6 +153,7 @@ export class Judge {
     return yield* reassembleRecords(this.#loader, records, this.limitAt(position), hasAborted);
   }
 
+  /** Whether the commit aborts because of one of the two bounds in the module comment. */
   #isOutOfBounds({ snapshot }: Commit, position: Position): boolean {
     if (position - snapshot >= CONFLICT_WINDOW) return true;
     return snapshot < this.#checkpoints.highestLimit && snapshot < this.limitAt(position);
@@ -241,6 +245,7 @@ export class Judge {
   }
 }
 
+/** Whether any of the first `end` records, other than the aborted ones, changes something in `reads`. */
 function isTouched(reads: ReadSet, records: Records, end: number, aborted: Aborted): boolean {
   for (let i = 0; i < end; i++) {
     if (reads.conflictsWith(records[i]) && !aborted.has(i)) return true;

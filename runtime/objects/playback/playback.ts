@@ -1,6 +1,6 @@
 /**
- * Plays the log in order: judges commits, and applies changes to the hosted views (protocol.md#commit). How
- * it advances depends on the distance to the tail:
+ * Plays the log in order: judges commits, and applies changes to the views of the objects that it hosts
+ * (protocol.md#commit). How it advances depends on the distance to the tail:
  *
  *   near the tail                    visit every position, and skip entries of objects that are not hosted
  *   far from the tail                follow the backpointers of the hosted streams
@@ -65,7 +65,7 @@ export class Playback {
   readonly #viewScans = new Set<ViewScan>();
   /** Every entry below this position has been played, and no other entry. Read-only outside this class. */
   position: Position = 0;
-  /** A bit mask of the streams that are or were hosted, for ViewTable.prepareToWait(). */
+  /** A bit mask of the streams that are or were hosted. A waiting thread asks to be woken for these. */
   news = 1 << (CHECKPOINTS_ID % WAKE_STREAM_BITS);
   /** This playback ignores checkpoints that cover more than this position. */
   #coveredMax: Position = Number.POSITIVE_INFINITY;
@@ -101,8 +101,7 @@ export class Playback {
   }
 
   /**
-   * Returns a set of views to capture. `capture` is called for each view in it, at the latest BEFORE it
-   * changes.
+   * Returns an empty scan. `capture` is called for each view added to it, at the latest BEFORE it changes.
    */
   startViewScan(capture: (object: ObjectId, player: Player) => void): ViewScan {
     const tryCapture = (body: () => void): boolean => {
@@ -126,9 +125,9 @@ export class Playback {
   }
 
   /**
-   * Plays every entry below `limit`, which must not exceed the tail. Waits up to `holeFillMs` for a writer
-   * that has a token, and then fills the hole. Throws ERR_CORRUPT, or ERR_TRIMMED if no checkpoint replaces
-   * a trimmed part of the log. Entries played before an error remain played.
+   * Plays every entry below `end`, which must not exceed the tail. Waits up to `holeFillMs` for a writer that
+   * has a token, and then fills the hole. Throws ERR_CORRUPT, or ERR_TRIMMED if no checkpoint replaces a
+   * trimmed part of the log. Entries played before an error remain played.
    */
   *playTo(end: Position): Procedure<void> {
     while (this.isOccupied || this.isFrozen) yield* pause(PASS_POLL_MS);
@@ -142,9 +141,8 @@ export class Playback {
         } catch (error) {
           if (!isTrimmedError(error)) throw error;
           if ((yield* this.#jump(this.#coveredMax)) || (yield* this.#skipTrimmed(end))) continue;
-          // Retry once: the checkpoints that were just read may show that the trimmed record has aborted.
-          // Also, a process that was disconnected learns of a trim before it receives the checkpoint above
-          // the trim.
+          // Retry once per trim mark. The checkpoints just read may show that the trimmed record has aborted,
+          // and a process that was disconnected learns of a trim before it receives the checkpoint above it.
           const trimmed = memory.sequencer.trimMark();
           if (trimmed === caughtUpAt) throw error;
           if (gateway !== undefined) yield* gateway.sync();
@@ -167,7 +165,9 @@ export class Playback {
     return hasMany(this.#client, this.#streams, this.position);
   }
 
-  /** Plays towards `limit` as far as possible without waiting. Returns true if it has reached `limit`. */
+  /**
+   * Plays towards `end` for one time slice at most, without waiting. Returns true if it has reached `end`.
+   */
   tryPlayTo(end: Position): boolean {
     if (this.isOccupied || this.isFrozen) return false;
     if (this.position < end) this.#skipUnhosted(end);
@@ -222,7 +222,7 @@ export class Playback {
     yield* this.#jump(most);
   }
 
-  /** Whether it would take long to play everything below `limit`. */
+  /** Whether it would take long to play everything below `end`. */
   isFarFrom(end: Position): boolean {
     return isLong(this.#client, this.#streams, { from: this.position, limit: end });
   }
@@ -291,8 +291,7 @@ export class Playback {
     const { position } = this;
     const batch = yield* this.loader.load(position, this.#streams);
     if (this.#tryApplyEntry(batch) || typeof batch === 'string') return recordsOf(batch);
-    // Do not reassemble a checkpoint record whose verdicts are known: it may have a section for every
-    // object.
+    // Do not reassemble a checkpoint record whose verdicts are known, since it may be very large.
     const isKnown = this.#listener === NO_LISTENER && this.judge.hasLearnt(position);
     const records = isKnown ? [] : yield* this.judge.reassemble(position, batch.records);
     const aborted = yield* this.judge.decide(position, records);
@@ -416,8 +415,7 @@ export class Playback {
         const restore = yield* readStates(reading, this.players, sections);
         // Only AFTER the read has succeeded: these checkpoints may lack verdicts for the skipped positions.
         this.judge.learnAll(all);
-        // Restore all views or none. That is why every state was read first: a trim can interrupt the
-        // reading.
+        // Restore all views or none. Every state was read first, because a trim can interrupt the reading.
         this.#runObjectCode(() => restore((object) => this.#beforeViewChange(object)));
         this.position = found.covered;
         return true;

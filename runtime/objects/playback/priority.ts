@@ -1,17 +1,19 @@
 /**
  * Gives a thread priority, so that transactions on a contended object do not keep aborting each other. A
- * transaction that has had two conflicts gets priority for the object. Other threads that change the object
- * wait, and play what it appends. Its thread keeps the priority briefly after succeeding, because a
- * handover costs as much as many changes. If the conflicts continue, the transaction gets priority over all
- * threads, so that a large transaction can succeed among small ones.
+ * transaction gets priority for the object after two conflicts, or after one if its thread is far behind.
+ * Other threads that change the object wait, and play the new entries meanwhile. The transaction's thread
+ * keeps the priority briefly after succeeding, because a handover costs as much as many changes. If the
+ * conflicts continue, the transaction gets priority over all threads, so that a large transaction can succeed
+ * among small ones.
  *
  * Other threads never stop while a thread plays a long backlog, which may take hundreds of milliseconds. If
  * that thread cannot keep up, for example because its code is not compiled yet, they only slow down: each
  * of their changes waits briefly. Priority is advisory and never affects correctness, and every wait is
  * bounded.
  *
- * Right.PRECEDENCE stores the incarnation of the thread that has priority. The value is negated once the
- * transaction has succeeded; from then on, any waiting thread may revoke the priority.
+ * AdvisoryLock.PRECEDENCE (view-table.ts) stores the incarnation of the thread that has priority. The value
+ * is negated once the transaction has succeeded; from then on, a waiting thread revokes the priority after
+ * GRACE_MS, or as soon as the appends stop.
  */
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { type LogClient, type Procedure, pause, type StreamId } from '../records/log.ts';
@@ -33,10 +35,10 @@ const STREAM_WAIT_MS_MAX = 100;
 const EXCLUSIVE_WAIT_MS_MAX = 1000;
 /** How long a thread keeps its priority after succeeding. */
 const GRACE_MS = 2;
-/** How long each change waits for a thread that is catching up, and how many changes wait. */
+/** How long each change waits for a thread that is catching up, and how many changes in a row do so. */
 const CATCH_UP_MS_MAX = 5;
 const CATCH_UP_CHANGES_MAX = 20;
-/** The polling interval while waiting. Following every change would slow the thread that has priority. */
+/** The polling interval while waiting. Playing each entry at once would slow the thread with priority. */
 const POLL_MS = 0.2;
 /** Used in place of a stream ID: the thread has priority over all threads, or is catching up. */
 export const ANY_STREAM = -1;
@@ -46,6 +48,7 @@ export class Priority {
   readonly #client: LogClient;
   readonly #playback: Pick<Playback, 'position' | 'tryPlayTo'>;
   #hasRequested = false;
+  /** The time at which CONTESTED_MS will have passed since the last conflict. */
   #contestedMs = 0;
   /** The stream for which a retried transaction gets priority once its thread has played its backlog. */
   #postponed: StreamId | undefined;
@@ -79,8 +82,8 @@ export class Priority {
   }
 
   /**
-   * Reports that this thread has played the log for a while, and asks for priority if it is not catching
-   * up.
+   * Call after playing the log for a while. Makes a postponed request for priority. Otherwise asks for
+   * priority if the thread is far behind, and either has had a recent conflict or has not reduced its lag.
    * @param before How far behind the thread was before playing.
    */
   onPlayed(before = Number.POSITIVE_INFINITY): void {
@@ -99,6 +102,7 @@ export class Priority {
     this.#hasRequested = false;
   }
 
+  /** Asks the other threads to slow down while this thread plays its backlog. */
   requestCatchUp(): void {
     this.#request(CATCHING_UP);
   }
@@ -111,7 +115,10 @@ export class Priority {
     this.#hasRequested = false;
   }
 
-  /** Whether another thread has priority for the streams that this thread changes. Usually costs one load. */
+  /**
+   * Whether another thread is catching up, or has priority over all threads or for a stream that this thread
+   * changed last. Usually costs one atomic load.
+   */
   get mustYield(): boolean {
     const { incarnation, memory } = this.#client;
     const owner = memory.views.owner(AdvisoryLock.PRECEDENCE);

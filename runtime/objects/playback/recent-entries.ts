@@ -16,9 +16,13 @@ export interface JudgedEntry {
 
 export const EMPTY_ENTRY: JudgedEntry = { records: [], aborted: NONE_ABORTED, bytes: 0 };
 
-/** The cache is small: garbage collections copy young entries, and commits need only the latest entries. */
+/**
+ * The cache is small, because commits need only the latest entries, and the garbage collector has to copy
+ * every recently allocated entry that the cache keeps alive.
+ */
 const ENTRIES_MAX = 256;
 const BYTES_MAX = 32 * 1024;
+/** Entries up to this size never trigger an eviction: ENTRIES_MAX of them fit in BYTES_MAX. */
 const SHORT_BYTES_MAX = BYTES_MAX / ENTRIES_MAX;
 
 export class RecentEntries {
@@ -36,7 +40,7 @@ export class RecentEntries {
     return this.#positions?.[at] === position ? this.#entries[at] : undefined;
   }
 
-  /** Caches the entry at `position`. Pass NOTHING if the position has no entry of objects. */
+  /** Caches the entry at `position`. Pass EMPTY_ENTRY if the position holds no object records. */
   put(position: Position, entry: JudgedEntry): void {
     if (entry !== EMPTY_ENTRY) this.quietFrom = position + 1;
     const at = position % ENTRIES_MAX;

@@ -16,7 +16,7 @@ import { unlessTrimmed } from '../records/trimmed-range.ts';
 const DENSE_SHARE = 0.3;
 /** With this many entries to play, it is worth searching for a closer checkpoint. */
 const CHECKPOINT_SEARCH_ENTRIES_MIN = 1024;
-/** A new thread needs longer to play this many entries than to wait for other threads. */
+/** With this many entries to play, a thread that opens an object asks other threads to slow down. */
 const LONG_PLAYBACK_ENTRIES = 256;
 
 /** Writing and reading this many bytes of a checkpoint takes as long as playing one entry. */
@@ -44,8 +44,9 @@ export class ObjectStreams extends Map<StreamId, number> {
 }
 
 /**
- * Where `streams` have entries in [from, limit), ascending. Returns undefined if there are more than `most`,
- * or if the backpointers lead through a damaged part of the file above `limit`.
+ * Returns the positions in [from, limit) at which `streams` have entries, in ascending order. Returns
+ * undefined if there are more than `most`, or if the backpointers lead through a damaged part of the file
+ * above `limit`.
  */
 export function* positionsOf(
   client: LogClient,
@@ -67,7 +68,11 @@ export function* positionsOf(
   return [...positions].sort((a, b) => a - b);
 }
 
-/** Returns whether `streams` have more than MANY entries from `from` on, or the log is trimmed there. */
+/**
+ * Returns whether a checkpoint may save time when playing from `from`: `streams` have about
+ * CHECKPOINT_SEARCH_ENTRIES_MIN entries or more from there on, or that part of the log is trimmed or is
+ * history that would have to be read from the file.
+ */
 export function* hasMany(
   client: LogClient,
   streams: ObjectStreams,
@@ -93,7 +98,7 @@ export function isRestoreWorthwhile(bytes: number, entries: number): boolean {
   return bytes <= entries * BYTES_PER_ENTRY;
 }
 
-/** Whether `streams` have at least `many` entries in the range. */
+/** Whether at least `many` positions in the range may belong to `streams`, according to the sequencer. */
 export function isLong(
   { memory }: LogClient,
   streams: ObjectStreams,

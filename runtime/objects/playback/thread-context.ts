@@ -14,12 +14,15 @@ export interface ThreadContext {
   /** Decides which thread has priority after repeated conflicts. */
   readonly priority: Priority;
   readonly run: <T>(procedure: Procedure<T>) => Promise<T>;
-  /** These three play the log to its tail. play() blocks, and only sync() waits for the cluster. */
+  /** Plays the log to its tail, and blocks until that is done. */
   readonly play: () => void;
+  /** The async variant of play(). Resolves to the position of the views. */
   readonly follow: () => Promise<Position>;
+  /** Like follow(), but in a cluster it first waits for the latest entries of other processes. */
   readonly sync: () => Promise<Position>;
 }
 
+/** The methods of the thread's link that objects use to run procedures and to wait for them. */
 export type ViewsLink = Omit<
   MailboxLink,
   'keepAliveUntil' | 'noteBlockingCall' | 'drained' | 'leave' | 'pollOwner' | 'acknowledgesEarly'

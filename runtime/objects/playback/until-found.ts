@@ -2,7 +2,8 @@ import { types } from 'node:util';
 import { abortedError, beginWait, invalid } from '../records/log.ts';
 
 /**
- * Implements Tango.until. `next` resolves when the log may have new entries, and rejects with ERR_ABORTED.
+ * Implements Tango.until. `sync` brings the views up to date. `next` resolves when the log may have new
+ * entries, and rejects with ERR_ABORTED if the signal is aborted.
  */
 export async function untilFound<T>(
   read: () => T | undefined,

@@ -16,12 +16,14 @@ import { NO_BYTES, type RecordBatch, readBatch } from './record.ts';
 import { RecordReader } from './record-bytes.ts';
 
 /**
- * 'undecided' means that the position is unwritten or incomplete. A regular read waits for it or fills it.
+ * What #load() has found. 'records' means that the payload has been copied. 'undecided' means that the
+ * position is unwritten or only partly written; see wait(). For the other values, see LoadedBatch.
  */
 type Loaded = 'records' | 'nothing' | 'foreign' | 'undecided';
 
 /**
- * 'nothing' means that the position holds no object records. 'foreign' means records of other streams only.
+ * The records at a position. It is 'nothing' if the position holds no object records, and 'foreign' if the
+ * entry belongs to none of the requested streams.
  */
 export type LoadedBatch = RecordBatch | 'nothing' | 'foreign';
 
@@ -31,7 +33,8 @@ export interface LoadedEntry {
 }
 
 /**
- * Records per call of tryLoadSome(). Seals wait for the load, and the thread is busy until they are played.
+ * tryLoadSome() stops once it has this many records. The number is small because a seal has to wait for the
+ * load to end, and because the caller plays all the records without yielding.
  */
 const RECORDS_PER_LOAD = 16;
 
@@ -41,6 +44,7 @@ export class EntryLoader {
   readonly #payloadCopy: PayloadCopy;
   /** The projection map that `#tails` was built from. */
   #map: ProjectionMap | undefined;
+  /** The last replica of each chain, from which tryLoadSome() reads directly. */
   #tails = new TailReplicas(0, []);
 
   constructor(client: LogClient) {
@@ -62,8 +66,8 @@ export class EntryLoader {
   }
 
   /**
-   * Loads the next few entries of `streams` below `limit` within a single client.enter(). Returns an empty
-   * list if the first position is undecided.
+   * Loads the next few entries of `streams` below `limit` in a single flight (protocol.md#flight). Returns an
+   * empty list if the first position is undecided.
    */
   tryLoadSome(from: Position, limit: Position, streams: StreamSet): readonly LoadedEntry[] {
     const client = this.#client;
@@ -103,7 +107,10 @@ export class EntryLoader {
     return new TailReplicas(from, tails);
   }
 
-  /** Decodes a located entry in place. The payload is copied only if it has more than flat operations. */
+  /**
+   * Decodes the entry that `#tails` has found, directly from shared memory. The payload is copied only if a
+   * record must keep its bytes, as it must for any operation that is not flat (values/flat-value.ts).
+   */
   #read({ unit, bytes, fields }: TailReplica, position: Position, streams: StreamSet): LoadedBatch {
     const { reader } = unit;
     if (reader.kind !== EntryKind.OBJECTS) return 'nothing';
@@ -146,8 +153,8 @@ export class EntryLoader {
     const lookup = this.#lookup;
     for (;;) {
       const found = lookup.at(position);
-      // Read the trim mark AFTER the lookup: a prefix trim advances the mark BEFORE it removes entries. An
-      // entry that was trimmed individually never belongs to objects.
+      // Read the trim mark AFTER the lookup: a prefix trim advances the mark BEFORE it removes entries. A
+      // trimmed position at or above the mark was trimmed individually, which objects never do.
       const isMissing = found === 'trimmed' && position < this.#client.memory.sequencer.trimMark();
       if (isMissing) throw trimmedError(position);
       if (found !== 'entry') return found === 'undecided' ? found : 'nothing';

@@ -57,7 +57,7 @@ export function* partAt(loader: EntryLoader, position: Position): Procedure<Uint
 
 /**
  * Replaces each LARGE record with the reassembled record. Records that depend on a position below
- * `lowestSnapshot`, or are known to have aborted, are left as they are: they have no effect, and their parts
+ * `lowestSnapshot`, or are known to have aborted, stay LARGE records: they have no effect, and their parts
  * may be trimmed.
  */
 export function* reassembleRecords(

@@ -1,7 +1,8 @@
 /**
  * Log references: locations that a view stores instead of values, and reads on demand
- * (protocol.md#references). Entries are write-once, so the value at a location never changes. Before a
- * location is trimmed, its value is appended again and the view gets the new location (relocation.ts).
+ * (protocol.md#references). Entries are write-once, so the value at a location never changes. Before
+ * compaction trims a location, it appends the value again, and the view gets the new location
+ * (checkpoints/relocation.ts).
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { EntryLoader } from './entry-loader.ts';
@@ -15,25 +16,29 @@ import {
 import type { Update } from './record.ts';
 import { changeAt, recordsIn } from './record-scan.ts';
 
-/** The location of a change in the log. */
+/**
+ * The location of an update in the log. An update is one encoded change to one object. An entry holds
+ * records, and a record holds one update or, for a transaction, several.
+ */
 export interface LogReference {
-  /** The position of the log entry that contains the change. */
+  /** The position of the log entry that contains the update. */
   readonly position: Position;
-  /** The zero-based index of the record in its entry. */
+  /** Which record of that entry contains the update, counted from 0. */
   readonly index: number;
   /**
-   * The zero-based index of the change in its record. The record of a transaction can have several changes.
+   * Which update of that record it is, counted from 0. It is 0 unless the record belongs to a transaction.
    */
   readonly update: number;
   /**
-   * The lowest position needed to read the change. It equals `position`, unless the change is so large that
+   * The lowest position needed to read the update. It equals `position`, unless the record is so large that
    * it was split across earlier entries.
    */
   readonly from: Position;
 }
 
 /**
- * The position given to speculative changes, which are not in the log yet. It is above all real positions.
+ * The position of a speculative change: an update that a running transaction has applied to a view
+ * temporarily, and that is not in the log yet. It is above all real positions.
  */
 export const SPECULATIVE_POSITION: Position = Number.MAX_SAFE_INTEGER;
 
@@ -41,18 +46,25 @@ export function isSameLocation(a: LogReference, b: LogReference): boolean {
   return a.position === b.position && a.index === b.index && a.update === b.update;
 }
 
-/** The capacity of the offset cache, counted in stored numbers. This covers several GB of log. */
+/**
+ * The cache's limit, as the total length of the number arrays in its indexes. It covers several GB of log.
+ */
 const CACHE_SIZE_MAX = 2 ** 21;
-/** The fixed cost of one cache entry, in the same unit. */
+/**
+ * What each cached index counts against that limit in addition to its arrays, for the objects around them.
+ */
 const ENTRY_SIZE = 64;
 
-/** Reads changes by location. The cost does not depend on how many other changes share the entry. */
+/**
+ * Reads updates by location. The first read from a long entry or a split record builds an index
+ * (offset-index.ts). While that index is cached, a read loads only the few KB around its update.
+ */
 export class ReferenceReader {
   readonly #loader: EntryLoader;
   /** Cached offset indexes: for long entries by position, and for split records by position and index. */
   readonly #cache = new Map<Position | string, OffsetIndex>();
   #cacheSize = 0;
-  /** The undecided position that made the last tryRead() fail. */
+  /** The position that read() has to wait for after tryRead() has returned undefined. */
   #undecided: Position = 0;
 
   constructor(loader: EntryLoader) {
@@ -60,8 +72,9 @@ export class ReferenceReader {
   }
 
   /**
-   * Reads the change at `at`, or returns undefined if that requires waiting. Throws ERR_TRIMMED,
-   * ERR_CORRUPT.
+   * Reads the update at `at`. Returns undefined if a position is still undecided, or if the record is split
+   * and has no index yet; use read() then. Throws ERR_TRIMMED if the entry has been trimmed, and ERR_CORRUPT
+   * if it is damaged or has no such update.
    */
   tryRead(at: LogReference): Update | undefined {
     const { position, index, update } = at;
@@ -79,7 +92,7 @@ export class ReferenceReader {
     return required(changeAt(recordsIn(payload, position), index, update), at);
   }
 
-  /** Like tryRead(), but waits if necessary. */
+  /** Like tryRead(), but waits for undecided positions, and indexes a split record if necessary. */
   *read(at: LogReference): Procedure<Update> {
     for (;;) {
       if (isInParts(at) && !this.#cache.has(keyOf(at))) {
@@ -108,6 +121,7 @@ export class ReferenceReader {
   }
 }
 
+/** Whether the update's record was too large for one entry, and was split into parts (large-record.ts). */
 function isInParts({ position, from }: LogReference): boolean {
   return from < position;
 }
@@ -116,6 +130,7 @@ function keyOf(at: LogReference): Position | string {
   return isInParts(at) ? `${at.position}:${at.index}` : at.position;
 }
 
+/** Returns `found`, or throws ERR_CORRUPT if nothing was found at the location. */
 function required<T>(one: T | undefined, { position, index, update }: LogReference): T {
   if (one !== undefined) return one;
   const text = `the log has no such change: position=${position}, index=${index}, update=${update}`;

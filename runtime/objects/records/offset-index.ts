@@ -1,6 +1,7 @@
 /**
- * A sparse offset index for the changes in a long entry or a split record, which may hold 100,000 changes.
- * The index has a point (▲) every few KB, so reading one change loads only the bytes between two points:
+ * A sparse offset index for the updates in a long entry, or in a record that is split into parts. Either may
+ * hold 100,000 updates. The index has a point (▲) every few KB, so reading one update loads only the bytes
+ * between two points:
  *
  *   records   record · record · record · a large commit · record · record
  *             ▲                          ▲                ▲
@@ -15,7 +16,7 @@ import { decodeRecord, PART_OVERHEAD_BYTES, RecordKind, type Update } from './re
 import { RecordReader } from './record-bytes.ts';
 import * as scan from './record-scan.ts';
 
-/** The maximum distance between two index points, unless a single change is larger. */
+/** The maximum distance between two index points, unless a single record or update is larger. */
 export const INDEX_SPACING_BYTES = 4096;
 
 /** The index points for a sequence of records, or for the updates of one record. */
@@ -43,11 +44,13 @@ export class OffsetIndex {
   readonly #records: IndexPoints;
   /** Index points for the updates of each record larger than INDEX_SPACING_BYTES, by record index. */
   readonly #updates = new Map<number, IndexPoints>();
-  /** The entries that hold the bytes, the offset at which each entry starts, and each entry's header size. */
+  /** The positions of the entries that hold the indexed bytes: one entry, or the parts of a split record. */
   readonly #entries: readonly Position[];
+  /** For each entry, the offset at which its share of the indexed bytes starts. */
   readonly #starts: readonly number[];
+  /** How many bytes of each entry's payload come before that share. */
   readonly #overhead: number;
-  /** The memory used by this index, counted in stored numbers. */
+  /** A measure of this index's memory: about the total length of its number arrays. */
   readonly size: number;
 
   /** Indexes the next `count` records of the reader. Throws ERR_CORRUPT. */
@@ -75,8 +78,9 @@ export class OffsetIndex {
   }
 
   /**
-   * Reads change number `update` of record number `index`. Returns a position if the caller must wait for
-   * that position first, and undefined if there is no such change. Throws ERR_TRIMMED or ERR_CORRUPT.
+   * Reads update number `update` of record number `index`, both counted from 0. Returns a position if the
+   * caller must wait for that position first, and undefined if there is no such update. Throws ERR_TRIMMED or
+   * ERR_CORRUPT.
    */
   tryRead(loader: EntryLoader, index: number, update: number): Update | Position | undefined {
     const updates = this.#updates.get(index);

@@ -24,6 +24,7 @@ export class ReadSet {
     this.#reads = reads;
   }
 
+  /** Whether any object that was read belongs to `stream`. */
   has(stream: StreamId): boolean {
     if (this.#reads.length > LINEAR_SEARCH_MAX) {
       this.#streams ??= new Set(this.#reads.map(({ object }) => streamOf(object)));
@@ -35,7 +36,8 @@ export class ReadSet {
 
   /**
    * Returns true if the record changes something that was read. Inserting a key conflicts with a read that
-   * found the key absent. A change of the whole object conflicts with a read of any key, and vice versa.
+   * found the key absent. A change of the whole object conflicts with a read of any key, and vice versa. A
+   * relocation conflicts with nothing.
    */
   conflictsWith(record: BatchRecord): boolean {
     if (record.kind === RecordKind.UPDATE) return this.#isChangedBy(record);
@@ -54,6 +56,7 @@ export class ReadSet {
     return false;
   }
 
+  /** Like #isChangedBy(), but uses an index of the reads instead of a linear search. */
   #isListed({ object, keys }: Update): boolean {
     const read = (this.#byObject ??= new ReadKeys(this.#reads)).get(object);
     if (read === undefined) return false;

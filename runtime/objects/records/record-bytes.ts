@@ -15,8 +15,10 @@ import type { Position } from './log.ts';
 export const WHOLE_OBJECT = 0xffff_ffff;
 /** A flag in the key length, set if the key has two bytes per code unit. */
 export const WIDE = 0x8000_0000;
+/** The largest upper half of a 64-bit number that is a safe integer. */
 const HIGH_WORD_MAX = 0x1f_ffff;
 
+/** Returns the encoded size of a key, including its length field. */
 export function keyBytes(key: ObjectKey | undefined): number {
   if (key === undefined) return 4;
   const { length } = key;
@@ -31,7 +33,10 @@ export class RecordReader {
   declare at: number;
   declare end: number;
   declare readonly position: Position;
-  /** Set while the reader points into the log's shared memory, which may be reused. Copies the payload. */
+  /**
+   * Returns a private copy of the payload. It is defined only while the reader points into the log's shared
+   * memory, which may be reused.
+   */
   declare copy: (() => Payload) | undefined;
 
   constructor({ bytes, fields, start, end }: Payload, position: Position, copy?: () => Payload) {
@@ -71,6 +76,7 @@ export class RecordReader {
     return this.bytes[this.at++];
   }
 
+  /** Reads an unsigned 32-bit integer. */
   word(): number {
     const { at } = this;
     this.at = at + 4;
@@ -78,6 +84,7 @@ export class RecordReader {
     return this.fields.getUint32(at, true);
   }
 
+  /** Reads an unsigned 64-bit integer, which must be a safe integer. */
   long(): number {
     const { at, fields } = this;
     this.at = at + 8;

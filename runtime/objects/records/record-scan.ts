@@ -17,7 +17,9 @@ export function recordsIn(payload: Uint8Array, position: Position): RecordReader
   return from;
 }
 
-/** Skips `index` records and returns change number `update` of the next one, or undefined if it has none. */
+/**
+ * Skips `index` records and returns update number `update` of the next record, or undefined if it is missing.
+ */
 export function changeAt(from: RecordReader, index: number, update: number): Update | undefined {
   for (; index > 0; index--) skipRecord(from);
   return update < skipToUpdates(from) ? updateAt(from, update) : undefined;

@@ -23,6 +23,7 @@ import {
 } from './record.ts';
 import { WHOLE_OBJECT, WIDE } from './record-bytes.ts';
 
+/** The minimum capacity of a buffer. */
 const BYTES = 16 * 1024;
 /** A larger entry buffer is not reused for small entries. */
 const RETAINED_BYTES_MAX = 256 * 1024;
@@ -30,6 +31,7 @@ const RETAINED_BYTES_MAX = 256 * 1024;
 const FIXED_BYTES = 64;
 /** Above this many bytes, TypedArray.set() copies faster than a loop. */
 const SHORT = 96;
+/** The longest payload whose subarray is cached in Output.views. */
 const VIEW_BYTES_MAX = 512;
 
 const { UPDATE } = RecordKind;
@@ -100,13 +102,15 @@ class Output {
   }
 }
 
-/** The buffer for updates. They are laid out as in an entry and never overwritten. */
+/** The buffer for updates. They are laid out as in an entry. A full buffer is replaced, never overwritten. */
 const updates = new Output();
+/** The buffer in which encodeBatch() assembles an entry's payload. */
 const entry = new Output();
 
 /**
  * Encodes an operation as an update. Throws ERR_INVALID_ARGUMENT or ERR_ENTRY_TOO_LARGE.
- * @param framesOf Returns the `frames` argument of encodeValue().
+ * @param framesOf Returns the number of nested arrays that the operation puts around the application's
+ *   values. It is the `frames` argument of encodeValue().
  * @param isOwn True if no other code holds the operation, so the view can use it without a copy.
  */
 export function updateOf(
@@ -134,8 +138,8 @@ export function updateWith(
 }
 
 /**
- * Writes an update with the encoded `value`, or else with `operation` as a flat array. Returns undefined if
- * the operation is not flat. Runs no application code.
+ * Writes an update with the encoded `value`, or else with `operation` as a flat array (values/flat-value.ts).
+ * Returns undefined if there is no `value` and the operation is not flat. Runs no application code.
  */
 function writeUpdate(
   object: ObjectId,
@@ -164,7 +168,10 @@ function writeUpdate(
   return { kind: UPDATE, object, keys, bytes, head: first + 1, start, end, operation };
 }
 
-/** Encodes the payload of an entry. The next call overwrites it. `size` is its length, if known. */
+/**
+ * Encodes the payload of an entry. The next call overwrites the result. `writer` and `number` are the fields
+ * of RecordBatch, and `size` is the payload's length, or 0 if that is not known.
+ */
 export function encodeBatch(
   writer: number,
   number: number,

@@ -28,6 +28,7 @@ import { keyBytes, RecordReader } from './record-bytes.ts';
 /** An object's stream id, plus GENERATION times the number of earlier objects that used the stream. */
 export type ObjectId = number;
 
+/** The difference between the ids of successive objects in one stream. Unrelated to session generations. */
 export const GENERATION = 2 ** 31;
 const GENERATIONS_MAX = 2 ** 21;
 /** A flag in the first word of an encoded object id, set if a word with the generation follows. */
@@ -66,7 +67,11 @@ export interface Update {
   readonly head: number;
   readonly start: number;
   readonly end: number;
-  /** The decoded operation, if it is flat and was created here or read in place. Applications get a copy. */
+  /**
+   * The decoded operation, or undefined if it has to be decoded from `bytes`. It is set only for simple
+   * operations that this thread has created (flatCopy()) or has read directly from shared memory
+   * (decodeFlat()). The apply() of an application's class gets a copy.
+   */
   readonly operation: unknown;
   /** The position of the first part, if the record was reassembled from parts. */
   readonly from?: Position;
@@ -96,7 +101,7 @@ export function isRelocation({ keys }: Update): boolean {
   return keys.length === 1 && keys[0] === RELOCATION_KEYS[0];
 }
 
-/** A change made by an application. */
+/** A record that changes objects. */
 export type ObjectRecord = Update | Commit;
 
 /** Returns the streams of the objects that the record changes. */
@@ -121,7 +126,7 @@ export interface Part {
 /** A record that lists the parts of a record too large for one entry. */
 export interface Large {
   readonly kind: typeof RecordKind.LARGE;
-  /** The snapshot of the commit; for an update, the position of its first part. */
+  /** The snapshot of a commit that has reads. For any other record, the position of its first part. */
   readonly snapshot: Position;
   readonly bytes: number;
   /** The positions of the parts, ascending. */
@@ -141,6 +146,7 @@ export interface Mark {
   readonly number: number;
 }
 
+/** Whether the mark starts a checkpoint. */
 export function isOfCheckpoint({ number }: Mark): boolean {
   return number > OtherMark.STILL_WRITING;
 }
@@ -153,7 +159,10 @@ export interface CheckpointRecord {
 
 export type BatchRecord = ObjectRecord | Part | Large | Mark | CheckpointRecord;
 
-/** The records of one entry. `writer` and `number` together identify the entry uniquely. */
+/**
+ * The records of one entry. `writer` is the incarnation of the thread that appended it. `number` counts the
+ * entries of that thread's outbox from 1, so that the thread can recognize them. It is 0 in other entries.
+ */
 export interface RecordBatch {
   readonly writer: number;
   readonly number: number;
@@ -244,7 +253,7 @@ export function readRecord(from: RecordReader, kind = from.byte()): BatchRecord 
   }
 }
 
-/** Most lists have one element and use an array literal, because push() on [] allocates 17 slots. */
+/** A list of one element, the usual case, is built as a literal, because push() on [] allocates 17 slots. */
 function readCommit(from: RecordReader): Commit {
   const snapshot = from.long();
   const readCount = from.listLength();

@@ -1,13 +1,15 @@
 /**
  * This thread's session, under which it holds locks and ephemeral nodes. Other threads end the session if
  * this thread's event loop is blocked for too long. They advance its session word in shared memory BEFORE
- * they record the end in the log. This thread checks the word BEFORE each append, so it detects the loss
- * before it writes anything that relies on what it held:
+ * they record the end in the log. This thread checks the word BEFORE each append (on the fast path, only
+ * after a notice), so it detects the loss before it writes anything that relies on what it held:
  *
  *   other threads   advance the session word ──▶ append "session ended" for each object
- *   this thread     was blocked ───────────────▶ checks the word ──▶ pending changes are rejected, once
+ *   this thread     was blocked ───────────────▶ checks the word ──▶ changes are rejected
  *
- * No change is rejected if the thread lost nothing that had been granted, such as a place in a wait queue.
+ * Changes are rejected until the application has been notified of the loss. None is rejected if the session
+ * held nothing, for example if the thread was only waiting for a lock. In this file, a hold is a granted
+ * resource (SessionHold), not a position that must not be trimmed.
  */
 
 import { AsyncResource } from 'node:async_hooks';
@@ -26,7 +28,7 @@ export type SessionId = number;
 /** The maximum number of successive sessions of one thread. */
 const SESSIONS_MAX = 2 ** 20;
 
-/** The generation of changes that are never rejected: releases, and changes on behalf of all threads. */
+/** The generation of changes that a lost session does not prevent: releases, and work for all threads. */
 export const ANY_GENERATION = Number.POSITIVE_INFINITY;
 
 export class OwnSession {
@@ -34,6 +36,7 @@ export class OwnSession {
   readonly #thread: ThreadIndex;
   readonly incarnation: number;
   readonly #processes: ProcessTable | undefined;
+  /** The number of the current session among this thread's sessions. */
   #number: number;
   /** True while other processes may consider this process dead. It holds nothing until it reconnects. */
   #isCutOff = false;
@@ -83,7 +86,7 @@ export class OwnSession {
     while (!this.#table.beat(this.#thread, this.#number)) this.#lose();
   }
 
-  /** Stops using the session word, because this thread's slot will be reassigned. */
+  /** Stops using the session word, because this thread's index will be given to another thread. */
   leave(): void {
     this.#hasLeft = true;
     this.isUsed = false;
@@ -101,6 +104,9 @@ export class OwnSession {
     return incarnationOf(session) === this.incarnation;
   }
 
+  /**
+   * Whether `session` is this thread's current session. First processes a loss that has not been seen yet.
+   */
   isLive(session: SessionId): boolean {
     this.#checkLiveness();
     return session === this.#id && !this.#isCutOff;
@@ -111,12 +117,16 @@ export class OwnSession {
     if (this.isLive(session)) this.#end();
   }
 
-  /** Records a grant. `isGone` reports whether the log shows the hold as released, as by a transaction. */
+  /**
+   * Records that a resource was granted. `isGone` returns true if the log shows that it was released without
+   * giveBack(), for example by a transaction.
+   */
   hold(session: SessionId, isGone = () => false): SessionHold {
     if (session === this.#id) this.#held++;
     return new SessionHold(this, session, isGone);
   }
 
+  /** Records a release. Once all lost holds have been released, their loss counts as reported. */
   givenBack(hold: SessionHold): void {
     this.signalled.delete(hold);
     if (hold.session === this.#id) this.#held--;
@@ -204,7 +214,7 @@ export class SessionHold {
     this.#isGone = isGone;
   }
 
-  /** Whether the session is live. Processes a pending loss, but stays a getter: released types have it. */
+  /** Whether the session is live. Reading this getter has a side effect: it processes a pending loss. */
   get isLive(): boolean {
     return this.#own.isLive(this.session);
   }
@@ -243,7 +253,7 @@ export function incarnationOf(session: SessionId): number {
   return Math.floor(session / SESSIONS_MAX);
 }
 
-/** Returns a session id that represents the thread, for a holder that only tracks the thread's exit. */
+/** Returns a session id that stands for the thread, for an object that only needs to know when it exits. */
 export function firstSessionOf(incarnation: number): SessionId {
   return incarnation * SESSIONS_MAX;
 }

@@ -6,9 +6,10 @@
  *
  *   thread A ──heartbeats──▶ view table ◀──polls, ends── thread B ──"A's session ended"──▶ log
  *
- * Thread B first ends the session in the view table, which succeeds only if A has sent no heartbeat since
- * the check. From then on A can detect the loss (own-session.ts), and any thread that finds the session in
- * an object appends the end, even if B has died. An end that is recorded in the log is final.
+ * Thread B first ends the session in shared memory (shared-memory/view-table.ts), which succeeds only if A
+ * has sent no heartbeat since the check. From then on A can detect the loss (own-session.ts), and any thread
+ * that finds the session in an object appends the end, even if B has died. An end that is recorded in the log
+ * is final.
  *
  * In a cluster, each process's gateway does the polling and notifies all processes
  * (runtime/cluster/survivor-publisher.ts). Only the gateway knows when all of a thread's appends are in the
@@ -37,7 +38,7 @@ export interface SessionHolder {
   endedSessions(): Iterable<SessionId>;
   /** Appends and plays the end of a session. `isDead` is true if its thread will append nothing more. */
   endSession(session: SessionId, isDead: boolean): Promise<void>;
-  /** Called periodically to release anything that this thread holds but no local code is tracking. */
+  /** Called periodically to release what the view shows this thread to hold, but no caller is using. */
   giveBack?(): void;
   /** Releases whatever is not tied to a session. Called BEFORE close(), or after the log has ended. */
   leave?(): void;
@@ -70,7 +71,9 @@ export class Sessions {
     this.#stalls = sessionStallDetector(memory.views, times.sessionTimeoutMs);
   }
 
-  /** True if this thread or the owner has closed the log. Unlike a read, this is never stale. */
+  /**
+   * True if this thread or the owner has closed the log. A read may notice the owner's close a little later.
+   */
   get isLogClosed(): boolean {
     return this.#isClosed || this.#memory.threads.closed();
   }
@@ -131,7 +134,7 @@ export class Sessions {
     return this.#threadOf(incarnationOf(session)) === undefined;
   }
 
-  /** Releases everything this thread holds, so that no other thread waits. Call it BEFORE detaching. */
+  /** Releases what this thread holds, so that no thread has to detect its exit. Call it BEFORE detaching. */
   close(): void {
     this.#isClosed = true;
     clearInterval(this.#timer);
@@ -156,7 +159,8 @@ export class Sessions {
   }
 
   #begin(): void {
-    // After close(), playback may still register holders, but this thread's slot must not be written.
+    // After close(), playback may still register holders, but this thread's session word is no longer its
+    // own.
     if (this.#timer !== undefined || this.#isClosed) return;
     this.own.beat();
     this.#timer = setInterval(() => this.#poll(), this.#pollMs).unref();
