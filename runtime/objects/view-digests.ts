@@ -83,8 +83,8 @@ export class ViewDigests {
   }
 
   *#scanRemaining(): Procedure<void> {
-    const turns = new TimeSlice(this.#link.client.context);
-    while (yield* this.#scan.visit()) if (turns.isOver()) yield* turns.next();
+    const timeSlice = new TimeSlice(this.#link.client.context);
+    while (yield* this.#scan.visit()) if (timeSlice.isOver()) yield* timeSlice.next();
   }
 
   #visit(object: ObjectId, player: Player): void {

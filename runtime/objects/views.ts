@@ -130,7 +130,7 @@ export class Views {
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.transactions.isInBody) throw inTransactionError('an object is opened');
-    return this.#opened(type, name, options);
+    return this.#open(type, name, options);
   }
 
   /** Brings all views up to date with every call that has completed. Resolves to their position. */
@@ -163,8 +163,9 @@ export class Views {
   #until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     if (this.transactions.isInBody) throw inTransactionError('until() is called');
     const { client } = this;
-    const hasCome = (): boolean => !client.isTail(this.position);
-    const next = (): Promise<void> => client.arrivals.next(hasCome, signal, this.playback.news);
+    const hasNewEntries = (): boolean => !client.isTail(this.position);
+    const next = (): Promise<void> =>
+      client.arrivals.next(hasNewEntries, signal, this.playback.news);
     return untilFound(read, signal, { sync: this.follow, next });
   }
 
@@ -239,7 +240,7 @@ export class Views {
 
   readonly nameOf = (object: ObjectId): string => this.directory.objectOf(object)?.name ?? '';
 
-  async #opened<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
+  async #open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
     const object = await this.hosted.open(type, name, options);
     const { keeper } = type;
     const holder = keeper && (await this.hosted.open(keeper, containerName(keeper), undefined));

@@ -279,7 +279,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   ): Promise<R> {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.#binding.isInBody()) return Promise.resolve(this.changeSync<R>(operation, keys));
-    return timeSliced(this.#changed<R>(operation, keys, term));
+    return timeSliced(this.#changeAsync<R>(operation, keys, term));
   }
 
   /** @internal The blocking variant of change(). Returns what apply() returns. */
@@ -330,7 +330,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     if (this.#binding.isInBody()) throw inTransactionError(what);
   }
 
-  async #changed<R>(operation: Operation, keys: readonly unknown[], term?: number): Promise<R> {
+  async #changeAsync<R>(operation: Operation, keys: readonly unknown[], term?: number): Promise<R> {
     const update = this.#updateOf(operation, keys);
     return this.#result<R>(resultOf(await this.#binding.change(update, true, term, operation)));
   }
@@ -393,7 +393,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   /** Starts speculative changes. If their rollback throws, the view fails. */
   #begin(): Undo {
     const undo = this.tryOut();
-    const tried = (): void => {
+    const guarded = (): void => {
       try {
         undo();
       } catch (cause) {
@@ -401,7 +401,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
         this.#failure = new TangoError('ERR_CORRUPT', text, { object: this.name, cause });
       }
     };
-    return undo.keep === undefined ? tried : nestable(tried, undo.keep);
+    return undo.keep === undefined ? guarded : nestable(guarded, undo.keep);
   }
 
   /**
@@ -459,7 +459,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   #restoring(): { take(slice: Uint8Array): void; end(): void } {
     const restoring = this.restoring();
     let failure: TangoError | undefined;
-    const tried = (step: () => void): void => {
+    const guarded = (step: () => void): void => {
       try {
         if (failure === undefined) step();
       } catch (cause) {
@@ -467,10 +467,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
       }
     };
     return {
-      take: (slice) => tried(() => restoring.take(decodeValue(slice))),
+      take: (slice) => guarded(() => restoring.take(decodeValue(slice))),
       end: () => {
         this.#saveInitialState();
-        tried(() => restoring.end());
+        guarded(() => restoring.end());
         this.#failure = failure;
       },
     };

@@ -102,11 +102,11 @@ export class Timekeeper implements ObjectTime {
     const { hosted, follow } = this.#context;
     await follow();
     let endMs: number | undefined;
-    for (const [swept, fromMs] of this.#watched) {
+    for (const [swept, notBeforeMs] of this.#watched) {
       // Skip a view that is being opened: it has not reached the position of the other views yet.
       const isHosted = hosted.byId.get(swept.id)?.object === swept.object;
       if (isHosted ? !swept.keepsWatch() : !hosted.isOpening) this.#watched.delete(swept);
-      else if (isHosted && fromMs <= performance.now()) {
+      else if (isHosted && notBeforeMs <= performance.now()) {
         endMs ??= performance.now() + SWEEP_MS_MAX;
         if (await this.#sweepUntil(swept, endMs)) return BACKLOG_PAUSE_MS;
       }

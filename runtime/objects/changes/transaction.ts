@@ -44,7 +44,7 @@ export class Transaction {
    */
   #changes: Update[] = NO_ELEMENTS;
   /** The object that each change belongs to. */
-  #owners: SpeculativePlayer[] = NO_ELEMENTS;
+  #players: SpeculativePlayer[] = NO_ELEMENTS;
   /** The encoded size of all changes. */
   #bytes = 0;
   /** The index of the first change that has an effect. */
@@ -196,11 +196,11 @@ export class Transaction {
     if (first === 0) {
       this.#firstChangeIndexes = FIRST_ONLY;
       this.#changes = [update];
-      this.#owners = [player];
+      this.#players = [player];
     } else {
       if (!this.#isChanged(player)) this.#addObject();
       this.#changes.push(update);
-      this.#owners.push(player);
+      this.#players.push(player);
     }
     if (hasEffect && first < this.#firstEffect) this.#firstEffect = first;
     this.#bytes = bytes;
@@ -219,11 +219,11 @@ export class Transaction {
     for (const update of this.#changes.splice(first)) this.#bytes -= recordBytes(update);
     this.#firstChangeIndexes = this.#firstChangeIndexes.filter((one) => one < first);
     if (this.#firstEffect >= first) this.#firstEffect = NO_EFFECT;
-    return new Set(this.#owners.splice(first));
+    return new Set(this.#players.splice(first));
   }
 
   #isChanged(player: SpeculativePlayer): boolean {
-    return this.#firstChangeIndexes.some((first) => this.#owners[first] === player);
+    return this.#firstChangeIndexes.some((first) => this.#players[first] === player);
   }
 
   /** Applies the last change speculatively. If it throws, it is discarded: it would fail in every thread. */
@@ -246,7 +246,7 @@ export class Transaction {
     let level = 0;
     for (const [index, one] of this.#changes.entries()) {
       while (this.#savepoints[level] <= index) level++;
-      if (this.#owners[index] === player) undoLog.applySpeculatively(player, one, level);
+      if (this.#players[index] === player) undoLog.applySpeculatively(player, one, level);
     }
   }
 }

@@ -185,10 +185,10 @@ export class CheckpointRun {
   *#appendRecord(index: CheckpointIndex): Procedure<Position> {
     const { client } = this.#context;
     const pieces: Uint8Array[] = [];
-    const turns = new TimeSlice(client.context);
+    const timeSlice = new TimeSlice(client.context);
     for (const piece of encodeIndexPieces(index)) {
       pieces.push(piece);
-      if (turns.isOver()) yield* turns.next();
+      if (timeSlice.isOver()) yield* timeSlice.next();
     }
     // A newer checkpoint has led to a trim, which may have removed the parts of this one.
     if (client.memory.sequencer.trimMark() > index.covered) throw overtakenError(index.covered);

@@ -52,7 +52,8 @@ export function growthsOf(
     return growth;
   });
   for (const [player, updatesByChange] of updatesByPlayer) measureUpdates(player, updatesByChange);
-  for (const one of growths) if (one.hasBulkRemoval && one.bytes <= 0) one.bytes += ALWAYS_ALLOWED;
+  for (const growth of growths)
+    if (growth.hasBulkRemoval && growth.bytes <= 0) growth.bytes += ALWAYS_ALLOWED;
   return growths;
 }
 
@@ -88,7 +89,7 @@ function measureUpdates(player: ObjectPlayer, updatesByChange: UpdatesByChange):
     added = measureEach(player, [...updatesByChange.values()]);
   } catch {
     added = Array.from(updatesByChange.values(), (updates) =>
-      updates.reduce((sum, one) => sum + recordBytes(one), 0),
+      updates.reduce((sum, update) => sum + recordBytes(update), 0),
     );
   }
   for (const [i, growth] of [...updatesByChange.keys()].entries()) growth.bytes += added[i];

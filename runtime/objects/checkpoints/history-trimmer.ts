@@ -68,17 +68,17 @@ export class HistoryTrimmer {
     const pin = this.lowestPin();
     const needed: PositionedVerdicts[] = [];
     let [history, after, isComplete] = [0, 0, false];
-    let one = table.furthest(Number.POSITIVE_INFINITY);
+    let checkpoint = table.furthest(Number.POSITIVE_INFINITY);
     for (
       ;
-      one !== undefined && one.limit >= trimMark && !isComplete;
-      one = table.furthest(one.covered - 1)
+      checkpoint !== undefined && checkpoint.limit >= trimMark && !isComplete;
+      checkpoint = table.furthest(checkpoint.covered - 1)
     ) {
-      needed.push(one);
+      needed.push(checkpoint);
       // The bytes between a checkpoint's mark and its record are mostly its own, and are not history.
-      history += Math.max(0, space.used(one.position) - after);
-      after = space.used(one.covered);
-      isComplete = history >= this.#historyBytes && one.covered <= pin;
+      history += Math.max(0, space.used(checkpoint.position) - after);
+      after = space.used(checkpoint.covered);
+      isComplete = history >= this.#historyBytes && checkpoint.covered <= pin;
     }
     return { needed: needed.reverse(), isComplete };
   }

@@ -36,7 +36,7 @@ const STEPS = 16;
 /** A step is sorted without yielding. It is larger than this only if its references are close together. */
 const STEP_REFERENCES_MAX = 8192;
 /** The references are first distributed over this many equal ranges of positions, then merged into steps. */
-const PARTS = 4096;
+const BUCKETS = 4096;
 /** The number of objects and references between two checks of the clock. */
 const CLOCK_CHECK_INTERVAL = 64;
 
@@ -100,15 +100,16 @@ export class Relocation {
       // Another thread may have relocated the value and trimmed the log.
       const update = yield* unlessTrimmed(this.#updateFor(player, at));
       if (update === undefined) continue;
-      const more = recordBytes(update);
-      const isFull = bytes + more > this.#appender.bytesMax || batch.length >= BATCH_RECORDS_MAX;
+      const updateBytes = recordBytes(update);
+      const isFull =
+        bytes + updateBytes > this.#appender.bytesMax || batch.length >= BATCH_RECORDS_MAX;
       if (isFull && batch.length > 0) {
         if (!(yield* this.#tryAppend(object, batch, bytes))) return false;
         batch = [];
         bytes = BATCH_HEADER_BYTES;
       }
       batch.push(update);
-      bytes += more;
+      bytes += updateBytes;
     }
     return batch.length === 0 || (yield* this.#tryAppend(object, batch, bytes));
   }
@@ -131,8 +132,8 @@ export class Relocation {
   /** Groups the views' references below `end` into steps, lowest first. */
   *#stepsBelow(end: Position, players: Players): Procedure<Step[]> {
     const first = this.#client.memory.sequencer.trimMark();
-    const perPart = Math.max(1, (end - first) / PARTS);
-    const parts: Step[] = Array.from({ length: PARTS }, () => new Map());
+    const positionsPerBucket = Math.max(1, (end - first) / BUCKETS);
+    const buckets: Step[] = Array.from({ length: BUCKETS }, () => new Map());
     let count = 0;
     const timeSlice = new TimeSlice(this.#client.context, CLOCK_CHECK_INTERVAL);
     for (const [object, player] of players) {
@@ -144,7 +145,12 @@ export class Relocation {
         for (const at of frozen.references) {
           if (timeSlice.isOver()) yield* timeSlice.next();
           if (at === undefined || at.from >= end) continue;
-          add(parts[Math.max(0, Math.floor((at.from - first) / perPart))], object, player, at);
+          add(
+            buckets[Math.max(0, Math.floor((at.from - first) / positionsPerBucket))],
+            object,
+            player,
+            at,
+          );
           count++;
         }
         while (!thawing.next().done) if (timeSlice.isOver()) yield* timeSlice.next();
@@ -153,17 +159,25 @@ export class Relocation {
         while (!thawing.next().done);
       }
     }
-    return yield* joined(timeSlice, parts, Math.min(STEP_REFERENCES_MAX, Math.ceil(count / STEPS)));
+    return yield* mergeBuckets(
+      timeSlice,
+      buckets,
+      Math.min(STEP_REFERENCES_MAX, Math.ceil(count / STEPS)),
+    );
   }
 }
 
-/** Merges adjacent buckets into steps, so that each step except the last has at least `enough` references. */
-function* joined(timeSlice: TimeSlice, parts: readonly Step[], enough: number): Procedure<Step[]> {
+/** Merges adjacent buckets into steps of at least `referencesMin` references. The last may be smaller. */
+function* mergeBuckets(
+  timeSlice: TimeSlice,
+  buckets: readonly Step[],
+  referencesMin: number,
+): Procedure<Step[]> {
   const steps: Step[] = [];
-  let taken = enough;
-  for (const part of parts) {
-    for (const [object, { player, references }] of part) {
-      if (taken >= enough) {
+  let taken = referencesMin;
+  for (const bucket of buckets) {
+    for (const [object, { player, references }] of bucket) {
+      if (taken >= referencesMin) {
         steps.push(new Map());
         taken = 0;
       }

@@ -213,13 +213,13 @@ export class Playback {
   }
 
   /**
-   * Positions a new playback that will not go beyond `most`. It starts from the newest checkpoint up to
-   * `most`, or from `from` if that is higher. No entry below `from` may affect the hosted views.
+   * Positions a new playback that will not go beyond `coveredMax`. It starts from the newest checkpoint up to
+   * `coveredMax`, or from `from` if that is higher. No entry below `from` may affect the hosted views.
    */
-  *begin(most: Position, from: Position = 0): Procedure<void> {
-    this.#coveredMax = most;
+  *begin(coveredMax: Position, from: Position = 0): Procedure<void> {
+    this.#coveredMax = coveredMax;
     this.position = from;
-    yield* this.#jump(most);
+    yield* this.#jump(coveredMax);
   }
 
   /** Whether it would take long to play everything below `end`. */
@@ -393,24 +393,24 @@ export class Playback {
   }
 
   /**
-   * Restores the views from the newest checkpoint between the current position and `most`. Returns false if
-   * there is no such checkpoint.
+   * Restores the views from the newest checkpoint between the current position and `coveredMax`. Returns
+   * false if there is no such checkpoint.
    */
-  *#jump(most: Position): Procedure<boolean> {
+  *#jump(coveredMax: Position): Procedure<boolean> {
     for (let before: Position = -1; ; ) {
-      const all = yield* checkpointsInLog(this.#client, this.loader, most);
-      const found = all.furthest(most);
+      const all = yield* checkpointsInLog(this.#client, this.loader, coveredMax);
+      const found = all.furthest(coveredMax);
       if (found === undefined || found.covered <= this.position) {
         this.judge.learnAll(all);
         return false;
       }
       try {
         const sections = yield* sectionsOf(this.#client, this.loader, found.position);
-        const foreign = (body: () => void) => this.#runObjectCode(body);
+        const runObjectCode = (body: () => void) => this.#runObjectCode(body);
         const reading = {
           loader: this.loader,
           timeSlice: new TimeSlice(this.#client.context),
-          runObjectCode: foreign,
+          runObjectCode,
         };
         const restore = yield* readStates(reading, this.players, sections);
         // Only AFTER the read has succeeded: these checkpoints may lack verdicts for the skipped positions.

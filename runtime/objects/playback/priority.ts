@@ -49,7 +49,7 @@ export class Priority {
   readonly #playback: Pick<Playback, 'position' | 'tryPlayTo'>;
   #hasRequested = false;
   /** The time at which CONTESTED_MS will have passed since the last conflict. */
-  #contestedMs = 0;
+  #contestedUntilMs = 0;
   /** The stream for which a retried transaction gets priority once its thread has played its backlog. */
   #postponed: StreamId | undefined;
   /** The number of consecutive changes that have waited for a thread that is catching up. */
@@ -73,7 +73,7 @@ export class Priority {
 
   /** Reports that a transaction has had its `conflicts`-th conflict, caused by a change in `stream`. */
   onConflict(conflicts: number, stream: StreamId): void {
-    this.#contestedMs = this.#client.context.now() + CONTESTED_MS;
+    this.#contestedUntilMs = this.#client.context.now() + CONTESTED_MS;
     if (conflicts < CONFLICTS_MAX && this.behind < FAR_BEHIND) return;
     const requestedStream = conflicts < CONFLICTS_BEFORE_EXCLUSIVE ? stream : ANY_STREAM;
     if (!this.hasBacklog) return this.#request(requestedStream);
@@ -88,7 +88,7 @@ export class Priority {
    */
   onPlayed(before = Number.POSITIVE_INFINITY): void {
     if (this.#postponed !== undefined) return this.#request(this.#postponed);
-    const isContested = this.#client.context.now() < this.#contestedMs;
+    const isContested = this.#client.context.now() < this.#contestedUntilMs;
     if (this.behind < Math.max(isContested ? 0 : before, FAR_BEHIND)) return;
     if (this.hasBacklog) this.requestCatchUp();
     else this.#request(this.streams.length === 1 ? this.streams[0] : ANY_STREAM);
@@ -176,7 +176,7 @@ export class Priority {
     this.#hasRequested = true;
     if (stream !== CATCHING_UP) this.#postponed = undefined;
     // Take over from a thread that has already succeeded, or has died.
-    memory.views.takePriority(incarnation, stream, (one) => one > 0 && this.#isAlive(one));
+    memory.views.takePriority(incarnation, stream, (holder) => holder > 0 && this.#isAlive(holder));
   }
 
   #isAlive(owner: number): boolean {

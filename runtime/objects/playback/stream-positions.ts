@@ -45,20 +45,20 @@ export class ObjectStreams extends Map<StreamId, number> {
 
 /**
  * Returns the positions in [from, limit) at which `streams` have entries, in ascending order. Returns
- * undefined if there are more than `most`, or if the backpointers lead through a damaged part of the file
+ * undefined if there are more than `countMax`, or if the backpointers lead through a damaged part of the file
  * above `limit`.
  */
 export function* positionsOf(
   client: LogClient,
   streams: ObjectStreams,
   { from, limit }: PositionRange,
-  most = DENSE_SHARE * (limit - from),
+  countMax = DENSE_SHARE * (limit - from),
 ): Procedure<Position[] | undefined> {
   const positions = new Set<Position>();
   for (const stream of [...streams.keys()]) {
     const reader = new StreamReader(client, stream, from);
     try {
-      if (!(yield* reader.syncUpTo(most - positions.size))) return undefined;
+      if (!(yield* reader.syncUpTo(countMax - positions.size))) return undefined;
     } catch (error) {
       if ((damagedPosition(error) ?? -1) >= limit) return undefined;
       throw error;
@@ -98,15 +98,15 @@ export function isRestoreWorthwhile(bytes: number, entries: number): boolean {
   return bytes <= entries * BYTES_PER_ENTRY;
 }
 
-/** Whether at least `many` positions in the range may belong to `streams`, according to the sequencer. */
+/** Whether at least `countMin` positions in the range may belong to `streams`, according to the sequencer. */
 export function isLong(
   { memory }: LogClient,
   streams: ObjectStreams,
   { from, limit }: PositionRange,
-  many = LONG_PLAYBACK_ENTRIES,
+  countMin = LONG_PLAYBACK_ENTRIES,
 ): boolean {
   let at = from;
-  for (let left = many; left > 0; left--) {
+  for (let left = countMin; left > 0; left--) {
     at = memory.sequencer.nextCandidate(streams, at, limit) + 1;
     if (at > limit) return false;
   }

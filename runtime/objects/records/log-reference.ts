@@ -53,7 +53,7 @@ const CACHE_SIZE_MAX = 2 ** 21;
 /**
  * What each cached index counts against that limit in addition to its arrays, for the objects around them.
  */
-const ENTRY_SIZE = 64;
+const INDEX_OVERHEAD = 64;
 
 /**
  * Reads updates by location. The first read from a long entry or a split record builds an index
@@ -65,7 +65,7 @@ export class ReferenceReader {
   readonly #cache = new Map<Position | string, OffsetIndex>();
   #cacheSize = 0;
   /** The position that read() has to wait for after tryRead() has returned undefined. */
-  #undecided: Position = 0;
+  #awaitedPosition: Position = 0;
 
   constructor(loader: EntryLoader) {
     this.#loader = loader;
@@ -78,32 +78,35 @@ export class ReferenceReader {
    */
   tryRead(at: LogReference): Update | undefined {
     const { position, index, update } = at;
-    const known = this.#cache.get(keyOf(at));
-    if (known !== undefined) {
-      const read = required(known.tryRead(this.#loader, isInParts(at) ? 0 : index, update), at);
+    const offsets = this.#cache.get(keyOf(at));
+    if (offsets !== undefined) {
+      const read = requireFound(
+        offsets.tryRead(this.#loader, isSplitRecord(at) ? 0 : index, update),
+        at,
+      );
       if (typeof read !== 'number') return read;
-      this.#undecided = read;
+      this.#awaitedPosition = read;
       return undefined;
     }
-    const payload = isInParts(at) ? undefined : this.#loader.tryLoadBytes(position);
-    this.#undecided = position;
+    const payload = isSplitRecord(at) ? undefined : this.#loader.tryLoadBytes(position);
+    this.#awaitedPosition = position;
     if (payload === undefined) return undefined;
     if (payload.length > INDEX_SPACING_BYTES) this.#addToCache(at, indexEntry(payload, position));
-    return required(changeAt(recordsIn(payload, position), index, update), at);
+    return requireFound(changeAt(recordsIn(payload, position), index, update), at);
   }
 
   /** Like tryRead(), but waits for undecided positions, and indexes a split record if necessary. */
   *read(at: LogReference): Procedure<Update> {
     for (;;) {
-      if (isInParts(at) && !this.#cache.has(keyOf(at))) {
+      if (isSplitRecord(at) && !this.#cache.has(keyOf(at))) {
         this.#addToCache(
           at,
-          required(yield* indexSplitRecord(this.#loader, at.position, at.index), at),
+          requireFound(yield* indexSplitRecord(this.#loader, at.position, at.index), at),
         );
       }
       const update = this.tryRead(at);
       if (update !== undefined) return update;
-      yield* this.#loader.wait(this.#undecided);
+      yield* this.#loader.wait(this.#awaitedPosition);
     }
   }
 
@@ -112,27 +115,27 @@ export class ReferenceReader {
     // A concurrent read may have cached it already.
     if (this.#cache.has(keyOf(at))) return;
     this.#cache.set(keyOf(at), offsets);
-    this.#cacheSize += offsets.size + ENTRY_SIZE;
+    this.#cacheSize += offsets.size + INDEX_OVERHEAD;
     for (const [key, { size }] of this.#cache) {
       if (this.#cacheSize <= CACHE_SIZE_MAX || this.#cache.size === 1) return;
       this.#cache.delete(key);
-      this.#cacheSize -= size + ENTRY_SIZE;
+      this.#cacheSize -= size + INDEX_OVERHEAD;
     }
   }
 }
 
 /** Whether the update's record was too large for one entry, and was split into parts (large-record.ts). */
-function isInParts({ position, from }: LogReference): boolean {
+function isSplitRecord({ position, from }: LogReference): boolean {
   return from < position;
 }
 
 function keyOf(at: LogReference): Position | string {
-  return isInParts(at) ? `${at.position}:${at.index}` : at.position;
+  return isSplitRecord(at) ? `${at.position}:${at.index}` : at.position;
 }
 
 /** Returns `found`, or throws ERR_CORRUPT if nothing was found at the location. */
-function required<T>(one: T | undefined, { position, index, update }: LogReference): T {
-  if (one !== undefined) return one;
+function requireFound<T>(found: T | undefined, { position, index, update }: LogReference): T {
+  if (found !== undefined) return found;
   const text = `the log has no such change: position=${position}, index=${index}, update=${update}`;
   throw new TangoError('ERR_CORRUPT', text, { position });
 }

@@ -96,10 +96,10 @@ export class OffsetIndex {
   /** Returns bytes [start, end), valid until the next call, or a position that the caller must wait for. */
   #tryLoad(loader: EntryLoader, start: number, end: number): Uint8Array | Position {
     let whole: Uint8Array | undefined;
-    for (let at = start, i = countOf(this.#starts, (one) => one <= start) - 1; ; i++) {
+    for (let at = start, i = countOf(this.#starts, (offset) => offset <= start) - 1; ; i++) {
       const position = this.#entries[i];
-      const skipped = this.#overhead - this.#starts[i];
-      const bytes = loader.tryLoadBytes(position, at + skipped, end + skipped);
+      const shift = this.#overhead - this.#starts[i];
+      const bytes = loader.tryLoadBytes(position, at + shift, end + shift);
       if (bytes === undefined) return position;
       if (bytes.length === end - start) return bytes;
       if (bytes.length === 0) throw corruptPartError(position);

@@ -48,7 +48,7 @@ export class ReadSet {
 
   #isChangedBy(update: Update): boolean {
     if (isRelocation(update)) return false;
-    if (this.#reads.length > LINEAR_SEARCH_MAX) return this.#isListed(update);
+    if (this.#reads.length > LINEAR_SEARCH_MAX) return this.#isChangedByIndexed(update);
     for (const { object, key } of this.#reads) {
       if (object !== update.object) continue;
       if (key === undefined || update.keys.length === 0 || update.keys.includes(key)) return true;
@@ -57,7 +57,7 @@ export class ReadSet {
   }
 
   /** Like #isChangedBy(), but uses an index of the reads instead of a linear search. */
-  #isListed({ object, keys }: Update): boolean {
+  #isChangedByIndexed({ object, keys }: Update): boolean {
     const read = (this.#byObject ??= new ReadKeys(this.#reads)).get(object);
     if (read === undefined) return false;
     return read.has(undefined) || keys.length === 0 || keys.some((key) => read.has(key));

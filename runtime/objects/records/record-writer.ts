@@ -24,13 +24,13 @@ import {
 import { WHOLE_OBJECT, WIDE } from './record-bytes.ts';
 
 /** The minimum capacity of a buffer. */
-const BYTES = 16 * 1024;
+const BUFFER_BYTES_MIN = 16 * 1024;
 /** A larger entry buffer is not reused for small entries. */
 const RETAINED_BYTES_MAX = 256 * 1024;
 /** The maximum number of bytes written between two capacity checks. */
 const FIXED_BYTES = 64;
 /** Above this many bytes, TypedArray.set() copies faster than a loop. */
-const SHORT = 96;
+const LOOP_COPY_BYTES_MAX = 96;
 /** The longest payload whose subarray is cached in Output.views. */
 const VIEW_BYTES_MAX = 512;
 
@@ -47,10 +47,10 @@ class Output {
   /** Cached prefixes of `bytes`, by length. Creating a subarray costs as much as writing a short entry. */
   views: Uint8Array[] = [];
 
-  /** Switches to a new buffer that holds the first `retainedBytes` bytes and has space for `more` bytes. */
-  reallocate(more: number, retainedBytes = this.at): void {
+  /** Switches to a new buffer with a copy of the first `retainedBytes` bytes, and space for `extraBytes`. */
+  reallocate(extraBytes: number, retainedBytes = this.at): void {
     const before = this.bytes;
-    this.limit = Math.max(BYTES, retainedBytes + more, 2 * retainedBytes);
+    this.limit = Math.max(BUFFER_BYTES_MIN, retainedBytes + extraBytes, 2 * retainedBytes);
     this.bytes = Buffer.allocUnsafeSlow(this.limit + FIXED_BYTES);
     this.fields = new DataView(this.bytes.buffer);
     this.views = [];
@@ -70,9 +70,13 @@ class Output {
 
   /** Writes an object id at `at` and returns the end offset. */
   object(object: ObjectId, at: number): number {
-    const isFirst = object < GENERATION;
-    this.fields.setUint32(at, isFirst ? object : (object % GENERATION) + HAS_GENERATION, true);
-    if (isFirst) return at + 4;
+    const isFirstGeneration = object < GENERATION;
+    this.fields.setUint32(
+      at,
+      isFirstGeneration ? object : (object % GENERATION) + HAS_GENERATION,
+      true,
+    );
+    if (isFirstGeneration) return at + 4;
     this.fields.setUint32(at + 4, object / GENERATION, true);
     return at + 8;
   }
@@ -93,7 +97,7 @@ class Output {
     if (this.at + length > this.limit) this.reallocate(length);
     const { fields, at } = this;
     this.at = at + length;
-    if (length > SHORT || from !== updates.bytes) {
+    if (length > LOOP_COPY_BYTES_MAX || from !== updates.bytes) {
       return this.bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, length), at);
     }
     // Copy whole words. Both buffers have spare bytes after the end.
@@ -164,7 +168,7 @@ function writeUpdate(
   if (end < 0) return undefined;
   fields.setUint32(start - 4, end - start, true);
   // Switch buffers, so that later small updates do not keep this large buffer alive.
-  if (bytesMax > BYTES) to.reallocate(0, 0);
+  if (bytesMax > BUFFER_BYTES_MIN) to.reallocate(0, 0);
   return { kind: UPDATE, object, keys, bytes, head: first + 1, start, end, operation };
 }
 
