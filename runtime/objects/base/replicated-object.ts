@@ -1,4 +1,4 @@
-/** The base class of all replicated objects. An object's view is changed only by apply(), in log order. */
+/** The base class of all replicated objects. Each thread builds its view by calling apply() in log order. */
 
 import { types } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -91,8 +91,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   /**
    * Applies an operation to the object's state, and returns the result for the caller of `update()`. Every
-   * thread calls it with the same operations in log order. No other method may change the state, except to
-   * restore it or to roll it back.
+   * thread calls it with the same operations in log order. A transaction may also call it speculatively, and
+   * rolls those calls back (see {@link tryOut}). No other method may change the state, except to restore it
+   * or to roll it back.
    *
    * It must be synchronous and deterministic: it must not use the clock, random numbers or other objects.
    * To reject the operation, change nothing and return a {@link TangoError}, which is thrown to the
@@ -115,9 +116,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
   protected check(_operation: Operation): void {}
 
   /**
-   * Returns false if {@link apply} would leave the current state unchanged. Nothing is then appended, and
-   * the caller gets the result of `apply()`. Define it to avoid log entries for operations such as
-   * deleting an absent key. The answer may depend only on the `keys` that were passed to `update()`.
+   * Returns false if {@link apply} would leave the current state unchanged. The operation is then usually not
+   * appended, and the caller still gets the result of `apply()`. Define it to avoid log entries for
+   * operations such as deleting an absent key. The answer may depend only on the `keys` that were passed to
+   * `update()`.
    *
    * @default Every operation is appended.
    */
@@ -197,9 +199,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /**
-   * Brings the state up to date, calls `read`, and returns its result. The state then includes every
-   * change that has completed in any thread. In a transaction, it is the transaction's snapshot plus its
-   * own changes. The call blocks only if another thread is in the middle of writing an entry.
+   * Brings the state up to date, calls `read`, and returns its result. The state then includes every change
+   * that has completed in any thread of this process. With etcd, call `tango.sync()` first to include other
+   * processes. In a transaction, the state is the transaction's snapshot plus its own changes. The call
+   * blocks while it catches up, which includes waiting for an entry that is still being written.
    *
    * @param read A synchronous function that reads the state without changing it. Its result is not copied
    *   or frozen, so return a copy of anything mutable.
@@ -253,7 +256,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return decodeValue(update.bytes, update.start, update.end) as Operation;
   }
 
-  /** @internal The ID of this thread's log client. It differs between threads and is never reused. */
+  /** @internal This thread's incarnation number. It differs between threads and is never reused. */
   protected get writer(): number {
     return this.#binding.writer;
   }
@@ -276,7 +279,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   ): Promise<R> {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.#binding.isInBody()) return Promise.resolve(this.changeSync<R>(operation, keys));
-    return timeSliced(this.#changed<R>(operation, keys, term));
+    return timeSliced(this.#changeAsync<R>(operation, keys, term));
   }
 
   /** @internal The blocking variant of change(). Returns what apply() returns. */
@@ -327,7 +330,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     if (this.#binding.isInBody()) throw inTransactionError(what);
   }
 
-  async #changed<R>(operation: Operation, keys: readonly unknown[], term?: number): Promise<R> {
+  async #changeAsync<R>(operation: Operation, keys: readonly unknown[], term?: number): Promise<R> {
     const update = this.#updateOf(operation, keys);
     return this.#result<R>(resultOf(await this.#binding.change(update, true, term, operation)));
   }
@@ -390,7 +393,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   /** Starts speculative changes. If their rollback throws, the view fails. */
   #begin(): Undo {
     const undo = this.tryOut();
-    const tried = (): void => {
+    const guarded = (): void => {
       try {
         undo();
       } catch (cause) {
@@ -398,10 +401,13 @@ export abstract class ReplicatedObject<Operation = unknown> {
         this.#failure = new TangoError('ERR_CORRUPT', text, { object: this.name, cause });
       }
     };
-    return undo.keep === undefined ? tried : nestable(tried, undo.keep);
+    return undo.keep === undefined ? guarded : nestable(guarded, undo.keep);
   }
 
-  /** Saves the initial state, BEFORE the first change or restore. A recorded history starts from it. */
+  /**
+   * Saves the initial state, BEFORE the first change or restore. A checkpoint may list only changes, which
+   * are replayed on it.
+   */
   #saveInitialState(): void {
     if (!this.#isFresh) return;
     this.#isFresh = false;
@@ -453,7 +459,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   #restoring(): { take(slice: Uint8Array): void; end(): void } {
     const restoring = this.restoring();
     let failure: TangoError | undefined;
-    const tried = (step: () => void): void => {
+    const guarded = (step: () => void): void => {
       try {
         if (failure === undefined) step();
       } catch (cause) {
@@ -461,10 +467,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
       }
     };
     return {
-      take: (slice) => tried(() => restoring.take(decodeValue(slice))),
+      take: (slice) => guarded(() => restoring.take(decodeValue(slice))),
       end: () => {
         this.#saveInitialState();
-        tried(() => restoring.end());
+        guarded(() => restoring.end());
         this.#failure = failure;
       },
     };

@@ -10,7 +10,10 @@ import {
   type Update,
 } from '../records/record.ts';
 
-/** If encoding the state after each change would exceed this many bytes, the changes share one estimate. */
+/**
+ * If encoding the state after each change would exceed this many bytes in total, it is encoded only after the
+ * last change, and the growth is divided equally.
+ */
 const ENCODED_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface Growth {
@@ -49,13 +52,15 @@ export function growthsOf(
     return growth;
   });
   for (const [player, updatesByChange] of updatesByPlayer) measureUpdates(player, updatesByChange);
-  for (const one of growths) if (one.hasBulkRemoval && one.bytes <= 0) one.bytes += ALWAYS_ALLOWED;
+  for (const growth of growths)
+    if (growth.hasBulkRemoval && growth.bytes <= 0) growth.bytes += ALWAYS_ALLOWED;
   return growths;
 }
 
 /**
- * All estimates refer to the same view, so what the earlier updates of a key have freed is subtracted.
- * `freed` records that, by key.
+ * Returns the growth of one update, or undefined if its object gives no estimate. All estimates refer to the
+ * same view, so two removals of one key would count its bytes twice. To prevent that, `freed` records what
+ * the earlier updates of each key have freed.
  */
 function estimate(
   update: Update,
@@ -84,7 +89,7 @@ function measureUpdates(player: ObjectPlayer, updatesByChange: UpdatesByChange):
     added = measureEach(player, [...updatesByChange.values()]);
   } catch {
     added = Array.from(updatesByChange.values(), (updates) =>
-      updates.reduce((sum, one) => sum + recordBytes(one), 0),
+      updates.reduce((sum, update) => sum + recordBytes(update), 0),
     );
   }
   for (const [i, growth] of [...updatesByChange.keys()].entries()) growth.bytes += added[i];

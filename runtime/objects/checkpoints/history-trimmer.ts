@@ -28,7 +28,7 @@ export class HistoryTrimmer {
     return views.lowestPin(threads.count, (thread) => threads.state(thread) === ThreadState.ALIVE);
   }
 
-  /** Call after writing a checkpoint. Publishes that other threads need not read what it replaces. */
+  /** Call after writing a checkpoint. Publishes the position below which the log is only history. */
   *advanceStateStart(): Procedure<void> {
     const { client, playback } = this.#context;
     const newest = yield* newestCheckpoint(client, playback.loader);
@@ -36,7 +36,7 @@ export class HistoryTrimmer {
   }
 
   /**
-   * Trims up to the newest checkpoint that leaves `historyBytes` of changes and everything that is pinned.
+   * Trims up to the newest checkpoint after which `historyBytes` of changes and all pinned positions remain.
    * While `isTooLong` is true for what would remain, trims further, at most up to the newest checkpoint.
    */
   *trim(isTooLong: (from: Position) => boolean): Procedure<void> {
@@ -68,17 +68,17 @@ export class HistoryTrimmer {
     const pin = this.lowestPin();
     const needed: PositionedVerdicts[] = [];
     let [history, after, isComplete] = [0, 0, false];
-    let one = table.furthest(Number.POSITIVE_INFINITY);
+    let checkpoint = table.furthest(Number.POSITIVE_INFINITY);
     for (
       ;
-      one !== undefined && one.limit >= trimMark && !isComplete;
-      one = table.furthest(one.covered - 1)
+      checkpoint !== undefined && checkpoint.limit >= trimMark && !isComplete;
+      checkpoint = table.furthest(checkpoint.covered - 1)
     ) {
-      needed.push(one);
+      needed.push(checkpoint);
       // The bytes between a checkpoint's mark and its record are mostly its own, and are not history.
-      history += Math.max(0, space.used(one.position) - after);
-      after = space.used(one.covered);
-      isComplete = history >= this.#historyBytes && one.covered <= pin;
+      history += Math.max(0, space.used(checkpoint.position) - after);
+      after = space.used(checkpoint.covered);
+      isComplete = history >= this.#historyBytes && checkpoint.covered <= pin;
     }
     return { needed: needed.reverse(), isComplete };
   }
@@ -89,7 +89,10 @@ export class HistoryTrimmer {
     yield* this.#trimTo(Math.min(position, yield* replacedTo(client, playback.loader)));
   }
 
-  /** Trims below `position`. Trims nothing if a pin below `unpinnedTo` appears while waiting for the disk. */
+  /**
+   * Trims below `position`. Stops at the lowest hold. Trims nothing if a pin below `unpinnedTo` appears while
+   * the trim waits for the disk.
+   */
   *#trimTo(position: Position, unpinnedTo: Position = 0): Procedure<void> {
     const { client, lowestHold } = this.#context;
     if (Math.min(position, lowestHold()) <= client.memory.sequencer.trimMark()) return;

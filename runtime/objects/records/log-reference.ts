@@ -1,7 +1,8 @@
 /**
  * Log references: locations that a view stores instead of values, and reads on demand
- * (protocol.md#references). Entries are write-once, so the value at a location never changes. Before a
- * location is trimmed, its value is appended again and the view gets the new location (relocation.ts).
+ * (protocol.md#references). Entries are write-once, so the value at a location never changes. Before
+ * compaction trims a location, it appends the value again, and the view gets the new location
+ * (checkpoints/relocation.ts).
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { EntryLoader } from './entry-loader.ts';
@@ -15,25 +16,29 @@ import {
 import type { Update } from './record.ts';
 import { changeAt, recordsIn } from './record-scan.ts';
 
-/** The location of a change in the log. */
+/**
+ * The location of an update in the log. An update is one encoded change to one object. An entry holds
+ * records, and a record holds one update or, for a transaction, several.
+ */
 export interface LogReference {
-  /** The position of the log entry that contains the change. */
+  /** The position of the log entry that contains the update. */
   readonly position: Position;
-  /** The zero-based index of the record in its entry. */
+  /** Which record of that entry contains the update, counted from 0. */
   readonly index: number;
   /**
-   * The zero-based index of the change in its record. The record of a transaction can have several changes.
+   * Which update of that record it is, counted from 0. It is 0 unless the record belongs to a transaction.
    */
   readonly update: number;
   /**
-   * The lowest position needed to read the change. It equals `position`, unless the change is so large that
+   * The lowest position needed to read the update. It equals `position`, unless the record is so large that
    * it was split across earlier entries.
    */
   readonly from: Position;
 }
 
 /**
- * The position given to speculative changes, which are not in the log yet. It is above all real positions.
+ * The position of a speculative change: an update that a running transaction has applied to a view
+ * temporarily, and that is not in the log yet. It is above all real positions.
  */
 export const SPECULATIVE_POSITION: Position = Number.MAX_SAFE_INTEGER;
 
@@ -41,56 +46,67 @@ export function isSameLocation(a: LogReference, b: LogReference): boolean {
   return a.position === b.position && a.index === b.index && a.update === b.update;
 }
 
-/** The capacity of the offset cache, counted in stored numbers. This covers several GB of log. */
+/**
+ * The cache's limit, as the total length of the number arrays in its indexes. It covers several GB of log.
+ */
 const CACHE_SIZE_MAX = 2 ** 21;
-/** The fixed cost of one cache entry, in the same unit. */
-const ENTRY_SIZE = 64;
+/**
+ * What each cached index counts against that limit in addition to its arrays, for the objects around them.
+ */
+const INDEX_OVERHEAD = 64;
 
-/** Reads changes by location. The cost does not depend on how many other changes share the entry. */
+/**
+ * Reads updates by location. The first read from a long entry or a split record builds an index
+ * (offset-index.ts). While that index is cached, a read loads only the few KB around its update.
+ */
 export class ReferenceReader {
   readonly #loader: EntryLoader;
   /** Cached offset indexes: for long entries by position, and for split records by position and index. */
   readonly #cache = new Map<Position | string, OffsetIndex>();
   #cacheSize = 0;
-  /** The undecided position that made the last tryRead() fail. */
-  #undecided: Position = 0;
+  /** The position that read() has to wait for after tryRead() has returned undefined. */
+  #awaitedPosition: Position = 0;
 
   constructor(loader: EntryLoader) {
     this.#loader = loader;
   }
 
   /**
-   * Reads the change at `at`, or returns undefined if that requires waiting. Throws ERR_TRIMMED,
-   * ERR_CORRUPT.
+   * Reads the update at `at`. Returns undefined if a position is still undecided, or if the record is split
+   * and has no index yet; use read() then. Throws ERR_TRIMMED if the entry has been trimmed, and ERR_CORRUPT
+   * if it is damaged or has no such update.
    */
   tryRead(at: LogReference): Update | undefined {
     const { position, index, update } = at;
-    const known = this.#cache.get(keyOf(at));
-    if (known !== undefined) {
-      const read = required(known.tryRead(this.#loader, isInParts(at) ? 0 : index, update), at);
+    const offsets = this.#cache.get(keyOf(at));
+    if (offsets !== undefined) {
+      const read = requireFound(
+        offsets.tryRead(this.#loader, isSplitRecord(at) ? 0 : index, update),
+        at,
+      );
       if (typeof read !== 'number') return read;
-      this.#undecided = read;
+      this.#awaitedPosition = read;
       return undefined;
     }
-    const payload = isInParts(at) ? undefined : this.#loader.tryLoadBytes(position);
-    this.#undecided = position;
+    const payload = isSplitRecord(at) ? undefined : this.#loader.tryLoadBytes(position);
+    this.#awaitedPosition = position;
     if (payload === undefined) return undefined;
     if (payload.length > INDEX_SPACING_BYTES) this.#addToCache(at, indexEntry(payload, position));
-    return required(changeAt(recordsIn(payload, position), index, update), at);
+    return requireFound(changeAt(recordsIn(payload, position), index, update), at);
   }
 
-  /** Like tryRead(), but waits if necessary. */
+  /** Like tryRead(), but waits for undecided positions, and indexes a split record if necessary. */
   *read(at: LogReference): Procedure<Update> {
     for (;;) {
-      if (isInParts(at) && !this.#cache.has(keyOf(at))) {
+      if (isSplitRecord(at) && !this.#cache.has(keyOf(at))) {
         this.#addToCache(
           at,
-          required(yield* indexSplitRecord(this.#loader, at.position, at.index), at),
+          requireFound(yield* indexSplitRecord(this.#loader, at.position, at.index), at),
         );
       }
       const update = this.tryRead(at);
       if (update !== undefined) return update;
-      yield* this.#loader.wait(this.#undecided);
+      yield* this.#loader.wait(this.#awaitedPosition);
     }
   }
 
@@ -99,25 +115,27 @@ export class ReferenceReader {
     // A concurrent read may have cached it already.
     if (this.#cache.has(keyOf(at))) return;
     this.#cache.set(keyOf(at), offsets);
-    this.#cacheSize += offsets.size + ENTRY_SIZE;
+    this.#cacheSize += offsets.size + INDEX_OVERHEAD;
     for (const [key, { size }] of this.#cache) {
       if (this.#cacheSize <= CACHE_SIZE_MAX || this.#cache.size === 1) return;
       this.#cache.delete(key);
-      this.#cacheSize -= size + ENTRY_SIZE;
+      this.#cacheSize -= size + INDEX_OVERHEAD;
     }
   }
 }
 
-function isInParts({ position, from }: LogReference): boolean {
+/** Whether the update's record was too large for one entry, and was split into parts (large-record.ts). */
+function isSplitRecord({ position, from }: LogReference): boolean {
   return from < position;
 }
 
 function keyOf(at: LogReference): Position | string {
-  return isInParts(at) ? `${at.position}:${at.index}` : at.position;
+  return isSplitRecord(at) ? `${at.position}:${at.index}` : at.position;
 }
 
-function required<T>(one: T | undefined, { position, index, update }: LogReference): T {
-  if (one !== undefined) return one;
+/** Returns `found`, or throws ERR_CORRUPT if nothing was found at the location. */
+function requireFound<T>(found: T | undefined, { position, index, update }: LogReference): T {
+  if (found !== undefined) return found;
   const text = `the log has no such change: position=${position}, index=${index}, update=${update}`;
   throw new TangoError('ERR_CORRUPT', text, { position });
 }

@@ -24,6 +24,7 @@ export class ReadSet {
     this.#reads = reads;
   }
 
+  /** Whether any object that was read belongs to `stream`. */
   has(stream: StreamId): boolean {
     if (this.#reads.length > LINEAR_SEARCH_MAX) {
       this.#streams ??= new Set(this.#reads.map(({ object }) => streamOf(object)));
@@ -35,7 +36,8 @@ export class ReadSet {
 
   /**
    * Returns true if the record changes something that was read. Inserting a key conflicts with a read that
-   * found the key absent. A change of the whole object conflicts with a read of any key, and vice versa.
+   * found the key absent. A change of the whole object conflicts with a read of any key, and vice versa. A
+   * relocation conflicts with nothing.
    */
   conflictsWith(record: BatchRecord): boolean {
     if (record.kind === RecordKind.UPDATE) return this.#isChangedBy(record);
@@ -46,7 +48,7 @@ export class ReadSet {
 
   #isChangedBy(update: Update): boolean {
     if (isRelocation(update)) return false;
-    if (this.#reads.length > LINEAR_SEARCH_MAX) return this.#isListed(update);
+    if (this.#reads.length > LINEAR_SEARCH_MAX) return this.#isChangedByIndexed(update);
     for (const { object, key } of this.#reads) {
       if (object !== update.object) continue;
       if (key === undefined || update.keys.length === 0 || update.keys.includes(key)) return true;
@@ -54,7 +56,8 @@ export class ReadSet {
     return false;
   }
 
-  #isListed({ object, keys }: Update): boolean {
+  /** Like #isChangedBy(), but uses an index of the reads instead of a linear search. */
+  #isChangedByIndexed({ object, keys }: Update): boolean {
     const read = (this.#byObject ??= new ReadKeys(this.#reads)).get(object);
     if (read === undefined) return false;
     return read.has(undefined) || keys.length === 0 || keys.some((key) => read.has(key));

@@ -23,13 +23,15 @@ import {
 } from './record.ts';
 import { WHOLE_OBJECT, WIDE } from './record-bytes.ts';
 
-const BYTES = 16 * 1024;
+/** The minimum capacity of a buffer. */
+const BUFFER_BYTES_MIN = 16 * 1024;
 /** A larger entry buffer is not reused for small entries. */
 const RETAINED_BYTES_MAX = 256 * 1024;
 /** The maximum number of bytes written between two capacity checks. */
 const FIXED_BYTES = 64;
 /** Above this many bytes, TypedArray.set() copies faster than a loop. */
-const SHORT = 96;
+const LOOP_COPY_BYTES_MAX = 96;
+/** The longest payload whose subarray is cached in Output.views. */
 const VIEW_BYTES_MAX = 512;
 
 const { UPDATE } = RecordKind;
@@ -45,10 +47,10 @@ class Output {
   /** Cached prefixes of `bytes`, by length. Creating a subarray costs as much as writing a short entry. */
   views: Uint8Array[] = [];
 
-  /** Switches to a new buffer that holds the first `retainedBytes` bytes and has space for `more` bytes. */
-  reallocate(more: number, retainedBytes = this.at): void {
+  /** Switches to a new buffer with a copy of the first `retainedBytes` bytes, and space for `extraBytes`. */
+  reallocate(extraBytes: number, retainedBytes = this.at): void {
     const before = this.bytes;
-    this.limit = Math.max(BYTES, retainedBytes + more, 2 * retainedBytes);
+    this.limit = Math.max(BUFFER_BYTES_MIN, retainedBytes + extraBytes, 2 * retainedBytes);
     this.bytes = Buffer.allocUnsafeSlow(this.limit + FIXED_BYTES);
     this.fields = new DataView(this.bytes.buffer);
     this.views = [];
@@ -68,9 +70,13 @@ class Output {
 
   /** Writes an object id at `at` and returns the end offset. */
   object(object: ObjectId, at: number): number {
-    const isFirst = object < GENERATION;
-    this.fields.setUint32(at, isFirst ? object : (object % GENERATION) + HAS_GENERATION, true);
-    if (isFirst) return at + 4;
+    const isFirstGeneration = object < GENERATION;
+    this.fields.setUint32(
+      at,
+      isFirstGeneration ? object : (object % GENERATION) + HAS_GENERATION,
+      true,
+    );
+    if (isFirstGeneration) return at + 4;
     this.fields.setUint32(at + 4, object / GENERATION, true);
     return at + 8;
   }
@@ -91,7 +97,7 @@ class Output {
     if (this.at + length > this.limit) this.reallocate(length);
     const { fields, at } = this;
     this.at = at + length;
-    if (length > SHORT || from !== updates.bytes) {
+    if (length > LOOP_COPY_BYTES_MAX || from !== updates.bytes) {
       return this.bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, length), at);
     }
     // Copy whole words. Both buffers have spare bytes after the end.
@@ -100,13 +106,15 @@ class Output {
   }
 }
 
-/** The buffer for updates. They are laid out as in an entry and never overwritten. */
+/** The buffer for updates. They are laid out as in an entry. A full buffer is replaced, never overwritten. */
 const updates = new Output();
+/** The buffer in which encodeBatch() assembles an entry's payload. */
 const entry = new Output();
 
 /**
  * Encodes an operation as an update. Throws ERR_INVALID_ARGUMENT or ERR_ENTRY_TOO_LARGE.
- * @param framesOf Returns the `frames` argument of encodeValue().
+ * @param framesOf Returns the number of nested arrays that the operation puts around the application's
+ *   values. It is the `frames` argument of encodeValue().
  * @param isOwn True if no other code holds the operation, so the view can use it without a copy.
  */
 export function updateOf(
@@ -134,8 +142,8 @@ export function updateWith(
 }
 
 /**
- * Writes an update with the encoded `value`, or else with `operation` as a flat array. Returns undefined if
- * the operation is not flat. Runs no application code.
+ * Writes an update with the encoded `value`, or else with `operation` as a flat array (values/flat-value.ts).
+ * Returns undefined if there is no `value` and the operation is not flat. Runs no application code.
  */
 function writeUpdate(
   object: ObjectId,
@@ -160,11 +168,14 @@ function writeUpdate(
   if (end < 0) return undefined;
   fields.setUint32(start - 4, end - start, true);
   // Switch buffers, so that later small updates do not keep this large buffer alive.
-  if (bytesMax > BYTES) to.reallocate(0, 0);
+  if (bytesMax > BUFFER_BYTES_MIN) to.reallocate(0, 0);
   return { kind: UPDATE, object, keys, bytes, head: first + 1, start, end, operation };
 }
 
-/** Encodes the payload of an entry. The next call overwrites it. `size` is its length, if known. */
+/**
+ * Encodes the payload of an entry. The next call overwrites the result. `writer` and `number` are the fields
+ * of RecordBatch, and `size` is the payload's length, or 0 if that is not known.
+ */
 export function encodeBatch(
   writer: number,
   number: number,
