@@ -37,7 +37,7 @@ export class CounterTable<const Names extends readonly string[]> {
   /** Sums the values that `threads` last published. The result may be stale, or mix two publications. */
   read(...threads: number[]): CounterValues<Names[number]> {
     const records = threads.map((thread) => this.recordOf(thread));
-    const sumAt = (index: number) => records.reduce((sum, one) => sum + one[index], 0);
+    const sumAt = (index: number) => records.reduce((sum, record) => sum + record[index], 0);
     const sums = this.#names.map((name, index) => [name, sumAt(index)]);
     return Object.fromEntries(sums) as CounterValues<Names[number]>;
   }

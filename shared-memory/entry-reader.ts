@@ -86,7 +86,7 @@ export class EntryReader {
       if (this.find(address, position)) return SlotOutcome.WRITTEN;
       const outcome = this.#slots.stateOf(address);
       if (outcome !== SlotOutcome.WRITTEN) return outcome;
-      if (!this.#sameTenancy()) return SlotOutcome.UNWRITTEN;
+      if (!this.#hasSameTenancy()) return SlotOutcome.UNWRITTEN;
       // The slot was written after find() loaded it, or find() saw a reference from the previous lap.
       assert(attempt < ATTEMPTS_MAX, `the entry must be intact: position=${position}`);
     }
@@ -106,15 +106,15 @@ export class EntryReader {
     }
     if (words[base + POSITION_LOW_WORD] !== (position | 0)) return false;
     if (words[base + POSITION_HIGH_WORD] !== ((position / TWO_TO_32) | 0)) return false;
-    const counted = words[base + STREAM_COUNT_WORD];
-    const streamCount = counted & STREAM_COUNT_MASK;
+    const countAndKind = words[base + STREAM_COUNT_WORD];
+    const streamCount = countAndKind & STREAM_COUNT_MASK;
     const payloadBytes = words[base + PAYLOAD_BYTES_WORD];
-    if (counted < 0 || streamCount > words.length || payloadBytes < 0) return false;
+    if (countAndKind < 0 || streamCount > words.length || payloadBytes < 0) return false;
     const start = base * WORD_BYTES + payloadOffset(streamCount * this.#headerWords);
     if (start + payloadBytes > this.bytes.length) return false;
     this.#base = base;
     this.streamCount = streamCount;
-    this.kind = (counted >> ENTRY_KIND_SHIFT) as EntryKind;
+    this.kind = (countAndKind >> ENTRY_KIND_SHIFT) as EntryKind;
     this.payloadBytes = payloadBytes;
     this.payloadOffset = start;
     return true;
@@ -122,10 +122,10 @@ export class EntryReader {
 
   /** Returns true if the entry at `address` has stayed valid since locate(), so the data read is correct. */
   confirm(address: number): boolean {
-    return this.#slots.watermark() <= address && this.#sameTenancy();
+    return this.#slots.watermark() <= address && this.#hasSameTenancy();
   }
 
-  #sameTenancy(): boolean {
+  #hasSameTenancy(): boolean {
     return Atomics.load(this.words, TENANCY) === this.#tenancy;
   }
 

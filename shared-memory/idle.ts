@@ -54,7 +54,7 @@ export class Idle {
    */
   asleep = false;
   #isDetached = false;
-  #workedMs = 0;
+  #lastWorkMs = 0;
 
   constructor(threads: ThreadTable, thread: ThreadIndex) {
     this.#threads = threads;
@@ -70,7 +70,7 @@ export class Idle {
   run(task: PollTask): void {
     if (this.running) return;
     this.running = true;
-    this.#workedMs = performance.now();
+    this.#lastWorkMs = performance.now();
     this.#threads.setActive(this.#thread, true);
     setImmediate(() => this.#spin(task));
   }
@@ -78,19 +78,19 @@ export class Idle {
   /** Blocks the thread and polls `task` until `done()` returns true. */
   runSync(task: PollTask, done: () => boolean): void {
     this.#threads.setActive(this.#thread, true);
-    let workedMs = performance.now();
+    let lastWorkMs = performance.now();
     let working = false;
     for (let polls = 1; !done(); polls++) {
       if (task.poll()) working = true;
       if (polls % POLLS_PER_CLOCK_READ !== 0) continue;
       const now = performance.now();
-      if (working) workedMs = now;
+      if (working) lastWorkMs = now;
       working = false;
-      const idleMs = now - workedMs;
+      const idleMs = now - lastWorkMs;
       if (idleMs < SPIN_MS) continue;
       const dozes = idleMs < DOZE_MS;
       const untilMs = now + (dozes ? DOZE_MS : SLEEP_MS_MAX);
-      if (this.#block(task, done, untilMs, dozes)) workedMs = performance.now();
+      if (this.#block(task, done, untilMs, dozes)) lastWorkMs = performance.now();
     }
     if (!this.running || this.asleep) this.#threads.setActive(this.#thread, false);
   }
@@ -120,13 +120,13 @@ export class Idle {
       const worked = task.poll();
       if (!worked && ++polls % POLLS_PER_CLOCK_READ !== 0) continue;
       const now = performance.now();
-      if (worked) this.#workedMs = now;
+      if (worked) this.#lastWorkMs = now;
       if (now - start >= YIELD_MS || (worked && task.yieldsAfterWork())) break;
       if (worked) continue;
-      const idleMs = now - this.#workedMs;
+      const idleMs = now - this.#lastWorkMs;
       if (idleMs >= DOZE_MS || task.servesIo) return this.#sleep(task);
       if (idleMs < SPIN_MS || !this.#block(task, NEVER, start + YIELD_MS, true)) continue;
-      this.#workedMs = performance.now();
+      this.#lastWorkMs = performance.now();
       if (task.yieldsAfterWork()) break;
     }
     if (task.shouldContinue()) {
@@ -164,7 +164,7 @@ export class Idle {
 
   #wake(task: PollTask): void {
     this.#threads.markAwake(this.#thread);
-    this.#workedMs = performance.now();
+    this.#lastWorkMs = performance.now();
     this.#spin(task);
   }
 }

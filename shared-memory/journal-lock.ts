@@ -27,7 +27,7 @@ export const WriteLockState = {
 } as const;
 
 const [HOLDER, WANTED] = [0, 1];
-const [END, WINDOW, SEGMENT, SEGMENTS, COUNT] = [0, 6, 7, 8, 9];
+const [END, WINDOW, SEGMENT, SEGMENTS, END_DOUBLES] = [0, 6, 7, 8, 9];
 
 /** The end of the file, where the next batch is appended. */
 export interface BatchEnd {
@@ -50,7 +50,7 @@ export class WriteLock {
   /** `buffer` is the sequencer's buffer. */
   constructor(buffer: SharedArrayBuffer) {
     this.#words = new Int32Array(buffer, WRITE_LOCK_OFFSET, 2);
-    this.#end = new Float64Array(buffer, WRITE_LOCK_OFFSET + LONG_BYTES, COUNT);
+    this.#end = new Float64Array(buffer, WRITE_LOCK_OFFSET + LONG_BYTES, END_DOUBLES);
   }
 
   holder(): number {

@@ -5,7 +5,7 @@ import type { EntryReader } from './entry-reader.ts';
 /**
  * Retained payloads share buffers of this size. A payload longer than a quarter of it gets its own buffer.
  */
-const CHUNK_BYTES = 8192;
+const BUFFER_BYTES = 8192;
 
 /** A payload that occupies the range [start, end) of `bytes`. `fields` is a view of the same buffer. */
 export type Payload = Readonly<Pick<PayloadCopy, 'bytes' | 'fields' | 'start' | 'end'>>;
@@ -30,9 +30,9 @@ export class PayloadCopy {
   get payload(): Uint8Array {
     const { buffer } = this.bytes;
     const length = this.end - this.start;
-    const before = this.#payload;
-    const isSame = before.buffer === buffer && before.byteOffset === this.start;
-    if (isSame && before.length === length) return before;
+    const cached = this.#payload;
+    const hasSameStart = cached.buffer === buffer && cached.byteOffset === this.start;
+    if (hasSameStart && cached.length === length) return cached;
     this.#payload = new Uint8Array(buffer, this.start, length);
     return this.#payload;
   }
@@ -47,7 +47,7 @@ export class PayloadCopy {
     const length = Math.max(0, Math.min(end, payloadBytes) - start);
     if (this.#next + length > this.bytes.length) {
       const capacity = Math.min(2 * length, this.#bytesMax);
-      this.bytes = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, capacity));
+      this.bytes = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES, capacity));
       this.fields = new DataView(this.bytes.buffer);
       this.#next = 0;
     }
@@ -64,7 +64,7 @@ export class PayloadCopy {
    */
   retain(): Payload {
     const length = this.end - this.start;
-    if (length <= CHUNK_BYTES / 4) {
+    if (length <= BUFFER_BYTES / 4) {
       // Keep the next payload aligned like the entries in shared memory, which makes copying faster.
       this.#next = (this.end + ENTRY_ALIGNMENT - 1) & -ENTRY_ALIGNMENT;
       return this;

@@ -48,7 +48,7 @@ const LIST_WORDS = 1 + PROCESS_WORDS * PROCESS_NUMBERS + 2 * THREADS_MAX;
 const EMPTY_REPORT: LivenessReport = { upTo: -1, living: [] };
 
 /** Maps a process number to its `upTo` and to the current session of each live thread. */
-type Known = Map<number, readonly [upTo: number, sessions: ReadonlyMap<number, number>]>;
+type ReportsByProcess = Map<number, readonly [upTo: number, sessions: ReadonlyMap<number, number>]>;
 
 /** Returns the base of a process's incarnations. All of them are above this value. */
 export function firstIncarnation(process: number): number {
@@ -59,8 +59,8 @@ export function firstIncarnation(process: number): number {
  * Returns whether another thread may attach after `numbered` incarnations were issued. Beyond that limit,
  * incarnations would overflow into the next process number.
  */
-export function hasIncarnationsLeft(numbered: number): boolean {
-  return numbered % 2 ** THREAD_BITS < 2 ** THREAD_BITS - RESERVED_INCARNATIONS;
+export function hasIncarnationsLeft(lastIncarnation: number): boolean {
+  return lastIncarnation % 2 ** THREAD_BITS < 2 ** THREAD_BITS - RESERVED_INCARNATIONS;
 }
 
 export function processOf(incarnation: number): number {
@@ -83,7 +83,7 @@ export function allocateProcessTable(): SharedArrayBuffer {
 export class ProcessTable {
   readonly #words: Int32Array;
   readonly #longs: BigInt64Array;
-  #known: Known = new Map();
+  #known: ReportsByProcess = new Map();
   #version = 0;
 
   constructor(buffer: SharedArrayBuffer) {
@@ -97,9 +97,9 @@ export class ProcessTable {
     if (known === undefined) return 'dead';
     const [upTo, sessions] = known;
     if (incarnation > upTo) return 'alive';
-    const present = sessions.get(incarnation);
-    if (present === undefined) return 'dead';
-    return isEarlierSession(session, present) ? 'ended' : 'alive';
+    const current = sessions.get(incarnation);
+    if (current === undefined) return 'dead';
+    return isEarlierSession(session, current) ? 'ended' : 'alive';
   }
 
   count(): number {
@@ -141,7 +141,7 @@ export class ProcessTable {
     storeLong(this.#longs, 0, Math.floor(ms * 1000));
   }
 
-  #read(): Known {
+  #read(): ReportsByProcess {
     for (;;) {
       const version = Atomics.load(this.#words, VERSION);
       if (version === this.#version) return this.#known;
@@ -161,8 +161,8 @@ function listAt(version: number): number {
   return FIRST_WORD + (version & 1) * LIST_WORDS;
 }
 
-function decode(words: readonly number[]): Known {
-  const known: Known = new Map();
+function decode(words: readonly number[]): ReportsByProcess {
+  const known: ReportsByProcess = new Map();
   for (let at = 0; at < words.length; ) {
     const [process, upTo, count] = words.slice(at, (at += PROCESS_WORDS));
     const sessions = new Map<number, number>();

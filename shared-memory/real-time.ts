@@ -40,12 +40,12 @@ const noop = (): void => {};
 
 /** Detects fake timers: unlike real ones, they do not appear among Node's active resources. */
 function isFaked({ setTimeout, clearTimeout, setImmediate, clearImmediate }: typeof nodeTimers) {
-  const counted = (): number =>
-    process.getActiveResourcesInfo().filter((one) => /^(Timeout|Immediate)$/.test(one)).length;
-  const before = counted();
+  const countTimers = (): number =>
+    process.getActiveResourcesInfo().filter((type) => /^(Timeout|Immediate)$/.test(type)).length;
+  const before = countTimers();
   const timer = setTimeout(noop, 1000);
   const immediate = setImmediate(noop);
-  const isReal = counted() === before + 2;
+  const isReal = countTimers() === before + 2;
   clearTimeout(timer);
   clearImmediate(immediate);
   return !isReal;
@@ -86,7 +86,7 @@ function schedule(callback: Callback, ms: number, repeats: boolean): ScheduledTi
   return wait(true);
 }
 
-const scheduled = {
+const schedulerTimers = {
   setTimeout: (callback: Callback, ms: number): Timer => schedule(callback, ms, false),
   setInterval: (callback: Callback, ms: number): Timer => schedule(callback, ms, true),
   clearTimeout: (timer?: Timer): void => (timer as ScheduledTimer | undefined)?.clear(),
@@ -95,16 +95,16 @@ const scheduled = {
 
 // Copy the functions, because fakes that are installed later replace the properties of the module.
 const timers = {
-  ...(isFaked(nodeTimers) ? scheduled : (nodeTimers as unknown as typeof scheduled)),
+  ...(isFaked(nodeTimers) ? schedulerTimers : (nodeTimers as unknown as typeof schedulerTimers)),
 };
 
 export const { clearTimeout, clearTimeout: clearInterval } = timers;
 
-const ownContext = new AsyncResource('tangolog');
+const rootContext = new AsyncResource('tangolog');
 
 /** Runs `begin` in this module's own async context. Use it to start work that outlives its caller. */
 export function inRootContext<T>(begin: () => T): T {
-  return ownContext.runInAsyncScope(begin);
+  return rootContext.runInAsyncScope(begin);
 }
 
 export function setTimeout(callback: Callback, ms: number): Timer {

@@ -12,14 +12,14 @@ const POLLS_PER_SESSION = 20;
  * The number of polls that an actor thread may miss. More are allowed before its first heartbeat, because a
  * busy machine can take seconds to start a thread.
  */
-const MISSED_MAX = 6;
-const MISSED_AT_FIRST_MAX = 60;
+const MISSED_POLLS_MAX = 6;
+const MISSED_POLLS_AT_START_MAX = 60;
 
 interface Seen {
   readonly incarnation: number;
   readonly beats: number;
   /** The remaining polls until the thread counts as stalled. */
-  left: number;
+  pollsLeft: number;
 }
 
 type Beats = (thread: ThreadIndex) => number;
@@ -44,15 +44,15 @@ export class StallDetector {
     const beats = this.#beatsOf(thread);
     const seen = this.#seen.get(thread);
     const isKnown = seen?.incarnation === incarnation;
-    if (isKnown && seen.beats === beats) return --seen.left === 0 ? 'stalled' : 'missed';
-    this.#seen.set(thread, { incarnation, beats, left: this.#missLimit(beats, !isKnown) });
+    if (isKnown && seen.beats === beats) return --seen.pollsLeft === 0 ? 'stalled' : 'missed';
+    this.#seen.set(thread, { incarnation, beats, pollsLeft: this.#missLimit(beats, !isKnown) });
     return 'alive';
   }
 
   /** Returns the heartbeat value at which the thread has stalled, or undefined if it has not stalled. */
   stalledAt(thread: ThreadIndex, incarnation: number): number | undefined {
     const seen = this.#seen.get(thread);
-    return seen?.incarnation === incarnation && seen.left <= 0 ? seen.beats : undefined;
+    return seen?.incarnation === incarnation && seen.pollsLeft <= 0 ? seen.beats : undefined;
   }
 }
 
@@ -66,7 +66,7 @@ export function actorStallDetector(threads: ThreadTable): StallDetector {
     return beats;
   };
   return new StallDetector(beatsOf, (_beats, isFirst) =>
-    isFirst ? MISSED_AT_FIRST_MAX : MISSED_MAX,
+    isFirst ? MISSED_POLLS_AT_START_MAX : MISSED_POLLS_MAX,
   );
 }
 

@@ -24,14 +24,19 @@ export class TailReplicas {
   /** `from` is the first position of the range. Positions are assigned to the replicas round robin. */
   constructor(from: number, replicas: readonly Pick<TailReplica, 'unit' | 'start'>[]) {
     this.#from = from;
-    this.#replicas = replicas.map((one) => ({ ...one, ...viewsOf(one.unit), lowest: 0, end: 0 }));
+    this.#replicas = replicas.map((replica) => ({
+      ...replica,
+      ...viewsOf(replica.unit),
+      lowest: 0,
+      end: 0,
+    }));
   }
 
   /** Loads the limits. Call it in a flight, after checking in that flight that the projection is current. */
   loadLimits(): void {
-    for (const one of this.#replicas) {
-      one.lowest = one.unit.slots.watermark();
-      one.end = one.unit.slots.addressLimit();
+    for (const replica of this.#replicas) {
+      replica.lowest = replica.unit.slots.watermark();
+      replica.end = replica.unit.slots.addressLimit();
     }
   }
 
