@@ -5,21 +5,21 @@
  *
  *   chunk record, one cache line
  *    0 +---------------------------------------------------------------+
- *      | state                                                         |
- *    4 | used bytes (stored BEFORE bytes below it are staged)          |
- *    8 | used limit (64 bit): 1 + highest address whose entry is here  |
+ *      | state: a ChunkState, or the tenant's incarnation              |
+ *    4 | used bytes: raised BEFORE the tenant writes to that space     |
+ *    8 | used limit (64 bit): above the address of each entry here     |
  *   16 | padding                                                       |
  *   64 +---------------------------------------------------------------+
  *
- *          lease (compareExchange)             retire (the tenant, or the
- *   FREE ────────────────────────▶ tenant > 0  supervisor once it is dead)
- *    ▲                                │  ▲──────────────┐
- *    │ reclaim                        ▼  │ lease        │
- *    └────────── RECLAIMING ◀───── PARTIAL ─────────────┘
+ *   FREE, PARTIAL ── lease ───▶ leased
+ *   leased ───────── retire ──▶ PARTIAL     the next tenant continues after the used bytes
+ *   leased ───────── free ────▶ FREE        only if no entry in the chunk was published
+ *   PARTIAL ──────── reclaim ─▶ RECLAIMING ──▶ FREE, or PARTIAL if the used limit was raised meanwhile
+ *   any state ────── wipe ────▶ FREE
  *
- * Only the unit's actor reclaims a chunk, and only when the watermark has reached its `used limit`. If a
- * tenant dies, its chunk stays leased until a supervisor (a thread that has observed the exit) retires it.
- * The next tenant starts above the used bytes.
+ * Only the unit's actor reclaims a chunk, and only when the watermark has reached the chunk's used limit. If
+ * a tenant dies, its chunk stays leased until a supervisor (a thread that has observed the exit) retires or
+ * frees it.
  *
  * If no allocated chunk has enough space, the thread that needs one grows the buffer. The buffer never
  * shrinks.
@@ -49,7 +49,7 @@ export const NO_CHUNK = -1;
 
 const RECLAIMS = RECLAIMS_OFFSET / WORD_BYTES;
 const ALLOCATED = ALLOCATED_CHUNKS_OFFSET / WORD_BYTES;
-/** The buffer grows geometrically, because each growth forces every thread to create new views. */
+/** The buffer grows geometrically, because each growth makes threads create new typed arrays. */
 const GROWTH_FACTOR = 1.5;
 /** Array indexes of the fields in the first chunk record. */
 const STATE = (UNIT_HEADER_BYTES + CHUNK_STATE_OFFSET) / WORD_BYTES;
@@ -58,7 +58,7 @@ const USED_LIMIT = (UNIT_HEADER_BYTES + 8) / LONG_BYTES;
 const RECORD_WORDS = CHUNK_RECORD_BYTES / WORD_BYTES;
 const RECORD_LONGS = CHUNK_RECORD_BYTES / LONG_BYTES;
 
-/** A view of a unit's chunk table. Each thread creates its own instance on the unit's buffer. */
+/** An accessor for a unit's chunk table. Each thread creates its own instance on the unit's buffer. */
 export class ChunkTable {
   /** The number of chunks that the unit can grow to. */
   readonly count: number;
@@ -69,7 +69,10 @@ export class ChunkTable {
   readonly #areaOffset: number;
   readonly #onLease: () => void;
 
-  /** `onLease` runs before a leased chunk is used, so that the caller can extend its views to cover it. */
+  /**
+   * `onLease` runs before a leased chunk is used, so that the caller can extend its typed arrays to cover the
+   * chunk. `areaOffset` is the byte offset of the first chunk.
+   */
   constructor(buffer: SharedArrayBuffer, areaOffset: number, onLease = (): void => {}) {
     const words = new Int32Array(buffer, 0, areaOffset / WORD_BYTES);
     this.count = words[CHUNK_COUNT_OFFSET / WORD_BYTES];
@@ -118,7 +121,7 @@ export class ChunkTable {
 
   /**
    * Leases a chunk with space for `bytes`, searching from chunk `hint` and wrapping around. Grows the buffer
-   * if there is none. Returns NO_CHUNK if the buffer cannot grow.
+   * if no chunk has that space. Returns NO_CHUNK if the buffer cannot grow.
    */
   lease(tenant: number, bytes: number, hint = 0): number {
     for (let first = hint; ; ) {
@@ -146,10 +149,9 @@ export class ChunkTable {
   }
 
   /**
-   * Retires every chunk that a thread had leased. Call it only after the thread has exited.
+   * Retires or frees every chunk that a thread had leased. Call it only after the thread has exited.
    *
-   * @param limit No address at or above it was ever granted, so no entry of the dead thread can appear
-   *   there.
+   * @param limit An address above all addresses granted so far. Higher used limits are lowered to it.
    */
   retireAllOf(tenant: number, limit: number): void {
     assert(tenant > 0, 'a tenant must be a positive incarnation');
@@ -183,7 +185,7 @@ export class ChunkTable {
     Atomics.add(this.#words, RECLAIMS, 1);
   }
 
-  /** Returns a counter that increases whenever chunks are freed, so lower chunks may be available again. */
+  /** Returns a counter that changes whenever chunks are freed. */
   reclaims(): number {
     return Atomics.load(this.#words, RECLAIMS);
   }
@@ -215,7 +217,7 @@ export class ChunkTable {
       // Either another thread has grown the buffer further, or the system is out of memory.
       if (this.#buffer.byteLength < bytes) return false;
     }
-    // Stored AFTER the growth, so a thread that sees the number can create views of that length.
+    // Stored AFTER the growth, so a thread that sees the number can create typed arrays of that length.
     raiseWord(this.#words, ALLOCATED, wanted);
     return true;
   }

@@ -1,17 +1,17 @@
 /**
- * The layout of a log entry in a chunk. Entries are aligned to 8 bytes. All fields are 32-bit words, which
- * are little-endian on every platform that Node supports. K is the number of backpointers per stream.
+ * The layout of a log entry in a chunk. Entries are aligned to 8 bytes. The header consists of 32-bit words
+ * in the machine's byte order. K is the number of backpointers per stream.
  *
  *    0 +---------------------------------------------------------------+
- *      | position: low word · high 21 bits                             |
- *    8 | writer: incarnation of the thread                             |
- *   12 | writer: sequence number: low word · high 21 bits              |
- *   20 | payload bytes                                                 |
- *   24 | stream count · entry kind (bits 29, 30)                       |
- *   28 | epoch of the token                                            |
+ *      | position (two words: the low 32 bits, then the high 21 bits)  |
+ *    8 | incarnation of the writing thread                             |
+ *   12 | that thread's sequence number for the entry (two words)       |
+ *   20 | length of the payload in bytes                                |
+ *   24 | number of streams (bits 0 to 28) · EntryKind (bits 29, 30)    |
+ *   28 | epoch in which the position was granted                       |
  *   32 +---------------------------------------------------------------+
- *      | stream headers: (1 + K/2) words each                          |
- *      | padding to 8 bytes: a copy of unaligned shared bytes is slow  |
+ *      | one header per stream (stream-header.ts): 1 + K/2 words each  |
+ *      | padding to 8 bytes, because unaligned copies are slow         |
  *      +---------------------------------------------------------------+
  *      | payload, then padding to 8 bytes                              |
  *      +---------------------------------------------------------------+

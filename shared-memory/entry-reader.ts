@@ -4,9 +4,10 @@
  *
  *   locate ──▶ use words and bytes in place, or copy them ──▶ confirm
  *
- * The bytes may be reclaimed and overwritten during the read. The watermark is raised BEFORE that can
- * begin, so the read was valid if confirm() still finds the watermark at or below the address. Until then
- * any field may be garbage, so each field is loaded once and validated before it is used.
+ * The bytes may be reclaimed and overwritten during the read. The watermark is raised BEFORE that can begin,
+ * and a wipe likewise increments the tenancy first. So the read was valid if confirm() finds the watermark
+ * still at or below the address, and the tenancy unchanged. Until then any field may be garbage, so each
+ * field is loaded once and validated before it is used.
  *
  * Each thread has its own instance for each unit.
  */
@@ -31,7 +32,10 @@ import { FIRST_REFERENCE, REFERENCE_SHIFT, SlotOutcome, TENANCY } from './slots-
 import { STREAM_MASK } from './stream-header.ts';
 import { joinWords, TWO_TO_32, WORD_BYTES } from './words.ts';
 
-/** The retries that locate() allows. A slot can be rewritten once during a read, but not repeatedly. */
+/**
+ * The retries that locate() allows. A race with a writer ends after a retry, so repeated failures mean that
+ * the slot is corrupt.
+ */
 const ATTEMPTS_MAX = 3;
 
 /** The part of Slots that the reader needs. The reader of the store's file implements it too. */
@@ -44,12 +48,14 @@ export class EntryReader {
   readonly #extendViews: () => boolean;
   /** The size of one stream header in words. */
   readonly #headerWords: number;
+  /** The index in `words` of the located entry. */
   #base = 0;
   /** Byte offset of the payload in the unit's buffer. */
   payloadOffset = 0;
   payloadBytes = 0;
   streamCount = 0;
   kind: EntryKind = 0;
+  /** The tenancy that the last locate() loaded. */
   #tenancy = 0;
 
   /** `extendViews` replaces `words` and `bytes` if the buffer has grown, and returns whether it has. */
@@ -71,16 +77,17 @@ export class EntryReader {
    * Returns the state of `address`. If it is WRITTEN, this reader's fields describe the entry at
    * `position`.
    *
-   * Also returns UNWRITTEN if the memory's tenancy differs from `tenancy`, or the memory is wiped during
-   * the call. The caller must then look up the entry's current location. Throws InvariantError if the slot
-   * holds a different entry.
+   * If the memory's tenancy differs from `tenancy`, the memory now belongs to another unit, and the result is
+   * UNWRITTEN. A wipe during the call can have the same result. The caller must then look up the entry's
+   * current location. Throws InvariantError if the slot holds a different entry.
    */
   locate(address: number, position: number, tenancy?: number): SlotOutcome {
     // Loaded FIRST: a wipe starts by incrementing the tenancy, and confirm() compares it again.
     this.#tenancy = Atomics.load(this.words, TENANCY);
     if (tenancy !== undefined && tenancy !== this.#tenancy) return SlotOutcome.UNWRITTEN;
-    // Checked BEFORE the slot, and only once because the limit never decreases. Beyond the limit the slot
-    // may still belong to the previous lap, whose bytes may already be reused to stage this very position.
+    // Checked BEFORE the slot, and only once because the limit never decreases. At or above the limit, the
+    // slot may hold a stale reference from the previous lap. The bytes there may have been reused to stage
+    // this very position, so find() would accept an unpublished entry.
     if (address >= this.#slots.addressLimit()) return SlotOutcome.UNWRITTEN;
     for (let attempt = 0; ; attempt++) {
       if (this.find(address, position)) return SlotOutcome.WRITTEN;

@@ -1,7 +1,7 @@
 /**
- * Helpers for staging an entry, that is, for writing its bytes before they are published. The payload is
- * staged as soon as it is known, and the header when the token arrives. Plain stores suffice, because no
- * other thread reads the bytes before the compareExchange on the slot publishes them.
+ * Helpers for staging an entry, that is, for writing its bytes before they are published. The payload can be
+ * staged before the entry has a position, but the header cannot. Plain stores suffice, because no other
+ * thread reads the bytes before the compareExchange on the slot publishes them.
  */
 import {
   ENTRY_ALIGNMENT,
@@ -19,7 +19,10 @@ import {
 } from './entry-layout.ts';
 import { TWO_TO_32, WORD_BYTES } from './words.ts';
 
-/** Below this size, copying word by word is faster than TypedArray.set(), which has 50 ns of overhead. */
+/**
+ * A lane copies a payload of at most this size together with its header, which saves one call of
+ * TypedArray.set() per replica.
+ */
 export const SMALL_BYTES_MAX = 128;
 
 export interface EntryHeader {
@@ -48,7 +51,10 @@ export class PayloadScratch {
   }
 }
 
-/** Writes the entry header at byte `offset`, followed by the first `headersWords` words of `headers`. */
+/**
+ * Writes the entry header at byte `offset`, followed by the stream headers, which are the first
+ * `headersWords` words of `headers`.
+ */
 export function stageHeader(
   words: Int32Array,
   offset: number,

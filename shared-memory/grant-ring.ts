@@ -2,12 +2,13 @@
  * A ring that records the stream to which each recent position was granted, in one word per position. It
  * lets a thread skip the entries of other streams without reading them.
  *
- *   UNKNOWN (0)     an entry of several streams, or a position that the sequencer has not granted
- *   NO_STREAM (-1)  an entry without streams
- *   stream + 1      (wraps)
+ *   UNKNOWN (0)     the entry has several streams, or the tail was moved past the position without a grant
+ *   NO_STREAM (-1)  the entry has no stream
+ *   stream + 1      the entry has exactly this stream (the sum overflows for the highest stream id)
  *
  * A position is recorded under the sequencer's lock, BEFORE the tail passes it. Its word is reused one lap
- * later, so a reader must compare with the tail AFTER its loads (SequencerMemory.nextCandidate).
+ * later, so AFTER its loads a reader must check that the tail is less than a lap ahead
+ * (SequencerMemory.nextCandidate).
  */
 import { STREAM_MASK } from './stream-header.ts';
 

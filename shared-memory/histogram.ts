@@ -2,7 +2,8 @@
  * Histograms of durations in nanoseconds, with three significant digits. A histogram that is sent to
  * another thread is shared, not copied.
  */
-// Not a named import: other runtimes lack createHistogram, and must still be able to load this module.
+// Not a named import: runtimes other than Node may lack createHistogram, but must be able to load this
+// module.
 import perfHooks, { type RecordableHistogram } from 'node:perf_hooks';
 
 export type Histogram = RecordableHistogram;

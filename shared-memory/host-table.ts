@@ -1,12 +1,13 @@
 /**
- * Maps each actor to its host thread, in one word per actor. Two threads can safely serve the
- * same actor at once, so a stale lookup can waste a message but cannot lose an entry.
+ * Maps each actor to its host thread, in one word per actor. `index` is the actor's index in this table. Two
+ * threads can safely serve the same actor at once, so a stale lookup can waste a message but cannot lose an
+ * entry.
  */
 import { assert } from './assert.ts';
 import { NO_THREAD, type ThreadIndex } from './thread-table.ts';
 import { WORD_BYTES } from './words.ts';
 
-/** The low bits of a word hold thread + 1, and the high bits count the moves. Zero means no host thread. */
+/** The low bits of a word hold thread + 1, or 0 for no host. The high bits count the actor's moves. */
 const THREAD_BITS = 12;
 const THREAD_MASK = (1 << THREAD_BITS) - 1;
 

@@ -1,7 +1,7 @@
 /**
- * The idle strategy of a thread: how it waits for work. A thread waits on its doorbell, a word in the
- * thread table that other threads notify ("ring"). Every wait has a timeout, because a sender can die
- * before it rings.
+ * The idle strategy of a thread: how it waits for work. A thread waits on its doorbell, a word in the thread
+ * table that other threads notify after sending it work. Every wait has a timeout, because a sender can die
+ * between those two steps.
  *
  *   work ──▶ spin ──▶ doze ──▶ sleep
  *
@@ -9,8 +9,8 @@
  * spinning for longer could deprive the awaited thread of this core. A doze is a short blocking wait, from
  * which waking is cheap. A sleep is a long wait; in run() it leaves the event loop free.
  *
- *   run(duty)     polls on the event loop, so timers, control messages and file I/O continue
- *   drive(duty)   blocks the thread, including the timers of its event loop
+ *   run()       polls on the event loop, so timers, control messages and file I/O continue
+ *   runSync()   blocks the thread, including the timers of its event loop
  */
 import { performance, setImmediate } from './real-time.ts';
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
@@ -40,17 +40,20 @@ const YIELD_MS = 0.5;
 const DOZE_MS = 2;
 /** The number of idle polls between two reads of the clock. */
 const POLLS_PER_CLOCK_READ = 32;
+/** A thread without work for this long stops spinning and dozes. */
 const SPIN_MS = 0.05;
 
+/** The `done` condition for the dozes of run(), which checks shouldContinue() instead. */
 const NEVER = (): boolean => false;
 
 export class Idle {
   readonly #threads: ThreadTable;
   readonly #thread: ThreadIndex;
+  /** True from run() until its polling loop ends. */
   running = false;
   /**
-   * True while run() sleeps. Only a ring wakes run(), so the thread must stay marked as sleeping even if
-   * runSync() polls in the meantime.
+   * True while run() sleeps. Senders notify only a thread that is marked as sleeping, so the mark must remain
+   * even if runSync() polls in the meantime. Otherwise run() would sleep until its timeout.
    */
   asleep = false;
   #isDetached = false;
@@ -66,7 +69,7 @@ export class Idle {
     this.#isDetached = true;
   }
 
-  /** Polls `task` on the event loop until `duty.shouldContinue()` returns false. Returns immediately. */
+  /** Polls `task` on the event loop until `task.shouldContinue()` returns false. Returns immediately. */
   run(task: PollTask): void {
     if (this.running) return;
     this.running = true;
@@ -96,8 +99,8 @@ export class Idle {
   }
 
   /**
-   * Blocks until the doorbell rings, a timer is due or the clock reaches `untilMs`. Returns true if it
-   * found work instead. A dozing thread still counts as busy.
+   * Polls once more, and returns true if there was work. Otherwise blocks until the doorbell is notified, a
+   * timer is due or the clock reaches `untilMs`. A dozing thread still counts as active.
    */
   #block(task: PollTask, done: () => boolean, untilMs: number, dozes: boolean): boolean {
     const doorbellValue = this.#threads.prepareToSleep(this.#thread);

@@ -3,20 +3,27 @@
  * protects the description of where the file ends.
  *
  *    0 +---------------------------------------------------------------+
- *      | holder · wanted: the journal is waiting for the lock          |
+ *      | holder: an incarnation or a WriteLockState                    |
+ *    4 | wanted: 1 while the journal is waiting for the lock           |
  *    8 +---------------------------------------------------------------+
- *      | the end of the file: 9 doubles                                |  the lock holder
+ *      | 9 doubles: BatchEnd · grant window · segment index and count  |  written by the lock holder
  *      +---------------------------------------------------------------+
  *
- *   JOURNAL ◀──▶ FREE ◀──▶ a caller's incarnation ──▶ DROPPED, or its thread dies ──▶ JOURNAL
- *                                    └────────────▶ SYNC_FAILED, REPLACED (both final)
+ * A "caller" is an application thread that writes a batch itself instead of waking the journal.
+ *
+ *   JOURNAL ◀──▶ FREE ◀──▶ a caller's incarnation ──┬─ the caller dies ─────────────▶ JOURNAL
+ *                                                   ├─ its write fails ─▶ DROPPED ──▶ JOURNAL
+ *                                                   ├─ its sync fails ──▶ SYNC_FAILED (final)
+ *                                                   └─ the file was replaced ─▶ REPLACED (final)
+ *
+ * During open(), the owner takes the lock from JOURNAL, and returns it once the open has succeeded.
  */
 import { WRITE_LOCK_OFFSET } from './sequencer-layout.ts';
 import { LONG_BYTES } from './words.ts';
 
 /**
- * The states of the lock other than a holder's incarnation, which is at least 1. After DROPPED, the stored
- * end is invalid and must be recovered from the file.
+ * The states of the lock other than a holder's incarnation, which is at least 1. After DROPPED or a caller's
+ * death, the end of the file that is stored here is invalid, and the journal recovers it from the file.
  */
 export const WriteLockState = {
   JOURNAL: 0,
@@ -26,7 +33,9 @@ export const WriteLockState = {
   REPLACED: -4,
 } as const;
 
+/** Indexes of the two words. */
 const [HOLDER, WANTED] = [0, 1];
+/** Indexes of the doubles, and their number. The six fields of BatchEnd start at END. */
 const [END, WINDOW, SEGMENT, SEGMENTS, END_DOUBLES] = [0, 6, 7, 8, 9];
 
 /** The end of the file, where the next batch is appended. */
@@ -35,6 +44,7 @@ export interface BatchEnd {
   readonly offset: number;
   /** The sequence number of the last batch, or 0 if there is no batch. */
   readonly number: number;
+  /** The checksum of the last batch. */
   readonly checksum: number;
   /** The file offset at which the last batch begins. */
   readonly last: number;

@@ -1,16 +1,18 @@
-/** The journal's statistics in shared memory. The holder of the write lock updates them for all threads. */
+/** The journal's statistics and two status fields. The holder of the write lock updates the statistics. */
 import { JOURNAL_STATS_OFFSET } from './sequencer-layout.ts';
 
 /** Indexes into the statistics array. */
 export const JournalStat = {
   SYNCS: 0,
   BYTES: 1,
+  /** The duration of the slowest sync. */
   SLOWEST_MS: 2,
   FILE_BYTES: 3,
   /** The reason why the last entries of a closed log are not on disk, such as DISK_FULL, or 0 if they are. */
   FINAL_FLUSH_FAILURE: 4,
   /** Set to 1 by any thread, BEFORE its first change that does not wait for the disk. */
   ACKNOWLEDGED_EARLY: 5,
+  /** The duration of the last sync. */
   LAST_MS: 6,
 } as const;
 

@@ -4,16 +4,17 @@
  * contents depends on them.
  *
  *    0 +---------------------------------------------------------------+
- *      | the fields below, 64 bits each                                |
+ *      | the fields TOTAL to MEASURED_TOTAL, 64 bits each              |
  *  128 +---------------------------------------------------------------+
  *      | a ring of samples: sample k is the position at which the      |
- *      | total passed k steps                                          |
+ *      | total bytes passed k × the step size                          |
  *      +---------------------------------------------------------------+
  */
 import { ceilPowerOfTwo, LONG_BYTES, loadLong, raiseLong, storeLong } from './words.ts';
 
 /** The total bytes of all entries counted so far. */
 const TOTAL = 0;
+/** The step size: the number of bytes between two samples. */
 const STEP = 1;
 /** The size limit of each chain, or 0 for no limit. */
 const LIMIT = 2;
@@ -22,25 +23,36 @@ const DISK_FREE = 3;
 /** The current state of the objects does not depend on any position below this one. */
 const STATE_START = 4;
 /**
- * Sums over the changes whose effect on the data was estimated: see
+ * Sums over the "tracked" changes, whose effect on the size of the data (the states of all objects) was
+ * estimated: their growth, their bytes in the log, and how many of them freed an unknown amount. See
  * runtime/objects/checkpoints/data-quota.ts.
  */
 const [TRACKED_GROWTH, TRACKED_BYTES, BULK_REMOVALS] = [5, 6, 7];
-/** The last measurement, minus the sums at that time. */
+/**
+ * Baselines from the last measurement of the data: its size minus TRACKED_GROWTH, TOTAL minus TRACKED_BYTES,
+ * and BULK_REMOVALS. data() combines them with the current sums.
+ */
 const [BASE_DATA, BASE_BYTES, BASE_REMOVALS] = [8, 9, 10];
+/** The value of TOTAL at the last measurement. */
 const MEASURED_TOTAL = 11;
+/** The number of 64-bit words before the ring. */
 const FIELDS = 16;
 
+/** The default ring size. */
 const SAMPLES = 2 ** 16;
 /**
  * The ring size for a log whose limit is absent or can be raised. It covers 1 TiB at the usual step size.
  * Its pages use memory only once they are written.
  */
 export const SAMPLES_UNBOUNDED = 2 ** 22;
-/** The largest step must stay below the window and the backlog, which are measured in steps. */
+/**
+ * Step sizes in bytes. STEP_MAX must be smaller than the amounts that bytesSince() has to measure for a log
+ * on disk: the entries that stay in memory, and the entries that may wait for a flush.
+ */
 const [STEP_MIN, STEP_DEFAULT, STEP_MAX] = [256, 256 * 1024, 1024 * 1024];
+/** A small size limit gets a smaller step, so that it spans about this many steps. */
 const STEPS_PER_LIMIT = 256;
-/** The ring covers several times the history, since checkpoints lie between the changes. */
+/** The ring should cover this many times `historyBytes`, because checkpoints also occupy the log. */
 const HISTORIES_PER_RING = 8;
 
 /** `limit` and `historyBytes` may be Infinity. */
@@ -136,7 +148,7 @@ export class LogUsage {
     return loadLong(this.#longs, LIMIT) || Number.POSITIVE_INFINITY;
   }
 
-  /** Updates the limit after another process of the cluster has raised or removed it. */
+  /** Changes the limit, for example after another process of the cluster has raised or removed it. */
   setLimit(limit: number): void {
     storeLong(this.#longs, LIMIT, Number.isFinite(limit) ? limit : 0);
   }

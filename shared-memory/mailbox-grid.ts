@@ -1,7 +1,7 @@
 /**
  * All mailboxes of a log, in one buffer. There is a ring for each ordered pair of threads that includes an
- * actor thread; client threads never exchange messages. The buffer is allocated up front, but its pages use
- * memory only once they are written.
+ * actor thread; client threads never send messages to each other. The buffer is allocated up front, but its
+ * pages use memory only once they are written.
  */
 import { assert } from './assert.ts';
 import { MailboxReceiver, MailboxSender, mailboxBytesFor } from './mailbox.ts';

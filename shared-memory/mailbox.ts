@@ -2,13 +2,13 @@
  * A mailbox is a single-producer, single-consumer ring of variable-length records.
  *
  *    0 +---------------------------------------------------------------+
- *      | published: words ever published (wraps at 2^32)               |  the sender writes
+ *      | published: the number of words sent so far, modulo 2^32       |  the sender writes
  *  128 +---------------------------------------------------------------+
- *      | consumed: words ever consumed (wraps at 2^32)                 |  the receiver writes
+ *      | consumed: the number of words released so far, modulo 2^32    |  the receiver writes
  *  256 +---------------------------------------------------------------+
- *      | record: length in words (this one included) · content ...     |
+ *      | record: length in words, including the length word · content  |
  *      | record ...                                                    |
- *      | PADDING: the rest up to the end of the ring is skipped        |
+ *      | PADDING in place of a length: skip to the start of the ring   |
  *      +---------------------------------------------------------------+
  *
  * A record is contiguous and never wraps around the end of the ring. The receiver sees a record only after
@@ -36,6 +36,7 @@ abstract class MailboxEnd {
   /** A view of the whole buffer. Record indexes refer to this view. */
   readonly words: Int32Array;
   readonly ringWords: number;
+  /** The indexes in `words` of the two counters and of the start of the ring. */
   protected readonly published: number;
   protected readonly consumed: number;
   protected readonly first: number;
@@ -54,7 +55,9 @@ abstract class MailboxEnd {
 
 export class MailboxSender extends MailboxEnd {
   #next = Atomics.load(this.words, this.published);
+  /** The value that this sender last published. */
   #publishedNow = this.#next;
+  /** A cached copy of the receiver's counter. It is reloaded only if the ring seems full. */
   #consumedSeen = Atomics.load(this.words, this.consumed);
 
   /**
@@ -95,7 +98,9 @@ export class MailboxSender extends MailboxEnd {
 
 export class MailboxReceiver extends MailboxEnd {
   #next = Atomics.load(this.words, this.consumed);
+  /** The value that this receiver last released. */
   #consumedNow = this.#next;
+  /** A cached copy of the sender's counter. It is reloaded only if the ring seems empty. */
   #publishedSeen = this.#next;
 
   /**

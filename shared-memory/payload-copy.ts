@@ -3,7 +3,8 @@ import { ENTRY_ALIGNMENT } from './entry-layout.ts';
 import type { EntryReader } from './entry-reader.ts';
 
 /**
- * Retained payloads share buffers of this size. A payload longer than a quarter of it gets its own buffer.
+ * The minimum size of the buffers that payloads are loaded into. retain() leaves a payload there only if it
+ * is at most a quarter of this size.
  */
 const BUFFER_BYTES = 8192;
 
@@ -38,8 +39,9 @@ export class PayloadCopy {
   }
 
   /**
-   * Copies the payload of the entry that `reader` has located, or its part within [start, end). Returns
-   * false if the payload's length is impossibly large, which means that the memory has been reclaimed.
+   * Copies the payload of the entry that `reader` has located, or its part within [start, end). The copy is
+   * valid only if the reader's confirm() succeeds afterwards, or a flight protects the read. Returns false if
+   * the payload's length is impossibly large, which means that the memory has been reclaimed.
    */
   load(reader: EntryReader, start = 0, end = Number.POSITIVE_INFINITY): boolean {
     const { payloadBytes, payloadOffset } = reader;
@@ -69,7 +71,7 @@ export class PayloadCopy {
       this.#next = (this.end + ENTRY_ALIGNMENT - 1) & -ENTRY_ALIGNMENT;
       return this;
     }
-    // Use a separate buffer, so that a small retained payload cannot keep a large one in memory.
+    // Use a separate buffer, so that a small retained payload cannot keep this large payload in memory.
     const bytes = Buffer.allocUnsafeSlow(length);
     bytes.set(this.payload);
     return { bytes, fields: new DataView(bytes.buffer), start: 0, end: length };

@@ -1,6 +1,6 @@
 /**
- * The threads that exit together with a pool: its own workers, and the workers of pools that they created.
- * The table is in shared memory, so that it is complete even while those threads are blocked.
+ * The threads that exit together with a pool: its own workers, and the workers of pools that those workers
+ * created. The table is in shared memory, so that it is complete even while those threads are blocked.
  *
  * A joining thread writes its entry and then reads STOPPED. The pool sets STOPPED and then reads the
  * entries. So at least one of the two sees the other's write.

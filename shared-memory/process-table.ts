@@ -2,15 +2,16 @@
  * The live processes of a log that a cluster shares, and the live threads and sessions that each process
  * has reported. This process's gateway writes the table, and its other threads read it.
  *
- *    0 +---------------------------------------------------------------+
- *      | the time until which no process can consider this one dead    |
- *      | (64 bit), in microseconds of the monotonic clock              |
- *    8 | version: its lowest bit selects the valid list                |
- *   12 | the highest process number seen so far                        |
- *   64 +---------------------------------------------------------------+
- *      | two lists, each: length in words · per process: its number ·  |
- *      | upTo · count of pairs · pairs of thread and session           |
- *      +---------------------------------------------------------------+
+ *    0 +-----------------------------------------------------------------+
+ *      | the time until which no other process can consider this one     |
+ *      | dead (64 bit), in microseconds of the monotonic clock           |
+ *    8 | version: its lowest bit selects the valid list                  |
+ *   12 | the highest process number seen so far                          |
+ *   64 +-----------------------------------------------------------------+
+ *      | two lists. Each has its length in words, then for each process  |
+ *      | its number and its LivenessReport: `upTo` · the number of live  |
+ *      | threads · the incarnation and session number of each thread     |
+ *      +-----------------------------------------------------------------+
  *
  * The high bits of an incarnation are the process number, so incarnations are unique across the cluster.
  */
@@ -22,7 +23,7 @@ import { CACHE_LINE_BYTES, loadLong, storeLong, WORD_BYTES } from './words.ts';
 export interface LivenessReport {
   /** The highest incarnation that the report covers. A covered thread is alive only if it is in `living`. */
   readonly upTo: number;
-  /** Each live thread with the number of its current session. All its earlier sessions have ended. */
+  /** Each live thread's incarnation and current session number. The thread's earlier sessions have ended. */
   readonly living: readonly (readonly [thread: number, session: number])[];
 }
 
@@ -56,8 +57,8 @@ export function firstIncarnation(process: number): number {
 }
 
 /**
- * Returns whether another thread may attach after `numbered` incarnations were issued. Beyond that limit,
- * incarnations would overflow into the next process number.
+ * Returns whether another thread may attach, given the last incarnation issued. A process has only 2^16
+ * incarnations, including the reserved ones; any more would overflow into the next process number.
  */
 export function hasIncarnationsLeft(lastIncarnation: number): boolean {
   return lastIncarnation % 2 ** THREAD_BITS < 2 ** THREAD_BITS - RESERVED_INCARNATIONS;
@@ -67,7 +68,11 @@ export function processOf(incarnation: number): number {
   return incarnation >>> THREAD_BITS;
 }
 
-/** Returns a process's number in a log that was migrated here after using `earlier` numbers elsewhere. */
+/**
+ * Returns the number that a process uses in its incarnations. `process` is its number in this cluster, and
+ * `earlier` is how many process numbers the log had used before it moved here. The result wraps, and is never
+ * 0.
+ */
 export function processAfter(earlier: number, process: number): number {
   return ((earlier + process - 1) % (PROCESS_NUMBERS - 1)) + 1;
 }
@@ -91,7 +96,10 @@ export class ProcessTable {
     this.#longs = new BigInt64Array(buffer, 0, 1);
   }
 
-  /** Returns the state of a thread's session, according to the reports received so far. */
+  /**
+   * Returns the state of a thread's session, according to the reports received so far. A thread of a live
+   * process counts as alive unless a report covers it and says otherwise.
+   */
   sessionState(incarnation: number, session: number): SessionState {
     const known = this.#read().get(processOf(incarnation));
     if (known === undefined) return 'dead';
@@ -102,6 +110,7 @@ export class ProcessTable {
     return isEarlierSession(session, current) ? 'ended' : 'alive';
   }
 
+  /** Returns the number of live processes. */
   count(): number {
     return this.#read().size;
   }
@@ -127,6 +136,7 @@ export class ProcessTable {
     Atomics.store(this.#words, VERSION, version);
   }
 
+  /** Returns the highest process number seen so far. */
   highest(): number {
     return Atomics.load(this.#words, HIGHEST);
   }
@@ -136,7 +146,10 @@ export class ProcessTable {
     return monotonicMs() * 1000 >= loadLong(this.#longs, 0);
   }
 
-  /** Records until when this process's lease is safe, in monotonicMs() time. Only the gateway may call it. */
+  /**
+   * Records the time until which this process's etcd lease cannot expire, in monotonicMs() time. Only the
+   * gateway may call it.
+   */
   setSafeUntil(ms: number): void {
     storeLong(this.#longs, 0, Math.floor(ms * 1000));
   }

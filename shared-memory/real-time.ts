@@ -1,10 +1,10 @@
 /**
  * Node's real clock and timers, under their usual names. Test frameworks replace the global timers and the
- * exports of `node:timers` with fakes. The library must not use those: a wait for another thread has to
+ * exports of `node:timers` with fakes. The library must not use the fakes: a wait for another thread has to
  * make progress, and a session must not expire because a test advances the clock.
  *
- * Callbacks run in the async context (AsyncLocalStorage) in which this module was loaded, so a timer does
- * not retain the context of the request that happened to start it.
+ * Timer callbacks run in the async context (AsyncLocalStorage) in which this module was loaded, so a timer
+ * does not retain the context of the request that happened to start it.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { performance as nodePerformance } from 'node:perf_hooks';
@@ -33,7 +33,7 @@ export interface Timer {
   unref(): Timer;
 }
 
-// biome-ignore lint/suspicious/noConfusingVoidType: what a promise of nothing resolves to
+// biome-ignore lint/suspicious/noConfusingVoidType: lets the `resolve` of a Promise<void> be a callback
 type Callback = (nothing?: void) => void;
 
 const noop = (): void => {};
@@ -86,6 +86,7 @@ function schedule(callback: Callback, ms: number, repeats: boolean): ScheduledTi
   return wait(true);
 }
 
+/** Replacements for the functions of `node:timers`, built on `scheduler`. */
 const schedulerTimers = {
   setTimeout: (callback: Callback, ms: number): Timer => schedule(callback, ms, false),
   setInterval: (callback: Callback, ms: number): Timer => schedule(callback, ms, true),
@@ -136,6 +137,7 @@ export function tickElapsedMs(): number {
 
 const settled = Promise.resolve();
 
+/** Like the global function, which test frameworks also replace. */
 export function queueMicrotask(task: Callback): void {
   void settled.then(task);
 }

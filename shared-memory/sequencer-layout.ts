@@ -2,42 +2,45 @@
  * The layout of the sequencer's memory. This state survives the death of any thread.
  *
  *    0 +---------------------------------------------------------------+
- *      | backpointers K · stream capacity · index capacity ·           |  written once, when allocated
- *      | length of the grant ring                                      |
+ *      | K, the backpointers per stream header · stream capacity ·     |  written once, when allocated
+ *      | buckets in the stream index · length of the grant ring        |
  *   64 +---------------------------------------------------------------+
- *      | sealed epoch · required build · built epoch                   |  change with the projection
+ *      | sealed epoch · required build epoch · built epoch             |  change with the projection
  *  128 +---------------------------------------------------------------+
  *      | lock: the holder's incarnation, or 0 if free ·                |  one cache line, because the
  *      | tail, the next position to grant: its low 32 bits ·           |  lock holder writes both
  *      | the tail divided by TAIL_UNIT                                 |
  *  256 +---------------------------------------------------------------+
- *      | decided mark (64 bit): there is no hole below it              |  the hole filler
+ *      | decided mark (64 bit): there is no hole below it              |
  *  320 +---------------------------------------------------------------+
  *      | trim mark (64 bit): every position below it is trimmed ·      |
  *      | window mark (64 bit): positions below it are read from the    |
- *      | file · pause (64 bit): no grants until it is durable ·        |
+ *      |   file ·                                                      |
+ *      | pause position (64 bit): nothing is granted until the durable |
+ *      |   mark reaches it ·                                           |
  *      | the fields for reading the file (shared-file.ts)              |
  *  384 +---------------------------------------------------------------+
- *      | checkpoint position (64 bit): base of the last stream-state   |
- *      | checkpoint that was started                                   |
+ *      | checkpoint position (64 bit): the tail when the latest        |
+ *      |   checkpoint of the stream state was started                  |
  *  448 +---------------------------------------------------------------+
  *      | durable mark (64 bit): every position below it is on disk ·   |
  *      | grant limit (64 bit): no position at or above it is granted · |
  *      | why grants are rejected, or 0 · whether the log is on disk ·  |
- *      | the journal's statistics: 7 doubles                           |  the holder of the write lock
+ *      | the journal's statistics: 7 doubles (journal-stats.ts)        |
  *  528 +---------------------------------------------------------------+
- *      | the file's write lock, and its end (journal-lock.ts)          |
+ *      | the write lock, and the end of the file (journal-lock.ts)     |
  *  640 +---------------------------------------------------------------+
- *      | history start (64 bit) · streams known                        |  under the lock
+ *      | history start (64 bit): the stream state does not cover lower |  under the sequencer's lock
+ *      |   positions · streams known: the number of stream records     |
  *  704 +---------------------------------------------------------------+
- *      | stream index: a hash table with open addressing; each bucket  |  under the lock
+ *      | stream index: a hash table with open addressing; each bucket  |  under the sequencer's lock
  *      |   is one word that holds 1 + the number of a record           |
  *      +---------------------------------------------------------------+
- *      | stream records, in the order of their first use:              |  under the lock
+ *      | stream records, in the order of their first use:              |  under the sequencer's lock
  *      |   2 + K doubles, padded to a power of two: stream · bucket ·  |
  *      |   K positions, latest first (-1 if absent)                    |
  *      +---------------------------------------------------------------+
- *      | grant ring: one word for each recent position                 |  written under the lock,
+ *      | grant ring: one word for each recent position                 |  written under that lock,
  *      |   (grant-ring.ts)                                             |  read by any thread
  *      +---------------------------------------------------------------+
  *

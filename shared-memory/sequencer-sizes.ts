@@ -3,11 +3,11 @@ import { assert } from './assert.ts';
 import * as layout from './sequencer-layout.ts';
 import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, LONG_BYTES, WORD_BYTES } from './words.ts';
 
-/** Probe sequences stay short up to a load of three quarters. */
+/** The maximum share of occupied buckets in the stream index. It keeps probe sequences short. */
 const LOAD_FACTOR = 0.75;
 
 interface SequencerSizes {
-  /** K, the number of backpointers in each stream header. Must be a multiple of 4. */
+  /** K, the number of backpointers in each stream header. Must be 4, 8, 12 or 16. */
   readonly backpointers: number;
   readonly streamsMax: number;
   /** The length of the grant ring (grant-ring.ts). Must be a power of two. */

@@ -4,7 +4,7 @@
  *
  *    0 +---------------------------------------------------------------+
  *      | the last batch that may record a trim of a single position:   |  the journal
- *      |   its number (64 bit) · its first position (64 bit)           |
+ *      |   its number (64 bit) · trimsEnd() (64 bit)                   |
  *   16 | 1 + descriptor, or 0 if closed · store id · segment bytes     |  the owner
  *      +---------------------------------------------------------------+
  */
@@ -49,9 +49,7 @@ export class SharedFile {
     return this.#words[SEGMENT_BYTES];
   }
 
-  /**
-   * Records that the durable batch `number`, which starts at position `first`, may trim earlier positions.
-   */
+  /** Records that the durable batches up to `number` may record trims of single positions below `first`. */
   recordTrims(number: number, first: number): void {
     raiseLong(this.#longs, TRIMS_BATCH, number);
     // Stored LAST, because readers load the position first.
@@ -63,7 +61,7 @@ export class SharedFile {
     return loadLong(this.#longs, TRIMS_BATCH);
   }
 
-  /** Returns a position at or above which no batch records the trim of a single position. */
+  /** Returns a position above every position that the file records as trimmed individually. */
   trimsEnd(): number {
     return loadLong(this.#longs, TRIMS_END);
   }

@@ -2,36 +2,47 @@
  * The layout of a storage unit's memory. It is one buffer, which grows at its end as more chunks are
  * needed.
  *
- *   byte
- *      0 +--------------------------------------------------------------+
- *        | slot count · chunk bytes · maximum chunk count ·             |
- *        | words of a stream header                                     |  written once by allocateUnit
- *     64 +--------------------------------------------------------------+
- *        | sealed epoch · tenancy: wipes so far · claimant · lost       |
- *    128 +--------------------------------------------------------------+
- *        | watermark (64 bit): every address below it is trimmed        |
- *    192 +--------------------------------------------------------------+
- *        | claim limit (64 bit): no address at or above it is claimed   |
- *    256 +--------------------------------------------------------------+
- *        | reclaimed limit (64 bit): slots of addresses below it reused |
- *        | reclaims that freed chunks (wraps) · chunks allocated        |
- *    320 +--------------------------------------------------------------+
- *        | chunk table: one cache line a chunk (chunk-table)            |
- *        +--------------------------------------------------------------+
- *        | slots: one word each; address a lives in slot a mod count    |
- *        +--------------------------------------------------------------+
- *        | chunks of entry bytes                                        |
- *        +--------------------------------------------------------------+
+ *    0 +------------------------------------------------------------------+
+ *      | slot count · bytes per chunk · maximum chunk count ·             |  written once, by allocateUnit()
+ *      | words per stream header                                          |
+ *   64 +------------------------------------------------------------------+
+ *      | sealed epoch · tenancy: the number of wipes so far ·             |
+ *      | claimant: the thread that has reserved this memory as a spare ·  |
+ *      | lost: 1 if the contents are unreliable                           |
+ *  128 +------------------------------------------------------------------+
+ *      | watermark (64 bit): every address below it is trimmed            |
+ *  192 +------------------------------------------------------------------+
+ *      | claim limit (64 bit): no address at or above it is claimed       |
+ *  256 +------------------------------------------------------------------+
+ *      | reclaimed limit (64 bit): the slots of lower addresses have      |
+ *      |   been cleared for reuse ·                                       |
+ *      | reclaim count: incremented when chunks are freed; may overflow · |
+ *      | number of allocated chunks                                       |
+ *  320 +------------------------------------------------------------------+
+ *      | chunk table: one cache line per chunk (chunk-table.ts)           |
+ *      +------------------------------------------------------------------+
+ *      | slots: one word each; address a uses slot (a mod slot count)     |
+ *      +------------------------------------------------------------------+
+ *      | chunks, which contain the bytes of the entries                   |
+ *      +------------------------------------------------------------------+
  *
- * The slots form a ring, and each pass of the addresses over the ring is a "lap". A slot is one word that
- * changes only along the arrows below. The compareExchange that leaves UNWRITTEN is the linearization point
- * of a write or a fill at this replica.
+ * The slots form a ring, and each pass of the addresses over the ring is a "lap". The "address limit" is the
+ * reclaimed limit plus the slot count. An address at or above it has no slot yet, because a lower address
+ * still uses that slot.
  *
- *            tryWrite                tryTrim
- *   UNWRITTEN ───────▶ reference ───────────▶ TRIMMED ──┐
- *      ▲  │ tryJunk                tryTrim       ▲      │ reclaim: the watermark has passed and
- *      │  └──────────▶ JUNK ──────────────────────┘      │ no thread is in flight below it
- *      └────────────────────────────────────────────────┘
+ * A slot is one word, which holds a state or a reference: the location of an entry's bytes. The methods of
+ * Slots change it as follows:
+ *
+ *   UNWRITTEN ──┬── tryWrite ──▶ reference ── tryTrim ──┬──▶ TRIMMED
+ *               ├── tryJunk ───▶ JUNK ─────── tryTrim ──┤
+ *               └── forget ─────────────────────────────┘
+ *
+ *   any value ──── reclaimSlots, wipe ────▶ UNWRITTEN
+ *
+ * The compareExchange that replaces UNWRITTEN with another value "claims" the address. It is the
+ * linearization point of a write or a fill at this replica. A prefix trim changes no slot; it only raises the
+ * watermark. reclaimSlots() later clears the slots below the watermark, once every flight that could have
+ * loaded a lower watermark has ended.
  */
 
 import { assert } from './assert.ts';
@@ -47,8 +58,8 @@ export const CLAIMANT = 72 / WORD_BYTES;
 export const LOST = 76 / WORD_BYTES;
 export const WATERMARK = 128 / LONG_BYTES;
 /**
- * Raised BEFORE a slot is claimed. It never exceeds the address limit, so the slots below it are in this
- * lap.
+ * Raised above an address BEFORE that address is claimed. It never exceeds the address limit, so a writer
+ * that finds its address below the claim limit need not check the address limit.
  */
 export const CLAIM_LIMIT = 192 / LONG_BYTES;
 export const RECLAIMED_LIMIT = 256 / LONG_BYTES;
@@ -69,7 +80,7 @@ export const REFERENCE_SHIFT = 3;
 /** The result of a write, fill, trim or read of one address in a storage unit (protocol.md#write-once). */
 export const SlotOutcome = {
   OK: 0,
-  /** The address holds a value. This is CORFU's err_written. */
+  /** The address holds an entry. This is CORFU's err_written. */
   WRITTEN: 1,
   /** The address was filled with junk. This is CORFU's err_deleted for a filled address. */
   JUNK: 2,
@@ -79,7 +90,7 @@ export const SlotOutcome = {
   UNWRITTEN: 4,
   /** The request's epoch is at or below the sealed epoch. This is CORFU's err_sealed. */
   SEALED: 5,
-  /** The address has no slot yet, because its slot is still in use by the previous lap. */
+  /** The address is at or above the address limit, so it cannot be claimed until slots are reclaimed. */
   FULL: 6,
 } as const;
 export type SlotOutcome = (typeof SlotOutcome)[keyof typeof SlotOutcome];

@@ -6,11 +6,12 @@
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
 import { hasHeartbeat, type ViewTable } from './view-table.ts';
 
+/** Sessions are polled at least every SESSION_POLL_MS_MAX, and POLLS_PER_SESSION times per timeout. */
 const SESSION_POLL_MS_MAX = 50;
 const POLLS_PER_SESSION = 20;
 /**
- * The number of polls that an actor thread may miss. More are allowed before its first heartbeat, because a
- * busy machine can take seconds to start a thread.
+ * An actor thread has stalled after this many polls without a new heartbeat. The second limit applies until
+ * the detector first sees the heartbeat change, because a busy machine can take seconds to start a thread.
  */
 const MISSED_POLLS_MAX = 6;
 const MISSED_POLLS_AT_START_MAX = 60;
@@ -23,7 +24,10 @@ interface Seen {
 }
 
 type Beats = (thread: ThreadIndex) => number;
-/** Returns how many polls may see an unchanged heartbeat. `isFirst` is true for the thread's first value. */
+/**
+ * Returns how many polls may see an unchanged heartbeat. `isFirst` is true for the first heartbeat value that
+ * the detector sees for a thread.
+ */
 type MissLimit = (beats: number, isFirst: boolean) => number;
 
 export class StallDetector {
@@ -37,8 +41,8 @@ export class StallDetector {
   }
 
   /**
-   * Polls a thread. Returns 'alive' if its heartbeat has changed since the last poll, and otherwise
-   * 'missed'. Returns 'stalled' once, at the poll that reaches the limit.
+   * Polls a thread. Returns 'alive' at its first poll, or if its heartbeat has changed since the last poll.
+   * Otherwise returns 'missed', except that the poll that reaches the limit returns 'stalled'.
    */
   poll(thread: ThreadIndex, incarnation: number): 'alive' | 'missed' | 'stalled' {
     const beats = this.#beatsOf(thread);
@@ -56,9 +60,7 @@ export class StallDetector {
   }
 }
 
-/**
- * Creates a detector for actor threads. Each poll rings the doorbell, so a sleeping thread wakes and beats.
- */
+/** Creates a detector for actor threads. Each poll wakes a sleeping thread, so that it sends a heartbeat. */
 export function actorStallDetector(threads: ThreadTable): StallDetector {
   const beatsOf: Beats = (thread) => {
     const beats = threads.heartbeat(thread);

@@ -1,15 +1,17 @@
 /**
- * Stream headers hold the backpointers of a log entry (protocol.md#backpointers). Each is 1 + K/2 words.
+ * Stream headers hold the backpointers of a log entry (protocol.md#backpointers). An entry has one header for
+ * each of its streams. With K backpointers, a header is 1 + K/2 words: word 0, and then the backpointers in
+ * one of two formats.
  *
  *   word 0       stream id (31 bits) · format (1 bit): 0 relative, 1 absolute
- *   relative     K × 16 bits: distance back to each of the last K entries, latest first
- *   absolute     K/4 × 64 bits: position + 1, used when every earlier entry is too far for 16 bits
+ *   relative     K × 16 bits: the distance back to each of the stream's last K entries, latest first
+ *   absolute     K/4 × 64 bits: position + 1, or 0 for none; used if even the first distance exceeds 16 bits
  *
- * The distances in a header strictly increase, so the distance in slot i is at least i + 1. That leaves two
- * values free for cases that the Tango paper does not distinguish:
+ * The distances in a header strictly increase, so no distance is 0, and only the first can be 1. That leaves
+ * two values free for cases that the Tango paper does not distinguish:
  *
  *   0 (NONE)      there is no earlier entry
- *   1 (UNKNOWN)   in slots after the first: there is an earlier entry, more than 65,535 positions back
+ *   1 (UNKNOWN)   except as the first distance: there is an earlier entry, more than 65,535 positions back
  */
 import { highWord, joinWords } from './words.ts';
 
@@ -68,8 +70,9 @@ export class Backpointers {
   /**
    * Earlier positions of the stream, latest first. Only the first `count` are valid.
    *
-   * This is not a Float64Array, because V8 would load its elements as heap numbers. They would spread to the
-   * position fields of playback, and V8 would then discard the optimized code of the whole write path.
+   * This is not a Float64Array, because V8 would load its elements as doubles instead of small integers.
+   * Storing such a double in one of playback's position fields would change that field's representation, and
+   * V8 would then discard the optimized code of the whole write path.
    */
   readonly positions: number[];
   count = 0;
@@ -97,7 +100,7 @@ export class Backpointers {
     for (let i = 0; i < this.positions.length; i++) {
       const distance = (words[at + (i >> 1)] >>> ((i & 1) * 16)) & DISTANCE_MAX;
       if (distance === NONE) return true;
-      // This also catches UNKNOWN (1), which is a valid distance only in the first slot.
+      // This also catches UNKNOWN (1), which is valid only as the first distance.
       if (distance <= below || distance > position) return false;
       below = distance;
       this.positions[this.count++] = position - distance;

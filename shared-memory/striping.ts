@@ -1,4 +1,4 @@
-/** Maps the positions of a range to its chains, which take them round robin (protocol.md#projection). */
+/** Maps the positions of a range to its chains, round robin (protocol.md#projection). */
 
 /**
  * Returns the address of a position in the storage units of its chain.

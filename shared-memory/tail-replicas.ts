@@ -1,7 +1,8 @@
 /**
- * Reads many entries of the active range within one flight, from the last replica of each chain. Memory is
- * wiped or reclaimed only after all earlier flights have ended (quiescence.ts). It is therefore enough to
- * load the limits once per flight, and the reads need no confirmation.
+ * Reads many entries of the active range within one flight, from the last replica (the "tail") of each chain.
+ * A wipe or reclaim waits for the flights that could still use the memory (quiescence.ts). It is therefore
+ * enough to load each unit's watermark and address limit once per flight, and the reads need no
+ * EntryReader.confirm().
  */
 import type { UnitMemory } from './unit-memory.ts';
 
@@ -21,7 +22,7 @@ export class TailReplicas {
   readonly #from: number;
   readonly #replicas: readonly TailReplica[];
 
-  /** `from` is the first position of the range. Positions are assigned to the replicas round robin. */
+  /** `from` is the first position of the range. `replicas` has the last replica of each chain. */
   constructor(from: number, replicas: readonly Pick<TailReplica, 'unit' | 'start'>[]) {
     this.#from = from;
     this.#replicas = replicas.map((replica) => ({

@@ -1,4 +1,4 @@
-/** The memory of one storage unit: its sizes, its allocation, and a thread's views of its parts. */
+/** The memory of one storage unit: its sizes, its allocation, and a thread's accessors for its parts. */
 import { assert } from './assert.ts';
 import { CHUNK_RECORD_BYTES, ChunkTable } from './chunk-table.ts';
 import { streamHeaderWords } from './entry-layout.ts';
@@ -20,13 +20,17 @@ import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, WORD_BYTES } from './words.t
 export const UNIT_BYTES_MIN = 64 * 1024;
 /** The largest unit in which the byte offset of every entry fits in 31 bits. */
 export const UNIT_BYTES_MAX = 2 ** 31;
+/**
+ * The preferred chunk size. A small unit uses smaller chunks, so that it has about CHUNKS_DEFAULT of them.
+ */
 const CHUNK_BYTES_DEFAULT = 256 * 1024;
 const CHUNKS_MIN = 2;
 const CHUNKS_DEFAULT = 64;
+/** A unit gets one slot for every 64 to 128 of its bytes, because the slot count is a power of two. */
 const BYTES_PER_SLOT = 64;
 /** Limits the per-thread overhead: each thread stores a few numbers for every chunk that a unit can have. */
 const CHUNKS_MAX = 8192;
-/** A unit of at most this size is allocated in full. A larger unit starts at this size and grows. */
+/** A unit starts with enough chunks for this many bytes, or with all its chunks if it is smaller. */
 const INITIAL_BYTES = 8 * 1024 * 1024;
 /** The smallest page size of any supported system, in words. */
 const PAGE_WORDS = 4096 / WORD_BYTES;
@@ -84,6 +88,7 @@ function slotsOffset(chunkCount: number): number {
   return UNIT_HEADER_BYTES + chunkCount * CHUNK_RECORD_BYTES;
 }
 
+/** Returns the byte offset of the first chunk. */
 function areaOffset(chunkCount: number, slotCount: number): number {
   return alignUp(slotsOffset(chunkCount) + slotCount * WORD_BYTES, CACHE_LINE_BYTES);
 }
@@ -112,9 +117,9 @@ export function allocateUnit(sizes: UnitSizes): SharedArrayBuffer {
 }
 
 /**
- * One thread's views of a unit. The views have a fixed length, because views that track a growable buffer
- * are about twenty times slower. `words` and `bytes` are replaced when this thread leases a chunk or
- * locates an entry beyond their end.
+ * One thread's accessors for a unit. Its typed arrays have a fixed length, because arrays that track a
+ * growable buffer are about twenty times slower. `words` and `bytes` are replaced when this thread leases a
+ * chunk or locates an entry beyond their end.
  */
 export class UnitMemory {
   readonly slots: Slots;
@@ -143,7 +148,7 @@ export class UnitMemory {
     );
   }
 
-  /** Extends the views to cover all allocated chunks. Returns whether they were replaced. */
+  /** Extends `words` and `bytes` to cover all allocated chunks. Returns whether they were replaced. */
   readonly extendViews = (): boolean => {
     const length = this.chunks.chunkOffset(this.chunks.allocated());
     if (length <= this.bytes.length) return false;
@@ -152,9 +157,7 @@ export class UnitMemory {
     return true;
   };
 
-  /**
-   * Pre-faults the pages for the bytes [start, end) of a chunk. It is safe while other threads write them.
-   */
+  /** Pre-faults the pages for the bytes [start, end) of a chunk. Other threads may be writing them. */
   prefault(chunk: number, start: number, end: number): void {
     this.extendViews();
     const offset = this.chunks.chunkOffset(chunk);
@@ -187,7 +190,10 @@ export class UnitMemory {
     Atomics.compareExchange(this.words, CLAIMANT, incarnation, 0);
   }
 
-  /** Returns true if the contents are lost or unreliable. The unit cannot be revived, only wiped. */
+  /**
+   * Returns true if the contents are lost or unreliable. Recovery must then replace the unit instead of
+   * moving its actor to another thread.
+   */
   lost(): boolean {
     return Atomics.load(this.words, LOST) !== 0;
   }
@@ -197,8 +203,8 @@ export class UnitMemory {
   }
 
   /**
-   * Resets the memory to an empty unit whose addresses start at `watermark` and that is sealed up to
-   * `epoch`. Returns the new tenancy. Only the claimant may call it, under the conditions of Slots.wipe().
+   * Resets the memory to an empty unit whose addresses start at `watermark`, and seals it up to `epoch`.
+   * Returns the new tenancy. Only the claimant may call it, under the conditions of Slots.wipe().
    */
   wipe(watermark: number, epoch: number): number {
     // Incremented FIRST, so that a reader of the previous unit can detect the wipe.

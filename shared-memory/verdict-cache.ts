@@ -13,13 +13,14 @@ const SLOTS = 2 ** 16;
 /** Only this many leading records of an entry have their verdicts cached. */
 const RECORDS = 10;
 const RECORDS_FACTOR = 2 ** RECORDS;
+/** Higher positions are not cached, because a slot would exceed the 53 bits of a safe integer. */
 const POSITIONS_MAX = 2 ** 43;
 
 export function allocateVerdicts(): SharedArrayBuffer {
   return new SharedArrayBuffer(SLOTS * LONG_BYTES);
 }
 
-/** A view of the cache. With an empty buffer, nothing is cached. */
+/** An accessor for the cache. With an empty buffer, nothing is cached. */
 export class VerdictCache {
   readonly #longs: BigInt64Array;
 
@@ -37,12 +38,11 @@ export class VerdictCache {
     return ((slot % RECORDS_FACTOR) & (1 << index)) !== 0;
   }
 
-  /** Stores the verdicts of all records of an entry, unless a newer entry occupies the slot. */
+  /** Stores the verdicts of an entry's first RECORDS records, unless the slot holds this or a newer entry. */
   put(position: number, committed: readonly boolean[]): void {
     if (position >= POSITIONS_MAX || this.#longs.length === 0) return;
     const at = position % this.#longs.length;
-    // No compareExchange is needed. If two threads race, one entry's verdicts are lost and later
-    // recomputed.
+    // No compareExchange is needed. If two threads race, the lost verdicts are recomputed later.
     if (Math.floor(loadLong(this.#longs, at) / RECORDS_FACTOR) >= position + 1) return;
     let bits = 0;
     const count = Math.min(committed.length, RECORDS);

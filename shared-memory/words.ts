@@ -1,6 +1,7 @@
 /**
- * Size constants and helpers for 32-bit words and 64-bit words ("longs"). Positions are safe integers
- * (below 2^53) in JavaScript and signed 64-bit words in shared memory. BigInts never leave this folder.
+ * Size constants and helpers for 32-bit words and 64-bit words ("longs"). Positions are safe integers (below
+ * 2^53) in JavaScript and signed 64-bit words in shared memory. These helpers convert between the two, so
+ * that callers need no BigInts.
  */
 export const WORD_BYTES = 4;
 export const LONG_BYTES = 8;

@@ -6,13 +6,13 @@
  *    0 +---------------------------------------------------------------+
  *      | number of registers · bytes in the area                       |  written once by allocateRegisters
  *   64 +---------------------------------------------------------------+
- *      | bytes allocated (not reclaimed if the writer dies)            |
+ *      | bytes allocated in the area (they are never freed)            |
  *  128 +---------------------------------------------------------------+
  *      | highest register written (a hint; never too high)             |
  *  192 +---------------------------------------------------------------+
  *      | registers: 0 if unwritten, else 1 + byte offset in the area   |
  *      +---------------------------------------------------------------+
- *      | area: length word, UTF-8 bytes, padding to a word             |
+ *      | area: for each string, its length, UTF-8 bytes and padding    |
  *      +---------------------------------------------------------------+
  */
 import { alignUp, CACHE_LINE_BYTES, raiseWord, WORD_BYTES } from './words.ts';
@@ -111,8 +111,9 @@ export class WriteOnceRegisters {
   }
 
   /**
-   * Returns the highest register that any thread has acted on, so a caller can check with one load whether
-   * it is up to date. A writer that died may have left a written register above it.
+   * Returns the highest index that a completed write() or highest() has seen written, so a caller can check
+   * with one load whether it is up to date. A higher register may be written if its writer has died or is
+   * still in write().
    */
   highestHint(): number {
     return Atomics.load(this.#words, HIGHEST);
@@ -120,7 +121,7 @@ export class WriteOnceRegisters {
 
   /**
    * Returns the highest written register, assuming that there are no gaps. It also raises the hint, so that
-   * no thread acts on a register above the hint.
+   * other threads learn of the register before the caller acts on it.
    */
   highest(): number {
     let index = this.highestHint();
