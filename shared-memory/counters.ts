@@ -1,7 +1,7 @@
 /**
- * Statistics counters in shared memory, with one record per thread. Only the owning thread writes a record.
- * It uses plain stores of doubles, which are much cheaper than atomic stores. The counters are therefore
- * only for display, and no logic may depend on the values that a reader sees.
+ * Statistics counters in shared memory, with one record per thread. Each thread writes only its own record.
+ * It uses plain stores of doubles, which are much cheaper than atomic stores. The counters are therefore only
+ * for display, and no logic may depend on the values that a reader sees.
  */
 import { alignUp, CACHE_LINE_BYTES, LONG_BYTES } from './words.ts';
 
@@ -37,7 +37,7 @@ export class CounterTable<const Names extends readonly string[]> {
   /** Sums the values that `threads` last published. The result may be stale, or mix two publications. */
   read(...threads: number[]): CounterValues<Names[number]> {
     const records = threads.map((thread) => this.recordOf(thread));
-    const sumAt = (index: number) => records.reduce((sum, one) => sum + one[index], 0);
+    const sumAt = (index: number) => records.reduce((sum, record) => sum + record[index], 0);
     const sums = this.#names.map((name, index) => [name, sumAt(index)]);
     return Object.fromEntries(sums) as CounterValues<Names[number]>;
   }

@@ -1,7 +1,7 @@
 /**
- * The idle strategy of a thread: how it waits for work. A thread waits on its doorbell, a word in the
- * thread table that other threads notify ("ring"). Every wait has a timeout, because a sender can die
- * before it rings.
+ * The idle strategy of a thread: how it waits for work. A thread waits on its doorbell, a word in the thread
+ * table that other threads notify after sending it work. Every wait has a timeout, because a sender can die
+ * between those two steps.
  *
  *   work ──▶ spin ──▶ doze ──▶ sleep
  *
@@ -9,8 +9,8 @@
  * spinning for longer could deprive the awaited thread of this core. A doze is a short blocking wait, from
  * which waking is cheap. A sleep is a long wait; in run() it leaves the event loop free.
  *
- *   run(duty)     polls on the event loop, so timers, control messages and file I/O continue
- *   drive(duty)   blocks the thread, including the timers of its event loop
+ *   run()       polls on the event loop, so timers, control messages and file I/O continue
+ *   runSync()   blocks the thread, including the timers of its event loop
  */
 import { performance, setImmediate } from './real-time.ts';
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
@@ -40,21 +40,24 @@ const YIELD_MS = 0.5;
 const DOZE_MS = 2;
 /** The number of idle polls between two reads of the clock. */
 const POLLS_PER_CLOCK_READ = 32;
+/** A thread without work for this long stops spinning and dozes. */
 const SPIN_MS = 0.05;
 
+/** The `done` condition for the dozes of run(), which checks shouldContinue() instead. */
 const NEVER = (): boolean => false;
 
 export class Idle {
   readonly #threads: ThreadTable;
   readonly #thread: ThreadIndex;
+  /** True from run() until its polling loop ends. */
   running = false;
   /**
-   * True while run() sleeps. Only a ring wakes run(), so the thread must stay marked as sleeping even if
-   * runSync() polls in the meantime.
+   * True while run() sleeps. Senders notify only a thread that is marked as sleeping, so the mark must remain
+   * even if runSync() polls in the meantime. Otherwise run() would sleep until its timeout.
    */
   asleep = false;
   #isDetached = false;
-  #workedMs = 0;
+  #lastWorkMs = 0;
 
   constructor(threads: ThreadTable, thread: ThreadIndex) {
     this.#threads = threads;
@@ -66,11 +69,11 @@ export class Idle {
     this.#isDetached = true;
   }
 
-  /** Polls `task` on the event loop until `duty.shouldContinue()` returns false. Returns immediately. */
+  /** Polls `task` on the event loop until `task.shouldContinue()` returns false. Returns immediately. */
   run(task: PollTask): void {
     if (this.running) return;
     this.running = true;
-    this.#workedMs = performance.now();
+    this.#lastWorkMs = performance.now();
     this.#threads.setActive(this.#thread, true);
     setImmediate(() => this.#spin(task));
   }
@@ -78,26 +81,26 @@ export class Idle {
   /** Blocks the thread and polls `task` until `done()` returns true. */
   runSync(task: PollTask, done: () => boolean): void {
     this.#threads.setActive(this.#thread, true);
-    let workedMs = performance.now();
+    let lastWorkMs = performance.now();
     let working = false;
     for (let polls = 1; !done(); polls++) {
       if (task.poll()) working = true;
       if (polls % POLLS_PER_CLOCK_READ !== 0) continue;
       const now = performance.now();
-      if (working) workedMs = now;
+      if (working) lastWorkMs = now;
       working = false;
-      const idleMs = now - workedMs;
+      const idleMs = now - lastWorkMs;
       if (idleMs < SPIN_MS) continue;
       const dozes = idleMs < DOZE_MS;
       const untilMs = now + (dozes ? DOZE_MS : SLEEP_MS_MAX);
-      if (this.#block(task, done, untilMs, dozes)) workedMs = performance.now();
+      if (this.#block(task, done, untilMs, dozes)) lastWorkMs = performance.now();
     }
     if (!this.running || this.asleep) this.#threads.setActive(this.#thread, false);
   }
 
   /**
-   * Blocks until the doorbell rings, a timer is due or the clock reaches `untilMs`. Returns true if it
-   * found work instead. A dozing thread still counts as busy.
+   * Polls once more, and returns true if there was work. Otherwise blocks until the doorbell is notified, a
+   * timer is due or the clock reaches `untilMs`. A dozing thread still counts as active.
    */
   #block(task: PollTask, done: () => boolean, untilMs: number, dozes: boolean): boolean {
     const doorbellValue = this.#threads.prepareToSleep(this.#thread);
@@ -120,13 +123,13 @@ export class Idle {
       const worked = task.poll();
       if (!worked && ++polls % POLLS_PER_CLOCK_READ !== 0) continue;
       const now = performance.now();
-      if (worked) this.#workedMs = now;
+      if (worked) this.#lastWorkMs = now;
       if (now - start >= YIELD_MS || (worked && task.yieldsAfterWork())) break;
       if (worked) continue;
-      const idleMs = now - this.#workedMs;
+      const idleMs = now - this.#lastWorkMs;
       if (idleMs >= DOZE_MS || task.servesIo) return this.#sleep(task);
       if (idleMs < SPIN_MS || !this.#block(task, NEVER, start + YIELD_MS, true)) continue;
-      this.#workedMs = performance.now();
+      this.#lastWorkMs = performance.now();
       if (task.yieldsAfterWork()) break;
     }
     if (task.shouldContinue()) {
@@ -164,7 +167,7 @@ export class Idle {
 
   #wake(task: PollTask): void {
     this.#threads.markAwake(this.#thread);
-    this.#workedMs = performance.now();
+    this.#lastWorkMs = performance.now();
     this.#spin(task);
   }
 }

@@ -3,9 +3,10 @@ import { ENTRY_ALIGNMENT } from './entry-layout.ts';
 import type { EntryReader } from './entry-reader.ts';
 
 /**
- * Retained payloads share buffers of this size. A payload longer than a quarter of it gets its own buffer.
+ * The minimum size of the buffers that payloads are loaded into. retain() leaves a payload there only if it
+ * is at most a quarter of this size.
  */
-const CHUNK_BYTES = 8192;
+const BUFFER_BYTES = 8192;
 
 /** A payload that occupies the range [start, end) of `bytes`. `fields` is a view of the same buffer. */
 export type Payload = Readonly<Pick<PayloadCopy, 'bytes' | 'fields' | 'start' | 'end'>>;
@@ -30,16 +31,17 @@ export class PayloadCopy {
   get payload(): Uint8Array {
     const { buffer } = this.bytes;
     const length = this.end - this.start;
-    const before = this.#payload;
-    const isSame = before.buffer === buffer && before.byteOffset === this.start;
-    if (isSame && before.length === length) return before;
+    const cached = this.#payload;
+    const hasSameStart = cached.buffer === buffer && cached.byteOffset === this.start;
+    if (hasSameStart && cached.length === length) return cached;
     this.#payload = new Uint8Array(buffer, this.start, length);
     return this.#payload;
   }
 
   /**
-   * Copies the payload of the entry that `reader` has located, or its part within [start, end). Returns
-   * false if the payload's length is impossibly large, which means that the memory has been reclaimed.
+   * Copies the payload of the entry that `reader` has located, or its part within [start, end). The copy is
+   * valid only if the reader's confirm() succeeds afterwards, or a flight protects the read. Returns false if
+   * the payload's length is impossibly large, which means that the memory has been reclaimed.
    */
   load(reader: EntryReader, start = 0, end = Number.POSITIVE_INFINITY): boolean {
     const { payloadBytes, payloadOffset } = reader;
@@ -47,7 +49,7 @@ export class PayloadCopy {
     const length = Math.max(0, Math.min(end, payloadBytes) - start);
     if (this.#next + length > this.bytes.length) {
       const capacity = Math.min(2 * length, this.#bytesMax);
-      this.bytes = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, capacity));
+      this.bytes = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES, capacity));
       this.fields = new DataView(this.bytes.buffer);
       this.#next = 0;
     }
@@ -64,12 +66,12 @@ export class PayloadCopy {
    */
   retain(): Payload {
     const length = this.end - this.start;
-    if (length <= CHUNK_BYTES / 4) {
+    if (length <= BUFFER_BYTES / 4) {
       // Keep the next payload aligned like the entries in shared memory, which makes copying faster.
       this.#next = (this.end + ENTRY_ALIGNMENT - 1) & -ENTRY_ALIGNMENT;
       return this;
     }
-    // Use a separate buffer, so that a small retained payload cannot keep a large one in memory.
+    // Use a separate buffer, so that a small retained payload cannot keep this large payload in memory.
     const bytes = Buffer.allocUnsafeSlow(length);
     bytes.set(this.payload);
     return { bytes, fields: new DataView(bytes.buffer), start: 0, end: length };

@@ -1,10 +1,10 @@
 /**
  * Node's real clock and timers, under their usual names. Test frameworks replace the global timers and the
- * exports of `node:timers` with fakes. The library must not use those: a wait for another thread has to
+ * exports of `node:timers` with fakes. The library must not use the fakes: a wait for another thread has to
  * make progress, and a session must not expire because a test advances the clock.
  *
- * Callbacks run in the async context (AsyncLocalStorage) in which this module was loaded, so a timer does
- * not retain the context of the request that happened to start it.
+ * Timer callbacks run in the async context (AsyncLocalStorage) in which this module was loaded, so a timer
+ * does not retain the context of the request that happened to start it.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { performance as nodePerformance } from 'node:perf_hooks';
@@ -33,19 +33,19 @@ export interface Timer {
   unref(): Timer;
 }
 
-// biome-ignore lint/suspicious/noConfusingVoidType: what a promise of nothing resolves to
+// biome-ignore lint/suspicious/noConfusingVoidType: lets the `resolve` of a Promise<void> be a callback
 type Callback = (nothing?: void) => void;
 
 const noop = (): void => {};
 
 /** Detects fake timers: unlike real ones, they do not appear among Node's active resources. */
 function isFaked({ setTimeout, clearTimeout, setImmediate, clearImmediate }: typeof nodeTimers) {
-  const counted = (): number =>
-    process.getActiveResourcesInfo().filter((one) => /^(Timeout|Immediate)$/.test(one)).length;
-  const before = counted();
+  const countTimers = (): number =>
+    process.getActiveResourcesInfo().filter((type) => /^(Timeout|Immediate)$/.test(type)).length;
+  const before = countTimers();
   const timer = setTimeout(noop, 1000);
   const immediate = setImmediate(noop);
-  const isReal = counted() === before + 2;
+  const isReal = countTimers() === before + 2;
   clearTimeout(timer);
   clearImmediate(immediate);
   return !isReal;
@@ -86,7 +86,8 @@ function schedule(callback: Callback, ms: number, repeats: boolean): ScheduledTi
   return wait(true);
 }
 
-const scheduled = {
+/** Replacements for the functions of `node:timers`, built on `scheduler`. */
+const schedulerTimers = {
   setTimeout: (callback: Callback, ms: number): Timer => schedule(callback, ms, false),
   setInterval: (callback: Callback, ms: number): Timer => schedule(callback, ms, true),
   clearTimeout: (timer?: Timer): void => (timer as ScheduledTimer | undefined)?.clear(),
@@ -95,16 +96,16 @@ const scheduled = {
 
 // Copy the functions, because fakes that are installed later replace the properties of the module.
 const timers = {
-  ...(isFaked(nodeTimers) ? scheduled : (nodeTimers as unknown as typeof scheduled)),
+  ...(isFaked(nodeTimers) ? schedulerTimers : (nodeTimers as unknown as typeof schedulerTimers)),
 };
 
 export const { clearTimeout, clearTimeout: clearInterval } = timers;
 
-const ownContext = new AsyncResource('tangolog');
+const rootContext = new AsyncResource('tangolog');
 
 /** Runs `begin` in this module's own async context. Use it to start work that outlives its caller. */
 export function inRootContext<T>(begin: () => T): T {
-  return ownContext.runInAsyncScope(begin);
+  return rootContext.runInAsyncScope(begin);
 }
 
 export function setTimeout(callback: Callback, ms: number): Timer {
@@ -136,6 +137,7 @@ export function tickElapsedMs(): number {
 
 const settled = Promise.resolve();
 
+/** Like the global function, which test frameworks also replace. */
 export function queueMicrotask(task: Callback): void {
   void settled.then(task);
 }

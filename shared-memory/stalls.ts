@@ -6,24 +6,28 @@
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
 import { hasHeartbeat, type ViewTable } from './view-table.ts';
 
+/** Sessions are polled at least every SESSION_POLL_MS_MAX, and POLLS_PER_SESSION times per timeout. */
 const SESSION_POLL_MS_MAX = 50;
 const POLLS_PER_SESSION = 20;
 /**
- * The number of polls that an actor thread may miss. More are allowed before its first heartbeat, because a
- * busy machine can take seconds to start a thread.
+ * An actor thread has stalled after this many polls without a new heartbeat. The second limit applies until
+ * the detector first sees the heartbeat change, because a busy machine can take seconds to start a thread.
  */
-const MISSED_MAX = 6;
-const MISSED_AT_FIRST_MAX = 60;
+const MISSED_POLLS_MAX = 6;
+const MISSED_POLLS_AT_START_MAX = 60;
 
 interface Seen {
   readonly incarnation: number;
   readonly beats: number;
   /** The remaining polls until the thread counts as stalled. */
-  left: number;
+  pollsLeft: number;
 }
 
 type Beats = (thread: ThreadIndex) => number;
-/** Returns how many polls may see an unchanged heartbeat. `isFirst` is true for the thread's first value. */
+/**
+ * Returns how many polls may see an unchanged heartbeat. `isFirst` is true for the first heartbeat value that
+ * the detector sees for a thread.
+ */
 type MissLimit = (beats: number, isFirst: boolean) => number;
 
 export class StallDetector {
@@ -37,28 +41,26 @@ export class StallDetector {
   }
 
   /**
-   * Polls a thread. Returns 'alive' if its heartbeat has changed since the last poll, and otherwise
-   * 'missed'. Returns 'stalled' once, at the poll that reaches the limit.
+   * Polls a thread. Returns 'alive' at its first poll, or if its heartbeat has changed since the last poll.
+   * Otherwise returns 'missed', except that the poll that reaches the limit returns 'stalled'.
    */
   poll(thread: ThreadIndex, incarnation: number): 'alive' | 'missed' | 'stalled' {
     const beats = this.#beatsOf(thread);
     const seen = this.#seen.get(thread);
     const isKnown = seen?.incarnation === incarnation;
-    if (isKnown && seen.beats === beats) return --seen.left === 0 ? 'stalled' : 'missed';
-    this.#seen.set(thread, { incarnation, beats, left: this.#missLimit(beats, !isKnown) });
+    if (isKnown && seen.beats === beats) return --seen.pollsLeft === 0 ? 'stalled' : 'missed';
+    this.#seen.set(thread, { incarnation, beats, pollsLeft: this.#missLimit(beats, !isKnown) });
     return 'alive';
   }
 
   /** Returns the heartbeat value at which the thread has stalled, or undefined if it has not stalled. */
   stalledAt(thread: ThreadIndex, incarnation: number): number | undefined {
     const seen = this.#seen.get(thread);
-    return seen?.incarnation === incarnation && seen.left <= 0 ? seen.beats : undefined;
+    return seen?.incarnation === incarnation && seen.pollsLeft <= 0 ? seen.beats : undefined;
   }
 }
 
-/**
- * Creates a detector for actor threads. Each poll rings the doorbell, so a sleeping thread wakes and beats.
- */
+/** Creates a detector for actor threads. Each poll wakes a sleeping thread, so that it sends a heartbeat. */
 export function actorStallDetector(threads: ThreadTable): StallDetector {
   const beatsOf: Beats = (thread) => {
     const beats = threads.heartbeat(thread);
@@ -66,7 +68,7 @@ export function actorStallDetector(threads: ThreadTable): StallDetector {
     return beats;
   };
   return new StallDetector(beatsOf, (_beats, isFirst) =>
-    isFirst ? MISSED_AT_FIRST_MAX : MISSED_MAX,
+    isFirst ? MISSED_POLLS_AT_START_MAX : MISSED_POLLS_MAX,
   );
 }
 
