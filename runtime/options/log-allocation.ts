@@ -6,6 +6,7 @@ import {
   mailboxBytes,
   nominalBytes,
 } from '../../actors/log-memory.ts';
+import { hostingThreads } from '../../actors/placement.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import { memoryError } from '../log/memory-error.ts';
 
@@ -41,13 +42,14 @@ function smallUnitBytes(sizes: LogSizes): number {
 
 /** Names the options to lower. Storage units use most of the memory, unless `attachMax` is very large. */
 function adviceFor(sizes: LogSizes): string {
-  const { storageUnits, spareUnits, actorThreads, attachMax } = sizes;
+  const { storageUnits, spareUnits, attachMax } = sizes;
   const logBytes = nominalBytes(sizes);
   const units = (storageUnits + spareUnits) * logBytes;
   const mailboxes = mailboxBytes(sizes);
   const wanted = `it needs ${Math.ceil((units + mailboxes) / MIB)} MiB`;
   if (mailboxes > units) {
-    return `${wanted}, lower attachMax=${attachMax} or actorThreads=${actorThreads - 1}`;
+    // Unlike the option, `sizes.actorThreads` includes the housekeeper's thread and the backend thread.
+    return `${wanted}, lower attachMax=${attachMax} or actorThreads=${hostingThreads(sizes)}`;
   }
   const each = `${storageUnits} storageUnits and ${spareUnits} spareUnits of that size`;
   return `${wanted}, lower logBytes=${logBytes}, with ${each}`;
