@@ -1,4 +1,5 @@
 /** Finds shared objects within a value. */
+import { types } from 'node:util';
 import { classOf } from './value-class.ts';
 
 /** Returns the objects that occur more than once in the value, including objects that contain themselves. */
@@ -18,8 +19,9 @@ export function repeatedIn(value: unknown): ReadonlySet<object> {
 }
 
 function childrenOf(value: object): Iterable<unknown> {
-  if (value instanceof Map) return [...value].flat(1);
-  if (value instanceof Set) return value;
+  // Unlike instanceof, these checks also recognize the collections of another realm, such as a vm context.
+  if (types.isMap(value)) return [...value].flat(1);
+  if (types.isSet(value)) return value;
   const found = classOf(value);
   return found === 'Object' || found === 'Array' ? Object.values(value) : [];
 }
