@@ -1,7 +1,8 @@
 /** Object classes: validation of types and names, instantiation, and comparison of options. */
-import { isDeepStrictEqual } from 'node:util';
+import { isDeepStrictEqual, types } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
 import { invalid } from '../records/log.ts';
+import { classOf } from '../values/value-class.ts';
 import type { ObjectBinding, ObjectPlayer } from './object-binding.ts';
 import { ReplicatedObject } from './replicated-object.ts';
 
@@ -145,28 +146,56 @@ export function newObject<O>(
 }
 
 /**
- * Compares options by their own enumerable properties, recursively. Functions are compared by source text,
- * because code that opens an object twice creates new closures each time.
+ * Compares options by their own enumerable properties, recursively, and Maps, Sets, Dates and RegExps by
+ * their contents. Two rules allow code that opens an object twice to create its options anew each time:
+ *
+ * - Functions are compared by source text.
+ * - Within an option that has methods, such as a codec, the contents of Maps, Sets and Dates are ignored.
+ *   They may be working state, such as a cache that has filled since the object was opened.
  */
 export function sameOptions(one: unknown, other: unknown): boolean {
-  return isDeepStrictEqual(withFunctionSources(one ?? {}), withFunctionSources(other ?? {}));
+  return isDeepStrictEqual(comparableCopy(one ?? {}), comparableCopy(other ?? {}));
 }
 
-/**
- * Copies a value, replacing each function with its source text and omitting undefined properties. `copies`
- * handles cycles, which an option such as a codec with a recursive schema may contain.
- */
-function withFunctionSources(value: unknown, copies = new Map<object, object>()): unknown {
-  if (typeof value === 'function') return { text: String(value) };
-  if (typeof value !== 'object' || value === null) return value;
-  const known = copies.get(value);
-  if (known !== undefined) return known;
-  const copy: Record<string, unknown> = Object.create(null);
-  copies.set(value, copy);
-  for (const [name, property] of Object.entries(value)) {
-    if (property !== undefined) copy[name] = withFunctionSources(property, copies);
-  }
-  return copy;
+/** The property in which a comparable copy holds the contents of a Map, Set, Date or RegExp. */
+const CONTENTS = Symbol('contents');
+
+/** Copies options into a form for which isDeepStrictEqual() follows the rules of sameOptions(). */
+function comparableCopy(options: unknown): unknown {
+  // These handle cycles, which an option such as a codec with a recursive schema may contain.
+  const [dataCopies, stateCopies] = [new Map<object, object>(), new Map<object, object>()];
+  const copyOf = (value: unknown, isState: boolean): unknown => {
+    if (typeof value === 'function') return { text: String(value) };
+    if (typeof value !== 'object' || value === null) return value;
+    const copies = isState ? stateCopies : dataCopies;
+    const known = copies.get(value);
+    if (known !== undefined) return known;
+    const copy: Record<string | symbol, unknown> = Object.create(null);
+    copies.set(value, copy);
+    if (types.isRegExp(value)) copy[CONTENTS] = String(value);
+    else if (!isState) copy[CONTENTS] = contentsOf(value, (element) => copyOf(element, false));
+    const holdsState = isState || (value !== options && hasMethods(value));
+    for (const [name, property] of Object.entries(value)) {
+      if (property !== undefined) copy[name] = copyOf(property, holdsState);
+    }
+    return copy;
+  };
+  return copyOf(options, false);
+}
+
+/** Returns the time of a Date, a copy of a Map or a Set, and undefined for any other object. */
+function contentsOf(value: object, copyOf: (element: unknown) => unknown): unknown {
+  if (types.isDate(value)) return value.getTime();
+  if (types.isSet(value)) return new Set(Array.from(value, copyOf));
+  if (!types.isMap(value)) return undefined;
+  return new Map(Array.from(value, ([key, element]) => [copyOf(key), copyOf(element)]));
+}
+
+/** Returns true for a plain object that has a function property, or an instance of a custom class. */
+function hasMethods(value: object): boolean {
+  const className = classOf(value);
+  if (className !== 'Object') return className === undefined;
+  return Object.values(value).some((property) => typeof property === 'function');
 }
 
 /** Throws ERR_TYPE_MISMATCH if the requested type name differs from the stored one. */
