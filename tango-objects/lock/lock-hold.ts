@@ -14,6 +14,7 @@ export interface LockHolder {
 /** The calls into LockTable that a LockHold needs, bound to one request. */
 interface HeldLock {
   isHeld(): boolean;
+  /** Returns true while a transaction function is running in this thread. */
   isInBody(): boolean;
   release(): Promise<boolean>;
   releaseSync(): boolean;
@@ -23,18 +24,20 @@ interface HeldLock {
  * An acquired lock, as returned by {@link TangoLock.acquire}. Call {@link release} when you are done, or
  * declare it with `await using`.
  *
- * A thread loses its locks if its event loop is blocked for `sessionTimeoutMs`. Its pending changes, or
- * else its next change of any object, are then rejected once with `ERR_SESSION_EXPIRED`. Later changes
- * belong to a new session, so acquire the lock again first. To protect resources outside the log, use
- * {@link token}. See docs/guides/sessions.md.
+ * A thread loses its locks if its event loop is blocked for `sessionTimeoutMs`. Its changes of any object
+ * then fail with `ERR_SESSION_EXPIRED`, until one call has reported that error or the thread has released
+ * everything that it lost. Later changes succeed without the lock, so acquire the lock again first. To
+ * protect resources outside the log, use {@link token}. See docs/guides/sessions.md.
  */
 export class LockHold implements AsyncDisposable {
   /**
    * The fencing token, which is greater than the token of every earlier holder. Pass it to external
    * resources, and have them reject a token that is lower than one they have seen. This is necessary
-   * because a stalled thread may not know yet that it has lost the lock.
+   * because a stalled thread may not know yet that it has lost the lock. With several `permits`, concurrent
+   * holders have different tokens, so this check would also reject a holder that still has the lock.
    */
   readonly token: number;
+  /** Records that the application relies on the thread's session, until giveBack() is called. */
   readonly #session: SessionHold;
   readonly #lock: HeldLock;
 
@@ -45,7 +48,10 @@ export class LockHold implements AsyncDisposable {
     this.#lock = lock;
   }
 
-  /** True until the lock is released, or lost because the thread's session expired. It is linearizable. */
+  /**
+   * True until the lock is released, or lost because the thread's session expired. With etcd, await
+   * {@link Tango.sync} first to see whether another process has ended the session.
+   */
   get isHeld(): boolean {
     return this.#lock.isHeld();
   }

@@ -5,9 +5,9 @@
  *
  *   held       its last token and its queue. The first `permits` requests in the queue hold the lock.
  *   released   its last token, while it is among the IDLE_MAX most recently released locks
- *   forgotten  nothing. Its next token is above the floor, the highest token of any forgotten lock.
+ *   forgotten  nothing. Its next token is above the "floor", the highest token of any forgotten lock.
  *
- * Adding or removing a request is O(1), and a rollback costs as much as the changes that it undoes.
+ * Adding or removing a request is O(1), and a rollback is proportional to the changes that it undoes.
  */
 import { checkStoredArray, checkStoredFields } from '../../common/unknown-format.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -53,7 +53,7 @@ interface LockQueue {
   readonly length: number;
 }
 
-/** The tokens of released locks, which a checkpoint stores before the requests. */
+/** The floor and the last tokens of the released locks. A checkpoint stores them before the requests. */
 interface Released {
   readonly floor: number;
   readonly idle: readonly (readonly [lock: string, token: number])[];
@@ -61,8 +61,8 @@ interface Released {
 
 /**
  * A request in a checkpoint, which lists requests in the order in which they were made. `token` is the
- * lock's last token. The last two fields are omitted if there is one permit. `own` is the request's token,
- * or 0 if it waits.
+ * lock's last token. `own` is the request's own token, or 0 if the request waits. `permits` and `own` are
+ * omitted if there is one permit.
  */
 type SavedRequest = readonly [
   lock: string,
@@ -119,6 +119,7 @@ export class LockQueues {
     return queue === undefined ? 0 : Math.max(0, queue.length - queue.permits);
   }
 
+  /** Returns true if a new request would hold the lock immediately. */
   isFree(lock: string): boolean {
     const queue = this.#queues.get(lock);
     return queue === undefined || queue.length < queue.permits;
@@ -260,7 +261,7 @@ export class LockQueues {
     );
   }
 
-  /** Restores the slices that freeze() produced. This object must be empty. */
+  /** Restores the slices that freeze() produced into this empty object, and then calls `end`. */
   restoring(end: (ended: readonly SessionId[]) => void): Restoring {
     const take = (saved: SavedRequest): void => {
       checkStoredArray('state', 'locks', saved, SAVED_REQUEST_LENGTH);
@@ -280,6 +281,7 @@ export class LockQueues {
     });
   }
 
+  /** Remembers the last token of a released lock, and forgets the oldest such lock beyond IDLE_MAX. */
   #release(lock: string, token: number): void {
     this.#idle.set(lock, token);
     if (this.#idle.size <= IDLE_MAX) return;

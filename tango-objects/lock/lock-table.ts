@@ -30,7 +30,10 @@ import { LockHold, type LockHolder } from './lock-hold.ts';
 import { type Holder, LockQueues, type Request } from './lock-queues.ts';
 import { LockWaiters } from './lock-waiters.ts';
 
-/** Operation codes, as stored in the log. GIVE_UP releases a lock or withdraws a waiting request. */
+/**
+ * Operation codes, as stored in the log. REQUEST joins a lock's queue, and TRY joins it only if the lock is
+ * free. GIVE_UP releases a lock or withdraws a waiting request.
+ */
 export const REQUEST = 0;
 const TRY = 1;
 const GIVE_UP = 2;
@@ -53,7 +56,7 @@ type Operation =
       lock: string,
       permits?: number,
     ]
-  /** The session has ended, so its requests for these locks are removed. */
+  /** Removes an ended session's requests for these locks. `isDead` means that its thread has exited. */
   | readonly [typeof END_SESSION, session: SessionId, isDead: boolean, locks: readonly string[]];
 
 /** The options with which a thread has opened a lock. */
@@ -76,7 +79,7 @@ export function describeOperation(operation: unknown): unknown {
   return { [what]: incarnationOf(session) };
 }
 
-/** The results of a request that gets no token. Tokens are positive. */
+/** The results of a request that gets no token. Tokens are positive. EXPIRED refers to the session. */
 const NOT_GRANTED = 0;
 const EXPIRED = -1;
 const PERMITS_MISMATCH = -2;
@@ -221,9 +224,10 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   /**
-   * Returns false if the operation need not be appended. Two kinds of operation are appended although they
-   * may change nothing: a request of an ended session, so that its thread learns of the end, and the
-   * GIVE_UP of an abandoned request, because that request may still reach the log.
+   * Returns false if the operation need not be appended. Some operations are appended although they may
+   * change nothing. A request that will be rejected, for an ended session or for different permits, is
+   * appended so that apply() reports the reason. The GIVE_UP of an abandoned request is appended because
+   * that request may still reach the log.
    */
   protected override hasEffect(operation: Operation): boolean {
     if (operation[0] === END_SESSION) return true;
@@ -288,6 +292,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return this.#queues.tryOut();
   }
 
+  /** Appends a request's operation. `term` is the session generation, by default the current one. */
   #send<R>(kind: RequestKind, request: OwnRequest, term?: number): Promise<R> {
     const change = () => this.change<R>(operationOf(kind, request), [request.lock], term);
     return this.#binding.withDurability(request.durability, change);
@@ -332,7 +337,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   /**
    * Withdraws a request after an error. The request may be queued or may even hold the lock, unless `error`
-   * shows that it was rejected.
+   * shows that the request was rejected.
    */
   async #abandon(request: OwnRequest, error: unknown): Promise<void> {
     if (isFull(error) || (error as TangoError).code === 'ERR_INVALID_ARGUMENT') return;
@@ -395,7 +400,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   /**
    * Returns the operation that ends a dead holder's session, if the lock is taken and has such a holder.
-   * This saves tryAcquire() from failing until another thread notices the death.
+   * Without it, tryAcquire() would keep failing until the periodic session check noticed the death.
    */
   #endDeadHolderOperation(lock: string): Operation | undefined {
     this.ready(lock);

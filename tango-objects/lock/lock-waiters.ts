@@ -1,6 +1,6 @@
 /**
  * This thread's requests that wait for a lock. There may be thousands, so a release wakes only the new
- * holder, and other changes wake none.
+ * holder. All are woken only if the thread's session ends or the view is restored from a checkpoint.
  */
 import { unlessAborted } from '../../runtime/log/abort.ts';
 import { beginWait } from '../../runtime/log/endless-waits.ts';

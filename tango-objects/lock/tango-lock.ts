@@ -33,12 +33,14 @@ const PERMITS_MAX = 65_536;
  * thread that acquires it twice waits for itself. See docs/guides/sessions.md.
  *
  * When a thread closes the log, dies, or blocks its event loop for `sessionTimeoutMs`, its locks are
- * released and its waiting requests are removed. Any other thread that uses locks does this.
+ * released and its waiting requests are removed. Any thread that uses locks can write this to the log, so
+ * the release is delayed while the event loops of all such threads are blocked.
  *
- * An unused lock costs nothing and need not be dropped, so you can have one per order, user or file. Every
- * operation is O(1); a checkpoint and the end of a session are O(n) in the requests for all locks. In a
- * transaction, any read of a lock conflicts with every change of that lock. {@link TangoObject} lists the
- * errors that every object can throw.
+ * An unused lock costs nothing and need not be dropped, so you can have one per order, user or file.
+ * Operations are O(1), except that `holders` and a failing `tryAcquire` visit every holder. A checkpoint
+ * and the end of a session are O(n) in the requests for all locks. In a transaction, any read of a lock
+ * conflicts with every change of that lock. {@link TangoObject} lists the errors that every object can
+ * throw.
  */
 export class TangoLock {
   static readonly typeName: string = 'lock';
@@ -70,7 +72,8 @@ export class TangoLock {
 
   /**
    * The current holder, or `undefined` if the lock is not held. With several permits, it is the earliest
-   * of the holders. It is linearizable, like every read.
+   * of the holders. Like every read, it is synchronous and sees every completed change. With etcd, await
+   * {@link Tango.sync} first to see the latest changes of other processes.
    */
   get holder(): LockHolder | undefined {
     return this.#locks.holder(this.name);
@@ -113,8 +116,9 @@ export class TangoLock {
   }
 
   /**
-   * Acquires the lock if it is free. Otherwise resolves to `undefined`, without waiting for the holder. In
-   * a transaction, it behaves like {@link tryAcquireSync}.
+   * Acquires the lock if it is free, which means that it has fewer holders than `permits`. Otherwise
+   * resolves to `undefined`, without waiting for a release. In a transaction, it behaves like
+   * {@link tryAcquireSync}.
    *
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
@@ -123,8 +127,8 @@ export class TangoLock {
   }
 
   /**
-   * Acquires the lock if it is free, and otherwise returns `undefined`. It blocks for the log, but not for
-   * the holder.
+   * Acquires the lock if it is free, and otherwise returns `undefined`. It blocks until the request is in
+   * the log, but does not wait for a release.
    *
    * In a transaction, the lock is held once the transaction commits. If the transaction fails with
    * `ERR_TIMEOUT`, its outcome is unknown: check {@link LockHold.isHeld} on the hold that this call

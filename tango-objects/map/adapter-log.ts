@@ -1,4 +1,4 @@
-/** The interface between a map and the stores in adapters/, beyond the map's own methods. */
+/** The interface between a map and the code in adapters/, beyond the map's own methods. */
 import type { Durability } from '../../runtime/log/durability.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 

@@ -1,6 +1,6 @@
 /**
  * Handles expiry for one read of many map entries. The read uses a single timestamp, skips the entries that
- * are due at that time, and reports them for deletion.
+ * are due at that time, and reports them for deletion. map-expiry.ts defines "due" and "expired".
  */
 import type { DueEntry, MapExpiry } from './map-expiry.ts';
 import type { RangeCursor } from './range-cursor.ts';
@@ -15,6 +15,7 @@ export class ExpiryScan<K> {
   readonly #now: number;
   /** The entries found due since the last expireSkipped(). */
   #due: DueEntry<K>[] = [];
+  /** How many more due entries this read may record for deletion. */
   #remaining: number;
 
   /** If `expiry` is undefined, no entry is due. */
@@ -25,7 +26,7 @@ export class ExpiryScan<K> {
       expiry?.time.body === undefined ? EXPIRED_PER_READ_MAX : EXPIRED_PER_TRANSACTION_READ_MAX;
   }
 
-  /** Returns true if the entry is due and must be skipped, and records it for expireSkipped(). */
+  /** Returns true if the entry is due and must be skipped, and records it unless the limit is reached. */
   skipIfDue(key: K, deadline: number): boolean {
     if (deadline > this.#now) return false;
     if (this.#remaining > 0) {
@@ -37,6 +38,7 @@ export class ExpiryScan<K> {
 
   /** Moves the cursor to the next entry that is not due. Returns false if there is no such entry. */
   advance(cursor: Cursor<K, unknown>): boolean {
+    // Once no more entries can be recorded, let the cursor skip the due entries, which is faster.
     while (cursor.advance(this.#remaining > 0 ? BEFORE_ALL_DEADLINES : this.#now)) {
       if (cursor.deadline > this.#now) return true;
       this.skipIfDue(cursor.key, cursor.deadline);

@@ -43,7 +43,7 @@ export class KeyIndexes<K, V> {
   set(key: K, value: () => V): void {
     const id = keyIdOf(key);
     const existing = this.#records.get(id);
-    const indexValues = this.#definitions.map((one) => indexValuesOf(one, key, value));
+    const indexValues = this.#definitions.map((index) => indexValuesOf(index, key, value));
     this.#put(id, {
       key: existing?.key ?? key,
       order: existing?.order ?? this.#nextOrder++,
@@ -63,12 +63,12 @@ export class KeyIndexes<K, V> {
 
   clear(): void {
     const before = this.#indexes;
-    const record = this.#records;
+    const records = this.#records;
     this.#indexes = this.#names.map((name, i) => new MapIndex(name, i, this.#order, this.#entries));
     this.#records = new GrowingMap();
     this.#undo?.push(() => {
       this.#indexes = before;
-      this.#records = record;
+      this.#records = records;
     });
   }
 
@@ -92,12 +92,12 @@ export class KeyIndexes<K, V> {
     return nestable(
       () => {
         this.#undo = undefined;
-        for (const one of undo.reverse()) one();
+        for (const step of undo.reverse()) step();
         this.#undo = before;
         this.#nextOrder = nextOrder;
       },
       () => {
-        for (const one of undo) before?.push(one);
+        for (const step of undo) before?.push(step);
         this.#undo = before;
       },
     );

@@ -40,7 +40,8 @@ export interface RangeOptions<K> {
    */
   readonly reverse?: boolean | undefined;
   /**
-   * The number of entries to skip at the start of the range. Skipping is O(log n).
+   * The number of entries to skip at the start of the range. Skipping is O(log n), plus time for any
+   * entries there that are past their deadline.
    * @default `0`
    */
   readonly offset?: number | undefined;

@@ -11,6 +11,7 @@ export class ValueLocation<K> implements ApplyContext {
   readonly key: K;
   /** The position of the log entry that set the key. */
   readonly version: number;
+  // These four fields are the location, as defined by LogReference.
   readonly position: number;
   readonly index: number;
   readonly update: number;

@@ -32,10 +32,11 @@ export interface ExpiringMap<K> {
 export class MapExpiry<K> implements Sweepable {
   readonly id: Sweepable['id'];
   readonly object: unknown;
+  /** The clock and the sweep timer. `time.body` is the running transaction, if there is one. */
   readonly time: ObjectTime;
   /**
-   * The thread whose sweep was most recently applied, if any was since this thread's last check. It is not
-   * part of the replicated state.
+   * The thread whose sweep the view applied last, or undefined if the view has applied no sweep since the
+   * last call of #isOtherThreadSweeping(). It is not part of the replicated state.
    */
   sweeper: number | undefined;
   readonly #map: ExpiringMap<K>;
@@ -94,8 +95,9 @@ export class MapExpiry<K> implements Sweepable {
    * Expires the entries that a read has skipped: within the current transaction if there is one, and
    * otherwise in the background.
    *
-   * @param hasMore True if the read skipped more entries than `due` lists. The transaction then counts as a
-   *   change of every key, so that no transaction that saw one of those entries can commit after it.
+   * @param hasMore True if the read may skip due entries that `due` does not list. The current transaction
+   *   then counts as a change of every key, so that no transaction that saw such an entry as present can
+   *   commit after it.
    */
   expire(due: readonly DueEntry<K>[], hasMore = false): void {
     const { body } = this.time;
@@ -131,8 +133,8 @@ export class MapExpiry<K> implements Sweepable {
   }
 
   /**
-   * Returns true if another thread is sweeping. The thread that swept last continues; another thread takes
-   * over only after a check that finds no sweep since the previous check.
+   * Returns true if another thread has swept since the previous call, and resets `sweeper`. The thread that
+   * swept last therefore continues, and this thread takes over only if that thread stops.
    */
   #isOtherThreadSweeping(): boolean {
     const { sweeper } = this;
@@ -141,8 +143,8 @@ export class MapExpiry<K> implements Sweepable {
   }
 
   /**
-   * Sends the entries in #pendingExpiries, one transaction at a time. Entries found meanwhile go in the next
-   * one.
+   * Sends the entries in #pendingExpiries, one transaction at a time. Entries that are found meanwhile are
+   * sent in a later transaction.
    */
   #send(): void {
     if (this.#isSending || this.#pendingExpiries.size === 0) return;
@@ -176,8 +178,8 @@ export class MapExpiry<K> implements Sweepable {
   }
 
   /**
-   * The function of a background transaction. Expires one slice of `due`, and returns the entries of that
-   * slice.
+   * Expires as many entries of `due` as fit in one slice, and returns those entries. Runs in a background
+   * transaction.
    */
   #deleteSlice(due: Iterable<DueEntry<K>>, sweeper?: number): DueEntry<K>[] {
     const { entries, ready, writeSync } = this.#map;

@@ -44,13 +44,14 @@ export const IN_MEMORY_SIZES: EntrySizes = {
  * Returns the size estimates for a map whose values are in the log.
  *
  * @param read Returns the operation that stored a value, or undefined if it was trimmed. In that case a
- *   removal counts only the entry, and an overwrite is assumed to leave the size unchanged.
+ *   removal counts only the key and its location, and an overwrite is assumed to leave the size unchanged.
  */
 export function inLogSizes(
   read: (stored: StoredValue) => Operation<unknown> | undefined,
 ): EntrySizes {
   const valueSize = (key: unknown, value: unknown) => logValueSize(key, [SET, key, value]);
   const added = (key: unknown, value: unknown, deadline: number) => {
+    // The same fields as in TangoLogMap.stateOf().
     const entry = [key, TYPICAL_POSITION, TYPICAL_POSITION, 0, 0, TYPICAL_POSITION];
     return entrySize(entry, deadline) + valueSize(key, value);
   };

@@ -14,13 +14,13 @@ import type { IndexDefinition } from './map-options.ts';
 import type { RowShape } from './range-cursor.ts';
 import type { VersionedEntries } from './versioned-entries.ts';
 
-/** An entry's encoded values in one index, or the error that the index function threw. */
+/** An entry's encoded values in one index, the index function's error, or undefined if it is left out. */
 export type IndexValues = ObjectKey | ObjectKey[] | { readonly cause: unknown } | undefined;
 
 /** What the indexes store about one key of the map. */
 export interface IndexedKey<K> {
   readonly key: K;
-  /** The key's position in insertion order. */
+  /** A sequence number that gives the insertion order of the keys. */
   readonly order: number;
   /** The entry's index values, with one element per index of the map. */
   readonly indexValues: readonly IndexValues[];
@@ -36,6 +36,7 @@ export type KeyOrder<K> = (
   other: Omit<IndexedKey<K>, 'indexValues'>,
 ) => number;
 
+/** Lets a RangeCursor read the sorted tree of an index. */
 export const INDEX_ROWS: RowShape = {
   bound: ({ value }: Row<unknown>) => value,
   key: ({ key }: Row<unknown>) => key,

@@ -21,6 +21,7 @@ export const TOUCH = 9;
 export const EXPIRE = 10;
 export const CLEAR_RANGE = 11;
 
+/** The maximum array length of each operation. */
 export const MAP_OPERATIONS = new OperationTable('map', {
   [SET]: 3,
   [SET_IF_ABSENT]: 3,
@@ -76,7 +77,7 @@ export type ClearRange = readonly [typeof CLEAR_RANGE, range: KeyRange, now: num
 
 /**
  * Copies a value of a TangoLogMap to the end of the log, so that its old entry can be trimmed. The three
- * numbers identify the old location.
+ * numbers identify the old location (see LogReference).
  */
 export type Relocate<K> = readonly [
   typeof RELOCATE,
@@ -88,8 +89,9 @@ export type Relocate<K> = readonly [
 ];
 
 /**
- * A value as the view stores it. With a codec it is the encoded bytes, so that all views are identical
- * whether or not they have the codec. In a TangoLogMap it is the value's location in the log.
+ * A value as an operation or a view stores it. With a codec it is the encoded bytes, so that all views are
+ * identical whether or not they have the codec. The view of a TangoLogMap stores the value's location in the
+ * log instead.
  */
 export type StoredValue = unknown;
 

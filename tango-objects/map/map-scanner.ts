@@ -1,7 +1,7 @@
 /**
  * The reads of a map that visit many entries: iteration, ranges, index lookups and getMany(). Each read sees
- * the entries at a single moment (ExpiryScan), so no entry expires in the middle of a read. A read skips
- * expired entries, and then deletes them with expireSkipped(), which may change the view.
+ * the entries at a single moment (ExpiryScan), so no entry becomes due in the middle of a read. A read skips
+ * the due entries, and then deletes them with expireSkipped(), which may change the view.
  */
 import { invalid } from '../../common/arguments.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
@@ -35,7 +35,7 @@ export class MapScanner<K, V> {
     this.#map = map;
   }
 
-  /** Returns the value of each key, or undefined for a key that is absent or has expired. */
+  /** Returns the value of each key, or undefined for a key that is absent or due. */
   getMany(keys: readonly K[]): (V | undefined)[] {
     const map = this.#map;
     const scan = this.#startScan();
@@ -67,7 +67,7 @@ export class MapScanner<K, V> {
     return Object.assign(entries, { seek: (key: unknown) => cursor.seek(normalizeKey(key)) });
   }
 
-  /** Counts the entries within `range`, including expired entries that have not been deleted yet. */
+  /** Counts the entries within `range`, including the entries that are due. */
   count(range: KeyRange): number {
     const { remaining } = this.#rangeCursor(range, false);
     return Math.min(Math.max(0, remaining - (range.offset ?? 0)), range.limit ?? remaining);
@@ -111,7 +111,7 @@ export class MapScanner<K, V> {
     return new RangeCursor(outlivesChanges ? tree.snapshot() : tree.root, range, shape);
   }
 
-  /** Lazily yields `pick(entry)` for up to `limit` entries, and skips those that `scan` finds expired. */
+  /** Lazily yields `pick(entry)` for up to `limit` entries, and skips the entries that are due. */
   #iterate<T>(
     pick: (entry: Cursor<K, StoredValue>) => T,
     cursor = this.#map.entries.cursor(),

@@ -40,6 +40,7 @@ import {
 import { checkMapOptions, type MapOptions, type ValueCodec } from './map-options.ts';
 import { mapCursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
 
+/** An entry that was parsed from a checkpoint. */
 export type StoredEntry<K> = readonly [
   key: K,
   kept: StoredValue,
@@ -60,12 +61,14 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   readonly #binding: ObjectBinding;
   /** Whether the view stores the values, as opposed to their locations in the log. */
   readonly #hasValues: boolean;
+  /** The map's entries. */
   protected readonly stored: VersionedEntries<K, StoredValue>;
   protected readonly valueCodec: ValueCodec<V> | undefined;
   /** True if keys and values need no conversion: the map is unsorted, in memory, and has no codec. */
   protected readonly isPlain: boolean;
   /** Undefined until the map has a deadline, and always in a snapshot, where nothing expires. */
   protected expiry: MapExpiry<K> | undefined;
+  /** Creates empty indexes. Returns undefined if the map was opened without `indexes`. */
   protected readonly newIndexes: () => KeyIndexes<K, V> | undefined;
   /** Undefined if the map has no indexes, or if a TangoLogMap has not built them yet. */
   protected indexes: KeyIndexes<K, V> | undefined;
@@ -143,14 +146,14 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
       checkVersion(operation[3]);
   }
 
-  /** @internal A plain SET always has an effect, unless a subclass overrides hasEffect(). */
+  /** @internal A SET always has an effect, unless a subclass overrides hasEffect(). */
   protected override [MAY_LACK_EFFECT](operation: Operation<K>): boolean {
     return operation[0] !== SET || this.hasEffect !== MapView.prototype.hasEffect;
   }
 
   /**
-   * Returns false if apply() would change nothing. Both methods read operations by index, because
-   * destructuring uses iterators, which are slow until V8 has optimized the code.
+   * Returns false if apply() would change nothing. This method and apply() read operations by index,
+   * because destructuring uses iterators, which are slow until V8 has optimized the code.
    */
   protected override hasEffect(operation: Operation<K>): boolean {
     const entries = this.stored;
@@ -176,7 +179,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   protected apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
-    // A plain SET is the hot path, so it is validated inline.
+    // SET is the hot path, so it is validated inline.
     if (operation?.[0] !== SET || operation.length !== 3) MAP_OPERATIONS.check(operation);
     let deadline = NEVER;
     switch (operation[0]) {

@@ -1,5 +1,6 @@
 /**
- * A cursor over a range of a sorted tree. It works by rank, so counting, skipping and seeking are O(log n).
+ * A cursor over a range of a sorted tree. It works by rank, an entry's zero-based index in sorted order, so
+ * counting, skipping and seeking are O(log n). Skipping also visits each skipped entry that is due.
  */
 import { compareKeys } from '../collections/key-order.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
@@ -24,9 +25,9 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
   /** The ranks within the bounds are [#from, #to). */
   readonly #from: number;
   readonly #to: number;
-  /** The cursor lies between two entries. This is the number of entries below it. */
+  /** The cursor lies between two entries. This is the number of entries that sort before the cursor. */
   boundary: number;
-  /** The leaf of the current entry, the ranks that the leaf covers, and the entry's row in the leaf. */
+  /** The leaf of the current entry, the ranks that the leaf covers, and the entry's index in the leaf. */
   #leaf: SortedNode<unknown>;
   #leafFrom = 0;
   #leafTo = 0;

@@ -55,10 +55,12 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   /**
    * Returns the value of a key, or `undefined` if the key is absent or its deadline has passed.
    *
-   * Like every read, it is synchronous and linearizable: it first applies any new changes from the log, and
-   * blocks only if another thread is in the middle of writing an entry. The value is deeply frozen. If it
-   * contains something that cannot be frozen (a `Date`, a `Map`, bytes), or the map has a codec, the caller
-   * gets its own copy instead.
+   * Like every read, it is synchronous and sees every completed change. With etcd, await {@link Tango.sync}
+   * first to see the latest changes of other processes. It may block briefly, until this thread's pending
+   * changes, or an entry that another thread is writing, are in the log.
+   *
+   * The value is deeply frozen. If it contains something that cannot be frozen (a `Date`, a `Map`, bytes),
+   * or the map has a codec, the caller gets its own copy instead.
    */
   get(key: K): V | undefined {
     // Fast path for the most frequent call. It makes few calls, so that V8 inlines them.
@@ -86,7 +88,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return this.valuesOf(Array.from(keys, (key) => this.keyOf(key)));
   }
 
-  /** Returns true if the key exists, even if its value is `undefined`. */
+  /** Returns true if the key exists and its deadline has not passed, even if its value is `undefined`. */
   has(key: K): boolean {
     const normalized = this.keyOf(key);
     this.ready(normalized);
@@ -125,8 +127,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /**
    * Returns the entries that have `value` in a secondary index, in the map's order. Index values are
-   * compared like keys, and `undefined` matches nothing. In a transaction, it conflicts with every change
-   * of the map.
+   * compared like keys, and `undefined` matches nothing. In a transaction, the call conflicts with every
+   * change of the map.
    *
    * @param index The name of an index in {@link MapOptions.indexes}.
    * @throws `ERR_INVALID_ARGUMENT` if there is no such index, or if the index function threw (see `cause`)
@@ -184,7 +186,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   /**
    * Iterates over the `[key, value]` pairs as they are at this call. Later changes and expiry do not affect
    * the iterator. It is lazy, costs O(1) per entry, and may be abandoned. While you hold it, it retains
-   * that state in memory.
+   * that state of the map in memory.
    */
   entries(): IterableIterator<[K, V]> {
     this.ready();
@@ -384,8 +386,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /**
-   * @internal For imports. Like setIfAbsent(), but sets the deadline even if the key existed. The deadline
-   *   is a separate change, because the value alone may have the maximum size of a change.
+   * @internal Adds an entry of an imported file, like setIfAbsent(). The deadline is a separate change,
+   *   because the value alone may have the maximum size of a change. It is set even if the key existed.
    */
   async importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
     const normalized = this.keyOf(key);
@@ -446,6 +448,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return this.transact(() => this.#changeIfSync(copy as Operation<K>));
   }
 
+  /** The blocking variant of #changeIf(). */
   #changeIfSync(operation: Operation<K>): boolean {
     const key = operation[1] as K;
     this.#binding.time?.learnDeadlines();
@@ -462,7 +465,10 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return ttlMs === undefined ? NEVER : this.#deadlineIn(ttlMs);
   }
 
-  /** Returns the deadline `ttlMs` from now. Snapshots have no clock; there the write fails later. */
+  /**
+   * Enables expiry, and returns the deadline `ttlMs` from now. A snapshot has no clock, but it rejects the
+   * change anyway.
+   */
   #deadlineIn(ttlMs: number): number {
     this.watchDeadlines();
     return (this.#binding.time?.now() ?? 0) + Math.ceil(ttlMs);

@@ -26,9 +26,9 @@ export const LOG_MAP_ENTRY_LENGTH = 7;
  * {@link Tango.map} and `values: 'log'`. It has the same methods and conflicts as {@link TangoMap}.
  *
  * Each thread holds the keys, plus about 150 bytes per key. A read copies a few KB from the log, which on
- * disk usually means reading the file, and decodes the value. The values must fit in the log, and should
- * fill at most a third of it. Above half, compaction writes several times as much as the application,
- * because it has to copy the live values.
+ * disk usually means reading the file, and decodes the value. If the log has a size limit, the values
+ * should fill at most a third of it. Above half, compaction writes several times as much as the
+ * application, because it has to copy the live values.
  *
  * An iterator reads the values one by one, as they were when it was created. Outside a transaction, it
  * throws `ERR_TRIMMED` if such a value has since been overwritten and trimmed. {@link TangoObject} lists
@@ -62,7 +62,8 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
 
   /**
    * Returns the entries that have `value` in a secondary index, like {@link TangoMap.find}. If this thread
-   * loaded the map from a checkpoint, the first call reads all values from the log to build the indexes.
+   * loaded the map from a checkpoint, its first `find`, `range` or `count` reads all values from the log to
+   * build the indexes.
    *
    * @throws `ERR_INVALID_ARGUMENT` if there is no such index, or the index function failed for an entry.
    */
@@ -102,7 +103,10 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return at;
   }
 
-  /** Reads the value that `kept` refers to, even if the key has been set again since. */
+  /**
+   * Reads the value at `location`, even if the key has been set again since. If the location was trimmed,
+   * reads the relocated copy, or throws ValueTrimmedError if the key has changed.
+   */
   protected override read(location: ValueLocation<K>): V {
     const found = this.tryOperationAt(location.at);
     if (found !== undefined) return this.#valueOf(found) as V;
@@ -135,6 +139,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return [key, { position, index, update, from }, version, deadline];
   }
 
+  /** A rollback also discards indexes that were first built from the speculative state. */
   protected override tryOut(): Undo {
     const { indexes } = this;
     const undo = super.tryOut();

@@ -10,9 +10,12 @@ import { ReplicatedMap } from './replicated-map.ts';
  * transactions. Entries can expire (docs/guides/expiry.md) and can be found through secondary indexes.
  *
  * Primitive keys are compared as in a `Map`. Object keys are equal if they have the same properties in the
- * same order. A key has at most 65,536 characters, or that many encoded bytes. Iteration is in insertion
- * order. In a transaction, reading a key conflicts only with changes of that key and with `clear`, while
- * `size` and iteration conflict with every change.
+ * same order. A string key has at most 65,536 characters, and any other key at most 65,536 encoded bytes.
+ * Iteration is in insertion order.
+ *
+ * In a transaction, `size` and iteration conflict with every change of the map. Reading a key conflicts
+ * only with changes of that key, with `clear`, and with a transaction in which one scan finds 1,024 or more
+ * entries past their deadlines.
  *
  * Operations on one key, `size` and `clear` are O(1). An object key is encoded on each use, in time
  * proportional to its size. {@link TangoObject} lists the errors that every object can throw.

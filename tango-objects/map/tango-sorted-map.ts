@@ -42,14 +42,14 @@ import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
  * 4. Strings, by UTF-16 code unit.
  * 5. `Uint8Array` and `Buffer`, byte by byte.
  * 6. Dates, by time.
- * 7. Arrays of all these, by the first element that differs. A prefix sorts before a longer array.
+ * 7. Arrays of valid keys, by the first element that differs. A prefix sorts before a longer array.
  *
  * In a transaction, `range`, `count`, `rank`, `first` and `last` conflict with every change of the map. So
  * do `floor` and `ceiling`, unless the exact key exists.
  *
  * Operations on one key, `first`, `last`, `floor`, `ceiling`, `rank` and `count` are O(log n). Reading m
- * entries of a range is O(log n + m). `size` and `clear` are O(1). {@link TangoObject} lists the errors
- * that every object can throw.
+ * entries of a range is O(log n + m). `size`, and `clear` without a range, are O(1). {@link TangoObject}
+ * lists the errors that every object can throw.
  */
 export class TangoSortedMap<
   K = unknown,
@@ -184,6 +184,7 @@ export class TangoSortedMap<
     MAP_OPERATIONS.check(operation);
     checkStoredFields('range', 'sorted-map', operation[1], RANGE_FIELDS);
     const [from, to] = this.#ranksOf(operation);
+    // The cursor reads a snapshot, so it can still list the deleted keys for the indexes.
     const before = this.indexes && this.#sorted.cursor();
     this.#sorted.deleteRanks(from, to);
     if (before === undefined) return undefined;
@@ -193,7 +194,10 @@ export class TangoSortedMap<
     return undefined;
   }
 
-  /** @internal Declares that the inherited estimate also covers the apply() of this class. */
+  /**
+   * @internal An inherited growth estimate is ignored for a class that overrides apply() (see
+   *   canEstimateGrowth). This override declares that the estimate is still valid.
+   */
   protected override [GROWTH_OF](operation: Operation<K>): number {
     return super[GROWTH_OF](operation);
   }

@@ -1,4 +1,7 @@
-/** The dashboard page that lists the entries of a map: `entries?map=NAME&find=TEXT&from=N`. */
+/**
+ * The dashboard page that lists the entries of a map: `entries?map=NAME&find=TEXT&from=N`. It shows the keys
+ * that contain TEXT, and skips the first N of them.
+ */
 
 import { invalid } from '../../common/arguments.ts';
 import { formatInteger } from '../../runtime/dashboard/format.ts';
@@ -12,6 +15,7 @@ import { formatText, formatTime, formatValue } from './format-text.ts';
 import { openView } from './object-info.ts';
 import { MAP_CLASSES } from './object-survey.ts';
 
+/** The number of entries per page. */
 const ENTRIES_MAX = 50;
 
 type AnyMap = ReplicatedMap<unknown, unknown>;
@@ -64,7 +68,7 @@ async function mapOf(context: HistoryContext, name: string): Promise<AnyMap> {
 }
 
 /**
- * Returns the matching keys from index `from` on. An extra key at the end means that there is a next page.
+ * Returns one page of matching keys, starting at match number `from`, plus one key if there is a next page.
  */
 async function findKeys(map: AnyMap, find: string, from: number): Promise<unknown[]> {
   const found: unknown[] = [];

@@ -7,7 +7,7 @@ import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkLabels, familyText, type Sample } from './metrics-text.ts';
 import { elementsOf, readIfAvailable } from './object-info.ts';
 
-/** The maximum number of objects in `jobs` and in `object_elements`. Prometheus must store each series. */
+/** The most objects in each of the metrics `jobs` and `object_elements`, to limit the number of series. */
 const OBJECTS_MAX = 100;
 const JOB_STATES = ['waiting', 'running', 'failed'] as const;
 const RESERVED_LABELS = ['object', 'class', 'state'];

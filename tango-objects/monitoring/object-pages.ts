@@ -1,6 +1,6 @@
 /**
- * The dashboard's panels and pages about objects. All viewers share one survey, which is freed when they
- * leave.
+ * The dashboard's panels and pages about objects. All viewers share one ObjectSurvey, which collects the data
+ * for the panels and is freed when no viewer is left.
  */
 import type { ObjectPages } from '../../runtime/dashboard/dashboard.ts';
 import type { Html } from '../../runtime/dashboard/html.ts';

@@ -20,6 +20,7 @@ import { entriesLink } from './entries-page.ts';
 import { formatText, formatTime, formatValue } from './format-text.ts';
 import { type JobsRow, MAP_CLASSES, type Survey } from './object-survey.ts';
 
+/** The most holders that are listed for one lock. */
 const HOLDERS_MAX = 8;
 /** A job that has been due for longer than this is highlighted. */
 const LATE_MS = 1000;

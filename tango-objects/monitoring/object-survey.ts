@@ -1,6 +1,7 @@
 /**
- * Collects the data that the dashboard shows about objects. Objects that are open in this thread are read
- * directly. Other objects are copied, so the dashboard also works in a thread that has opened nothing.
+ * Collects the data that the dashboard shows about objects; one such collection is a "survey". Objects that
+ * are open in this thread are read directly. For other objects, within the limits below, the survey builds
+ * private views ("copies") from the log, so the dashboard also works in a thread that has opened nothing.
  */
 import { Copies, type ListedObject, listObjects } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
@@ -15,10 +16,13 @@ import { LockTable } from '../lock/lock-table.ts';
 import { ReplicatedMap } from '../map/replicated-map.ts';
 import { elementsOf, isLockTable, openView, readIfAvailable } from './object-info.ts';
 
+/** The most rows in the panel of objects. */
 const OBJECTS_MAX = 50;
+/** The most rows in the panel of locks. */
 const LOCKS_MAX = 20;
 /** How many held locks are searched for the longest queues. */
 const LOCKS_SEARCHED_MAX = 2000;
+/** The most job queues in the panel of jobs. */
 const JOB_OBJECTS_MAX = 20;
 /** How many jobs are shown per state. */
 const JOBS_MAX = 5;
@@ -69,6 +73,7 @@ export class ObjectSurvey {
   readonly #context: HistoryContext;
   readonly #sizes: StateSizes;
   readonly #copies: Copies;
+  /** The tail and the time of the previous survey, from which the rates of change are computed. */
   #before: { readonly tail: number; readonly ms: number } | undefined;
 
   constructor(context: HistoryContext, sizes: StateSizes) {
@@ -123,6 +128,7 @@ export class ObjectSurvey {
     return openView(this.#context, object) ?? this.#copies.view(object)?.object;
   }
 
+  /** Selects what to copy, if it is not open here: the locks, the shown job queues, and objects to count. */
   #toCopy(all: readonly ListedObject[], sizes: Sizes): ListedObject[] {
     const isClosed = ({ id }: ListedObject): boolean => openView(this.#context, id) === undefined;
     const shown = [...all.filter(isLockTable), ...firstOf(all.filter(isJobs), JOB_OBJECTS_MAX)];
