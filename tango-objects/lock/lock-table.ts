@@ -160,18 +160,18 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   async acquire(
     lock: string,
-    use: LockSettings,
+    settings: LockSettings,
     signal: AbortSignal | undefined,
   ): Promise<LockHold> {
     for (;;) {
       if (signal?.aborted) throw abortedError(signal);
-      const request = this.#newRequest(lock, use);
+      const request = this.#newRequest(lock, settings);
       try {
         let token = await this.#send<number>(REQUEST, request);
         if (token === NOT_GRANTED) {
           const granted = this.#waitForGrant(request, signal);
           const whenDurable = () => this.#binding.told?.(granted) ?? granted;
-          token = await this.#binding.withDurability(use.durability, whenDurable);
+          token = await this.#binding.withDurability(settings.durability, whenDurable);
         }
         const hold = this.#holdOf(request, token);
         if (hold !== undefined) return hold;
@@ -182,19 +182,19 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
   }
 
-  tryAcquire(lock: string, use: LockSettings): Promise<LockHold | undefined> {
-    if (this.#binding.isInBody()) return Promise.resolve(this.tryAcquireSync(lock, use));
-    return timeSliced(this.#tryAcquire(lock, use));
+  tryAcquire(lock: string, settings: LockSettings): Promise<LockHold | undefined> {
+    if (this.#binding.isInBody()) return Promise.resolve(this.tryAcquireSync(lock, settings));
+    return timeSliced(this.#tryAcquire(lock, settings));
   }
 
-  tryAcquireSync(lock: string, use: LockSettings): LockHold | undefined {
+  tryAcquireSync(lock: string, settings: LockSettings): LockHold | undefined {
     const dead = this.#endDeadHolderOperation(lock);
     if (dead !== undefined) this.changeSync(dead, [lock], ANY_GENERATION);
-    const request = this.#newRequest(lock, use);
+    const request = this.#newRequest(lock, settings);
     try {
       const token = this.#sendSync<number>(TRY, request);
       if (token === NOT_GRANTED) return undefined;
-      return this.#holdOf(request, token) ?? this.tryAcquireSync(lock, use);
+      return this.#holdOf(request, token) ?? this.tryAcquireSync(lock, settings);
     } catch (error) {
       if (!this.#binding.isInBody()) void this.#abandon(request, error);
       throw error;
@@ -238,8 +238,8 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
         queues.isFree(lock) || !queues.allowsPermits(lock, permits) || this.#ended.has(session)
       );
     }
-    const isOpen = kind === REQUEST || this.#abandoned.has(number);
-    return isOpen || queues.has({ session, number, lock, permits });
+    const mustAppend = kind === REQUEST || this.#abandoned.has(number);
+    return mustAppend || queues.has({ session, number, lock, permits });
   }
 
   protected apply(operation: Operation): number | boolean {
@@ -303,14 +303,14 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return this.#binding.withDurability(request.durability, change);
   }
 
-  async #tryAcquire(lock: string, use: LockSettings): Promise<LockHold | undefined> {
+  async #tryAcquire(lock: string, settings: LockSettings): Promise<LockHold | undefined> {
     const dead = this.#endDeadHolderOperation(lock);
     if (dead !== undefined) await this.change(dead, [lock], ANY_GENERATION);
-    const request = this.#newRequest(lock, use);
+    const request = this.#newRequest(lock, settings);
     try {
       const token = await this.#send<number>(TRY, request);
       if (token === NOT_GRANTED) return undefined;
-      return this.#holdOf(request, token) ?? (await this.#tryAcquire(lock, use));
+      return this.#holdOf(request, token) ?? (await this.#tryAcquire(lock, settings));
     } catch (error) {
       await this.#abandon(request, error);
       throw error;
@@ -393,9 +393,9 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     });
   }
 
-  #newRequest(lock: string, use: LockSettings): OwnRequest {
+  #newRequest(lock: string, settings: LockSettings): OwnRequest {
     // A read-only view has no sessions. It rejects the change later.
-    return { session: this.#sessions?.take() ?? 0, number: ++this.#requests, lock, ...use };
+    return { session: this.#sessions?.take() ?? 0, number: ++this.#requests, lock, ...settings };
   }
 
   /**

@@ -57,17 +57,20 @@ export class TangoLock {
   readonly #settings: LockSettings;
 
   /** @internal Use `tango.lock`. */
-  constructor(binding: ObjectBinding, use: LockSettings = { permits: 1, durability: undefined }) {
+  constructor(
+    binding: ObjectBinding,
+    settings: LockSettings = { permits: 1, durability: undefined },
+  ) {
     this.name = binding.name;
-    this.#settings = use;
+    this.#settings = settings;
     this.#binding = binding;
     this.#locks = binding.keeper as LockTable;
   }
 
   /** @internal Returns another handle on the same lock, with other options. */
-  usedAs(use: LockSettings): TangoLock {
+  usedAs(settings: LockSettings): TangoLock {
     // Use this.constructor: if the class referred to itself by name, a bundler would rename it.
-    return new (this.constructor as typeof TangoLock)(this.#binding, use);
+    return new (this.constructor as typeof TangoLock)(this.#binding, settings);
   }
 
   /**

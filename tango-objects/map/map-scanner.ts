@@ -40,7 +40,7 @@ export class MapScanner<K, V> {
     const map = this.#map;
     const scan = this.#startScan();
     const found = keys.map((key) =>
-      this.#hasExpired(key, scan) ? undefined : map.entries.get(key),
+      this.#skipIfDue(key, scan) ? undefined : map.entries.get(key),
     );
     scan.expireSkipped();
     return found.map((stored) => (stored === undefined ? undefined : map.read(stored)));
@@ -52,7 +52,7 @@ export class MapScanner<K, V> {
     const keys = map.indexes().byName(index).find(value);
     const scan = this.#startScan();
     const live =
-      map.expiry() === undefined ? keys : keys.filter((key) => !this.#hasExpired(key, scan));
+      map.expiry() === undefined ? keys : keys.filter((key) => !this.#skipIfDue(key, scan));
     const found = live.map((key): [K, StoredValue] => [key, map.entries.get(key)]);
     scan.expireSkipped();
     return found.map(([key, stored]) => [freezeOrCopy(key), map.read(stored)]);
@@ -89,7 +89,7 @@ export class MapScanner<K, V> {
     return new ExpiryScan(this.#map.expiry());
   }
 
-  #hasExpired(key: K, scan: ExpiryScan<K>): boolean {
+  #skipIfDue(key: K, scan: ExpiryScan<K>): boolean {
     const map = this.#map;
     return map.expiry() !== undefined && scan.skipIfDue(key, map.entries.deadline(key));
   }

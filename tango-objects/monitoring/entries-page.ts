@@ -13,7 +13,7 @@ import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import { ReplicatedMap } from '../map/replicated-map.ts';
 import { formatText, formatTime, formatValue } from './format-text.ts';
 import { openView } from './object-info.ts';
-import { MAP_CLASSES } from './object-survey.ts';
+import { MAP_TYPE_NAMES } from './object-survey.ts';
 
 /** The number of entries per page. */
 const ENTRIES_MAX = 50;
@@ -59,7 +59,9 @@ export async function entriesPage(context: HistoryContext, query: URLSearchParam
 async function mapOf(context: HistoryContext, name: string): Promise<AnyMap> {
   const copies = new Copies(context, { typeOf: ({ id }) => context.hosted.typeOf(id) });
   const isWanted = (one: ListedObject): boolean =>
-    one.name === name && MAP_CLASSES.includes(one.type) && openView(context, one.id) === undefined;
+    one.name === name &&
+    MAP_TYPE_NAMES.includes(one.type) &&
+    openView(context, one.id) === undefined;
   await copies.follow((all) => all.filter(isWanted));
   const entry = context.directory.entries.get(name);
   const view = entry && (openView(context, entry.id) ?? copies.view(entry.id)?.object);

@@ -18,7 +18,7 @@ import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { JobInfo } from '../jobs/tango-jobs.ts';
 import { entriesLink } from './entries-page.ts';
 import { formatText, formatTime, formatValue } from './format-text.ts';
-import { type JobsRow, MAP_CLASSES, type Survey } from './object-survey.ts';
+import { type JobsRow, MAP_TYPE_NAMES, type Survey } from './object-survey.ts';
 
 /** The most holders that are listed for one lock. */
 const HOLDERS_MAX = 8;
@@ -43,7 +43,7 @@ function objectsPanel({ objects, used }: Survey, client: LogClient, showsData: b
   if (objects.rows.length === 0) return note('There are no objects yet.');
   const rows = objects.rows.map(({ name, type, elements, bytes, changes }) => {
     const title =
-      showsData && MAP_CLASSES.includes(type)
+      showsData && MAP_TYPE_NAMES.includes(type)
         ? html`<a href="${entriesLink({ map: name })}">${formatText(name)}</a>`
         : formatText(name);
     return html`<tr><td><bdi>${title}</bdi> <small>${formatText(type)}</small></td>
@@ -71,12 +71,12 @@ function limitSource({ memory, space }: LogClient): string {
 function locksPanel({ locks }: Survey, memory: LogMemory): Html {
   if (locks.rows.length === 0) return note('No lock is held.');
   const rows = locks.rows.map(({ name, holders, waiting }) => {
-    const samples = holders.slice(0, HOLDERS_MAX).map(({ writer, token }) => {
+    const listed = holders.slice(0, HOLDERS_MAX).map(({ writer, token }) => {
       return html`<div>${threadOf(memory, writer)} <small>token ${token}</small></div>`;
     });
-    const others = holders.length - samples.length;
+    const others = holders.length - listed.length;
     return html`<tr><td><bdi>${formatText(name)}</bdi></td>
-<td>${samples}${others === 0 ? '' : `and ${formatInteger(others)} more`}</td>
+<td>${listed}${others === 0 ? '' : `and ${formatInteger(others)} more`}</td>
 <td>${formatInteger(waiting)}</td></tr>`;
   });
   return html`<table class="named"><thead><tr><th>lock</th><th>held by</th><th>waiting</th></tr>

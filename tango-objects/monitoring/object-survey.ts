@@ -30,9 +30,9 @@ const JOBS_MAX = 5;
 const [COUNTED_MAX, COUNTED_BYTES_MAX] = [200, 8 * 2 ** 20];
 
 /** The names of the types whose objects have a page of entries. */
-export const MAP_CLASSES = typeNames(({ type }) => type.prototype instanceof ReplicatedMap);
+export const MAP_TYPE_NAMES = typeNames(({ type }) => type.prototype instanceof ReplicatedMap);
 /** The names of the types that are copied to count their elements. Jobs are copied for their own panel. */
-const COUNTED_CLASSES = typeNames(
+const COUNTED_TYPE_NAMES = typeNames(
   ({ type, countElements }) => countElements !== undefined && type !== TangoJobs,
 );
 
@@ -136,7 +136,7 @@ export class ObjectSurvey {
     let left = COUNTED_BYTES_MAX;
     for (const object of all.filter(isClosed)) {
       const bytes = sizes.bytes.get(object.id) ?? 0;
-      if (!COUNTED_CLASSES.includes(object.type) || bytes > left) continue;
+      if (!COUNTED_TYPE_NAMES.includes(object.type) || bytes > left) continue;
       left -= bytes;
       if (counted.push(object) === COUNTED_MAX) break;
     }
