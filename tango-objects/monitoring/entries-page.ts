@@ -1,4 +1,7 @@
-/** The dashboard page that lists the entries of a map: `entries?map=NAME&find=TEXT&from=N`. */
+/**
+ * The dashboard page that lists the entries of a map: `entries?map=NAME&find=TEXT&from=N`. It shows the keys
+ * that contain TEXT, and skips the first N of them.
+ */
 
 import { invalid } from '../../common/arguments.ts';
 import { formatInteger } from '../../runtime/dashboard/format.ts';
@@ -10,8 +13,9 @@ import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import { ReplicatedMap } from '../map/replicated-map.ts';
 import { formatText, formatTime, formatValue } from './format-text.ts';
 import { openView } from './object-info.ts';
-import { MAP_CLASSES } from './object-survey.ts';
+import { MAP_TYPE_NAMES } from './object-survey.ts';
 
+/** The number of entries per page. */
 const ENTRIES_MAX = 50;
 
 type AnyMap = ReplicatedMap<unknown, unknown>;
@@ -55,7 +59,9 @@ export async function entriesPage(context: HistoryContext, query: URLSearchParam
 async function mapOf(context: HistoryContext, name: string): Promise<AnyMap> {
   const copies = new Copies(context, { typeOf: ({ id }) => context.hosted.typeOf(id) });
   const isWanted = (one: ListedObject): boolean =>
-    one.name === name && MAP_CLASSES.includes(one.type) && openView(context, one.id) === undefined;
+    one.name === name &&
+    MAP_TYPE_NAMES.includes(one.type) &&
+    openView(context, one.id) === undefined;
   await copies.follow((all) => all.filter(isWanted));
   const entry = context.directory.entries.get(name);
   const view = entry && (openView(context, entry.id) ?? copies.view(entry.id)?.object);
@@ -64,7 +70,7 @@ async function mapOf(context: HistoryContext, name: string): Promise<AnyMap> {
 }
 
 /**
- * Returns the matching keys from index `from` on. An extra key at the end means that there is a next page.
+ * Returns one page of matching keys, starting at match number `from`, plus one key if there is a next page.
  */
 async function findKeys(map: AnyMap, find: string, from: number): Promise<unknown[]> {
   const found: unknown[] = [];
