@@ -16,14 +16,16 @@ import { CHANGES_MAX, changesSince, describeRoles, type ThreadRoles } from './lo
 import { type LogSize, readLogSize } from './log-size.ts';
 import { readTape, type Tape } from './tape.ts';
 
+/** The number of samples whose rates are retained: one minute, which is the width of a chart. */
 const HISTORY_MAX = 60;
 /** Caps the thread list, so that the page stays short for a log with many threads. */
 const THREADS_MAX = 64;
+/** The number of the projection's newest ranges that are shown. */
 const RANGES_MAX = 8;
 /** How long a storage unit is listed in `newUnits` after it is first seen. */
 const NEW_UNIT_MS = 10_000;
 
-/** Rates per second since the previous sample. `positions` counts the positions granted. */
+/** Rates per second since the previous sample. `positions` is the rate at which the tail advances. */
 export type Rates = Readonly<Record<ThreadCounter | 'positions' | 'trimmed', number>> & {
   /** The mean time from an append call until every replica has the entry, or 0 if no append was timed. */
   readonly appendNs: number;
@@ -36,9 +38,11 @@ export interface DashboardThread extends ThreadRoles {
   readonly isAlive: boolean;
   /** Whether this thread serves the dashboard. */
   readonly isThis: boolean;
+  /** Per second; `received` counts messages. Undefined in the thread's first sample. */
   readonly rates: Readonly<Record<'appends' | 'reads' | 'received', number>> | undefined;
 }
 
+/** A row of the Events panel: a new epoch, or the exit of an actor thread. */
 interface LogChange {
   /** Undefined if the change happened before the first viewer connected. */
   readonly secondsAgo: number | undefined;
@@ -48,6 +52,7 @@ interface LogChange {
 /** The version of the JSON statistics. A client such as `tangolog top` may be from another release. */
 export const STATS_FORMAT = 2;
 
+/** One sample, as `/figures` sends it. docs/internals/architecture.md defines the terms. */
 export interface DashboardStats {
   readonly format: typeof STATS_FORMAT;
   readonly tail: number;
@@ -67,6 +72,7 @@ export interface DashboardStats {
   /** The number of older ranges that `ranges` omits. */
   readonly earlierRanges: number;
   readonly units: readonly UnitStats[];
+  /** The units that joined within the last NEW_UNIT_MS. The page highlights them. */
   readonly newUnits: readonly UnitId[];
   readonly spareUnits: number;
   readonly threads: readonly DashboardThread[];
@@ -75,6 +81,7 @@ export interface DashboardStats {
   readonly totals: Readonly<Record<ThreadCounter, number>>;
   /** The rates of recent samples, oldest first. Empty in the first sample. */
   readonly history: readonly Rates[];
+  /** Newest first. */
   readonly changes: readonly LogChange[];
 }
 
@@ -94,6 +101,7 @@ export interface StatsSource {
   readonly clock: { now(): number };
 }
 
+/** Each read() takes a sample, and derives the rates and events from the previous sample. */
 export class StatsReader {
   readonly #source: StatsSource;
   readonly #projection: LatestProjection;
@@ -231,6 +239,7 @@ function isReconfiguring(memory: LogMemory, map: ProjectionMap): boolean {
   return isSealed({ memory, map }) || !isBuilt;
 }
 
+/** Returns a function that lists a thread's roles and the storage units that it hosts. */
 function rolesIn({ hosts, sizes }: LogMemory, map: ProjectionMap) {
   const { actorThreads } = sizes;
   const places: [role: string, thread: ThreadIndex][] = [
@@ -275,6 +284,7 @@ export class Viewers {
     return this.#viewers.size;
   }
 
+  /** Returns the latest sample. Without viewers, takes a new sample, which has no rates. */
   now(): DashboardStats {
     return this.#latest ?? new StatsReader(this.#source).read();
   }

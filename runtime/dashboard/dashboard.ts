@@ -6,7 +6,7 @@
  *   GET /figures   the statistics as JSON, one event per second
  *
  * Every user of the machine can reach the port, so keys, values and job errors are served only under
- * /SECRET/. That prefix has the same three routes, and one more:
+ * /SECRET/, where SECRET is random for each dashboard. That prefix has the same three routes, and one more:
  *
  *   GET /SECRET/entries?map=NAME   the entries of a map
  *
@@ -30,11 +30,13 @@ import { type ObjectPanels, panels } from './panels.ts';
 /** The loopback address, which no other machine can reach. */
 const ADDRESS = '127.0.0.1';
 const PORT_MAX = 65_535;
+/** The maximum number of open `/events` and `/figures` streams. */
 const VIEWERS_MAX = 16;
 const SECRET_BYTES = 16;
 /** How long a page request waits for the object panels. After that, they arrive with the page's events. */
 const REFRESH_MS_MAX = 1000;
 const ENTRIES = '/entries?';
+/** The `Host` headers that are accepted: localhost, its subdomains, and loopback addresses. */
 const HOST = /^(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
 const HEADERS = {
   'Cache-Control': 'no-store',
@@ -90,9 +92,9 @@ export interface Dashboard extends AsyncDisposable {
  * object classes.
  */
 export interface ObjectPages {
-  /** Reads the objects again. Never rejects. */
+  /** Reads the objects again, for later calls of panels(). Never rejects. */
   look(): Promise<void>;
-  /** Renders the panels from the most recent read. */
+  /** Renders the panels from the most recent look(). `showsData` is true under the secret prefix. */
   panels(showsData: boolean): ObjectPanels;
   /** Renders a page of a map's entries. Rejects with ERR_INVALID_ARGUMENT if there is no such page. */
   entries(query: URLSearchParams): Promise<Html>;
@@ -185,6 +187,7 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
   return server;
 }
 
+/** Removes the secret prefix from `url`. `showsData` is true if the prefix was there. */
 function routeOf(url: string, secret: string | undefined): { path: string; showsData: boolean } {
   const wanted = Buffer.from(`/${secret}/`);
   const given = Buffer.from(url.slice(0, wanted.length));

@@ -9,6 +9,7 @@ interface ShownRate {
   readonly show: (value: number) => string;
 }
 
+/** The charts, in display order. "Appends" counts granted positions, including any that become junk. */
 export const RATES: readonly ShownRate[] = [
   { title: 'Appends', name: 'positions', show: (value) => `${formatShort(value)}/s` },
   { title: 'Append time', name: 'appendNs', show: shortTime },

@@ -9,6 +9,7 @@ export interface ThreadRoles {
   readonly units: readonly UnitId[];
 }
 
+/** The number of rows in the Events panel. */
 export const CHANGES_MAX = 12;
 
 /**
@@ -41,7 +42,8 @@ export function describeChange(before: Projection, after: Projection): string {
   }
   const [oldFrom, from] = [before, after].map(({ ranges }) => ranges[ranges.length - 1].from);
   if (from > oldFrom) parts.push(`a new range from position ${from.toLocaleString('en')}`);
-  // A unit that has received the older positions joins their chain, and identical ranges are then merged.
+  // After a rebuild, the new unit joins the chain of the older positions, which adds a replica. If the older
+  // range then equals the last range, the two are merged, so that the last range starts earlier.
   const isCopied = from === oldFrom && added.length === 0 && copiesIn(after) > copiesIn(before);
   if (from < oldFrom || isCopied) {
     parts.push('older positions copied to a new unit');
@@ -59,6 +61,7 @@ export function formatUnits(list: readonly number[]): string {
   return `${list.length === 1 ? 'unit' : 'units'} ${list.join(', ')}`;
 }
 
+/** Counts the replicas in all chains of all ranges. */
 function copiesIn({ ranges }: Projection): number {
   const chains = ranges.flatMap(({ extents }) => extents.map(({ chain }) => chain));
   return chains.reduce((sum, { length }) => sum + length, 0);

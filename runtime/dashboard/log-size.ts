@@ -4,12 +4,13 @@ import type { UnitStats } from '../stats/tango-stats.ts';
 
 /** Sizes are summed over all chains, and count one replica. */
 export interface LogSize {
-  /** The size of all untrimmed positions. */
+  /** The approximate size of all untrimmed positions. */
   readonly bytes: number;
   /** The size that `logBytes` allows, or undefined if there is no limit. */
   readonly limit: number | undefined;
   /** Whether the units hold only the newest positions, and a file holds the rest. */
   readonly hasWindow: boolean;
+  /** The size of one chunk, the block in which a unit allocates memory for entries. */
   readonly chunkBytes: number;
 }
 
@@ -25,9 +26,9 @@ export function readLogSize(memory: LogMemory): LogSize {
 }
 
 /**
- * Returns a unit's usage. For an in-memory log with a limit, this is the fraction of the unit in use. For
- * any other log, a fraction would be misleading, so it is the bytes in use. Earlier versions send no
- * `size`, and always have a limit.
+ * Returns the fraction of a unit that is in use, if the log has a limit and is not on disk. In any other
+ * log, that fraction does not show how full the log is, so this returns the bytes in use. `size` is
+ * undefined if `tangolog top` reads from an earlier version, whose logs always have a limit.
  */
 export function unitUsage(
   { chunks, freeChunks }: UnitStats,

@@ -1,6 +1,6 @@
 /**
- * The dashboard's HTML pages. They are self-contained, and their content security policy allows nothing
- * else.
+ * The dashboard's HTML pages. Their script and style are inline, and the content security policy allows no
+ * other script or style.
  */
 import { createHash } from 'node:crypto';
 import { Html, html } from './html.ts';
@@ -9,7 +9,7 @@ import type { ObjectPanels, PanelId } from './panels.ts';
 
 /**
  * The page's script. It disconnects while the page is hidden. A blocked server thread keeps its connection
- * open, so only a timeout can detect it.
+ * open, so the script detects a blocked thread with a timeout. The element `away` shows connection problems.
  */
 const SCRIPT = `
 const waitMs = 3000;

@@ -57,7 +57,7 @@ function ratesPanel({ history, totals }: DashboardStats): Html {
   return html`<div class="charts">${charts}</div><dl>${counts}</dl>`;
 }
 
-/** Draws a chart of the last minute, with the newest value on the right. */
+/** Draws a chart of the last 60 samples (x = 0 to 59), with the newest value on the right. */
 function chart(values: readonly number[]): Html {
   const top = Math.max(1, ...values);
   const points = values.map((value, i) => {
@@ -80,7 +80,7 @@ function chainsPanel(statistics: DashboardStats): Html {
   return html`${log}${all}<p><small>${formatCount(spareUnits, 'spare unit')}.${earlier}</small></p>`;
 }
 
-/** Renders a range. For a closed range, shows only the units of its chains. */
+/** Renders the last range in detail. For an earlier range, which has an end, lists only the unit ids. */
 function rangeRow({ from, to, extents }: Range, statistics: DashboardStats): Html {
   if (to === undefined) {
     const chains = extents.map((extent) => chainRow(extent, statistics));
@@ -169,6 +169,7 @@ function tapePanel({ tape, decidedMark, durableMark }: DashboardStats): Html {
 <p><small>All positions below ${formatInteger(decidedMark)} are written.${disk}</small></p>`;
 }
 
+/** Draws each cell as a bar that is stacked by state, and underlines the durable part of the log. */
 function overview({ from, to, cells }: Tape, durableMark: number | undefined): Html {
   const paths = POSITION_STATES.map((place) => {
     const parts = cells.map((cell, i) => {

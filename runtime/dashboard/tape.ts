@@ -1,6 +1,6 @@
 /**
- * Reads the state of the log's positions without locking: a sample of the whole log, and each of the last
- * positions.
+ * Reads the *tape*, the dashboard's picture of the log, without locking. It has the states of a sample of all
+ * untrimmed positions, and of each of the last positions.
  */
 import { unitTenancy } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
@@ -15,8 +15,10 @@ export const POSITION_STATES = ['entry', 'junk', 'open', 'trimmed', 'lost'] as c
 export type PositionState = (typeof POSITION_STATES)[number];
 type Cell = Readonly<Partial<Record<PositionState, number>>>;
 
+/** The number of equal parts (cells) into which the tape is divided. */
 const CELLS_MAX = 120;
 const SAMPLES_PER_CELL = 8;
+/** The number of positions before the tail that are shown individually. */
 const LAST_MAX = 96;
 /**
  * The fractional part of the golden ratio. It spreads the samples so that they do not align with the
