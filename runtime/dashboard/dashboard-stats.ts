@@ -17,7 +17,7 @@ import { type LogSize, readLogSize } from './log-size.ts';
 import { readTape, type Tape } from './tape.ts';
 
 /** The number of samples whose rates are retained: one minute, which is the width of a chart. */
-const HISTORY_MAX = 60;
+const SAMPLES_MAX = 60;
 /** Caps the thread list, so that the page stays short for a log with many threads. */
 const THREADS_MAX = 64;
 /** The number of the projection's newest ranges that are shown. */
@@ -188,7 +188,7 @@ export class StatsReader {
     const sample: Sample = { ms, tail, trimMark, counted, totals: counters.sum(), tenants };
     if (before !== undefined) {
       this.#history.push(ratesBetween(before, sample, seconds));
-      if (this.#history.length > HISTORY_MAX) this.#history.shift();
+      if (this.#history.length > SAMPLES_MAX) this.#history.shift();
     }
     return sample;
   }
@@ -199,7 +199,7 @@ export class StatsReader {
       const { thread, incarnation, isAlive } = before;
       // Only actor threads are reported: attached threads may exit at any time.
       if (!isAlive || thread >= this.#source.memory.sizes.actorThreads) continue;
-      const now = sample.tenants.find((one) => one.thread === thread);
+      const now = sample.tenants.find((tenant) => tenant.thread === thread);
       if (now?.isAlive && now.incarnation === incarnation) continue;
       found.push(`thread ${thread} exited: ${describeRoles(before)}`);
     }
@@ -242,21 +242,21 @@ function isReconfiguring(memory: LogMemory, map: ProjectionMap): boolean {
 /** Returns a function that lists a thread's roles and the storage units that it hosts. */
 function rolesIn({ hosts, sizes }: LogMemory, map: ProjectionMap) {
   const { actorThreads } = sizes;
-  const places: [role: string, thread: ThreadIndex][] = [
+  const roleThreads: [role: string, thread: ThreadIndex][] = [
     ['journal', journalThread(sizes)],
     ['gateway', gatewayThread(sizes)],
     ['housekeeper', actorThreads - 1],
     ['owner', actorThreads],
   ];
   if (map.sequencer !== NO_SEQUENCER) {
-    places.unshift(['sequencer', hosts.hostOf(hostIndexOf(map.sequencer))]);
+    roleThreads.unshift(['sequencer', hosts.hostOf(hostIndexOf(map.sequencer))]);
   }
-  const units = map.units().map((id) => ({ id, home: hosts.hostOf(hostIndexOf(unitActor(id))) }));
+  const units = map.units().map((id) => ({ id, host: hosts.hostOf(hostIndexOf(unitActor(id))) }));
   return (thread: ThreadIndex): ThreadRoles => {
     if (thread > actorThreads) return { roles: ['attached'], units: [] };
     return {
-      roles: places.filter(([, home]) => home === thread).map(([role]) => role),
-      units: units.filter(({ home }) => home === thread).map(({ id }) => id),
+      roles: roleThreads.filter(([, host]) => host === thread).map(([role]) => role),
+      units: units.filter(({ host }) => host === thread).map(({ id }) => id),
     };
   };
 }

@@ -35,9 +35,9 @@ const VIEWERS_MAX = 16;
 const SECRET_BYTES = 16;
 /** How long a page request waits for the object panels. After that, they arrive with the page's events. */
 const REFRESH_MS_MAX = 1000;
-const ENTRIES = '/entries?';
+const ENTRIES_PATH = '/entries?';
 /** The `Host` headers that are accepted: localhost, its subdomains, and loopback addresses. */
-const HOST = /^(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
+const LOCAL_HOST = /^(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
 const HEADERS = {
   'Cache-Control': 'no-store',
   'Content-Security-Policy': PAGE_POLICY,
@@ -124,14 +124,14 @@ export async function openDashboard(
     throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: ${cause.message}`, { cause });
   });
   server.unref();
-  let ended: Promise<void> | undefined;
+  let closing: Promise<void> | undefined;
   const close = (): Promise<void> => {
-    ended ??= inRootContext(async () => {
+    closing ??= inRootContext(async () => {
       server.close().closeAllConnections();
       await once(server, 'close');
     });
     detached.removeEventListener('abort', close);
-    return timeSliced(ended);
+    return timeSliced(closing);
   };
   if (detached.aborted) {
     await close();
@@ -149,22 +149,22 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
     ...panels(stats),
     ...objects?.panels(showsData),
   });
-  const [events, dataEvents] = [false, true].map((showsData) =>
+  const [publicEvents, dataEvents] = [false, true].map((showsData) =>
     encodedOnce((stats) => {
       // Refresh the objects for the next event, so that the log's statistics do not wait for them.
       void objects?.look();
       return JSON.stringify(allPanels(stats, showsData));
     }),
   );
-  const data = encodedOnce((stats) => JSON.stringify(stats));
+  const statsEvents = encodedOnce((stats) => JSON.stringify(stats));
   const server = createServer((request, response) => {
-    if (!HOST.test(request.headers.host ?? '')) {
+    if (!LOCAL_HOST.test(request.headers.host ?? '')) {
       return sendError(response, 403, 'only localhost and loopback addresses are allowed');
     }
     if (request.method !== 'GET') return sendError(response, 405, 'only GET is allowed');
     const { path, showsData } = routeOf(request.url ?? '', secret);
-    if (path === '/events') return stream(viewers, response, showsData ? dataEvents : events);
-    if (path === '/figures') return stream(viewers, response, data);
+    if (path === '/events') return stream(viewers, response, showsData ? dataEvents : publicEvents);
+    if (path === '/figures') return stream(viewers, response, statsEvents);
     if (path === '/') {
       return sendPage(response, async () => {
         await Promise.race([
@@ -174,8 +174,8 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
         return page(allPanels(viewers.now(), showsData));
       });
     }
-    if (showsData && objects !== undefined && path.startsWith(ENTRIES)) {
-      const query = new URLSearchParams(path.slice(ENTRIES.length));
+    if (showsData && objects !== undefined && path.startsWith(ENTRIES_PATH)) {
+      const query = new URLSearchParams(path.slice(ENTRIES_PATH.length));
       return sendPage(response, async () => staticPage(await objects.entries(query)));
     }
     sendError(response, 404, 'not found: try /, /events or /figures');
@@ -191,21 +191,21 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
 function routeOf(url: string, secret: string | undefined): { path: string; showsData: boolean } {
   const wanted = Buffer.from(`/${secret}/`);
   const given = Buffer.from(url.slice(0, wanted.length));
-  const isLikeSecret = secret !== undefined && given.length === wanted.length;
-  const showsData = isLikeSecret && timingSafeEqual(given, wanted);
+  const hasSecretLength = secret !== undefined && given.length === wanted.length;
+  const showsData = hasSecretLength && timingSafeEqual(given, wanted);
   return { path: showsData ? url.slice(wanted.length - 1) : url, showsData };
 }
 
-function sendError(response: ServerResponse, status: number, why: string): void {
+function sendError(response: ServerResponse, status: number, reason: string): void {
   const allow = status === 405 ? { Allow: 'GET' } : {};
   response.writeHead(status, { ...HEADERS, ...allow, 'Content-Type': 'text/plain; charset=utf-8' });
-  response.end(`${why}\n`);
+  response.end(`${reason}\n`);
 }
 
-async function sendPage(response: ServerResponse, make: () => Promise<string>): Promise<void> {
+async function sendPage(response: ServerResponse, render: () => Promise<string>): Promise<void> {
   let text: string;
   try {
-    text = await make();
+    text = await render();
   } catch (error) {
     const isMissing = error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
     if (isMissing) return sendError(response, 404, error.message);
@@ -221,14 +221,14 @@ function stream(viewers: Viewers, response: ServerResponse, encode: Encoder): vo
   if (viewers.count >= VIEWERS_MAX)
     return sendError(response, 503, `too many viewers: max=${VIEWERS_MAX}`);
   response.writeHead(200, { ...HEADERS, 'Content-Type': 'text/event-stream' });
-  const leave = viewers.add({
+  const removeViewer = viewers.add({
     show(stats) {
       // A slow viewer skips this event instead of buffering it.
       if (!response.writableNeedDrain) response.write(`data: ${encode(stats)}\n\n`);
     },
     end: () => response.end(),
   });
-  response.once('close', leave);
+  response.once('close', removeViewer);
 }
 
 /** Caches the encoding of the latest sample, so that it is computed once for all viewers. */

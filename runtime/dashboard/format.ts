@@ -42,8 +42,8 @@ export function formatInteger(value: number): string {
 }
 
 /** Formats a count like `1 stream` or `2,000 streams`. */
-export function formatCount(value: number, what: string): string {
-  return `${formatInteger(value)} ${what}${value === 1 ? '' : 's'}`;
+export function formatCount(value: number, noun: string): string {
+  return `${formatInteger(value)} ${noun}${value === 1 ? '' : 's'}`;
 }
 
 /** Formats a size like `12.3 MB`. */
@@ -60,8 +60,8 @@ export function shortTime(nanoseconds: number): string {
 export function formatAge(seconds: number | undefined): string {
   if (seconds === undefined) return 'earlier';
   if (seconds < 60) return `${Math.floor(seconds)} s ago`;
-  const [of, unit] = seconds < 3600 ? [60, 'min'] : [3600, 'h'];
-  return `${Math.floor(seconds / of)} ${unit} ago`;
+  const [unitSeconds, unit] = seconds < 3600 ? [60, 'min'] : [3600, 'h'];
+  return `${Math.floor(seconds / unitSeconds)} ${unit} ago`;
 }
 
 /** Formats a fraction like `43 %`. */

@@ -44,7 +44,8 @@ export function describeChange(before: Projection, after: Projection): string {
   if (from > oldFrom) parts.push(`a new range from position ${from.toLocaleString('en')}`);
   // After a rebuild, the new unit joins the chain of the older positions, which adds a replica. If the older
   // range then equals the last range, the two are merged, so that the last range starts earlier.
-  const isCopied = from === oldFrom && added.length === 0 && copiesIn(after) > copiesIn(before);
+  const isCopied =
+    from === oldFrom && added.length === 0 && countReplicas(after) > countReplicas(before);
   if (from < oldFrom || isCopied) {
     parts.push('older positions copied to a new unit');
   }
@@ -62,7 +63,7 @@ export function formatUnits(list: readonly number[]): string {
 }
 
 /** Counts the replicas in all chains of all ranges. */
-function copiesIn({ ranges }: Projection): number {
+function countReplicas({ ranges }: Projection): number {
   const chains = ranges.flatMap(({ extents }) => extents.map(({ chain }) => chain));
   return chains.reduce((sum, { length }) => sum + length, 0);
 }

@@ -63,7 +63,7 @@ export const PAGE_POLICY = [
 
 type Panels = Readonly<Record<PanelId, string>> & Partial<ObjectPanels>;
 
-const TITLES: readonly (readonly [id: keyof Panels, title: string, isWide: boolean])[] = [
+const SECTIONS: readonly (readonly [id: keyof Panels, title: string, isWide: boolean])[] = [
   ['rates', 'Rates', true],
   ['objects', 'Objects', true],
   ['jobs', 'Jobs', false],
@@ -76,7 +76,7 @@ const TITLES: readonly (readonly [id: keyof Panels, title: string, isWide: boole
 
 /** Renders the page with the current panels, so that it has content before the first event arrives. */
 export function page(panels: Panels): string {
-  const sections = TITLES.flatMap(([id, title, isWide]) => {
+  const sections = SECTIONS.flatMap(([id, title, isWide]) => {
     const panel = panels[id];
     if (panel === undefined) return [];
     return html`<section class="${isWide ? 'wide' : ''}"><h2>${title}</h2>

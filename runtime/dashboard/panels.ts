@@ -73,11 +73,11 @@ function chart(values: readonly number[]): Html {
 
 function chainsPanel(statistics: DashboardStats): Html {
   const { ranges, earlierRanges, spareUnits, size } = statistics;
-  const all = ranges.map((range) => rangeRow(range, statistics)).reverse();
+  const rows = ranges.map((range) => rangeRow(range, statistics)).reverse();
   const earlier =
     earlierRanges > 0 ? ` ${formatCount(earlierRanges, 'earlier range')} not shown.` : '';
   const log = size === undefined ? '' : html`<p>Log size: ${describeSize(size)}</p>`;
-  return html`${log}${all}<p><small>${formatCount(spareUnits, 'spare unit')}.${earlier}</small></p>`;
+  return html`${log}${rows}<p><small>${formatCount(spareUnits, 'spare unit')}.${earlier}</small></p>`;
 }
 
 /** Renders the last range in detail. For an earlier range, which has an end, lists only the unit ids. */
@@ -94,7 +94,7 @@ function rangeRow({ from, to, extents }: Range, statistics: DashboardStats): Htm
 function chainRow({ chain }: Extent, { units, newUnits, threads, size }: DashboardStats): Html {
   if (chain.length === 0) return html`<p class="chain lost">every replica is lost</p>`;
   const boxes = chain.map((unit, i) => {
-    const stats = units.find((one) => one.unit === unit);
+    const stats = units.find((candidate) => candidate.unit === unit);
     const host = threads.find((thread) => thread.units.includes(unit));
     const where = host === undefined ? 'no thread' : `thread ${host.thread}`;
     const kind = host?.isAlive ? (newUnits.includes(unit) ? 'unit new' : 'unit') : 'unit dead';
@@ -117,20 +117,20 @@ function usageBar(stats: UnitStats | undefined, size: LogSize | undefined): Html
 
 function threadsPanel({ threads, moreThreads }: DashboardStats): Html {
   const rows = threads.map(threadRow);
-  const more =
+  const omitted =
     moreThreads === 0
       ? ''
       : html`<p class="note"><small>And ${formatInteger(moreThreads)} more.</small></p>`;
   return html`<table class="threads"><thead><tr><th>thread</th><th>roles</th><th>appends/s</th>
-<th>log reads/s</th><th>messages/s</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
+<th>log reads/s</th><th>messages/s</th></tr></thead><tbody>${rows}</tbody></table>${omitted}`;
 }
 
 function threadRow(statistics: DashboardThread): Html {
   const { thread, isAlive, isThis, rates } = statistics;
-  const what = `${describeRoles(statistics)}${isThis ? ' (dashboard)' : ''}`;
+  const roles = `${describeRoles(statistics)}${isThis ? ' (dashboard)' : ''}`;
   const cell = (value = 0): Html => html`<td>${value === 0 ? '' : formatShort(value)}</td>`;
-  const ended = isAlive ? '' : 'exited: ';
-  return html`<tr class="${isAlive ? '' : 'dead'}"><td>${thread}</td><td>${ended}${what}</td>
+  const exited = isAlive ? '' : 'exited: ';
+  return html`<tr class="${isAlive ? '' : 'dead'}"><td>${thread}</td><td>${exited}${roles}</td>
 ${cell(rates?.appends)}${cell(rates?.reads)}${cell(rates?.received)}</tr>`;
 }
 
@@ -164,23 +164,23 @@ function tapePanel({ tape, decidedMark, durableMark }: DashboardStats): Html {
   return html`${overview(tape, durableMark)}
 <p class="ends"><small>oldest position: ${formatInteger(from)}</small>
 <small>next position (tail): ${formatInteger(to)}</small></p>
-<h3>The last ${last.length} positions</h3>${positions(last)}
+<h3>The last ${last.length} positions</h3>${lastPositions(last)}
 <p class="legend">${legend(tape)}</p>
 <p><small>All positions below ${formatInteger(decidedMark)} are written.${disk}</small></p>`;
 }
 
 /** Draws each cell as a bar that is stacked by state, and underlines the durable part of the log. */
 function overview({ from, to, cells }: Tape, durableMark: number | undefined): Html {
-  const paths = POSITION_STATES.map((place) => {
+  const paths = POSITION_STATES.map((state) => {
     const parts = cells.map((cell, i) => {
-      const count = cell[place];
+      const count = cell[state];
       if (count === undefined) return '';
-      const all = sumOf(cell, POSITION_STATES);
-      const bottom = sumOf(cell, POSITION_STATES.slice(0, POSITION_STATES.indexOf(place)));
-      const top = TAPE_HEIGHT * (1 - (bottom + count) / all);
-      return `M${i} ${top.toFixed(1)}h1v${((TAPE_HEIGHT * count) / all).toFixed(1)}h-1z`;
+      const total = sumOf(cell, POSITION_STATES);
+      const bottom = sumOf(cell, POSITION_STATES.slice(0, POSITION_STATES.indexOf(state)));
+      const top = TAPE_HEIGHT * (1 - (bottom + count) / total);
+      return `M${i} ${top.toFixed(1)}h1v${((TAPE_HEIGHT * count) / total).toFixed(1)}h-1z`;
     });
-    return html`<path class="${place}" d="${parts.join('')}"/>`;
+    return html`<path class="${state}" d="${parts.join('')}"/>`;
   });
   const onDisk = durableMark === undefined ? 0 : Math.max(0, (durableMark - from) / (to - from));
   const width = onDisk * cells.length;
@@ -190,27 +190,27 @@ function overview({ from, to, cells }: Tape, durableMark: number | undefined): H
 role="img" aria-label="the log from ${formatInteger(from)} to ${formatInteger(to)}">${paths}${disk}</svg>`;
 }
 
-function sumOf(cell: Tape['cells'][number], places: readonly PositionState[]): number {
-  return places.reduce((sum, one) => sum + (cell[one] ?? 0), 0);
+function sumOf(cell: Tape['cells'][number], states: readonly PositionState[]): number {
+  return states.reduce((sum, state) => sum + (cell[state] ?? 0), 0);
 }
 
-function positions(last: readonly PositionState[]): Html {
-  const paths = POSITION_STATES.map((place) => {
-    const parts = last.map((one, i) => (one === place ? `M${i} 0h.8v1h-.8z` : ''));
-    return html`<path class="${place}" d="${parts.join('')}"/>`;
+function lastPositions(last: readonly PositionState[]): Html {
+  const paths = POSITION_STATES.map((state) => {
+    const parts = last.map((actual, i) => (actual === state ? `M${i} 0h.8v1h-.8z` : ''));
+    return html`<path class="${state}" d="${parts.join('')}"/>`;
   });
   return html`<svg class="last" viewBox="0 0 ${last.length} 1" preserveAspectRatio="none"
 role="img" aria-label="the last positions">${paths}</svg>`;
 }
 
 function legend({ cells }: Tape): readonly Html[] {
-  const sums = POSITION_STATES.map((place) =>
-    cells.reduce((sum, cell) => sum + (cell[place] ?? 0), 0),
+  const sums = POSITION_STATES.map((state) =>
+    cells.reduce((sum, cell) => sum + (cell[state] ?? 0), 0),
   );
-  const all = sums.reduce((sum, one) => sum + one, 0);
-  return POSITION_STATES.flatMap((place, i) => {
-    if (sums[i] === 0 && place === 'lost') return [];
-    const share = sums[i] === 0 ? '' : ` ${percent(sums[i] / all)}`;
-    return [html`<span><i class="${place}"></i>${STATE_NAMES[place]}${share}</span> `];
+  const total = sums.reduce((sum, count) => sum + count, 0);
+  return POSITION_STATES.flatMap((state, i) => {
+    if (sums[i] === 0 && state === 'lost') return [];
+    const share = sums[i] === 0 ? '' : ` ${percent(sums[i] / total)}`;
+    return [html`<span><i class="${state}"></i>${STATE_NAMES[state]}${share}</span> `];
   });
 }

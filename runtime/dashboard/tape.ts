@@ -19,7 +19,7 @@ type Cell = Readonly<Partial<Record<PositionState, number>>>;
 const CELLS_MAX = 120;
 const SAMPLES_PER_CELL = 8;
 /** The number of positions before the tail that are shown individually. */
-const LAST_MAX = 96;
+const LAST_POSITIONS_MAX = 96;
 /**
  * The fractional part of the golden ratio. It spreads the samples so that they do not align with the
  * striping across chains.
@@ -43,22 +43,22 @@ export function readTape(memory: LogMemory, map: ProjectionMap, tail: number): T
   const cells = Array.from({ length: count }, (_, i) => {
     const start = from + Math.floor((i * length) / count);
     const end = from + Math.floor(((i + 1) * length) / count);
-    return sampled(memory, map, start, end);
+    return sampleCell(memory, map, start, end);
   });
-  const lastFrom = tail - Math.min(LAST_MAX, length);
+  const lastFrom = tail - Math.min(LAST_POSITIONS_MAX, length);
   const last: PositionState[] = [];
   for (let at = lastFrom; at < tail; at++) last.push(stateAt(memory, map, at));
   return { from, to: tail, cells, last };
 }
 
-function sampled(memory: LogMemory, map: ProjectionMap, start: number, end: number): Cell {
+function sampleCell(memory: LogMemory, map: ProjectionMap, start: number, end: number): Cell {
   const found: Partial<Record<PositionState, number>> = {};
   const width = end - start;
   const samples = Math.min(SAMPLES_PER_CELL, width);
   for (let i = 0; i < samples; i++) {
     const offset = samples === width ? i : Math.floor(((i * SPREAD) % 1) * width);
-    const place = stateAt(memory, map, start + offset);
-    found[place] = (found[place] ?? 0) + 1;
+    const state = stateAt(memory, map, start + offset);
+    found[state] = (found[state] ?? 0) + 1;
   }
   return found;
 }
