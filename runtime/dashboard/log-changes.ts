@@ -9,6 +9,7 @@ export interface ThreadRoles {
   readonly units: readonly UnitId[];
 }
 
+/** The number of rows in the Events panel. */
 export const CHANGES_MAX = 12;
 
 /**
@@ -41,8 +42,10 @@ export function describeChange(before: Projection, after: Projection): string {
   }
   const [oldFrom, from] = [before, after].map(({ ranges }) => ranges[ranges.length - 1].from);
   if (from > oldFrom) parts.push(`a new range from position ${from.toLocaleString('en')}`);
-  // A unit that has received the older positions joins their chain, and identical ranges are then merged.
-  const isCopied = from === oldFrom && added.length === 0 && copiesIn(after) > copiesIn(before);
+  // After a rebuild, the new unit joins the chain of the older positions, which adds a replica. If the older
+  // range then equals the last range, the two are merged, so that the last range starts earlier.
+  const isCopied =
+    from === oldFrom && added.length === 0 && countReplicas(after) > countReplicas(before);
   if (from < oldFrom || isCopied) {
     parts.push('older positions copied to a new unit');
   }
@@ -59,7 +62,8 @@ export function formatUnits(list: readonly number[]): string {
   return `${list.length === 1 ? 'unit' : 'units'} ${list.join(', ')}`;
 }
 
-function copiesIn({ ranges }: Projection): number {
+/** Counts the replicas in all chains of all ranges. */
+function countReplicas({ ranges }: Projection): number {
   const chains = ranges.flatMap(({ extents }) => extents.map(({ chain }) => chain));
   return chains.reduce((sum, { length }) => sum + length, 0);
 }

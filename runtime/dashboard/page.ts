@@ -1,6 +1,6 @@
 /**
- * The dashboard's HTML pages. They are self-contained, and their content security policy allows nothing
- * else.
+ * The dashboard's HTML pages. Their script and style are inline, and the content security policy allows no
+ * other script or style.
  */
 import { createHash } from 'node:crypto';
 import { Html, html } from './html.ts';
@@ -9,7 +9,7 @@ import type { ObjectPanels, PanelId } from './panels.ts';
 
 /**
  * The page's script. It disconnects while the page is hidden. A blocked server thread keeps its connection
- * open, so only a timeout can detect it.
+ * open, so the script detects a blocked thread with a timeout. The element `away` shows connection problems.
  */
 const SCRIPT = `
 const waitMs = 3000;
@@ -63,7 +63,7 @@ export const PAGE_POLICY = [
 
 type Panels = Readonly<Record<PanelId, string>> & Partial<ObjectPanels>;
 
-const TITLES: readonly (readonly [id: keyof Panels, title: string, isWide: boolean])[] = [
+const SECTIONS: readonly (readonly [id: keyof Panels, title: string, isWide: boolean])[] = [
   ['rates', 'Rates', true],
   ['objects', 'Objects', true],
   ['jobs', 'Jobs', false],
@@ -76,7 +76,7 @@ const TITLES: readonly (readonly [id: keyof Panels, title: string, isWide: boole
 
 /** Renders the page with the current panels, so that it has content before the first event arrives. */
 export function page(panels: Panels): string {
-  const sections = TITLES.flatMap(([id, title, isWide]) => {
+  const sections = SECTIONS.flatMap(([id, title, isWide]) => {
     const panel = panels[id];
     if (panel === undefined) return [];
     return html`<section class="${isWide ? 'wide' : ''}"><h2>${title}</h2>

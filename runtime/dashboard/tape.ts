@@ -1,6 +1,6 @@
 /**
- * Reads the state of the log's positions without locking: a sample of the whole log, and each of the last
- * positions.
+ * Reads the *tape*, the dashboard's picture of the log, without locking. It has the states of a sample of all
+ * untrimmed positions, and of each of the last positions.
  */
 import { unitTenancy } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
@@ -15,9 +15,11 @@ export const POSITION_STATES = ['entry', 'junk', 'open', 'trimmed', 'lost'] as c
 export type PositionState = (typeof POSITION_STATES)[number];
 type Cell = Readonly<Partial<Record<PositionState, number>>>;
 
+/** The number of equal parts (cells) into which the tape is divided. */
 const CELLS_MAX = 120;
 const SAMPLES_PER_CELL = 8;
-const LAST_MAX = 96;
+/** The number of positions before the tail that are shown individually. */
+const LAST_POSITIONS_MAX = 96;
 /**
  * The fractional part of the golden ratio. It spreads the samples so that they do not align with the
  * striping across chains.
@@ -41,22 +43,22 @@ export function readTape(memory: LogMemory, map: ProjectionMap, tail: number): T
   const cells = Array.from({ length: count }, (_, i) => {
     const start = from + Math.floor((i * length) / count);
     const end = from + Math.floor(((i + 1) * length) / count);
-    return sampled(memory, map, start, end);
+    return sampleCell(memory, map, start, end);
   });
-  const lastFrom = tail - Math.min(LAST_MAX, length);
+  const lastFrom = tail - Math.min(LAST_POSITIONS_MAX, length);
   const last: PositionState[] = [];
   for (let at = lastFrom; at < tail; at++) last.push(stateAt(memory, map, at));
   return { from, to: tail, cells, last };
 }
 
-function sampled(memory: LogMemory, map: ProjectionMap, start: number, end: number): Cell {
+function sampleCell(memory: LogMemory, map: ProjectionMap, start: number, end: number): Cell {
   const found: Partial<Record<PositionState, number>> = {};
   const width = end - start;
   const samples = Math.min(SAMPLES_PER_CELL, width);
   for (let i = 0; i < samples; i++) {
     const offset = samples === width ? i : Math.floor(((i * SPREAD) % 1) * width);
-    const place = stateAt(memory, map, start + offset);
-    found[place] = (found[place] ?? 0) + 1;
+    const state = stateAt(memory, map, start + offset);
+    found[state] = (found[state] ?? 0) + 1;
   }
   return found;
 }
