@@ -20,8 +20,9 @@ interface Ended {
 async function run(
   args: readonly string[],
   onOutput: (out: string, child: ChildProcess) => void = () => {},
+  env = process.env,
 ): Promise<Ended> {
-  const child = spawn(process.execPath, [CLI, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(process.execPath, [CLI, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env });
   let out = '';
   let err = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
@@ -261,6 +262,16 @@ cli('exits with code 2 on invalid arguments', async () => {
   const { code, err } = await run(['rum']);
   assert.is(code, 2);
   assert.match(err, 'did you mean run?');
+});
+
+cli('bench prints no notice about skipped tests if etcd is not installed', async () => {
+  const TANGOLOG_ETCD = fileURLToPath(new URL('./missing-etcd', import.meta.url));
+  const { out, err } = await run(['bench', 'playbak'], undefined, {
+    ...process.env,
+    TANGOLOG_ETCD,
+  });
+  assert.match(err, 'did you mean playback?');
+  assert.is(out, '');
 });
 
 cli('simulate runs seeds and reports the faults that occurred', async () => {

@@ -87,7 +87,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Provide clusters for tests.
   'runtime/cluster/testing/certificates.ts',
   'runtime/cluster/testing/cluster-contract.ts',
-  'runtime/cluster/testing/etcd-cluster.ts',
+  'runtime/cluster/testing/local-etcd.ts',
   'runtime/cluster/testing/memory-cluster.ts',
   // Times tasks.
   'tango-objects/pool/tango-pool.ts',
