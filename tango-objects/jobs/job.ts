@@ -54,11 +54,13 @@ export class Job<T = unknown> {
    * transaction commits, so the transaction's changes take effect exactly once.
    *
    * @throws `ERR_SESSION_EXPIRED`, or the reason of {@link signal}, if this thread has lost the job or has
-   *   already finished it. The enclosing transaction then has no effect.
+   *   already finished it. In a transaction the error is thrown synchronously, so the transaction fails and
+   *   has no effect.
    */
-  async finish(): Promise<void> {
-    if (this.#control.isInBody()) return this.finishSync();
-    if (!(await this.#control.finish())) throw lostError(this.key);
+  finish(): Promise<void> {
+    // In a transaction, throw synchronously: its function would not notice a rejected promise.
+    if (this.#control.isInBody()) return Promise.resolve(this.finishSync());
+    return this.#finishAsync();
   }
 
   /**
@@ -82,6 +84,10 @@ export class Job<T = unknown> {
    */
   finishSync(): void {
     if (!this.#control.finishSync()) throw lostError(this.key);
+  }
+
+  async #finishAsync(): Promise<void> {
+    if (!(await this.#control.finish())) throw lostError(this.key);
   }
 }
 

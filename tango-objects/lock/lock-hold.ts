@@ -85,11 +85,13 @@ export class LockHold implements AsyncDisposable {
   }
 
   /** Releases the lock at the end of an `await using` block. Does nothing if the log is closed. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    try {
-      await this.release();
-    } catch (error) {
-      if (!(error instanceof TangoError) || error.code !== 'ERR_CLOSED') throw error;
-    }
+  [Symbol.asyncDispose](): Promise<void> {
+    // Not `async`, so that an error that release() throws in a transaction fails the transaction function.
+    return this.release().then(
+      () => {},
+      (error: unknown) => {
+        if (!(error instanceof TangoError) || error.code !== 'ERR_CLOSED') throw error;
+      },
+    );
   }
 }

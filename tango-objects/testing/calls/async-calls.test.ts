@@ -1,4 +1,7 @@
-/** A task that awaits calls in a loop must periodically yield to the event loop. */
+/**
+ * Tests the rules for all async calls: a task that awaits them in a loop yields to the event loop, and in a
+ * transaction they throw their errors.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
@@ -84,6 +87,35 @@ inLongRun(calls)('async calls do not retain the async context of their callers',
   }
   assert.equal([...retained.keys()], []);
 });
+
+/** The calls of these classes are never part of a transaction, or have their own tests (`Tango`). */
+const NOT_TRANSACTIONAL = [
+  'Tango',
+  'SharedLog',
+  'FeedIterable',
+  'StreamCursor',
+  'Dashboard',
+  'TangoPool',
+  'TangoSnapshot',
+];
+
+for (const readOnly of [false, true]) {
+  calls(`in a transaction, a call throws instead of rejecting: readOnly=${readOnly}`, async () => {
+    const tango = await logs.open();
+    const rejected: string[] = [];
+    let thrown = 0;
+    for (const [name, methods] of Object.entries(await asyncCalls(tango))) {
+      if (NOT_TRANSACTIONAL.includes(name)) continue;
+      for (const [method, call] of Object.entries(methods)) {
+        let result: unknown;
+        await tango.transact(() => void (result = call()), { readOnly }).catch(() => thrown++);
+        await Promise.resolve(result).catch(() => rejected.push(`${name}.${method}`));
+      }
+    }
+    assert.equal(rejected, []);
+    assert.ok(thrown > 0);
+  });
+}
 
 calls('every public async method is covered', async () => {
   const all = await asyncCalls(await logs.open());

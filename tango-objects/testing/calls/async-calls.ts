@@ -160,6 +160,7 @@ async function mapCalls(tango: Tango): Promise<Record<string, Calls>> {
     delete: () => one.delete('b'),
     setIfAbsent: () => one.setIfAbsent('a', 1),
     setIfVersion: () => one.setIfVersion('a', 1, undefined),
+    touch: () => one.touch('a', 60_000),
     update: () => one.update('a', () => 1),
     clear: () => one.clear(),
   });
@@ -180,7 +181,7 @@ async function coordinationCalls(tango: Tango): Promise<Record<string, Calls>> {
   const pool = tango.pool({ module: import.meta.url, minThreads: 0 });
   return {
     TangoLock: {
-      acquire: async () => void (await free.acquire()).release(),
+      acquire: () => free.acquire().then((held) => void held.release()),
       tryAcquire: () => lock.tryAcquire(),
     },
     LockHold: {

@@ -128,6 +128,31 @@ test('a job that is deleted while it runs is lost, and its transaction has no ef
   assert.equal([code, map.size, jobs.stats().running], ['ERR_SESSION_EXPIRED', 0, 0]);
 });
 
+for (const cause of ['deleted', 'aborted', 'finished'] as const) {
+  test(`finish() fails its transaction, and otherwise rejects, if the job is ${cause}`, async () => {
+    const tango = await logs.open();
+    const jobs = await tango.jobs<string>('jobs');
+    const map = await tango.map<string, number>('map');
+    const key = await jobs.add('x');
+    let codes: string[] | undefined;
+    const run = async (job: Job<string>): Promise<void> => {
+      if (cause === 'finished') await job.finish();
+      // After a blocking deletion, the transaction runs before the job's signal is aborted.
+      else jobs.deleteSync(key);
+      if (cause === 'aborted') await within(TIMEOUT_MS, 'its signal', once(job.signal, 'abort'));
+      const setAndFinish = (): void => {
+        map.setSync('k', 1);
+        job.finish().catch(() => {});
+      };
+      const inTransaction = await codeOf(() => tango.transact(setAndFinish));
+      const rejected = job.finish();
+      codes = [inTransaction, await codeOf(() => rejected)];
+    };
+    await workUntil(jobs, run, () => tango.until(() => codes));
+    assert.equal([codes, map.size], [['ERR_SESSION_EXPIRED', 'ERR_SESSION_EXPIRED'], 0]);
+  });
+}
+
 test('a worker that loses the race for a job checks its signal again', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
