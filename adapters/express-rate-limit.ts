@@ -1,6 +1,6 @@
 /** `tangolog/express-rate-limit`: rate limits that are enforced across all threads. */
 import type { ClientRateLimitInfo, Store } from 'express-rate-limit';
-import { addHit, clientKeyOf, HitCounts, type Hits, refundHit } from './hits.ts';
+import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
 import type { GivenMap } from './maps.ts';
 import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
 
@@ -23,7 +23,10 @@ export function store(map: HitMap, options?: LimitStoreOptions): TangoRateLimitS
   return new TangoRateLimitStore(new HitCounts(map, options));
 }
 
-/** A store for express-rate-limit that keeps each client's count in a map until its window ends. */
+/**
+ * A store for express-rate-limit that keeps each client's count in a map until its window ends. A call in a
+ * transaction is part of that transaction, and throws its error instead of rejecting.
+ */
 class TangoRateLimitStore implements Store {
   /** The map's name and the `prefix` option. The package uses it to detect requests counted twice. */
   readonly prefix: string;
@@ -44,30 +47,34 @@ class TangoRateLimitStore implements Store {
   }
 
   /** Resolves to a client's count and reset time, or undefined if the client has no open window. */
-  async get(key: string): Promise<ClientRateLimitInfo | undefined> {
-    const hits = await this.#counts.get(clientKeyOf(key));
-    return hits && infoOf(hits);
+  get(key: string): Promise<ClientRateLimitInfo | undefined> {
+    const found = this.#counts.toPromise(() => this.#counts.get(clientKeyOf(key)));
+    return found.then((hits) => hits && infoOf(hits));
   }
 
   /** Counts a hit atomically, and resolves to the new count and the reset time. */
-  async increment(key: string): Promise<ClientRateLimitInfo> {
+  increment(key: string): Promise<ClientRateLimitInfo> {
     const count = (hits: Hits | undefined, now: number): Hits => addHit(hits, now, this.#windowMs);
-    return infoOf(await this.#counts.change(clientKeyOf(key), count));
+    return this.#change(key, count).then(infoOf);
   }
 
   /** Subtracts one hit from a client's count, but never below zero. */
-  async decrement(key: string): Promise<void> {
-    await this.#counts.change(clientKeyOf(key), refundHit);
+  decrement(key: string): Promise<void> {
+    return this.#change(key, refundHit).then(() => {});
   }
 
   /** Deletes a client's count. */
-  async resetKey(key: string): Promise<void> {
-    await this.#counts.change(clientKeyOf(key), () => undefined);
+  resetKey(key: string): Promise<void> {
+    return this.#change(key, () => undefined);
   }
 
   /** Deletes all counts with this store's prefix. With a prefix, the deletion is not atomic. */
   resetAll(): Promise<void> {
     return this.#counts.clear();
+  }
+
+  #change<T extends Hits | undefined>(key: string, step: Step<T>): Promise<T> {
+    return this.#counts.toPromise(() => this.#counts.change(clientKeyOf(key), step));
   }
 }
 

@@ -1,6 +1,6 @@
 /** `tangolog/express-session`: sessions that all threads share. */
 import { type SessionData, Store } from 'express-session';
-import { type Callback, callBack } from './call-back.ts';
+import type { Callback } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
 import type { SessionStoreOptions } from './options.ts';
 import { WebSessions } from './web-sessions.ts';
@@ -18,7 +18,10 @@ export function store(
   return new TangoSessionStore(new WebSessions(map, options));
 }
 
-/** A store for express-session. If a call without a callback fails, the process emits a warning. */
+/**
+ * A store for express-session. If a call without a callback fails, the process emits a warning. A call in a
+ * transaction is part of that transaction, and throws its error instead of calling back.
+ */
 class TangoSessionStore extends Store {
   readonly #sessions: WebSessions<SessionData>;
 
@@ -29,12 +32,12 @@ class TangoSessionStore extends Store {
 
   /** Calls back with a copy of the session, or undefined if it is absent or has expired. */
   get(id: string, callback: Callback<SessionData | undefined>): void {
-    callBack(callback, () => this.#sessions.get(id));
+    this.#sessions.respond(callback, () => this.#sessions.get(id));
   }
 
   /** Saves a session, replacing any stored version. */
   set(id: string, session: SessionData, callback?: Callback): void {
-    callBack(callback, () => this.#sessions.set(id, session));
+    this.#sessions.respond(callback, () => this.#sessions.set(id, session));
   }
 
   /**
@@ -44,27 +47,27 @@ class TangoSessionStore extends Store {
    * the stored expiry.
    */
   override touch(id: string, session: SessionData, callback?: Callback): void {
-    callBack(callback, () => this.#sessions.touch(id, session));
+    this.#sessions.respond(callback, () => this.#sessions.touch(id, session));
   }
 
   /** Deletes a session. */
   destroy(id: string, callback?: Callback): void {
-    callBack(callback, () => this.#sessions.destroy(id));
+    this.#sessions.respond(callback, () => this.#sessions.destroy(id));
   }
 
   /** Calls back with an object that maps each session id to its session. */
   override all(callback: Callback<Record<string, SessionData>>): void {
-    callBack(callback, () => this.#sessions.all());
+    this.#sessions.respond(callback, () => this.#sessions.all());
   }
 
   /** Calls back with the number of sessions. */
   override length(callback: Callback<number>): void {
-    callBack(callback, () => this.#sessions.count());
+    this.#sessions.respond(callback, () => this.#sessions.count());
   }
 
   /** Deletes all sessions with this store's prefix. With a prefix, the deletion is not atomic. */
   override clear(callback?: Callback): void {
-    callBack(callback, () => this.#sessions.clear());
+    this.#sessions.respond(callback, () => this.#sessions.clear());
   }
 }
 

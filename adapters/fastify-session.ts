@@ -1,6 +1,5 @@
 /** `tangolog/fastify-session`: sessions that all threads share. */
 import type { SessionStore } from '@fastify/session';
-import { callBack } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
 import type { SessionStoreOptions } from './options.ts';
 import { WebSessions } from './web-sessions.ts';
@@ -18,8 +17,9 @@ type Session = Parameters<SessionStore['set']>[1];
 export function store(map: GivenMap<string, string>, options?: SessionStoreOptions): SessionStore {
   const sessions = new WebSessions<Session>(map, options);
   return {
-    get: (id, callback) => callBack(callback, async () => (await sessions.get(id)) ?? null),
-    set: (id, session, callback) => callBack(callback, () => sessions.set(id, session)),
-    destroy: (id, callback) => callBack(callback, () => sessions.destroy(id)),
+    get: (id, callback) =>
+      sessions.respond(callback, () => sessions.get(id).then((found) => found ?? null)),
+    set: (id, session, callback) => sessions.respond(callback, () => sessions.set(id, session)),
+    destroy: (id, callback) => sessions.respond(callback, () => sessions.destroy(id)),
   };
 }

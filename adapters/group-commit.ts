@@ -38,8 +38,8 @@ export class GroupCommit {
    * more than once.
    */
   run<T>(key: string, callback: () => T): Promise<T> {
-    // A call within the application's transaction is part of that transaction.
-    if (this.#log.isInTransaction()) return new Promise((resolve) => resolve(callback()));
+    // A call within the application's transaction is part of that transaction, and its error fails it.
+    if (this.#log.isInTransaction()) return Promise.resolve(callback());
     return new Promise((resolve, reject) => {
       const call = { callback, resolve, reject };
       const characters = CHARACTERS_PER_CALL + key.length;

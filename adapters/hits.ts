@@ -33,6 +33,11 @@ export class HitCounts {
     return `${this.#keys.map.name}:${this.#keys.prefix}`;
   }
 
+  /** See MapAccess.toPromise. */
+  toPromise<T>(call: () => Promise<T>): Promise<T> {
+    return this.#keys.toPromise(call);
+  }
+
   get(key: string): Promise<Window> {
     const keys = this.#keys;
     const isStale = keys.isClustered && !keys.needsSync;

@@ -70,7 +70,20 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
 
   /** Calls `read` synchronously, without syncing with a cluster. */
   readNow<T>(read: () => T | Promise<T>): Promise<T> {
-    return this.log.inTurns(new Promise<T>((resolve) => resolve(read())));
+    return this.log.inTurns(this.toPromise(read));
+  }
+
+  /**
+   * Calls `call` synchronously and resolves to its result. If it throws, the promise rejects. In a
+   * transaction the error is thrown instead, because a rejected promise would not prevent the commit.
+   */
+  toPromise<T>(call: () => T | Promise<T>): Promise<T> {
+    try {
+      return Promise.resolve(call());
+    } catch (error) {
+      if (this.log.isInTransaction()) throw error;
+      return Promise.reject(error);
+    }
   }
 
   /**

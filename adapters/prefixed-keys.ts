@@ -31,9 +31,9 @@ export class PrefixedKeys<V> extends MapAccess<string, V> {
   }
 
   /** Deletes every key with the prefix. */
-  async clear(): Promise<void> {
+  clear(): Promise<void> {
     if (this.prefix === '') return this.write(() => this.map.clear());
     const deleteAll = () => Promise.all(this.keys().map((key) => this.map.delete(key)));
-    await this.write(() => this.readLatest(deleteAll));
+    return this.write(() => this.readLatest(deleteAll)).then(() => {});
   }
 }

@@ -3,6 +3,7 @@
  * its map entry. It is the expiry of the session's cookie or, if the cookie has none, `ttlMs` after the
  * last save or touch.
  */
+import { type Callback, callBack } from './call-back.ts';
 import { checkMap, type GivenMap, ttlOf } from './maps.ts';
 import { checkOptions, type SessionStoreOptions } from './options.ts';
 import { PrefixedKeys } from './prefixed-keys.ts';
@@ -29,6 +30,15 @@ export class WebSessions<Session extends WebSession> {
     const checked = checkOptions(options, ['ttlMs', 'prefix', 'stale']);
     this.#keys = new PrefixedKeys(checkedMap, checked);
     this.#ttlMs = checked.ttlMs;
+  }
+
+  /**
+   * Starts `work` and passes its outcome to `callback`. In a transaction, an error that `work` throws is not
+   * passed to `callback` but thrown, so that the transaction fails.
+   */
+  respond<T>(callback: Callback<T> | undefined, work: () => Promise<T>): void {
+    const outcome = this.#keys.toPromise(work);
+    callBack(callback, () => outcome);
   }
 
   /** Resolves to a copy that the caller may change. */

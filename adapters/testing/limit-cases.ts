@@ -44,6 +44,32 @@ export const limitCases: Cases = {
     }
   },
 
+  async 'express-rate-limit: a call that fails in a transaction fails the transaction'({
+    tango,
+    maps,
+  }) {
+    const [map] = await maps();
+    for (const hits of [store(map), store(map, { prefix: 'p:' })]) {
+      await hits.increment('a');
+      for (const method of ['increment', 'decrement', 'resetKey', 'resetAll'] as const) {
+        const call = (): void => void hits[method]('a').catch(() => {});
+        await assert.rejects(tango.transact(call, { readOnly: true }), /read-only/, method);
+      }
+      const invalidKey = { code: 'ERR_INVALID_ARGUMENT' };
+      for (const method of ['get', 'increment', 'decrement', 'resetKey'] as const) {
+        const call = (): Promise<unknown> => hits[method]({} as string);
+        await assert.rejects(
+          tango.transact(() => void call().catch(() => {})),
+          invalidKey,
+          method,
+        );
+        await assert.rejects(call(), invalidKey, method);
+      }
+      await tango.transact(() => void hits.increment('a'));
+      assert.equal((await hits.get('a'))?.totalHits, 2);
+    }
+  },
+
   async 'express-rate-limit: a refund stops at zero, and neither opens nor moves a window'({
     maps,
     pass,

@@ -149,6 +149,35 @@ export const sessionCases: Cases = {
     assert.deepEqual([...map.keys()], ['a']);
   },
 
+  async 'session stores: a call that fails in a transaction fails the transaction'({
+    tango,
+    maps,
+  }) {
+    const [map] = await maps();
+    const [sessions, forFastify] = [store(map, { prefix: 'p:' }), fastifyStore(map)];
+    await promisify(sessions.set.bind(sessions))('a', sessionOf('ann'));
+    await map.set('damaged', '{');
+    let callbacks = 0;
+    const done = (): void => void callbacks++;
+    for (const call of [
+      () => sessions.set('b', sessionOf('bob'), done),
+      () => sessions.touch('a', sessionOf('ann', 2 * HOUR_MS), done),
+      () => sessions.destroy('a', done),
+      () => sessions.clear(done),
+      () => forFastify.set('b', sessionOf('bob') as never, done),
+      () => forFastify.destroy('damaged', done),
+    ]) {
+      await assert.rejects(tango.transact(call, { readOnly: true }), /read-only/, String(call));
+    }
+    for (const reader of [store(map), forFastify]) {
+      await assert.rejects(
+        tango.transact(() => reader.get('damaged', done)),
+        SyntaxError,
+      );
+    }
+    assert.equal(callbacks, 0);
+  },
+
   async 'express-session: a touch within the same second is skipped, unless the session is short'({
     maps,
     pass,
