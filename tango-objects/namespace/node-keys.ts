@@ -4,7 +4,7 @@
  *
  *    node p      written when p is created, deleted or set
  *    exists p    written when p is created or deleted
- *    names p     written when a child of p is created or deleted
+ *    names p     written when a child of p is created or deleted, or p's counter of children is advanced
  *    numbers p   written when a sequential child of p is created
  *
  * The path of a sequential node is known only once the operation is in the log, so its creation cannot
@@ -12,10 +12,12 @@
  * reads the parent's `numbers` key.
  */
 import {
+  ADVANCE,
   ANY_VERSION,
   CHECK,
   CREATE,
   DELETE,
+  END_SESSION,
   MULTI,
   type NodeOperation,
   type Operation,
@@ -57,6 +59,7 @@ function writtenKeysOfChange(operation: NodeOperation): string[] {
   const [kind, path] = operation;
   if (kind === CHECK) return [];
   if (kind === SET) return [nodeKey(path)];
+  if (kind === ADVANCE) return [namesKey(path)];
   const parent = parentOf(path);
   if (kind === CREATE && operation[4]) return [namesKey(parent), numbersKey(parent)];
   return [nodeKey(path), existsKey(path), namesKey(parent)];
@@ -79,6 +82,7 @@ export function* readKeys(
       continue;
     }
     yield* existenceKeys(path, nodeExists);
+    if (kind === ADVANCE) continue;
     // set() returns the new Stat, and a version check reads the version, so both depend on the node.
     if (kind === SET || change[2] !== ANY_VERSION) yield nodeKey(path);
     if (kind === DELETE) yield namesKey(path);
@@ -96,5 +100,5 @@ export function* existenceKeys(
 
 function nodeOperationsOf(operation: Operation): readonly NodeOperation[] | undefined {
   if (operation[0] === MULTI) return operation[1];
-  return operation[0] <= CHECK ? [operation as NodeOperation] : undefined;
+  return operation[0] === END_SESSION ? undefined : [operation];
 }

@@ -15,9 +15,11 @@ export const DELETE = 2;
 export const CHECK = 3;
 export const MULTI = 4;
 export const END_SESSION = 5;
+/** Increases a node's `creates` to the given number, unless it is already at least that number. */
+export const ADVANCE = 6;
 
 /** The array length of each operation on a single node. */
-const NODE_OPERATION_LENGTHS = { [CREATE]: 6, [SET]: 5, [DELETE]: 3, [CHECK]: 3 };
+const NODE_OPERATION_LENGTHS = { [CREATE]: 6, [SET]: 5, [DELETE]: 3, [CHECK]: 3, [ADVANCE]: 3 };
 const OPERATIONS_IN_MULTI = new OperationTable('namespace', NODE_OPERATION_LENGTHS);
 const OPERATIONS = new OperationTable('namespace', {
   ...NODE_OPERATION_LENGTHS,
@@ -41,7 +43,8 @@ export type CreateOperation = readonly [
 export type NodeOperation =
   | CreateOperation
   | readonly [kind: typeof SET, path: string, data: unknown, version: number, time: number]
-  | readonly [kind: typeof DELETE | typeof CHECK, path: string, version: number];
+  | readonly [kind: typeof DELETE | typeof CHECK, path: string, version: number]
+  | readonly [kind: typeof ADVANCE, path: string, creates: number];
 
 export type Operation =
   | NodeOperation
@@ -118,7 +121,7 @@ export interface NodeContext {
  *   { create, data, ephemeralOwner?, sequential? }
  *   { set, data, version? }
  *   { delete, version? }
- *   { multi }        a list of the forms above and of { check, version? }
+ *   { multi }        a list of the forms above, of { check, version? } and of { advance, created }
  *   { endSession }
  */
 export function describeOperation(operation: unknown): unknown {
@@ -137,6 +140,8 @@ export function describeOperation(operation: unknown): unknown {
     }
     case SET:
       return { set: stored[1], data: stored[2], ...versionOf(stored[3]) };
+    case ADVANCE:
+      return { advance: stored[1], created: stored[2] };
     default:
       return { [stored[0] === DELETE ? 'delete' : 'check']: stored[1], ...versionOf(stored[2]) };
   }
@@ -210,6 +215,7 @@ export function changeNode(
   const [kind, path] = operation;
   if (kind === CREATE) return create(operation, context);
   if (kind === DELETE) remove(path, context);
+  if (kind === ADVANCE) advance(path, operation[2], context);
   if (kind !== SET) return undefined;
   const { tree, position, emit, stat } = context;
   const [, , data, , mtime] = operation;
@@ -236,6 +242,7 @@ export function rejectionOf(
   }
   const node = tree.get(path);
   if (node === undefined) return new NodeRejection('ERR_NO_NODE', path);
+  if (kind === ADVANCE) return undefined;
   const version = kind === SET ? operation[3] : operation[2];
   if (version !== ANY_VERSION && version !== node.version) {
     return new NodeRejection('ERR_BAD_VERSION', path);
@@ -263,6 +270,11 @@ function create(operation: CreateOperation, { tree, position, emit }: NodeContex
   emit('created', created);
   emit('children', parentPath);
   return created;
+}
+
+function advance(path: string, creates: number, { tree }: NodeContext): void {
+  const node = tree.get(path) as TreeNode;
+  if (creates > node.creates) tree.put(path, { ...node, creates });
 }
 
 function remove(path: string, { tree, position, emit }: NodeContext): void {

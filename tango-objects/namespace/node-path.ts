@@ -70,3 +70,8 @@ export function numbered(path: string, number: number): string {
 export function isNumbered(path: string): boolean {
   return ENDS_IN_NUMBER.test(path);
 }
+
+/** Returns the sequential number that follows the number at the end of the path, or 0 if it has no number. */
+export function numberAfter(path: string): number {
+  return isNumbered(path) ? Number(path.slice(-DIGITS)) + 1 : 0;
+}

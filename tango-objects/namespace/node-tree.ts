@@ -31,7 +31,10 @@ export interface Stat {
   readonly mtime: number;
   /** How many times the node's data has been set since the node was created. */
   readonly version: number;
-  /** How many times a child of the node has been created or deleted. */
+  /**
+   * How many times a child of the node has been created or deleted. A sequential number that is skipped
+   * because of {@link TangoNamespace.move} counts as one creation and one deletion.
+   */
   readonly cversion: number;
   /** The session that owns an ephemeral node, or 0 for a persistent node. */
   readonly ephemeralOwner: SessionId;
@@ -51,7 +54,10 @@ export interface TreeNode extends Pick<Stat, StoredStatField> {
   readonly path: string;
   readonly data: unknown;
   readonly owner: SessionId;
-  /** How many children were ever created, which is also the number of the next sequential child. */
+  /**
+   * The number of the next sequential child. It counts the children that were ever created, and a move may
+   * advance it further.
+   */
   readonly creates: number;
 }
 

@@ -35,6 +35,7 @@ import {
   readKeys,
   writtenKeys,
 } from './node-keys.ts';
+import { moveOperations } from './node-move.ts';
 import {
   ANY_VERSION,
   changeNode,
@@ -52,8 +53,8 @@ import {
   type NodeResult,
   type Operation,
 } from './node-operations.ts';
-import { checkPath, childOf, isNumbered, parentOf } from './node-path.ts';
-import { NODE_FIELDS, NodeTree, PERSISTENT, type Stat, type TreeNode } from './node-tree.ts';
+import { checkPath, isNumbered, parentOf } from './node-path.ts';
+import { NODE_FIELDS, NodeTree, type Stat, type TreeNode } from './node-tree.ts';
 import {
   ALL_EVENT_TYPES,
   diffEvents,
@@ -267,8 +268,10 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   /**
    * Moves a node and its descendants to another namespace or another path, and resolves to the new path.
    * The move is a transaction, so every reader finds the node in exactly one place. The nodes at the target
-   * have the same data but are new, with version 0 and new times. The counter for sequential children
-   * restarts at the number of children.
+   * have the same data but are new, with version 0 and new times.
+   *
+   * Sequential names do not repeat after a move. Each node retains its counter for sequential children. If
+   * the moved node is itself sequential, its new parent continues above its number.
    *
    * @param other The target namespace, opened from the same `Tango`. It may be this namespace.
    * @param toPath The target path. The default is `path`.
@@ -530,22 +533,15 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     if (!(other instanceof TangoNamespace) || other.#sessions !== this.#sessions) {
       throw invalid('other', other, 'a namespace that was opened by the same client of the log');
     }
-    const creates: NodeChange<T>[] = [];
-    const deletes: NodeChange<T>[] = [];
-    const walk = (from: string, to: string): void => {
-      const { data, stat } = this.get(from);
-      if (stat.ephemeralOwner !== PERSISTENT) {
-        const text = `an ephemeral node cannot be moved: path=${from}`;
-        throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name, key: from });
-      }
-      creates.push({ create: to, data });
-      for (const name of this.children(from)) walk(childOf(from, name), childOf(to, name));
-      deletes.push({ delete: from });
-    };
-    walk(checkPath(path), checkPath(toPath));
+    const { atSource, atTarget } = moveOperations(
+      this,
+      this.#tree,
+      checkPath(path),
+      checkPath(toPath),
+    );
     // Delete first, so that moving a node below itself fails because the target's parent is gone.
-    this.multiSync(deletes);
-    other.multiSync(creates);
+    this.#changeBlocking([MULTI, atSource]);
+    other.#changeBlocking([MULTI, atTarget]);
     return toPath;
   }
 

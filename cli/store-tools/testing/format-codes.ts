@@ -109,6 +109,7 @@ jobs thread flags: 1 2 4 8 16
 locks operation 0: 5
 locks operation 1: 5
 locks operation 2: 5
+namespace operation 6: 3
 range fields: gte gt lte lt prefix reverse offset limit
 map state length: 4
 log-map state length: 7

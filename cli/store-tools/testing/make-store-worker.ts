@@ -59,6 +59,10 @@ async function sinceFormat2(tango: Tango, key: string): Promise<void> {
     stop.abort();
   }, stop);
   await work;
+  const nodes = await tango.namespace('namespace');
+  await nodes.create('/moving');
+  await nodes.delete(await nodes.create('/moving/', undefined, { sequential: true }));
+  await nodes.move('/moving', nodes, `/${key}`);
   await (await tango.lock('permits', { permits: 2 })).acquire();
 }
 

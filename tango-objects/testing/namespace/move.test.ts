@@ -15,6 +15,7 @@ const DEADLINE_MS = 20_000;
 const WORKER = new URL(`./namespace-worker${extname(import.meta.url)}`, import.meta.url);
 const KILLS = IS_LONG ? 20 : 1;
 const MOVERS = 2;
+const SEQUENTIAL = { sequential: true };
 
 const moves = suite('move');
 const logs = new OpenedLogs({ logBytes: 64 * 2 ** 20, link: 'direct', compaction: false });
@@ -65,6 +66,97 @@ moves('moves the data and all descendants', async () => {
   assert.is(other.moveSync('/a/b', one, '/b'), '/b');
   assert.is(other.moveSync('/a', other, '/x/y'), '/x/y', 'or within one');
   assert.equal([one.children('/b'), other.children('/x/y')], [['0000000000'], ['c']]);
+});
+
+/** Creates `count` sequential children of a new node, and deletes the children with the given numbers. */
+function createQueue(nodes: TangoNamespace, path: string, count: number, deleted: number[]): void {
+  nodes.createSync(path);
+  const paths = Array.from({ length: count }, () => nextIn(nodes, path));
+  for (const number of deleted) nodes.deleteSync(paths[number]);
+}
+
+function nextIn(namespace: TangoNamespace, path: string): string {
+  return namespace.createSync(`${path}/i-`, undefined, SEQUENTIAL);
+}
+
+for (const deleted of [[], [0], [1], [0, 1]]) {
+  moves(`sequential numbers continue in the moved nodes: deleted=[${deleted}]`, async () => {
+    const { tango, one, other } = await openTwoNamespaces();
+    createQueue(one, '/q', 2, deleted);
+    createQueue(one, '/q/below', 2, deleted);
+    const { cversion } = one.get('/q').stat;
+    await one.move('/q', one, '/r');
+    assert.is(one.get('/r').stat.cversion, cversion);
+    assert.is(nextIn(one, '/r'), '/r/i-0000000003');
+    await one.move('/r', other);
+    const replayed = await (await logs.attach(tango)).namespace('other');
+    assert.is(nextIn(replayed, '/r/below'), '/r/below/i-0000000002');
+    await tango.checkpoint();
+    const restored = await (await logs.attach(tango)).namespace('other');
+    assert.is(nextIn(restored, '/r'), '/r/i-0000000004');
+  });
+}
+
+moves('a new parent continues above the number of a moved sequential node', async () => {
+  const { one, other } = await openTwoNamespaces();
+  createQueue(one, '/q', 3, []);
+  other.createSync('/q');
+  await one.move('/q/i-0000000001', other);
+  assert.is(nextIn(other, '/q'), '/q/i-0000000002');
+  await one.move('/q/i-0000000000', other);
+  assert.is(nextIn(other, '/q'), '/q/i-0000000004', 'the counter never decreases');
+  one.createSync('/q/at-1700000000');
+  await one.move('/q/at-1700000000', other);
+  assert.is(nextIn(other, '/q'), '/q/i-0000000006', 'a timestamp is not a sequential number');
+});
+
+moves('a move that is rolled back changes no counter', async () => {
+  const { tango, one, other } = await openTwoNamespaces();
+  createQueue(one, '/q', 3, [0]);
+  other.createSync('/q');
+  const moveAndThrow = (): void => {
+    one.moveSync('/q/i-0000000002', other);
+    one.moveSync('/q', one, '/r');
+    assert.equal([nextIn(one, '/r'), nextIn(other, '/q')], ['/r/i-0000000003', '/q/i-0000000003']);
+    throw new Error('rolled back');
+  };
+  assert.throws(() => tango.transactSync(moveAndThrow), /rolled back/);
+  assert.equal([nextIn(one, '/q'), nextIn(other, '/q')], ['/q/i-0000000003', '/q/i-0000000000']);
+});
+
+moves('a move is retried if the counter of a moved node changes meanwhile', async () => {
+  const { tango, one, other } = await openTwoNamespaces();
+  const same = await (await logs.attach(tango)).namespace('one');
+  one.createSync('/q');
+  let runs = 0;
+  await tango.transact(() => {
+    one.moveSync('/q', other);
+    if (runs++ === 0) same.deleteSync(nextIn(same, '/q'));
+  });
+  assert.equal([runs, nextIn(other, '/q')], [2, '/q/i-0000000001']);
+});
+
+moves('feeds and exports include the counter of a moved node', async () => {
+  const { tango, one, other } = await openTwoNamespaces();
+  createQueue(one, '/q', 2, [0, 1]);
+  const from = tango.log.tailSync();
+  await one.move('/q', other);
+  const operations: unknown[] = [];
+  for await (const { updates } of tango.changes({ from, to: await tango.sync() })) {
+    operations.push(...updates.map(({ operation }) => operation));
+  }
+  assert.equal(operations, [
+    { multi: [{ delete: '/q' }] },
+    {
+      multi: [
+        { create: '/q', data: undefined },
+        { advance: '/q', created: 2 },
+      ],
+    },
+  ]);
+  const lines: { path?: string; created?: number }[] = [];
+  for await (const line of tango.export({ objects: ['other'] })) lines.push(JSON.parse(line));
+  assert.is(lines.find(({ path }) => path === '/q')?.created, 2);
 });
 
 moves('moves all or nothing', async () => {
