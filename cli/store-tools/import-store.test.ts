@@ -87,6 +87,26 @@ imports('rejects a node with more children than it ever created', async () => {
   assert.match(String(await imported(text).catch(String)), 'line 2: its parent has more children');
 });
 
+imports('a node without "created" continues above the numbers of its children', async () => {
+  const node = { object: 'n', class: 'namespace' };
+  const { lines } = await imported(
+    textOf(
+      { ...node, path: '/given', created: 1 },
+      { ...node, path: '/given/i-0000000007' },
+      { ...node, path: '/q' },
+      { ...node, path: '/q/i-0000000007' },
+      { ...node, path: '/q/i-0000000002' },
+    ),
+  );
+  const created = new Map(
+    lines.map((line) => JSON.parse(line)).map((one) => [one.path, one.created]),
+  );
+  assert.equal(
+    ['/', '/given', '/q'].map((path) => created.get(path)),
+    [2, 1, 8],
+  );
+});
+
 imports('accepts its own export with times from a fake clock, and adds a note', async () => {
   const node = { object: 'n', class: 'namespace', path: '/', version: 0, created: 0 };
   const times = { ...node, ctime: -1, mtime: 0.5 };

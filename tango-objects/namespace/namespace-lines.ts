@@ -13,7 +13,7 @@ import {
   timeOf,
   type ViewLines,
 } from '../export/class-lines.ts';
-import { checkPath, childOf, parentOf, ROOT } from './node-path.ts';
+import { checkPath, childOf, numberAfter, parentOf, ROOT } from './node-path.ts';
 import { newNode, PERSISTENT, type TreeNode } from './node-tree.ts';
 import { TangoNamespace } from './tango-namespace.ts';
 
@@ -64,6 +64,8 @@ function namespaceImporter(namespace: ImportedNamespace, position: () => number)
   const children = new Map<string, number>();
   /** The value of `created`, for the nodes whose lines have one. */
   const created = new Map<string, number>();
+  /** The number that follows the highest sequential number among each node's children. */
+  const nextNumbers = new Map<string, number>();
   return {
     importLine(fields) {
       checkFields(fields, ['path'], ['data', 'version', 'created', 'ctime', 'mtime']);
@@ -78,6 +80,7 @@ function namespaceImporter(namespace: ImportedNamespace, position: () => number)
           throw new LineError('its parent has more children than its "created" says');
         }
         children.set(parent, count);
+        nextNumbers.set(parent, Math.max(nextNumbers.get(parent) ?? 0, numberAfter(path)));
       }
       if ('created' in fields) created.set(path, countOf(fields, 'created'));
       // Fail now if the data cannot be encoded. The checkpoint would not report the error.
@@ -87,15 +90,15 @@ function namespaceImporter(namespace: ImportedNamespace, position: () => number)
         ...newNode(path, fields.data, PERSISTENT, position(), ctime),
         mtime: timeOf(fields, 'mtime', ctime),
         version: countOf(fields, 'version', 0),
-        creates: created.get(path) ?? 0,
       });
     },
     end() {
       const root = nodes.get(ROOT) ?? newNode(ROOT, undefined, PERSISTENT, 0, 0);
       nodes.delete(ROOT);
       const all = [root, ...nodes.values()].map((node) => {
-        // `created` is optional, so count at least the imported children.
-        const creates = Math.max(node.creates, children.get(node.path) ?? 0);
+        // Without `created`, continue above the children's numbers, so that no sequential name repeats.
+        const next = created.get(node.path) ?? nextNumbers.get(node.path) ?? 0;
+        const creates = Math.max(next, children.get(node.path) ?? 0);
         return { ...node, creates };
       });
       namespace.replaceNodes(all);
