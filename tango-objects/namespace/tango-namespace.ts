@@ -241,8 +241,10 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @returns One result per change: the path for `create`, the new `Stat` for `set`, and otherwise
    *   undefined.
    * @throws `ERR_NO_NODE` or `ERR_BAD_VERSION` if a `check` fails. Other changes fail as the single calls
-   *   do. After `ERR_SESSION_EXPIRED` without an `index`, the changes may have been applied, and only the
-   *   ephemeral nodes are then deleted.
+   *   do.
+   * @throws `ERR_SESSION_EXPIRED` if this thread's session expired before the changes could be applied. None
+   *   is then applied. If the session expires afterwards, the call succeeds, the ephemeral nodes are deleted,
+   *   and this thread's next change is rejected.
    * @throws `ERR_INVALID_ARGUMENT` if `changes` is not an array of valid changes.
    * @example
    * ```js
@@ -499,11 +501,13 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   }
 
   /**
-   * Returns a rejection if the operation created an ephemeral node under a session that has expired, but
-   * whose end was not yet in the log. The operation was applied, and the node is deleted when a thread
-   * appends that end.
+   * Returns a rejection if the operation creates an ephemeral node under a session that has expired, although
+   * the log did not reject it. In a transaction, nothing has been written yet. Elsewhere the operation was
+   * applied, and the end of the session deletes the node. That undoes a single create but not a multi, which
+   * must therefore succeed. This thread's next change then reports the loss.
    */
   #expiredSessionRejection(operation: Operation): NodeRejection | undefined {
+    if (operation[0] === MULTI && !this.#binding.isInBody()) return undefined;
     const own = this.#sessions?.own;
     const created = ephemeralOf(operation);
     if (created === undefined || own === undefined || own.isLive(created[3])) return undefined;

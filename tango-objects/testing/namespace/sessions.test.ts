@@ -216,7 +216,39 @@ sessions('every form of the call rejects an ephemeral node of an ended session',
   await one.endSession(same.session as number, false);
   assert.is(await codeOf(() => other.transactSync(body)), 'ERR_SESSION_EXPIRED');
   assert.is(other.transactSync(body), '/e', 'by the next session');
-  assert.equal(one.children('/'), ['e']);
+  assert.equal(one.children('/'), ['e'], 'a rejected multi has applied nothing');
+});
+
+/** Starts a change, and ends its session after it is applied but before its promise is settled. */
+async function expiringAfter(change: (namespace: TangoNamespace) => Promise<unknown>) {
+  const tango = await logs.open({ link: 'direct' });
+  const other = await logs.attach(tango);
+  const [one, same] = [await tango.namespace('n'), await other.namespace('n')];
+  const session = same.session as number;
+  const result = change(same);
+  // A read waits for the earlier changes of its client, and plays the changes of the other client.
+  assert.ok(same.exists('/e'));
+  const ended = one.endSession(session, false);
+  assert.not(one.exists('/e') ?? same.exists('/e'));
+  const code = await codeOf(() => result);
+  await ended;
+  return { namespace: same, result, code };
+}
+
+sessions('a multi that was applied before its session expired succeeds', async () => {
+  const { namespace, result, code } = await expiringAfter((nodes) =>
+    nodes.multi([{ create: '/p' }, { create: '/e', ephemeral: true }]),
+  );
+  assert.equal([code, namespace.children('/')], ['none', ['p']]);
+  assert.equal(await result, ['/p', '/e']);
+  assert.is(await codeOf(() => namespace.set('/p', 1)), 'ERR_SESSION_EXPIRED', 'the next change');
+  assert.is((await namespace.set('/p', 2)).version, 1);
+});
+
+sessions('a single create reports that its ephemeral node is already lost', async () => {
+  const { namespace, code } = await expiringAfter((nodes) => nodes.create('/e', 1, EPHEMERAL));
+  assert.equal([code, namespace.children('/')], ['ERR_SESSION_EXPIRED', []]);
+  assert.is(await namespace.create('/e', 1, EPHEMERAL), '/e');
 });
 
 sessions(
