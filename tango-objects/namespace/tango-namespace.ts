@@ -35,6 +35,7 @@ import {
   readKeys,
   writtenKeys,
 } from './node-keys.ts';
+import { moveOperations } from './node-move.ts';
 import {
   ANY_VERSION,
   changeNode,
@@ -52,8 +53,8 @@ import {
   type NodeResult,
   type Operation,
 } from './node-operations.ts';
-import { checkPath, childOf, isNumbered, parentOf } from './node-path.ts';
-import { NODE_FIELDS, NodeTree, PERSISTENT, type Stat, type TreeNode } from './node-tree.ts';
+import { checkPath, isNumbered, parentOf } from './node-path.ts';
+import { NODE_FIELDS, NodeTree, type Stat, type TreeNode } from './node-tree.ts';
 import {
   ALL_EVENT_TYPES,
   diffEvents,
@@ -240,8 +241,10 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @returns One result per change: the path for `create`, the new `Stat` for `set`, and otherwise
    *   undefined.
    * @throws `ERR_NO_NODE` or `ERR_BAD_VERSION` if a `check` fails. Other changes fail as the single calls
-   *   do. After `ERR_SESSION_EXPIRED` without an `index`, the changes may have been applied, and only the
-   *   ephemeral nodes are then deleted.
+   *   do.
+   * @throws `ERR_SESSION_EXPIRED` if this thread's session expired before the changes could be applied. None
+   *   is then applied. If the session expires afterwards, the call succeeds, the ephemeral nodes are deleted,
+   *   and this thread's next change is rejected.
    * @throws `ERR_INVALID_ARGUMENT` if `changes` is not an array of valid changes.
    * @example
    * ```js
@@ -267,8 +270,10 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   /**
    * Moves a node and its descendants to another namespace or another path, and resolves to the new path.
    * The move is a transaction, so every reader finds the node in exactly one place. The nodes at the target
-   * have the same data but are new, with version 0 and new times. The counter for sequential children
-   * restarts at the number of children.
+   * have the same data but are new, with version 0 and new times.
+   *
+   * Sequential names do not repeat after a move. Each node retains its counter for sequential children. If
+   * the moved node is itself sequential, its new parent continues above its number.
    *
    * @param other The target namespace, opened from the same `Tango`. It may be this namespace.
    * @param toPath The target path. The default is `path`.
@@ -496,11 +501,13 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   }
 
   /**
-   * Returns a rejection if the operation created an ephemeral node under a session that has expired, but
-   * whose end was not yet in the log. The operation was applied, and the node is deleted when a thread
-   * appends that end.
+   * Returns a rejection if the operation creates an ephemeral node under a session that has expired, although
+   * the log did not reject it. In a transaction, nothing has been written yet. Elsewhere the operation was
+   * applied, and the end of the session deletes the node. That undoes a single create but not a multi, which
+   * must therefore succeed. This thread's next change then reports the loss.
    */
   #expiredSessionRejection(operation: Operation): NodeRejection | undefined {
+    if (operation[0] === MULTI && !this.#binding.isInBody()) return undefined;
     const own = this.#sessions?.own;
     const created = ephemeralOf(operation);
     if (created === undefined || own === undefined || own.isLive(created[3])) return undefined;
@@ -530,22 +537,15 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     if (!(other instanceof TangoNamespace) || other.#sessions !== this.#sessions) {
       throw invalid('other', other, 'a namespace that was opened by the same client of the log');
     }
-    const creates: NodeChange<T>[] = [];
-    const deletes: NodeChange<T>[] = [];
-    const walk = (from: string, to: string): void => {
-      const { data, stat } = this.get(from);
-      if (stat.ephemeralOwner !== PERSISTENT) {
-        const text = `an ephemeral node cannot be moved: path=${from}`;
-        throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name, key: from });
-      }
-      creates.push({ create: to, data });
-      for (const name of this.children(from)) walk(childOf(from, name), childOf(to, name));
-      deletes.push({ delete: from });
-    };
-    walk(checkPath(path), checkPath(toPath));
+    const { atSource, atTarget } = moveOperations(
+      this,
+      this.#tree,
+      checkPath(path),
+      checkPath(toPath),
+    );
     // Delete first, so that moving a node below itself fails because the target's parent is gone.
-    this.multiSync(deletes);
-    other.multiSync(creates);
+    this.#changeBlocking([MULTI, atSource]);
+    other.#changeBlocking([MULTI, atTarget]);
     return toPath;
   }
 
