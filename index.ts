@@ -14,6 +14,7 @@ export {
 export type { EtcdOptions } from './runtime/cluster/etcd/etcd-options.ts';
 export type { Dashboard, DashboardOptions } from './runtime/dashboard/dashboard.ts';
 export type { EntriesOptions } from './runtime/entries.ts';
+export type { ProcessStats } from './runtime/journal/process-files.ts';
 export type { LinkKind } from './runtime/log/client-options.ts';
 export type { Durability, ObjectOptions } from './runtime/log/durability.ts';
 export type { TangoEvents } from './runtime/log/events.ts';

@@ -18,18 +18,25 @@ export interface LogCapabilities {
   readonly appendsLocally: boolean;
   /** Other processes use the log too, and the storage units hold this process's copy of it. */
   readonly hasOtherProcesses: boolean;
+  /**
+   * Appending, and learning of other processes' entries, take a round trip over the network. Synchronous
+   * reads do not wait for either, so they may be stale.
+   */
+  readonly isRemote: boolean;
 }
 
 /** Derives the capabilities from the flags in a log's sizes, which every thread has. */
 export function capabilitiesOf(sizes: {
   readonly isKept?: boolean;
   readonly isClustered?: boolean;
+  readonly isShared?: boolean;
 }): LogCapabilities {
-  const { isKept = false, isClustered = false } = sizes;
+  const { isKept = false, isClustered = false, isShared = false } = sizes;
   return {
     outlivesProcess: isKept || isClustered,
     hasDurableMark: isKept,
-    appendsLocally: !isClustered,
-    hasOtherProcesses: isClustered,
+    appendsLocally: !isClustered && !isShared,
+    hasOtherProcesses: isClustered || isShared,
+    isRemote: isClustered,
   };
 }

@@ -95,6 +95,18 @@ export class SequencerHandler {
     this.#memory.holdsLock = false;
   }
 
+  /** Writes the header that `stream` would get at the tail to `words`, from index `at`. Needs the lock. */
+  nextHeader(stream: number, words: Int32Array, at: number): void {
+    const memory = this.#memory;
+    const earlier = this.#earlier;
+    const record = memory.findStream(stream, false);
+    for (let j = 0; j < earlier.length; j++) {
+      earlier[j] = record < 0 ? -1 : memory.streamPosition(record, j);
+    }
+    if (record < 0) earlier[0] = memory.initialBackpointer();
+    linkIntoStream(words, at, { stream, position: memory.tail(), earlier });
+  }
+
   #lock(): boolean {
     for (let i = 0; i < LOCK_ATTEMPTS_MAX; i++) {
       if (this.#memory.tryLock(this.#incarnation)) return true;
@@ -156,14 +168,8 @@ export class SequencerHandler {
    */
   #tails(request: Message, reply: Message): void {
     const memory = this.#memory;
-    const earlier = this.#earlier;
-    const record = memory.findStream(request.extra[0], false);
-    for (let j = 0; j < earlier.length; j++) {
-      earlier[j] = record < 0 ? -1 : memory.streamPosition(record, j);
-    }
-    if (record < 0) earlier[0] = memory.initialBackpointer();
     reply.position = memory.tail();
-    linkIntoStream(reply.extra, 0, { stream: request.extra[0], position: reply.position, earlier });
+    this.nextHeader(request.extra[0], reply.extra, 0);
     reply.extraCount = memory.headerWords;
   }
 }

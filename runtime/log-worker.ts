@@ -12,7 +12,7 @@ import { MonitorConnection, monitorLocation, watchThreads } from '../actors/watc
 import type { Flight } from '../shared-memory/flight.ts';
 import { NO_THREAD } from '../shared-memory/thread-table.ts';
 import type { BackendThreadData } from './backends/backend.ts';
-import { loadBackendActor } from './backends/backend-thread.ts';
+import { loadBackendActor, loadBackendTask } from './backends/backend-thread.ts';
 import type { ClientTimes } from './log/client-options.ts';
 
 export interface LogThreadData extends ActorThreadData {
@@ -44,6 +44,7 @@ async function start(): Promise<void> {
   registered.catch(() => {});
   // Only the thread that needs a module loads it: loading modules is a third of a thread's startup time.
   const housekeeping = isHousekeeper ? await import('./recovery/housekeeper.ts') : undefined;
+  const backendTask = isHousekeeper ? await loadBackendTask(data.backend) : undefined;
   const backendActor =
     isBackendThread && data.backend ? await loadBackendActor(data.backend, data) : undefined;
   const hasClient = isHousekeeper || isBackendThread;
@@ -51,7 +52,8 @@ async function start(): Promise<void> {
     hasClient && memory.sizes.hasWindow ? await import('./journal/file-reader.ts') : undefined;
   runActorThread(data, (memory, flight) => {
     fileReader?.readFromStore(memory);
-    const hosted = backendActor?.(memory, flight) ?? actorsOn(memory, flight, housekeeping);
+    const hosted =
+      backendActor?.(memory, flight) ?? actorsOn(memory, flight, housekeeping, backendTask);
     return { ...hosted, watched: registered.then(() => hosted.watched) };
   });
 }
@@ -64,11 +66,12 @@ function actorsOn(
   memory: LogMemory,
   flight: Flight,
   housekeeping: typeof import('./recovery/housekeeper.ts') | undefined,
+  backendTask: Awaited<ReturnType<typeof loadBackendTask>>,
 ): HostedActors {
   const { thread, times } = data;
   const adopt = (id: ActorId): Actor | undefined =>
     clientThreadOf(id) === NO_THREAD ? adoptedActor(memory, id, thread) : undefined;
-  const housekeeper = housekeeping?.housekeeperOn(thread, memory, flight, times);
+  const housekeeper = housekeeping?.housekeeperOn(thread, memory, flight, times, backendTask);
   if (housekeeper === undefined) return { specs: [], adopt };
   return { specs: [{ id: clientActor(thread), actor: housekeeper }], adopt };
 }

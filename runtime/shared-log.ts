@@ -235,6 +235,7 @@ export class SharedLog {
   readSync(position: Position): LogEntry {
     this.#openState.check();
     checkPosition(position);
+    this.#syncStore();
     return toPublicEntry(this.#runSync(readPosition(this.#link.client, position)));
   }
 
@@ -257,6 +258,7 @@ export class SharedLog {
     if (options.slow !== undefined && typeof options.slow !== 'boolean') {
       throw invalid('slow', options.slow, 'a boolean');
     }
+    this.#syncStore();
     client.refreshProjection();
     return options.slow ? slowTailOf(client.memory, client.map) : client.tail();
   }
@@ -350,6 +352,7 @@ export class SharedLog {
    */
   entries(options: EntriesOptions = {}): FeedIterable<DataEntry> {
     this.#openState.check();
+    this.#syncStore();
     const context: EntriesContext = {
       client: this.#link.client,
       run: (procedure) => this.#run(procedure),
@@ -378,10 +381,15 @@ export class SharedLog {
     checkStreams([stream]);
     if (from !== undefined) checkPosition(from, 'from');
     const reader = new StreamReader(this.#link.client, stream, from);
+    const { gateway, sharedStore } = this.#link.client;
+    function* sync(): Procedure<Position> {
+      if (sharedStore !== undefined && gateway !== undefined) yield* gateway.sync();
+      return yield* reader.sync();
+    }
     return {
       stream,
-      sync: () => timeSliced(this.#run(reader.sync())),
-      syncSync: () => this.#runSync(reader.sync()),
+      sync: () => timeSliced(this.#run(sync())),
+      syncSync: () => this.#runSync(sync()),
       readnext: () => timeSliced(this.#run(reader.next())),
       readnextSync: () => this.#runSync(reader.next()),
       playSync: (handler) => {
@@ -435,6 +443,7 @@ export class SharedLog {
   async #read(position: Position): Promise<LogEntry> {
     this.#openState.check();
     checkPosition(position);
+    this.#syncStore();
     const { client } = this.#link;
     const entry = readComplete(client, position);
     if (entry === undefined) return toPublicEntry(await this.#run(readPosition(client, position)));
@@ -455,6 +464,7 @@ export class SharedLog {
   ): Procedure<T> {
     this.#openState.check();
     checkPosition(position);
+    this.#syncStore();
     const { client } = this.#link;
     if (position >= client.tail()) throw unwrittenError(position);
     return procedure(client, position);
@@ -463,9 +473,15 @@ export class SharedLog {
   #trimPrefixProcedure(position: Position): Procedure<void> {
     this.#openState.check();
     checkPosition(position);
+    this.#syncStore();
     const { client } = this.#link;
     if (position > client.tail()) throw unwrittenError(position);
     return trimBelow(client, position);
+  }
+
+  #syncStore(): void {
+    if (this.#link.client.sharedStore !== undefined)
+      this.#openState.runSync(() => this.#link.syncStore());
   }
 
   async #run<T>(procedure: Procedure<T>): Promise<T> {

@@ -328,6 +328,7 @@ export class Tango implements AsyncDisposable {
     const { client } = this.#parts.link;
     const flushed = this.#trackMultiStep(async () => {
       await this.settled();
+      this.#views.syncStore();
       await this.#runStep(this.#parts.backendClient.flush(client));
     });
     return timeSliced(flushed);
@@ -362,6 +363,7 @@ export class Tango implements AsyncDisposable {
     const to = checkDirectory(directory);
     return this.#trackMultiStep(async () => {
       await this.settled();
+      this.#views.syncStore();
       const { backUp } = await inRootContext(() => import('./journal/backup.ts'));
       return backUp({ ...this.#copyContext(), backend: this.#parts.backendClient }, to);
     });

@@ -171,3 +171,11 @@ export class Idle {
     this.#spin(task);
   }
 }
+
+/** A word that is never notified. */
+const NAP_WORD = new Int32Array(new SharedArrayBuffer(4));
+
+/** Blocks the thread for about `ms` milliseconds, without using a core. */
+export function nap(ms: number): void {
+  Atomics.wait(NAP_WORD, 0, 0, ms);
+}

@@ -1,12 +1,17 @@
 /**
- * The live processes of a log that a cluster shares, and the live threads and sessions that each process
- * has reported. This process's gateway writes the table, and its other threads read it.
+ * The live processes of a log that processes share, and the live threads and sessions that each process has
+ * reported. One thread of this process writes the table: the gateway with etcd, and the housekeeper with a
+ * shared store. Its other threads read it.
  *
  *    0 +-----------------------------------------------------------------+
  *      | the time until which no other process can consider this one     |
  *      | dead (64 bit), in microseconds of the monotonic clock           |
  *    8 | version: its lowest bit selects the valid list                  |
  *   12 | the highest process number seen so far                          |
+ *   16 | shared store: the newest process, with the number of the batch  |
+ *      | in which it joined (64 bit)                                     |
+ *   24 | shared store: the newest process that the valid list accounts   |
+ *      | for                                                             |
  *   64 +-----------------------------------------------------------------+
  *      | two lists. Each has its length in words, then for each process  |
  *      | its number and its LivenessReport: `upTo` · the number of live  |
@@ -17,7 +22,7 @@
  */
 import { monotonicMs } from './real-time.ts';
 import { isEarlierSession } from './view-table.ts';
-import { CACHE_LINE_BYTES, loadLong, storeLong, WORD_BYTES } from './words.ts';
+import { CACHE_LINE_BYTES, loadLong, raiseLong, storeLong, WORD_BYTES } from './words.ts';
 
 /** A process's report of its live threads. An outdated report is incomplete, but never wrong. */
 export interface LivenessReport {
@@ -41,6 +46,8 @@ const RESERVED_INCARNATIONS = 2 ** 10;
 
 const VERSION = 2;
 const HIGHEST = 3;
+const NEWEST_LONG = 2;
+const LISTED_NEWEST = 6;
 const FIRST_WORD = CACHE_LINE_BYTES / WORD_BYTES;
 const PROCESS_WORDS = 3;
 /** The maximum number of threads in a list, across all processes. */
@@ -93,7 +100,7 @@ export class ProcessTable {
 
   constructor(buffer: SharedArrayBuffer) {
     this.#words = new Int32Array(buffer);
-    this.#longs = new BigInt64Array(buffer, 0, 1);
+    this.#longs = new BigInt64Array(buffer, 0, NEWEST_LONG + 1);
   }
 
   /**
@@ -101,8 +108,12 @@ export class ProcessTable {
    * process counts as alive unless a report covers it and says otherwise.
    */
   sessionState(incarnation: number, session: number): SessionState {
-    const known = this.#read().get(processOf(incarnation));
-    if (known === undefined) return 'dead';
+    const process = processOf(incarnation);
+    // Load this BEFORE the list, which is therefore at least as new.
+    const listedNewest = Atomics.load(this.#words, LISTED_NEWEST);
+    const known = this.#read().get(process);
+    if (known === undefined)
+      return isBetween(listedNewest, process, this.newest()) ? 'alive' : 'dead';
     const [upTo, sessions] = known;
     if (incarnation > upTo) return 'alive';
     const current = sessions.get(incarnation);
@@ -116,10 +127,10 @@ export class ProcessTable {
   }
 
   /**
-   * Publishes the live processes and their reports. A report that does not fit is treated as absent. Only
-   * the gateway may call it.
+   * Publishes the live processes and their reports. A report that does not fit is treated as absent.
+   * @param newest The value of newest() BEFORE the processes were listed. Later processes count as alive.
    */
-  setLiveProcesses(processes: ReadonlyMap<number, LivenessReport | undefined>): void {
+  setLiveProcesses(processes: ReadonlyMap<number, LivenessReport | undefined>, newest = 0): void {
     const version = (Atomics.load(this.#words, VERSION) + 1) | 0;
     const first = listAt(version);
     let [at, capacityLeft] = [first, THREADS_MAX];
@@ -134,6 +145,17 @@ export class ProcessTable {
     Atomics.store(this.#words, HIGHEST, Math.max(this.highest(), ...processes.keys()));
     // Publishes the list; pairs with both loads in #read(). Until this store, the other list stays valid.
     Atomics.store(this.#words, VERSION, version);
+    Atomics.store(this.#words, LISTED_NEWEST, newest);
+  }
+
+  /** Returns the number of the process that has joined a shared store last, or 0 for a log in etcd. */
+  newest(): number {
+    return loadLong(this.#longs, NEWEST_LONG) % PROCESS_NUMBERS;
+  }
+
+  /** Records that `process` has joined in the batch `batch`. Call it BEFORE applying any later batch. */
+  raiseNewest(batch: number, process: number): void {
+    raiseLong(this.#longs, NEWEST_LONG, batch * PROCESS_NUMBERS + process);
   }
 
   /** Returns the highest process number seen so far. */
@@ -168,6 +190,11 @@ export class ProcessTable {
       return this.#known;
     }
   }
+}
+
+/** Returns whether `process` comes after `after` and not after `last`. Process numbers wrap around. */
+function isBetween(after: number, process: number, last: number): boolean {
+  return after <= last ? after < process && process <= last : after < process || process <= last;
 }
 
 function listAt(version: number): number {

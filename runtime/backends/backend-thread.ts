@@ -4,11 +4,14 @@
  *
  * Every actor thread loads this module, so it must import other modules only on demand.
  */
+
 import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes } from '../log/client-options.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { PeriodicTask } from '../recovery/housekeeper.ts';
 import type { BackendThreadData } from './backend.ts';
 
 /** Loads the code of the backend's actor, and returns the function that creates the actor. */
@@ -23,10 +26,23 @@ export async function loadBackendActor(
       return (memory, flight) =>
         journalOn({ thread, times, directory, store: file }, memory, flight);
     }
+    case 'shared': {
+      const { loadKeeper } = await import('../processes/keeper-thread.ts');
+      return loadKeeper(backend.store, { thread, times });
+    }
     case 'etcd': {
       const { gatewayOn } = await import('../cluster/gateway.ts');
       const { cluster } = backend;
       return (memory, flight) => gatewayOn({ thread, times, cluster }, memory, flight);
     }
   }
+}
+
+/** Loads the code of the periodic task that the backend adds to the housekeeper, if it has one. */
+export async function loadBackendTask(
+  backend: BackendThreadData | undefined,
+): Promise<((client: LogClient) => PeriodicTask) | undefined> {
+  if (backend?.kind !== 'shared') return undefined;
+  const { watchTask } = await import('../processes/process-watch.ts');
+  return (client) => watchTask(client, backend.store);
 }

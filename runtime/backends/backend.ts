@@ -12,6 +12,7 @@
  * Within runtime/, only choose-backend.ts and backend-thread.ts select an implementation. Other code calls
  * these interfaces, or reads a flag of `LogMemory.capabilities`.
  */
+
 import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { ClusterMembership } from '../cluster/join-log.ts';
@@ -23,6 +24,7 @@ import type { MailboxLink, MailboxLinkOptions } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
+import type { SharedStoreLocation } from '../processes/store-access.ts';
 import type { TangoStats } from '../stats/tango-stats.ts';
 
 /**
@@ -117,7 +119,7 @@ export interface BackendClient {
   flush(client: LogClient): Procedure<void>;
 
   /** Returns the backend's part of `tango.stats()`. It only reads shared memory, and does not block. */
-  stats(): Pick<TangoStats, 'disk' | 'cluster'>;
+  stats(): BackendStats;
 
   /**
    * Returns an upper bound for the thread incarnations that any process has used in this log. A backup stores
@@ -135,6 +137,8 @@ export interface BackendClient {
   beforeDetach(link: MailboxLink): Promise<TangoError | undefined>;
 }
 
+export type BackendStats = Pick<TangoStats, 'disk' | 'cluster' | 'processes'>;
+
 /** What the owner passes to other threads. Both parts must be structured-cloneable. */
 export interface SharedBackend {
   readonly forBackendThread: BackendThreadData | undefined;
@@ -144,16 +148,19 @@ export interface SharedBackend {
 /** The start-up data of the backend thread. A replacement for a thread that has died gets the same data. */
 export type BackendThreadData =
   | { readonly kind: 'disk'; readonly store: StoreLocation }
+  | { readonly kind: 'shared'; readonly store: SharedStoreLocation }
   | { readonly kind: 'etcd'; readonly cluster: ClusterMembership };
 
 /** The fields of a TangoHandle from which an attached thread creates its BackendClient. */
 export interface BackendHandle {
   /** @internal Where the log lives. */
-  readonly backend: 'memory' | 'disk' | 'etcd';
+  readonly backend: 'memory' | 'disk' | 'shared' | 'etcd';
   /** @internal Whether a call waits, by default, until its result is on disk. */
   readonly waitsForDisk?: boolean;
   /** @internal The store's file, or undefined if attached threads must leave its writes to the journal. */
   readonly store?: StoreLocation | undefined;
+  /** @internal The store, if processes share it. */
+  readonly sharedStore?: SharedStoreLocation | undefined;
 }
 
 /** The thread for which a BackendClient is created. */

@@ -1,10 +1,12 @@
 /** Selects the backend: from the options in open(), and from the handle in attach(). */
+
 import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
-import { directoryOf, type OpenOptions } from '../options/open-options.ts';
+import { directoryOf, type OpenOptions, processesOf } from '../options/open-options.ts';
 import type { Backend, BackendClient, BackendHandle, ClientThread } from './backend.ts';
 import { connectToDisk, openDisk, openDiskToMigrate } from './disk-backend.ts';
 import { connectToEtcd, openEtcd } from './etcd-backend.ts';
 import { MemoryBackend, MemoryBackendClient } from './memory-backend.ts';
+import { connectToSharedDisk, openSharedDisk } from './shared-backend.ts';
 
 /** Opens the log in `source`, migrates it, and resolves to the options that open it in etcd. */
 export type MigrateStore = (source: Backend, etcd: EtcdOptions) => Promise<OpenOptions>;
@@ -21,16 +23,23 @@ export async function openBackend(
   const directory = directoryOf(options);
   const { etcd, ...withoutEtcd } = options;
   if (etcd === undefined) {
-    return directory === undefined ? new MemoryBackend(options) : openDisk(directory, options);
+    if (directory === undefined) return new MemoryBackend(options);
+    return processesOf(options) ? openSharedDisk(directory, options) : openDisk(directory, options);
   }
   if (directory !== undefined) {
+    processesOf(options);
     const { needsMigration } = await import('../cluster/migrate.ts');
     if (needsMigration(directory, etcd)) {
-      const source = await openDiskToMigrate(directory, withoutEtcd);
+      const source = await openDiskToMigrate(directory, { ...withoutEtcd, processes: undefined });
       return openEtcd(await migrateStore(source, etcd));
     }
   }
-  return openEtcd({ ...options, directory: undefined, durability: undefined });
+  return openEtcd({
+    ...options,
+    directory: undefined,
+    durability: undefined,
+    processes: undefined,
+  });
 }
 
 /** Creates the client of an attached thread. */
@@ -43,6 +52,8 @@ export async function connectBackend(
       return new MemoryBackendClient(thread.memory);
     case 'disk':
       return connectToDisk(thread, handle);
+    case 'shared':
+      return connectToSharedDisk(thread.memory, handle);
     case 'etcd':
       return connectToEtcd(thread.memory);
   }

@@ -21,11 +21,12 @@ import { isJournalMissing } from '../log/membership.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
 import type { OpenOptions } from '../options/open-options.ts';
-import { diskStats, type TangoStats } from '../stats/tango-stats.ts';
+import { diskStats } from '../stats/tango-stats.ts';
 import type {
   Backend,
   BackendClient,
   BackendHandle,
+  BackendStats,
   ClientThread,
   SharedBackend,
 } from './backend.ts';
@@ -152,7 +153,7 @@ export async function connectToDisk(
   return new DiskBackendClient(memory, { waitsForDisk, ownStep }, recovered);
 }
 
-class DiskBackendClient extends MemoryBackendClient {
+export class DiskBackendClient extends MemoryBackendClient {
   readonly #recovered: Recovered | undefined;
 
   constructor(
@@ -168,8 +169,8 @@ class DiskBackendClient extends MemoryBackendClient {
     return untilDurable(client, client.tail(), false);
   }
 
-  override stats(): Pick<TangoStats, 'disk' | 'cluster'> {
-    return { disk: diskStats(this.memory, this.#recovered), cluster: undefined };
+  override stats(): BackendStats {
+    return { ...super.stats(), disk: diskStats(this.memory, this.#recovered) };
   }
 
   override beforeDetach(link: MailboxLink): Promise<TangoError | undefined> {

@@ -16,8 +16,8 @@ import {
 import type { JoinedLog } from '../cluster/join-log.ts';
 import type { ClientTimes } from '../log/client-options.ts';
 import { checkOpenOptions, type OpenOptions } from '../options/open-options.ts';
-import { clusterStats, type TangoStats } from '../stats/tango-stats.ts';
-import type { Backend, BackendClient, SharedBackend } from './backend.ts';
+import { clusterStats } from '../stats/tango-stats.ts';
+import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
 import { MemoryBackend, MemoryBackendClient } from './memory-backend.ts';
 
 /** Joins the log under the prefix that `given.etcd` names, and creates the log if there is none. */
@@ -67,8 +67,8 @@ export async function connectToEtcd(memory: LogMemory): Promise<BackendClient> {
 }
 
 class EtcdBackendClient extends MemoryBackendClient {
-  override stats(): Pick<TangoStats, 'disk' | 'cluster'> {
-    return { disk: undefined, cluster: clusterStats(this.memory, this.#processes) };
+  override stats(): BackendStats {
+    return { ...super.stats(), cluster: clusterStats(this.memory, this.#processes) };
   }
 
   /**

@@ -12,8 +12,7 @@ import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
 import { allocateOrAdvise } from '../options/log-allocation.ts';
 import { checkOpenOptions, type LogOptions, type OpenOptions } from '../options/open-options.ts';
-import type { TangoStats } from '../stats/tango-stats.ts';
-import type { Backend, BackendClient, SharedBackend } from './backend.ts';
+import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
 
 export class MemoryBackend implements Backend {
   readonly options: LogOptions;
@@ -84,8 +83,8 @@ export class MemoryBackendClient implements BackendClient {
 
   *flush(_client: LogClient): Procedure<void> {}
 
-  stats(): Pick<TangoStats, 'disk' | 'cluster'> {
-    return { disk: undefined, cluster: undefined };
+  stats(): BackendStats {
+    return { disk: undefined, cluster: undefined, processes: undefined };
   }
 
   incarnationsUsed(_writtenBy: number): number {

@@ -15,7 +15,9 @@ import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import type { PlacedEntry } from '../../shared-memory/lane.ts';
 import type { Position } from '../log/log-entry.ts';
 
-export type ClusterEntry = PlacedEntry;
+export interface ClusterEntry extends PlacedEntry {
+  readonly streams: readonly number[];
+}
 
 const HEADER_BYTES = 20;
 const STREAM_BYTES = 4;

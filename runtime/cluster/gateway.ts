@@ -247,11 +247,7 @@ export class Gateway implements Actor, ClusterListener {
 
   /** Ends the session of every thread, because other processes may have released what they held. */
   leaseExpired(): void {
-    const { threads, views } = this.#client.memory;
-    for (let thread = 0; thread < threads.count; thread++) {
-      // Retry if a heartbeat of the thread races with ending its session.
-      while (!views.endSession(thread, views.beats(thread)));
-    }
+    this.#survivors.survey.endAllSessions();
   }
 
   ended(error: Error): void {

@@ -1,7 +1,6 @@
 /** Applies the cluster's batches and trims to this process's copy of the log. */
 
 import { checkEntryKind } from '../../actors/known-entries.ts';
-import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import { trimPosition, trimPrefix } from '../log/chain.ts';
 import { Deadline } from '../log/deadline.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -10,6 +9,7 @@ import { PositionReader } from '../log/position-reader.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { Queue } from '../log/queue.ts';
 import { TimeSlice } from '../log/time-slices.ts';
+import { PendingTrims } from '../recovery/pending-trims.ts';
 import { buildSequencer } from '../recovery/sequencer-build.ts';
 import type { OwnBatch } from './cluster-log.ts';
 import { decodeEntries, trimmedBy } from './entry-batch.ts';
@@ -21,8 +21,6 @@ const FULL_POLL_MS = 5;
 const LOCK_RETRY_MS = 0.05;
 /** If the copy has been full for this long, it is trimmed regardless of holds and pins. */
 const STUCK_MS = 1000;
-/** Pins are ignored once the log fills this share of its limit, as in a single-process log. */
-const PINNED_SHARE_MAX = 7 / 8;
 
 /** The limit on batches that have been received but not placed. Above it, catching up with etcd pauses. */
 const BACKLOG_BYTES_MAX = 16 * 2 ** 20;
@@ -59,12 +57,7 @@ export class LogFollower {
   /** The callers of ready() that are waiting for the backlog to shrink. */
   readonly #waiting: (() => void)[] = [];
   readonly #placed: (position: Position, own: OwnBatch | undefined) => void;
-  /** The position below which the cluster's log has been trimmed. */
-  #trimmedTo: Position = 0;
-  /** The trims of the cluster's log that #advanceUnpinned() has not accepted yet, in ascending order. */
-  readonly #pendingTrims = new Queue<Position>();
-  /** The copy may be trimmed up to this position regardless of pins. */
-  #unpinnedTo: Position = 0;
+  readonly #trims: PendingTrims;
   /** The tail at which the copy was last found full, and when that first happened. */
   #full = { tail: -1, sinceMs: 0 };
 
@@ -72,6 +65,7 @@ export class LogFollower {
   constructor(client: LogClient, placed: (position: Position, own: OwnBatch | undefined) => void) {
     this.#client = client;
     this.#placed = placed;
+    this.#trims = new PendingTrims(client);
     this.#placer = new EntryPlacer(client, () => this.#freeSpace());
   }
 
@@ -88,9 +82,7 @@ export class LogFollower {
   }
 
   trimmed(position: Position): void {
-    if (position <= this.#trimmedTo) return;
-    this.#trimmedTo = position;
-    this.#pendingTrims.add(position);
+    this.#trims.add(position);
   }
 
   /**
@@ -128,11 +120,10 @@ export class LogFollower {
    * Applies the cluster's trims to the copy, except for positions that a thread of this process holds or
    * pins. Returns false if some of the trimming remains to be done.
    */
-  *trim(lowestHold = () => this.#lowestHold()): Procedure<boolean> {
+  *trim(lowestHold = this.#trims.lowestHold): Procedure<boolean> {
     const client = this.#client;
-    const end = Math.min(this.#trimmedTo, client.tail());
-    this.#advanceUnpinned();
-    const unpinned = Math.min(end, this.#unpinnedTo);
+    const end = Math.min(this.#trims.end, client.tail());
+    const unpinned = Math.min(end, this.#trims.unpinnedEnd());
     if (client.memory.sequencer.trimMark() < unpinned)
       yield* trimPrefix(client, unpinned, lowestHold);
     return client.memory.sequencer.trimMark() >= end;
@@ -140,32 +131,6 @@ export class LogFollower {
 
   #resumeReading(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
-  }
-
-  readonly #isAlive = (thread: number): boolean =>
-    this.#client.memory.threads.state(thread) === ThreadState.ALIVE;
-
-  #lowestHold(): Position {
-    const { views, threads } = this.#client.memory;
-    return views.lowestHold(threads.count, this.#isAlive);
-  }
-
-  /**
-   * Advances #unpinnedTo to the last pending trim at or below the lowest pin, or to the last pending trim
-   * of all if the log is near its limit. The copy is trimmed only where the cluster's log was trimmed, and
-   * not at the pin itself, because commits above the pin may depend on entries below it.
-   */
-  #advanceUnpinned(): void {
-    const { memory, space } = this.#client;
-    const pending = this.#pendingTrims;
-    const pin =
-      space.used() > PINNED_SHARE_MAX * space.limit
-        ? Infinity
-        : memory.views.lowestPin(memory.threads.count, this.#isAlive);
-    for (let next = pending.first; next !== undefined && next <= pin; next = pending.first) {
-      this.#unpinnedTo = Math.max(this.#unpinnedTo, next);
-      pending.take();
-    }
   }
 
   /**
@@ -181,7 +146,7 @@ export class LogFollower {
     const now = this.#client.context.now();
     if (this.#full.tail !== tail) this.#full = { tail, sinceMs: now };
     const isStuck = now - this.#full.sinceMs > STUCK_MS;
-    if (isStuck) this.#unpinnedTo = this.#trimmedTo;
+    if (isStuck) this.#trims.ignorePins();
     yield* this.trim(isStuck ? () => Number.POSITIVE_INFINITY : undefined);
     yield* pause(FULL_POLL_MS);
   }

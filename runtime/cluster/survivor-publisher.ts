@@ -6,22 +6,17 @@
  *   the thread exits or its session ends ──▶ the thread's last entries reach the log ──▶ publish
  */
 import { TangoError } from '../../common/tango-error.ts';
-import type { LivenessReport } from '../../shared-memory/process-table.ts';
-import {
-  type StallDetector,
-  sessionPollMs,
-  sessionStallDetector,
-} from '../../shared-memory/stalls.ts';
 import type { LogClient } from '../log/log-client.ts';
+import { SessionSurvey } from '../recovery/session-survey.ts';
 import type { ClusterLog } from './cluster-log.ts';
 
 /** The delay before a retry after the cluster has rejected an update. */
 const RETRY_MS = 1000;
 
 export class SurvivorPublisher {
+  readonly survey: SessionSurvey;
   readonly #client: LogClient;
   readonly #oldestPendingMs: () => number;
-  readonly #stalls: StallDetector;
   #published = '';
   /** A report that waits to be published, and the time at which it was made. */
   #unpublished: { readonly text: string; readonly ms: number } | undefined;
@@ -35,11 +30,11 @@ export class SurvivorPublisher {
   constructor(client: LogClient, oldestPendingMs: () => number) {
     this.#client = client;
     this.#oldestPendingMs = oldestPendingMs;
-    this.#stalls = sessionStallDetector(client.memory.views, client.times.sessionTimeoutMs);
+    this.survey = new SessionSurvey(client);
   }
 
   get pollMs(): number {
-    return sessionPollMs(this.#client.times.sessionTimeoutMs);
+    return this.survey.pollMs;
   }
 
   /** Records that `text` is the value that all processes currently see for this process. */
@@ -53,11 +48,11 @@ export class SurvivorPublisher {
     const { memory, context } = this.#client;
     // No thread has ever had a session, so there is nothing to release.
     if (memory.views.users() === 0) return;
-    this.#endStalledSessions();
+    this.survey.endStalledSessions();
     if (this.#isPublishing || context.now() < this.#retryAtMs) return;
     const report = this.#unpublished;
     if (report === undefined) {
-      const text = JSON.stringify(this.#survivors());
+      const text = JSON.stringify(this.survey.report());
       if (text !== this.#published) this.#unpublished = { text, ms: context.now() };
       return;
     }
@@ -66,32 +61,6 @@ export class SurvivorPublisher {
     if (this.#oldestPendingMs() <= report.ms + this.pollMs) return;
     this.#unpublished = undefined;
     void this.#publish(log, report.text);
-  }
-
-  #endStalledSessions(): void {
-    const { threads, views } = this.#client.memory;
-    for (let thread = 0; thread < threads.count; thread++) {
-      const incarnation = threads.tenant(thread);
-      if (incarnation === 0) continue;
-      this.#stalls.poll(thread, incarnation);
-      const beats = this.#stalls.stalledAt(thread, incarnation);
-      if (beats !== undefined) views.endSession(thread, beats);
-    }
-  }
-
-  #survivors(): LivenessReport {
-    const { threads, views } = this.#client.memory;
-    // Read `upTo`, the highest incarnation that has used a session, FIRST. The owner assigns thread indexes
-    // in the order of the incarnations, so the loop below finds every live thread up to `upTo`.
-    const upTo = views.users();
-    const living: [number, number][] = [];
-    for (let thread = 0; thread < threads.count; thread++) {
-      const session = views.session(thread);
-      // AFTER reading the session, which therefore belongs to this incarnation or to an earlier one.
-      const incarnation = threads.tenant(thread);
-      if (incarnation > 0 && incarnation <= upTo) living.push([incarnation, session]);
-    }
-    return { upTo, living };
   }
 
   async #publish(log: ClusterLog, text: string): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * Encodes and decodes batches. A batch holds consecutive log positions and is the unit that the journal
+ * Defines the layout of batches, and decodes them. A batch holds consecutive log positions and is the unit that the journal
  * writes and syncs (docs/reference/format.md).
  *
  *    0 +---------------------------------------------------------------+
@@ -13,8 +13,8 @@
  *   40 | number of positions                                           |
  *   44 | number of thread incarnations assigned so far                 |
  *   48 | number of segments in the file                                |
- *   52 | grant window: how many later positions may have been granted  |
- *      |   bit 30: see BatchHead.hasNoTrims                            |
+ *   52 | bits 0 to 15: the grant window     bits 16 to 28: `unsynced`  |
+ *      | bit 29: `isTrimForced`             bit 30: `hasNoTrims`       |
  *   56 +---------------------------------------------------------------+
  *      | records, each one of:                                         |
  *      |   an entry in its in-memory layout (entry-layout.ts)          |
@@ -25,8 +25,12 @@
  *      |     word 1: IS_RUN + EARLIER                                  |
  *      +---------------------------------------------------------------+
  *
- * The header has its own checksum. A valid header proves that all earlier batches were durable, even if the
- * records of this batch are torn.
+ * The header has its own checksum. A valid header proves that all earlier batches were durable, except for
+ * the last `unsynced` of them, even if the records of this batch are torn.
+ *
+ * While processes share a store, an end mark follows the last batch, and the next batch overwrites it. Its
+ * first word is the batch's header checksum. Its second word is -1 minus the milliseconds for which a writer
+ * has reserved the next batch.
  */
 
 import { crc32 } from 'node:zlib';
@@ -42,36 +46,37 @@ import {
   STREAM_COUNT_WORD,
   streamHeaderWords,
 } from '../../shared-memory/entry-layout.ts';
-import {
-  alignUp,
-  highWord,
-  joinWords,
-  LONG_BYTES,
-  lowWord,
-  WORD_BYTES,
-} from '../../shared-memory/words.ts';
+import { joinWords, LONG_BYTES, WORD_BYTES } from '../../shared-memory/words.ts';
 
-// The fields of the header, as indexes of 32-bit words.
-const HEADER_CHECKSUM = 0;
-const BYTES = 1;
-const RECORDS_CHECKSUM = 2;
-const PREVIOUS_CHECKSUM = 3;
-const NUMBER = 4;
-const FIRST = 6;
-const TRIM_MARK = 8;
-const POSITIONS = 10;
-const THREADS = 11;
-const SEGMENTS = 12;
-const WINDOW = 13;
+/** The fields of the header, as indexes of 32-bit words. */
+export const HEADER_CHECKSUM = 0;
+export const BYTES = 1;
+export const RECORDS_CHECKSUM = 2;
+export const PREVIOUS_CHECKSUM = 3;
+export const NUMBER = 4;
+export const FIRST = 6;
+export const TRIM_MARK = 8;
+export const POSITIONS = 10;
+export const THREADS = 11;
+export const SEGMENTS = 12;
+export const WINDOW = 13;
+export const END_MARK_BYTES = 8;
+/** The longest reservation that an end mark can hold. */
+export const RESERVED_MS_MAX = 1000;
 export const BATCH_HEADER_BYTES = 56;
 /** The size of a record for a run of positions without entries. */
 export const RUN_BYTES = 8;
 /** File offsets that differ by a multiple of this value give the same header checksum seed. */
 export const OFFSET_PERIOD = 2 ** 32 * LONG_BYTES;
 const CRC32_POLYNOMIAL = 0xedb8_8320;
-const HAS_NO_TRIMS = 1 << 30;
+// The parts of the word WINDOW.
+const WINDOW_MASK = 0xffff;
+export const UNSYNCED_SHIFT = 16;
+export const UNSYNCED_MAX = 2 ** 13 - 1;
+export const IS_TRIM_FORCED = 1 << 29;
+export const HAS_NO_TRIMS = 1 << 30;
 /** Marks a record that is not an entry. The second word of an entry never has this bit set. */
-const IS_RUN = 0x8000_0000 | 0;
+export const IS_RUN = 0x8000_0000 | 0;
 
 /** Why a position has no entry. LOST means that all its replicas failed before it was written to the file. */
 export const Absent = { JUNK: 1, TRIMMED: 2, LOST: 3 } as const;
@@ -96,6 +101,10 @@ export interface BatchHead {
   readonly window: number;
   /** True if no batch so far records the trim of a single position at or above the trim mark. */
   readonly hasNoTrims?: boolean;
+  /** How many of the batches just before this one may not be durable yet. Only shared stores have any. */
+  readonly unsynced?: number;
+  /** True if other processes must apply the trim mark at once, whatever their threads hold or pin. */
+  readonly isTrimForced?: boolean;
 }
 
 /** A batch header that has been read from the file. `checksum` is the header's checksum. */
@@ -103,110 +112,6 @@ export interface FoundBatch extends BatchHead {
   readonly checksum: number;
   readonly bytes: number;
   readonly positions: number;
-}
-
-export class BatchWriter {
-  readonly #words: Int32Array;
-  readonly #bytes: Uint8Array;
-  #end = BATCH_HEADER_BYTES;
-  #limit = 0;
-  #positions = 0;
-  /** The code of the last record if it is a run that addAbsent() can extend, and 0 otherwise. */
-  #run: Absent | 0 = 0;
-
-  constructor(bytesMax: number) {
-    const buffer = new ArrayBuffer(alignUp(bytesMax, LONG_BYTES));
-    this.#words = new Int32Array(buffer);
-    this.#bytes = new Uint8Array(buffer);
-  }
-
-  begin(capacity: number): void {
-    this.#end = BATCH_HEADER_BYTES;
-    this.#limit = Math.min(capacity, this.#bytes.length);
-    this.#positions = 0;
-    this.#run = 0;
-  }
-
-  get positions(): number {
-    return this.#positions;
-  }
-
-  get bytes(): number {
-    return this.#end;
-  }
-
-  get isFull(): boolean {
-    return this.#end + RUN_BYTES > this.#limit;
-  }
-
-  /**
-   * Copies an entry, or returns false if it does not fit. If the source was overwritten during the copy, undo
-   * the call with removeLastEntry().
-   */
-  addEntry(from: Uint8Array, offset: number, bytes: number): boolean {
-    if (this.#end + bytes > this.#limit) return false;
-    this.#bytes.set(from.subarray(offset, offset + bytes), this.#end);
-    this.#end += bytes;
-    this.#positions++;
-    this.#run = 0;
-    return true;
-  }
-
-  removeLastEntry(bytes: number): void {
-    this.#end -= bytes;
-    this.#positions--;
-  }
-
-  /** Adds one position without an entry, or returns false if it does not fit. */
-  addAbsent(what: Absent): boolean {
-    if (this.#run !== what) {
-      if (this.isFull) return false;
-      this.#addRun(0, what);
-      this.#run = what;
-    }
-    this.#words[(this.#end - RUN_BYTES) / WORD_BYTES]++;
-    this.#positions++;
-    return true;
-  }
-
-  /** Records the trim of the single position that lies `distance` below the first position of this batch. */
-  addTrimmed(distance: number): boolean {
-    if (this.isFull) return false;
-    this.#addRun(distance, EARLIER);
-    this.#run = 0;
-    return true;
-  }
-
-  /**
-   * Fills in the header for store id `store` and file offset `fileOffset`, and returns the batch's bytes.
-   * They are valid until the next begin().
-   */
-  finish(store: number, fileOffset: number, head: BatchHead): Uint8Array {
-    const words = this.#words;
-    const whole = this.#bytes.subarray(0, this.#end);
-    words[BYTES] = this.#end;
-    words[RECORDS_CHECKSUM] = recordsChecksum(whole);
-    words[PREVIOUS_CHECKSUM] = head.before;
-    storePair(words, NUMBER, head.number);
-    storePair(words, FIRST, head.first);
-    storePair(words, TRIM_MARK, head.trimMark);
-    words[POSITIONS] = this.#positions;
-    words[THREADS] = head.threads;
-    words[SEGMENTS] = head.segments;
-    words[WINDOW] = head.window | (head.hasNoTrims ? HAS_NO_TRIMS : 0);
-    words[HEADER_CHECKSUM] = headerChecksum(whole, store, fileOffset);
-    return whole;
-  }
-
-  get checksum(): number {
-    return this.#words[HEADER_CHECKSUM];
-  }
-
-  #addRun(count: number, what: Absent | typeof EARLIER): void {
-    this.#words[this.#end / WORD_BYTES] = count;
-    this.#words[this.#end / WORD_BYTES + 1] = IS_RUN | what;
-    this.#end += RUN_BYTES;
-  }
 }
 
 /** Parses batches in an 8-byte-aligned buffer, such as a whole segment. */
@@ -247,8 +152,10 @@ export class BatchReader {
       positions: words[base + POSITIONS],
       threads: words[base + THREADS],
       segments: words[base + SEGMENTS],
-      window: words[base + WINDOW] & ~HAS_NO_TRIMS,
+      window: words[base + WINDOW] & WINDOW_MASK,
       hasNoTrims: (words[base + WINDOW] & HAS_NO_TRIMS) !== 0,
+      unsynced: (words[base + WINDOW] >>> UNSYNCED_SHIFT) & UNSYNCED_MAX,
+      isTrimForced: (words[base + WINDOW] & IS_TRIM_FORCED) !== 0,
     };
   }
 
@@ -271,22 +178,34 @@ export class BatchReader {
   /** Like headerAt(), but also verifies the checksum of the records. */
   verifiedAt(at: number): FoundBatch | undefined {
     const found = this.headerAt(at);
-    if (found === undefined) return undefined;
-    const whole = this.#bytes.subarray(at, at + found.bytes);
-    return recordsChecksum(whole) === this.#words[at / WORD_BYTES + RECORDS_CHECKSUM]
-      ? found
-      : undefined;
+    return found !== undefined && this.hasValidRecords(at, found) ? found : undefined;
   }
 
-  /** Returns true if the buffer has a valid header, at or after `at`, with a batch number above `number`. */
-  hasLater(at: number, number: number): boolean {
+  hasValidRecords(at: number, { bytes }: FoundBatch): boolean {
+    const records = this.#bytes.subarray(at + BATCH_HEADER_BYTES, at + bytes);
+    return (crc32(records) | 0) === this.#words[at / WORD_BYTES + RECORDS_CHECKSUM];
+  }
+
+  /**
+   * If the end mark of the batch with this header checksum is at `at`, returns its reservation in
+   * milliseconds, which is usually 0. Otherwise returns undefined.
+   */
+  endMarkAt(at: number, checksum: number): number | undefined {
+    const reservedMs = -1 - this.#words[at / WORD_BYTES + 1];
+    const isMark = reservedMs >= 0 && reservedMs <= RESERVED_MS_MAX;
+    return isMark && this.#words[at / WORD_BYTES] === checksum ? reservedMs : undefined;
+  }
+
+  /** Returns true if a valid header at or after `at` proves that batch `number` has been durable. */
+  provesDurable(at: number, number: number): boolean {
     const words = this.#words;
     const end = (this.#bytes.length - BATCH_HEADER_BYTES) / WORD_BYTES;
     // Most of the buffer holds zeros or old batches. Check the batch number first, which is cheap.
     for (let base = at / WORD_BYTES; base <= end; base += 2) {
       if (words[base + NUMBER + 1] === 0 && words[base + NUMBER] >>> 0 <= number) continue;
       const from = base * WORD_BYTES;
-      if (this.#numberAt(from) > number && this.headerAt(from) !== undefined) return true;
+      const later = this.#numberAt(from) > number ? this.headerAt(from) : undefined;
+      if (later !== undefined && later.number - (later.unsynced ?? 0) > number) return true;
     }
     return false;
   }
@@ -388,7 +307,7 @@ export interface RecordVisitor {
 }
 
 /** The seed includes the offset, so a copy of a batch inside an entry's payload is not a valid batch. */
-function headerChecksum(batch: Uint8Array, store: number, fileOffset: number): number {
+export function headerChecksum(batch: Uint8Array, store: number, fileOffset: number): number {
   const header = batch.subarray(WORD_BYTES, BATCH_HEADER_BYTES);
   return crc32(header, (store ^ (fileOffset / LONG_BYTES)) >>> 0) | 0;
 }
@@ -402,15 +321,6 @@ function crc32Seed(bytes: Uint8Array, checksum: number): number {
     state ^= bytes[i];
   }
   return ~state;
-}
-
-function recordsChecksum(batch: Uint8Array): number {
-  return crc32(batch.subarray(BATCH_HEADER_BYTES)) | 0;
-}
-
-function storePair(words: Int32Array, at: number, value: number): void {
-  words[at] = lowWord(value);
-  words[at + 1] = highWord(value);
 }
 
 function loadPair(words: Int32Array, at: number): number {

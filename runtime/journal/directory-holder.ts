@@ -7,8 +7,11 @@ import { hostname } from 'node:os';
 import { threadId } from 'node:worker_threads';
 import { TangoError } from '../../common/tango-error.ts';
 
-/** Why a directory is locked: for an open log, or while a backup or `tangolog import` writes a store. */
-export type DirectoryUse = 'open' | 'backup' | 'import';
+/**
+ * Why a directory is locked: for an open log, while a backup or `tangolog import` writes a store, or while a
+ * process opens a store with `processes: true` ('join').
+ */
+export type DirectoryUse = 'open' | 'backup' | 'import' | 'join';
 
 /** Earlier versions write neither `pidNamespace`, `threadId` nor `use`. */
 export interface DirectoryHolder {
@@ -43,7 +46,19 @@ export function lockedError(holder: DirectoryHolder, directory: string): TangoEr
   const known = Object.entries({ holder: thread, directory, pid, host, since });
   const details = known.filter(([, value]) => value).map(([name, value]) => `${name}=${value}`);
   const text = `the directory of a log is ${stateOf(holder, isOwn)}: ${details.join(' ')}`;
-  return new TangoError('ERR_LOCKED', text);
+  const isOpen = pid !== undefined && !isOwn && (holder.use ?? 'open') === 'open';
+  const remedy = isOpen ? '; to share it, open it with `processes: true` in every process' : '';
+  return new TangoError('ERR_LOCKED', text + remedy);
+}
+
+/** The error for a caller that needs exclusive use of a store that is open with `processes: true`. */
+export function sharedError(directory: string, pids: readonly number[]): TangoError {
+  const details = `directory=${directory}${pids.length > 0 ? ` pid=${pids.join(',')}` : ''}`;
+  const text = `the directory of a log is open with \`processes: true\`: ${details}`;
+  return new TangoError(
+    'ERR_LOCKED',
+    `${text}; use that option too, or close the log in every process`,
+  );
 }
 
 /** Returns the value of DirectoryHolder.machine for this process. */
@@ -59,6 +74,7 @@ function stateOf({ pid, use }: DirectoryHolder, isOwn: boolean): string {
   if (pid === undefined) return 'locked, and its lock file does not name the holder';
   const where = isOwn ? 'in this process' : 'in another process';
   if (use === 'backup') return `being written by a backup ${where}`;
+  if (use === 'join') return `being opened with \`processes: true\` ${where}`;
   if (use === 'import') return `being written by tangolog import ${where}`;
   return `${isOwn ? 'already open' : 'open'} ${where}`;
 }

@@ -4,18 +4,29 @@
  *     lock   locked while the directory is in use; its contents identify the holder
  *     log    also locked once a store exists, in case `lock` is deleted
  *
+ * Processes that share a store hold `lock` only while they open the store, and lock `log` in shared mode.
+ *
  * Earlier versions of tangolog lock the directory by creating a folder named `lock`. The file of that name
  * prevents them from doing so. If such a version holds the folder, locking fails (folder-lock.ts).
  */
+
 import { ftruncateSync, realpathSync, writeFileSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
-import { type DirectoryUse, lockedError, readHolder, thisThread } from './directory-holder.ts';
+import {
+  type DirectoryHolder,
+  type DirectoryUse,
+  lockedError,
+  readHolder,
+  sharedError,
+  thisThread,
+} from './directory-holder.ts';
 import { type FileIdentity, isSameFile } from './disk-folder.ts';
 import { folderHolder, isFolderLock, QUIET_MS, removeDeadFolder } from './folder-lock.ts';
 import { isFull } from './journal-folder.ts';
+import { hasProcessFiles, listProcesses } from './process-files.ts';
 import { STORE_NAME } from './store-file.ts';
 import { isLocked, tryLock, unlock, unlockAndClose } from './system-lock.ts';
 
@@ -57,6 +68,24 @@ export function holderOf(directory: string, quietMs = QUIET_MS) {
   });
 }
 
+/** Resolves to true if any process has the store open with `processes: true`. Needs write permission. */
+export async function isShared(directory: string): Promise<boolean> {
+  const store = join(directory, STORE_NAME);
+  if (!hasProcessFiles(directory)) return false;
+  // Retry, because isLocked() in another process also locks the file in shared mode, for a moment.
+  for (let attempts = 1; await isLocked(store, true); attempts++) {
+    if (listProcesses(directory).length > 0) return true;
+    if (attempts === STORE_LOCK_ATTEMPTS_MAX) return !(await isLocked(store));
+    await sleepOneMs();
+  }
+  return false;
+}
+
+/** Returns what the lock file says about the thread that holds it, or last held it. */
+export function lockHolderOf(directory: string): DirectoryHolder {
+  return readHolder(join(directory, LOCK_NAME));
+}
+
 /** Retries after system errors, because another process may be releasing the lock and deleting its files. */
 async function withRetries<T>(directory: string, attempt: () => Promise<T>): Promise<T> {
   for (let tries = 1; ; tries++) {
@@ -76,18 +105,19 @@ async function withRetries<T>(directory: string, attempt: () => Promise<T>): Pro
 export class DirectoryLock {
   /** The real path of the directory. Symbolic links are resolved because they may change later. */
   readonly directory: string;
-  readonly #files: FileHandle[];
+  #lockFile: FileHandle | undefined;
+  #storeFile: FileHandle | undefined;
 
   constructor(directory: string, file: FileHandle) {
     this.directory = directory;
-    this.#files = [file];
+    this.#lockFile = file;
   }
 
   /** Also locks the store's file and resolves to its identity. The lock and the identity survive a rename. */
-  async lockStore(name = STORE_NAME): Promise<FileIdentity> {
+  async lockStore(name = STORE_NAME, isExclusive = true): Promise<FileIdentity> {
     const file = await open(join(this.directory, name), 'r+');
-    this.#files.push(file);
-    for (let attempts = 1; !tryLock(file); attempts++) {
+    this.#storeFile = file;
+    for (let attempts = 1; !tryLock(file, isExclusive); attempts++) {
       if (attempts === STORE_LOCK_ATTEMPTS_MAX) throw lockedError({}, this.directory);
       await sleepOneMs();
     }
@@ -96,18 +126,29 @@ export class DirectoryLock {
   }
 
   /** Releases the lock. Other processes can take it once the promise resolves. Never rejects. */
-  async release(): Promise<void> {
-    const files = this.#files.splice(0);
-    if (files.length === 0) return;
+  release(): Promise<void> {
+    const storeFile = this.#storeFile;
+    this.#storeFile = undefined;
+    return this.#release(storeFile);
+  }
+
+  /** Like release(), but the store's file stays locked. */
+  releaseDirectory(): Promise<void> {
+    return this.#release(undefined);
+  }
+
+  async #release(storeFile: FileHandle | undefined): Promise<void> {
+    const lockFile = this.#lockFile;
+    this.#lockFile = undefined;
     const path = join(this.directory, LOCK_NAME);
     try {
       // Delete the file BEFORE unlocking it. Afterwards it may belong to another holder.
-      if (isSameFile(path, await files[0].stat({ bigint: true }))) await unlink(path);
+      if (lockFile && isSameFile(path, await lockFile.stat({ bigint: true }))) await unlink(path);
     } catch {
       // A leftover lock file is harmless: the next holder reuses it.
     }
     // Unlock in one tick, the store first, so that the next holder does not find the store locked.
-    await Promise.allSettled(files.reverse().map(unlockAndClose));
+    await Promise.allSettled([storeFile, lockFile].map((file) => file && unlockAndClose(file)));
   }
 }
 
@@ -137,6 +178,12 @@ async function acquire(
       throw new Error('the lock was released concurrently');
     // If the store is locked, its holder's lock file was deleted, or the holder is releasing it right now.
     if (await isLocked(join(directory, STORE_NAME))) throw lockedError({}, directory);
+    if (use !== 'join' && (await isShared(directory))) {
+      throw sharedError(
+        directory,
+        listProcesses(directory).map(({ pid }) => pid),
+      );
+    }
     ftruncateSync(file.fd);
     writeHolder(file, use);
     return lock;

@@ -168,6 +168,11 @@ class DiskFile implements JournalFile {
   }
 }
 
+/** Wraps a descriptor of a file in `directory`. The caller closes the descriptor, not the result. */
+export function diskFileOn(descriptor: number, directory: string): JournalFile {
+  return new DiskFile(descriptor, fs, directory);
+}
+
 /** Reads a file that another thread opened. `descriptor` returns -1 once that thread is about to close it. */
 export function sharedDiskFile(descriptor: () => number): ReadableFile {
   const file = new DiskFile(descriptor(), fs);

@@ -20,7 +20,8 @@ import { untilRejected, untilTrimsDurable } from '../log/durable-results.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { checkOpenOptions } from '../options/open-options.ts';
-import { Absent, BATCH_HEADER_BYTES, BatchWriter, RUN_BYTES } from './batch.ts';
+import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './batch.ts';
+import { BatchWriter } from './batch-writer.ts';
 import type { FileIdentity } from './disk-folder.ts';
 import { readFromStore } from './file-reader.ts';
 import { firstWindow } from './grant-windows.ts';
@@ -94,12 +95,13 @@ export class DiskStore {
     directory: string,
     options: OpenOptions = {},
     isMigrating = false,
+    acquire = () => acquireDirectory(directory, 'open'),
   ): Promise<DiskStore> {
     // Validate before creating anything. For an existing store, options are validated later, with its
     // sizes.
     if (!hasStore(directory)) checkOpenOptions(options);
     checkSignal(options.signal);
-    const locked = await acquireDirectory(directory, 'open');
+    const locked = await acquire();
     try {
       if (!isMigrating) checkNotMoved(locked.folder, locked.path);
       return new DiskStore(locked);
@@ -145,20 +147,34 @@ export class DiskStore {
     };
   }
 
-  /** Reads the store and initializes the log's memory from it. Does not modify the store. */
-  async fill(memory: LogMemory, options: LogOptions): Promise<Recovered> {
+  /** The store, unless the directory has none and fill() has not been called. */
+  get store(): StoreFile | undefined {
+    return this.#store;
+  }
+
+  /** Whether fill() has created a new file, which commit() will install. */
+  get isTemporary(): boolean {
+    return this.#isTemporary;
+  }
+
+  /**
+   * Reads the store and initializes the log's memory from it. Does not modify the store.
+   * @param shared The contents of a store that other processes have open. It is then neither read nor resized.
+   */
+  async fill(memory: LogMemory, options: LogOptions, shared?: JournalContents): Promise<Recovered> {
     const startedMs = performance.now();
     try {
       const store = this.#store ?? this.#createTemporary(shapeOf(options, randomInt(ID_END)));
-      const found = new JournalReader(store.file, STORE_NAME, store.shape).scan();
+      const found = shared ?? new JournalReader(store.file, STORE_NAME, store.shape).scan();
       const { end, cutBytes, recordBytes } = found;
-      checkFits(recordBytes, store.shape, options);
+      if (shared === undefined) checkFits(recordBytes, store.shape, options);
       this.#contents = found;
-      if (options.isKept) this.#grow(store, options);
+      if (options.isKept && shared === undefined) this.#grow(store, options);
       this.#memory = memory;
       fillFrom(this.#store ?? store, memory, this.#contents);
       readFromStore(memory);
-      this.file = await this.#directory.lock.lockStore(this.#isTemporary ? NEW_NAME : STORE_NAME);
+      const name = this.#isTemporary ? NEW_NAME : STORE_NAME;
+      this.file = await this.#directory.lock.lockStore(name, options.isShared !== true);
       const ms = performance.now() - startedMs;
       return { positions: end.mark - end.trimMark, cutBytes, ms };
     } catch (error) {

@@ -52,6 +52,8 @@ export class FileReader implements EntryFile {
   #segments: SegmentIndex[] = [];
   /** The durable mark at the last listing. Later positions may be in a segment that is not listed. */
   #listedTo = 0;
+  /** The highest trim mark in the first header of any segment. */
+  #recordedTrimMark = 0;
   /** The segments whose index is built, least recently used first. */
   readonly #indexed = new Set<SegmentIndex>();
   #bytes = new Uint8Array(0);
@@ -119,6 +121,12 @@ export class FileReader implements EntryFile {
     for (let listings = 0; !attempt(); listings++) {
       // Check AFTER the read: a segment is reused only once the trim mark has passed it.
       if (position < this.#memory.sequencer.trimMark()) return false;
+      if (position < this.#recordedTrimMark) {
+        // Another process has trimmed the position and reused its segment without waiting for this process.
+        const { sequencer } = this.#memory;
+        sequencer.raiseTrimMark(Math.min(this.#recordedTrimMark, sequencer.tail()));
+        return false;
+      }
       if (listings === LISTINGS_MAX) throw this.#damaged(position);
       this.#list(true);
     }
@@ -133,7 +141,8 @@ export class FileReader implements EntryFile {
     const { sequencer, sharedFile } = this.#memory;
     const { segmentBytes } = this.#shape;
     // Load the marks BEFORE reading the file.
-    const durable = sequencer.durableMark();
+    // In a store that processes share, the window mark can be above the durable mark.
+    const durable = Math.max(sequencer.durableMark(), sequencer.windowMark());
     const trimMark = sequencer.trimMark();
     const trimsBatch = sharedFile.trimsBatch();
     const inUse = rereadsAll ? [] : this.#segments.filter(({ first }) => first > trimMark);
@@ -147,6 +156,7 @@ export class FileReader implements EntryFile {
       const batch = segment
         ? undefined
         : this.#batches.firstHeaderAt(segmentOffset(index, segmentBytes));
+      if (batch) this.#recordedTrimMark = Math.max(this.#recordedTrimMark, batch.trimMark);
       if (segment) segments.push(segment);
       // List a segment only if its first batch is durable. A batch that records trims but no positions can be
       // durable although it begins at the durable mark.

@@ -2,13 +2,14 @@
  * Recovery: finds the end of a store's file. Given a visitor, it also reads every batch, from the segment
  * with the first untrimmed position to the end.
  *
- * At most one batch is unsynced at any time, so a power loss can tear only the last batch, which is then
- * discarded. If an invalid batch is followed by a valid header with a higher batch number, the invalid batch
- * had been durable and was damaged afterwards. That is ERR_CORRUPT.
+ * A power loss can tear only unsynced batches. The first torn batch is discarded, with all that follow it.
+ * If a later header proves that an invalid batch had been durable, the batch was damaged afterwards. That is
+ * ERR_CORRUPT.
  *
  * The reader searches for such headers at every 8-byte offset, including inside entries. An entry may
  * contain copies of the store's own batches, but never of a later batch, and never at the matching offset.
  */
+
 import { TangoError } from '../../common/tango-error.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -20,12 +21,12 @@ import {
 import { type JournalFile, writeFully } from './journal-folder.ts';
 import { EMPTY, type JournalEnd } from './journal-writer.ts';
 import {
-  displacementOf,
-  SEGMENTS_MIN,
-  type Segment,
-  segmentOffset,
-  segmentsIn,
-} from './segments.ts';
+  SegmentList,
+  type StartedSegment,
+  segmentsFrom,
+  withoutOriginals,
+} from './segment-list.ts';
+import { SEGMENTS_MIN, type Segment, segmentOffset, segmentsIn } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
 /** The result of recovery: what the file contains, and where the journal continues. */
@@ -51,15 +52,9 @@ export interface JournalVisitor extends RecordVisitor {
   begin(trimMark: number): void;
 }
 
-interface FoundSegment extends Segment {
-  readonly number: number;
-  /** See displacementOf(). */
-  readonly displacement: number;
-}
-
 interface LastBatch {
   readonly batch: FoundBatch;
-  readonly segment: FoundSegment;
+  readonly segment: StartedSegment;
   readonly at: number;
 }
 
@@ -96,10 +91,8 @@ export class JournalReader {
   scan(visitor?: JournalVisitor): JournalContents {
     const count = segmentsIn(this.#file, this.#shape.segmentBytes);
     if (count < SEGMENTS_MIN) throw this.#damaged(this.#file.size());
-    const all = this.#startedSegments(count);
-    // If a segment was moved, its copy sorts first. Drop the original, which is free and may be partly
-    // overwritten.
-    const begun = all.filter(({ number }, i) => number !== all[i - 1]?.number);
+    const all = new SegmentList(this.#file, this.#shape).read(count);
+    const begun = withoutOriginals(all);
     const newest = begun.at(-1);
     const last = newest && this.#walk(newest);
     // The newest segment is never moved, so a moved one here means that a later segment is lost.
@@ -107,7 +100,7 @@ export class JournalReader {
     if (last !== undefined && last.batch.segments > count) throw this.#damaged(this.#file.size());
     const cutBytes = this.#cutAfter(last, count, all);
     const trimMark = last?.batch.trimMark ?? 0;
-    const segments = begun.filter((one, i) => one === newest || begun[i + 1].first > trimMark);
+    const segments = segmentsFrom(begun, trimMark);
     if (visitor !== undefined && segments.length > 0 && segments[0].first > trimMark) {
       throw this.#damaged(this.#fileOffsetOf(segments[0], 0));
     }
@@ -115,35 +108,19 @@ export class JournalReader {
     if (last === undefined) {
       return { end: EMPTY, threads: 0, window: 0, cutBytes, recordBytes: [], mayHaveTrims: false };
     }
-    const { batch, at } = last;
-    const recordBytes = segments.map(({ number }, i) => {
-      const next = segments[i + 1];
-      const batches = (next?.number ?? batch.number + 1) - number;
-      const bytes = next === undefined ? at + batch.bytes : this.#shape.segmentBytes;
-      return Math.max(0, bytes - batches * BATCH_HEADER_BYTES);
-    });
-    return {
-      end: {
-        segments: segments.map(({ index, first }) => ({ index, first })),
-        copies: all
-          .filter(({ number }, i) => number === all[i + 1]?.number)
-          .map(({ index }) => index),
-        offset: at + batch.bytes,
-        number: batch.number,
-        checksum: batch.checksum,
-        last: this.#fileOffsetOf(last.segment, at),
-        mark: batch.first + batch.positions,
-        trimMark,
-      },
-      threads: batch.threads,
-      window: batch.window,
-      cutBytes,
-      recordBytes,
-      mayHaveTrims: batch.hasNoTrims !== true,
-    };
+    const copies = all
+      .filter(({ number }, i) => number === all[i + 1]?.number)
+      .map(({ index }) => index);
+    const { end, ...contents } = contentsOf(
+      this.#shape,
+      segments,
+      last.batch,
+      this.#fileOffsetOf(last.segment, last.at),
+    );
+    return { ...contents, end: { ...end, copies }, cutBytes };
   }
 
-  #deliver(segments: readonly FoundSegment[], trimMark: number, visitor: JournalVisitor): void {
+  #deliver(segments: readonly StartedSegment[], trimMark: number, visitor: JournalVisitor): void {
     visitor.begin(trimMark);
     let before: LastBatch | undefined;
     for (const segment of segments) {
@@ -153,31 +130,9 @@ export class JournalReader {
     }
   }
 
-  /** Returns the segments that start with a valid batch, ordered by batch number and then by index. */
-  #startedSegments(count: number): FoundSegment[] {
-    const begun: FoundSegment[] = [];
-    for (let index = 0; index < count; index++) {
-      this.#load(index, BATCH_HEADER_BYTES);
-      const displacement = displacementOf(
-        this.#batches,
-        0,
-        this.#batches.fileOffset,
-        this.#shape.segmentBytes,
-      );
-      this.#batches.fileOffset += displacement;
-      const bytes = this.#batches.headerAt(0)?.bytes ?? 0;
-      if (bytes === 0) continue;
-      this.#load(index, bytes, displacement);
-      const batch = this.#batches.verifiedAt(0);
-      if (batch !== undefined)
-        begun.push({ index, first: batch.first, number: batch.number, displacement });
-    }
-    return begun.sort((a, b) => a.number - b.number || a.index - b.index);
-  }
-
   /** Loads a segment, visits its consecutive valid batches, and returns the last one. */
   #walk(
-    segment: FoundSegment,
+    segment: StartedSegment,
     before?: LastBatch,
     visit?: (at: number, batch: FoundBatch) => void,
   ): LastBatch {
@@ -196,7 +151,7 @@ export class JournalReader {
   }
 
   /** Returns the size of a torn final batch, or throws ERR_CORRUPT. The last segment must be loaded. */
-  #cutAfter(last: LastBatch | undefined, count: number, begun: readonly FoundSegment[]): number {
+  #cutAfter(last: LastBatch | undefined, count: number, begun: readonly StartedSegment[]): number {
     let cut = last === undefined ? 0 : this.#tornAt(last.at + last.batch.bytes, last);
     const known = new Set(begun.map(({ index }) => index));
     for (let index = 0; index < count; index++) {
@@ -210,7 +165,7 @@ export class JournalReader {
   /** Returns the size of a torn batch at `from`, or 0. Throws ERR_CORRUPT if a later header follows. */
   #tornAt(from: number, last: LastBatch | undefined): number {
     const after = last?.batch ?? EMPTY;
-    if (this.#batches.hasLater(from, after.number + 1)) throw this.#damagedAfter(last);
+    if (this.#batches.provesDurable(from, after.number + 1)) throw this.#damagedAfter(last);
     return this.#batches.tornBytesAt(from, after);
   }
 
@@ -223,8 +178,7 @@ export class JournalReader {
   }
 
   #damaged(offset: number): TangoError {
-    const text = `the store is damaged: file=${this.#name}, offset=${offset}`;
-    return new TangoError('ERR_CORRUPT', text);
+    return damagedError(this.#name, offset);
   }
 
   #fileOffsetOf({ index }: Segment, at: number): number {
@@ -236,6 +190,42 @@ export class JournalReader {
     this.#batches.fileOffset = fileOffset + displacement;
     this.#file.read(this.#bytes.subarray(0, bytes), fileOffset);
   }
+}
+
+export function damagedError(name: string, offset: number): TangoError {
+  return new TangoError('ERR_CORRUPT', `the store is damaged: file=${name}, offset=${offset}`);
+}
+
+/** Describes a store that uses `segments`, and whose last batch is `batch` at the file offset `last`. */
+export function contentsOf(
+  { segmentBytes }: StoreShape,
+  segments: readonly StartedSegment[],
+  batch: FoundBatch,
+  last: number,
+): JournalContents {
+  const offset =
+    last + batch.bytes - segmentOffset(segments[segments.length - 1].index, segmentBytes);
+  const recordBytes = segments.map(({ number }, i) => {
+    const next = segments[i + 1];
+    const batches = (next?.number ?? batch.number + 1) - number;
+    return Math.max(0, (next === undefined ? offset : segmentBytes) - batches * BATCH_HEADER_BYTES);
+  });
+  return {
+    end: {
+      segments: segments.map(({ index, first }) => ({ index, first })),
+      offset,
+      number: batch.number,
+      checksum: batch.checksum,
+      last,
+      mark: batch.first + batch.positions,
+      trimMark: batch.trimMark,
+    },
+    threads: batch.threads,
+    window: batch.window,
+    cutBytes: 0,
+    recordBytes,
+    mayHaveTrims: batch.hasNoTrims !== true,
+  };
 }
 
 /**

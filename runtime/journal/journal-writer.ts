@@ -1,9 +1,10 @@
 /**
- * Appends batches to a store's file, and syncs each batch before the next. After an error or the death of
- * the writing thread, the same positions are written again.
+ * Appends batches to a store's file. After an error or the death of the writing thread, the same positions
+ * are written again.
  */
 import type { BatchEnd } from '../../shared-memory/journal-lock.ts';
-import { BATCH_HEADER_BYTES, type BatchHead, type BatchWriter, RUN_BYTES } from './batch.ts';
+import { BATCH_HEADER_BYTES, type BatchHead, RUN_BYTES } from './batch.ts';
+import type { BatchWriter } from './batch-writer.ts';
 import { type JournalFile, writeFully } from './journal-folder.ts';
 import { type Segment, Segments, segmentOffset } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
@@ -15,6 +16,9 @@ export interface JournalEnd extends BatchEnd {
   /** The indexes of moved segments whose original is still in the file. */
   readonly copies?: readonly number[];
 }
+
+/** The header fields that JournalWriter does not determine itself. */
+export type BatchFields = Omit<BatchHead, 'number' | 'before' | 'first' | 'segments'>;
 
 export const EMPTY: JournalEnd = {
   segments: [],
@@ -116,20 +120,31 @@ export class JournalWriter {
    * trusted. Throws StoreReplaced if another store was copied over this one.
    * @param beginsSegment Start the lowest free segment even if the batch fits in the current one.
    */
-  write(
-    batch: BatchWriter,
-    head: Pick<BatchHead, 'trimMark' | 'threads' | 'window' | 'hasNoTrims'>,
-    beginsSegment = false,
-  ): number {
+  write(batch: BatchWriter, head: BatchFields, beginsSegment = false): number {
+    if (this.#end.number > 0 && !this.#isLastBatchInFile()) throw new StoreReplaced();
+    const end = this.#put(batch, head, beginsSegment, false);
+    this.file.sync();
+    this.#end = end;
+    // Free segments only AFTER the sync, so that none is reused before its trim is durable.
+    this.segments.trimmedTo(head.trimMark);
+    return batch.bytes;
+  }
+
+  /** Like write(), for a store that processes share. Adds an end mark, but neither syncs nor frees segments. */
+  writeUnsynced(batch: BatchWriter, head: BatchFields, beginsSegment: boolean): void {
+    this.#end = this.#put(batch, head, beginsSegment, true);
+  }
+
+  /** Returns whether the batch fits in the current segment. */
+  fits(batch: BatchWriter): boolean {
+    return batch.bytes <= (isMinimal(batch) ? this.unwritten : this.left);
+  }
+
+  /** Writes a batch without syncing it, and returns the end of the store after that batch. */
+  #put(batch: BatchWriter, head: BatchFields, beginsSegment: boolean, marksEnd: boolean): BatchEnd {
     const { number, checksum: before, mark: first } = this.#end;
-    if (number > 0 && !this.#isLastBatchInFile()) throw new StoreReplaced();
-    // Opening, closing and trimming write minimal batches, which must succeed on a full disk.
-    const isMinimal = batch.bytes <= BATCH_HEADER_BYTES + RUN_BYTES;
-    if (
-      batch.bytes > (isMinimal ? this.#unwritten : this.left) ||
-      (beginsSegment && this.#end.offset > 0)
-    ) {
-      this.segments.next(first, head.trimMark, isMinimal);
+    if (!this.fits(batch) || (beginsSegment && this.#end.offset > 0)) {
+      this.segments.next(first, head.trimMark, isMinimal(batch));
       // Stay in the new segment even if the write fails. The failed batch may still be intact on disk, so
       // its replacement, which has the same number, must overwrite it.
       this.#end = { ...this.#end, offset: 0 };
@@ -137,31 +152,36 @@ export class JournalWriter {
     const { offset } = this.#end;
     const fileOffset = segmentOffset(this.segments.index ?? 0, this.#shape.segmentBytes) + offset;
     const segments = this.segments.count;
-    const { trimMark, threads, window, hasNoTrims = false } = head;
+    const {
+      trimMark,
+      threads,
+      window,
+      hasNoTrims = false,
+      unsynced = 0,
+      isTrimForced = false,
+    } = head;
     const whole = {
       trimMark,
       threads,
       window,
       hasNoTrims,
+      unsynced,
+      isTrimForced,
       number: number + 1,
       before,
       first,
       segments,
     };
-    const bytes = batch.finish(this.#shape.id, fileOffset, whole);
-    writeFully(this.file, bytes, fileOffset);
-    this.file.sync();
-    this.#end = {
-      offset: offset + bytes.length,
+    const hasEndMark = marksEnd && batch.bytes < this.unwritten;
+    writeFully(this.file, batch.finish(this.#shape.id, fileOffset, whole, hasEndMark), fileOffset);
+    return {
+      offset: offset + batch.bytes,
       number: number + 1,
       checksum: batch.checksum,
       last: fileOffset,
       mark: first + batch.positions,
       trimMark: head.trimMark,
     };
-    // Free segments only AFTER the sync, so that none is reused before its trim is durable.
-    this.segments.trimmedTo(head.trimMark);
-    return bytes.length;
   }
 
   /** True if the current segment has a durable batch, which means that all other segments are complete. */
@@ -189,11 +209,17 @@ export class JournalWriter {
 
   /** The bytes available for entries in the current segment. */
   get left(): number {
-    if (this.hasSpare || !this.hasBegunSegment) return this.#unwritten;
-    return Math.max(0, this.#unwritten - Math.floor(RESERVED_SHARE * this.#shape.segmentBytes));
+    if (this.hasSpare || !this.hasBegunSegment) return this.unwritten;
+    return Math.max(0, this.unwritten - Math.floor(RESERVED_SHARE * this.#shape.segmentBytes));
   }
 
-  get #unwritten(): number {
+  /** The bytes of the current segment after the last batch. */
+  get unwritten(): number {
     return this.segments.index === undefined ? 0 : this.#shape.segmentBytes - this.#end.offset;
   }
+}
+
+/** Opening, closing and trimming write minimal batches, which must succeed on a full disk. */
+function isMinimal(batch: BatchWriter): boolean {
+  return batch.bytes <= BATCH_HEADER_BYTES + RUN_BYTES;
 }

@@ -4,7 +4,8 @@ import { TangoError } from '../../common/tango-error.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { PositionReader } from '../log/position-reader.ts';
-import { Absent, BATCH_HEADER_BYTES, BatchWriter } from './batch.ts';
+import { Absent, BATCH_HEADER_BYTES } from './batch.ts';
+import { BatchWriter } from './batch-writer.ts';
 import type { JournalWriter } from './journal-writer.ts';
 
 /** The size limit of a batch, unless one entry can be larger. It is large enough to amortize the sync. */

@@ -1,5 +1,6 @@
 /** Copies a store into a new file, when a log is reopened with larger sizes. */
-import { type Absent, BatchWriter } from './batch.ts';
+import type { Absent } from './batch.ts';
+import { BatchWriter } from './batch-writer.ts';
 import type { JournalContents, JournalVisitor } from './journal-reader.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { FIRST_BATCH_BYTES } from './log-batches.ts';

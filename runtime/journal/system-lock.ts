@@ -20,27 +20,38 @@ const ALREADY_LOCKED_CODES = ['EAGAIN', 'EACCES', 'EBUSY'];
 
 /** Keeps locked files reachable. Garbage collection would close a FileHandle and release its lock. */
 const held = new Set<FileHandle>();
+let loaded: SystemLocks | undefined;
 
 /**
  * Locks a file, or returns false if it is already locked. Throws ERR_UNSUPPORTED if locks are unavailable.
  */
 export function tryLock(file: FileHandle, isExclusive = true): boolean {
-  const locks = loadLocks();
+  if (!tryLockDescriptor(file.fd, isExclusive)) return false;
+  held.add(file);
+  return true;
+}
+
+/** Like tryLock(), for a descriptor that the caller keeps open. */
+export function tryLockDescriptor(descriptor: number, isExclusive = true): boolean {
+  const locks = (loaded ??= loadLocks());
   try {
-    locks.tryLock(file.fd, OFFSET, LENGTH, isExclusive);
+    locks.tryLock(descriptor, OFFSET, LENGTH, isExclusive);
   } catch (cause) {
     const { code = '', message } = cause as NodeJS.ErrnoException;
     if (ALREADY_LOCKED_CODES.includes(code)) return false;
     const text = `the directory's file system does not support locks: ${code} ${message}`;
     throw new TangoError('ERR_UNSUPPORTED', text, { cause });
   }
-  held.add(file);
   return true;
+}
+
+export function unlockDescriptor(descriptor: number): void {
+  loaded?.unlock(descriptor, OFFSET, LENGTH);
 }
 
 /** Unlocks the file, and leaves it open. */
 export function unlock(file: FileHandle): void {
-  if (held.delete(file)) loadLocks().unlock(file.fd, OFFSET, LENGTH);
+  if (held.delete(file)) unlockDescriptor(file.fd);
 }
 
 /** Unlocks and closes the file. */
@@ -50,15 +61,18 @@ export async function unlockAndClose(file: FileHandle): Promise<void> {
   await file.close();
 }
 
-/** Resolves to true if the file exists and is locked exclusively. Needs no write permission. */
-export async function isLocked(path: string): Promise<boolean> {
-  const file = await open(path).catch((error: NodeJS.ErrnoException) => {
+/**
+ * Resolves to true if the file exists and is locked exclusively. Needs no write permission, unless
+ * `countsShared` is set. Shared locks then count too.
+ */
+export async function isLocked(path: string, countsShared = false): Promise<boolean> {
+  const file = await open(path, countsShared ? 'r+' : 'r').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return undefined;
     throw error;
   });
   if (file === undefined) return false;
   try {
-    return !tryLock(file, false);
+    return !tryLock(file, countsShared);
   } finally {
     await unlockAndClose(file);
   }

@@ -28,7 +28,7 @@ export class EntryAppends {
     this.#client = client;
     this.urgent = urgent;
     // A local append has no network latency to hide, so one at a time is enough.
-    this.#concurrencyMax = client.memory.capabilities.appendsLocally ? 1 : CONCURRENCY_MAX;
+    this.#concurrencyMax = client.memory.capabilities.isRemote ? CONCURRENCY_MAX : 1;
   }
 
   /**

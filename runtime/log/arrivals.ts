@@ -2,8 +2,10 @@
  * Waits until another thread appends. The wait does not keep the thread alive; callers use beginWait() in
  * endless-waits.ts for that.
  */
+
 import type { ViewTable } from '../../shared-memory/view-table.ts';
 import { unlessAborted, yieldToEventLoop } from './abort.ts';
+import type { SharedStoreCalls } from './log-access.ts';
 
 /** The timeout of a wait. A writer may die after it has appended, but before it has notified the waiters. */
 const RECHECK_MS = 25;
@@ -11,10 +13,12 @@ const RECHECK_MS = 25;
 export class Arrivals {
   readonly #table: ViewTable;
   readonly #recheckMs: number;
+  readonly #sharedStore: SharedStoreCalls | undefined;
   /** The wait in progress, which all callers in this thread share. */
   #pendingWait: Promise<void> | undefined;
 
-  constructor(table: ViewTable, recheckMs = RECHECK_MS) {
+  constructor(table: ViewTable, recheckMs = RECHECK_MS, sharedStore?: SharedStoreCalls) {
+    this.#sharedStore = sharedStore;
     this.#table = table;
     this.#recheckMs = recheckMs;
   }
@@ -29,6 +33,8 @@ export class Arrivals {
   async next(hasArrived: () => boolean, signal?: AbortSignal, wakeMask?: number): Promise<void> {
     // Register the wait BEFORE the check, so that any append after the check sends a notification.
     const version = this.#table.prepareToWait(wakeMask);
+    this.#sharedStore?.watch();
+    this.#sharedStore?.trySync();
     // Yield even if entries have arrived: a caller that always finds new entries must not monopolize the
     // thread.
     if (hasArrived()) return yieldToEventLoop();

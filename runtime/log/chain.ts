@@ -327,18 +327,18 @@ function rebuildTargetsOf(map: ProjectionMap, chain: readonly UnitId[]): Set<Uni
 export function* trimPrefix(
   client: LogAccess,
   end: Position,
-  lowestHold = () => Number.POSITIVE_INFINITY,
+  lowestHold?: () => Position,
 ): Procedure<void> {
   const { sequencer } = client.memory;
   if (client.gateway !== undefined) {
-    const limit = Math.min(end, lowestHold());
-    if (limit > sequencer.trimMark()) yield* client.gateway.trim(limit);
+    const limit = Math.min(end, lowestHold?.() ?? end);
+    if (limit > sequencer.trimMark()) yield* client.gateway.trim(limit, lowestHold);
     return;
   }
   // The checkpoint that replaces the trimmed entries must be durable first (protocol.md#durable).
   if (end > sequencer.trimMark()) yield* untilDurable(client, client.tail());
   // Read the holds AFTER waiting for the disk, so that a hold taken during the wait is respected.
-  const position = Math.min(end, lowestHold());
+  const position = Math.min(end, lowestHold?.() ?? end);
   sequencer.raiseTrimMark(position);
   yield* dropFromUnits(client, position);
   client.counters.add(Counter.TRIMS);

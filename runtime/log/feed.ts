@@ -191,19 +191,21 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     const client = this.#client;
     let tail = client.tail();
     while (!this.#hasNewEntries()) {
+      client.sharedStore?.syncInBackground();
       await client.arrivals.next(this.#hasNewEntries);
       const before = tail;
       tail = client.tail();
       // The log was idle during the wait, so reset the backoff to deliver the next entry promptly.
       if (tail === before) this.#pauseMs = PAUSE_MS;
       // The new entries are not durable yet.
-      else if (!this.#hasNewEntries())
+      else if (client.sharedStore === undefined && !this.#hasNewEntries())
         await new Promise<void>((go) => void wakeAfter(PAUSE_MS, go));
     }
   }
 
   async *#deliver(): AsyncGenerator<T, undefined, undefined> {
     const { to, isDurableOnly, signal, checkOpen } = this.#bounds;
+    this.#client.sharedStore?.trySync();
     const end = to === undefined ? Number.POSITIVE_INFINITY : Math.min(to, this.#client.tail());
     try {
       while (this.#readLimit.limit >= 0) {

@@ -16,7 +16,7 @@ import {
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { type AppendGuard, DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
 import { WAKE_ON_LOG, WAKE_STREAM_BITS } from '../../shared-memory/view-table.ts';
-import type { LogAccess } from './log-access.ts';
+import type { FastAppender, LogAccess } from './log-access.ts';
 import { ENTRY_BYTES } from './log-space.ts';
 
 /**
@@ -25,7 +25,7 @@ import { ENTRY_BYTES } from './log-space.ts';
  */
 const PAYLOAD_BYTES_MAX = 64 * 1024;
 
-export class LaneManager {
+export class LaneManager implements FastAppender {
   readonly #client: LogAccess;
   readonly #capacity: LogCapacity;
   #lane: Lane | undefined;
@@ -39,7 +39,7 @@ export class LaneManager {
    * Calls Lane.append in a new flight, reopening the lane if necessary, and counts the append. Returns the
    * position, or DECLINED if the caller must use the slow path.
    */
-  append(
+  tryAppend(
     payload: Uint8Array,
     streams: ArrayLike<number>,
     kind: EntryKind,

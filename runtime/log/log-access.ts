@@ -10,6 +10,7 @@ import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { PayloadScratch } from '../../shared-memory/entry-writer.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
+import type { AppendGuard } from '../../shared-memory/lane.ts';
 import { NO_STAGING, Staging, type StagingArea } from '../../shared-memory/staging.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes, LinkKind, Membership } from './client-options.ts';
@@ -33,16 +34,56 @@ export interface AppendRequest {
   readonly kind: EntryKind;
 }
 
-/** The calls through which a thread changes a log in etcd. See runtime/cluster/gateway-calls.ts. */
+/**
+ * The calls through which a thread changes a log that other processes share. See
+ * runtime/cluster/gateway-calls.ts for etcd, and runtime/processes/store-gateway.ts for a shared store.
+ */
 export interface GatewayCalls {
+  /** The further calls of a shared store. */
+  readonly sharedStore?: SharedStoreCalls;
   /** Appends an entry, like LogAccess.append. */
   append(entry: AppendRequest, completion: Completion<number>): void;
-  /** Trims the prefix below `position` in every process. Returns once this process has trimmed it. */
-  trim(position: number): Procedure<void>;
+  /**
+   * Trims the prefix below `position` in every process. Returns once this process has trimmed it.
+   * @param lowestHold Given if the trim has to respect holds. See trimPrefix().
+   */
+  trim(position: number, lowestHold?: () => number): Procedure<void>;
   /** Trims one position in every process. Returns once this process has trimmed it. */
   trimOne(position: number): Procedure<void>;
   /** Waits until this process has every entry appended anywhere before the call, and returns their end. */
   sync(): Procedure<number>;
+}
+
+/** Appends an entry within the caller's own call: a LaneManager, or the gateway of a shared store. */
+export interface FastAppender {
+  /** Returns the entry's position, or DECLINED if nothing was appended. */
+  tryAppend(
+    payload: Uint8Array,
+    streams: ArrayLike<number>,
+    kind: EntryKind,
+    guard?: AppendGuard,
+  ): number;
+}
+
+/** What a thread can do without waiting if the log is in a directory that processes share. */
+export interface SharedStoreCalls extends FastAppender {
+  /** Set while a read waits for this thread's earlier changes, so that they do not wait long for the lock. */
+  isReadWaiting: boolean;
+  /** Like GatewayCalls.sync(), but returns false instead of waiting. */
+  trySync(): boolean;
+  /**
+   * Like GatewayCalls.append().
+   * @param check Called while no other process can append. If it throws, the append fails with its error.
+   */
+  append(entry: AppendRequest, completion: Completion<number>, check?: () => void): void;
+  /** Asks all other writers to wait until this thread has appended, but for at most `ms`. */
+  reserve(ms: number): Procedure<void>;
+  /** Ends the reservation if this thread has not used it. */
+  cancelReservation(): void;
+  /** Call it BEFORE the last check of a thread that waits, so that other processes' entries wake it too. */
+  watch(): void;
+  /** Starts making the entries below the tail durable, and wakes the waiting threads when they are. */
+  syncInBackground(): void;
 }
 
 export interface LogAccessOptions
@@ -62,7 +103,7 @@ export abstract class LogAccess {
   readonly flight: Flight;
   readonly link: LinkKind;
   readonly membership: Membership;
-  /** Set for a log in etcd, where the thread sends its changes to the gateway instead of writing them. */
+  /** Set if other processes share the log. The thread's changes then go through the gateway. */
   abstract readonly gateway: GatewayCalls | undefined;
   readonly counters: Tally;
   readonly space: LogSpace;

@@ -143,7 +143,13 @@ export class LogSpace {
   /** Returns the free space in memory or on disk, regardless of the limit. */
   free(): number {
     const { memory, map } = this.#client;
-    if (memory.sizes.hasWindow) return Math.max(0, memory.usage.diskFree() - this.#backlog());
+    if (memory.sizes.hasWindow) {
+      const { usage, storeProgress } = memory;
+      const usedSince = storeProgress
+        ? usage.total() - storeProgress.diskFreeTotal()
+        : this.#backlog();
+      return Math.max(0, usage.diskFree() - usedSince);
+    }
     const { count, chunkBytes } = memory.unit(0).chunks;
     const [all, used] = [count * chunkBytes * this.chains, this.used()];
     if (used < all * COUNT_CHUNKS_SHARE) return all - used;
@@ -151,15 +157,19 @@ export class LogSpace {
     return fewest * chunkBytes * this.chains;
   }
 
-  /** Returns whether any storage unit has yet to free the memory of trimmed positions. */
+  /** Returns whether a storage unit, or another process, has yet to free the space of trimmed positions. */
   isReclaiming(): boolean {
     const { memory, map } = this.#client;
+    if ((memory.storeProgress?.retainedFrom() ?? Infinity) < memory.sequencer.trimMark())
+      return true;
     return map.units().some((unit) => memory.unit(unit).slots.needsReclaim);
   }
 
-  /** Returns the bytes that are not yet durable. */
+  /** Returns the bytes that the journal has yet to write. A shared store has no journal. */
   #backlog(): number {
     const { sequencer, usage, capabilities } = this.#client.memory;
-    return capabilities.hasDurableMark ? usage.bytesSince(sequencer.durableMark()) : 0;
+    return capabilities.hasDurableMark && capabilities.appendsLocally
+      ? usage.bytesSince(sequencer.durableMark())
+      : 0;
   }
 }

@@ -191,6 +191,12 @@ export class MailboxLink {
     return result;
   }
 
+  /** If processes share the store, blocks until this process has every entry that is in the store now. */
+  syncStore(): void {
+    const { gateway, sharedStore } = this.client;
+    if (sharedStore?.trySync() === false && gateway !== undefined) this.runSync(gateway.sync());
+  }
+
   /** Runs a procedure, and blocks until it has completed. */
   runSync<T>(procedure: Procedure<T>): T {
     const outcome = new Deferred<T>();

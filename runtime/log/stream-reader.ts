@@ -238,6 +238,8 @@ export class StreamReader {
         const position = pointers.positions[i];
         if (position <= this.#known) return;
         if (position >= lowest) continue;
+        if (this.#isTrimmedElsewhere(position))
+          return yield* this.#scanTrimmedElsewhere(lowest, found, slice);
         found.push(position);
         lowest = position;
       }
@@ -249,6 +251,25 @@ export class StreamReader {
       lowest = yield* this.#scanDown(lowest, found, slice);
       if (lowest < 0) return;
     }
+  }
+
+  /**
+   * Returns true if another process has trimmed `position`, but this process retains it. A writer knows
+   * nothing about the positions that it has trimmed, so a pointer to one of them cannot be trusted.
+   */
+  #isTrimmedElsewhere(position: Position): boolean {
+    const { storeProgress, sequencer } = this.#client.memory;
+    return (
+      storeProgress !== undefined &&
+      position < storeProgress.trimMark() &&
+      position >= sequencer.trimMark()
+    );
+  }
+
+  /** Finds the stream's entries among the positions that only this process retains, by reading all of them. */
+  *#scanTrimmedElsewhere(lowest: Position, found: Position[], slice: TimeSlice): Procedure<void> {
+    let position = Math.min(lowest, this.#client.memory.storeProgress?.trimMark() ?? 0);
+    while (position >= 0) position = yield* this.#scanDown(position, found, slice);
   }
 
   /** Loads the backpointers of the oldest entry in #pointers that has usable backpointers. */

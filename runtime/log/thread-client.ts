@@ -3,7 +3,8 @@ import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { membershipOf } from './membership.ts';
 
-interface ClientThread extends Pick<LogClientOptions, 'memory' | 'flight' | 'times' | 'repair'> {
+interface ClientThread
+  extends Pick<LogClientOptions, 'memory' | 'flight' | 'times' | 'repair' | 'gateway'> {
   readonly thread: ThreadIndex;
 }
 

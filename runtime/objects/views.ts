@@ -136,12 +136,14 @@ export class Views {
   /** Brings all views up to date with every call that has completed. Resolves to their position. */
   readonly sync = (): Promise<Position> => {
     const { gateway } = this.client;
-    if (gateway === undefined) return this.link.timeSliced(this.follow());
+    if (gateway === undefined || gateway.sharedStore) return this.link.timeSliced(this.follow());
     return this.run(gateway.sync()).then(this.follow);
   };
 
   readonly follow = async (): Promise<Position> => {
     this.openState.check();
+    const { gateway, sharedStore } = this.client;
+    if (gateway && sharedStore?.trySync() === false) await this.run(gateway.sync());
     const tail = this.client.tail();
     if (!this.playback.tryPlayTo(tail)) await this.run(this.playback.catchUp());
     return this.playback.position;
@@ -187,6 +189,7 @@ export class Views {
   /** See Tango.checkpoint. */
   async checkpoint(): Promise<Position> {
     this.openState.check();
+    this.syncStore();
     return this.run(this.compaction.checkpoint());
   }
 
@@ -194,6 +197,7 @@ export class Views {
   async forget(position: Position): Promise<void> {
     this.openState.check();
     checkPosition(position);
+    this.syncStore();
     if (position > this.client.tail()) throw unwrittenError(position);
     await this.run(this.compaction.history.forget(position));
   }
@@ -310,7 +314,7 @@ export class Views {
       updateAt: (at) => this.#updateAt(at),
       turn: () => this.run(pause(0)),
       inTurns: (result) => this.link.timeSliced(result),
-      syncCluster: this.client.memory.capabilities.hasOtherProcesses ? this.sync : undefined,
+      syncCluster: this.client.memory.capabilities.isRemote ? this.sync : undefined,
       sendNow: () => this.#sendNow(),
     };
   };
@@ -318,7 +322,7 @@ export class Views {
   #sendNow(): void {
     const { client, openState, playback, transactions } = this;
     if (transactions.isInBody || playback.isApplying || !openState.isOpen) return;
-    if (client.memory.capabilities.appendsLocally && !client.isMigrating) this.#plain.drain();
+    if (!client.memory.capabilities.isRemote && !client.isMigrating) this.#plain.drain();
     else this.#plain.flush();
   }
 
@@ -350,7 +354,15 @@ export class Views {
   }
 
   readonly learnDrops = (): void => {
-    if (this.client.memory.views.drops() > this.directory.drops) this.play();
+    const { views, storeProgress } = this.client.memory;
+    const mayMissDrops = (storeProgress?.directoryEnd() ?? 0) > this.playback.position;
+    if (mayMissDrops || views.drops() > this.directory.drops) this.play();
+  };
+
+  /** See MailboxLink.syncStore(). */
+  readonly syncStore = (): void => {
+    const { sharedStore } = this.client;
+    if (sharedStore?.trySync() === false) this.openState.runSync(() => this.link.syncStore());
   };
 
   /** Brings the views up to date before a read. If the log has nothing new, this costs three atomic loads. */
@@ -362,9 +374,21 @@ export class Views {
     // a cluster it skips this and may miss them, because waiting for etcd would block the whole thread.
     const { client } = this;
     const { mayBePending } = this.#plain;
-    if (mayBePending && client.memory.capabilities.appendsLocally && !client.isMigrating)
-      this.#plain.drain();
+    if (mayBePending && !client.memory.capabilities.isRemote && !client.isMigrating)
+      this.#drainForRead();
+    if (client.sharedStore !== undefined) this.syncStore();
     if (!client.isTail(this.playback.position)) this.play();
+  }
+
+  #drainForRead(): void {
+    const { sharedStore } = this.client;
+    if (sharedStore === undefined) return this.#plain.drain();
+    sharedStore.isReadWaiting = true;
+    try {
+      this.#plain.drain();
+    } finally {
+      sharedStore.isReadWaiting = false;
+    }
   }
 
   readonly play = (): void => {

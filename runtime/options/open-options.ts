@@ -130,10 +130,17 @@ export interface OpenOptions {
    * Stores the log on disk in this directory, so that it survives a crash of the process or the machine.
    * The directory is created if necessary, and an existing store is opened. Size options that you omit,
    * except `historyBytes`, are taken from the store. While the store is open, another `open()` of it fails
-   * with `ERR_LOCKED`, even in the same process. See docs/operations/durability.md.
+   * with `ERR_LOCKED`, even in the same process, unless both set `processes`. See docs/operations/durability.md.
    * @default None: the log is in memory only.
    */
   readonly directory?: string | undefined;
+  /**
+   * Lets any number of processes on this machine open `directory` at the same time. All of them must set this
+   * option. They get the same guarantees as the threads of one process, but every read and every change makes
+   * system calls. The directory must be on a local file system. See docs/operations/processes.md.
+   * @default `false`
+   */
+  readonly processes?: boolean | undefined;
   /**
    * Whether calls wait until their results are on disk. It requires `directory`. With `'later'`, changes
    * are flushed within about 100 ms, and a crash can lose them. See {@link Durability}.
@@ -187,7 +194,7 @@ const HOUSEKEEPER_THREADS = 1;
 const BACKEND_THREADS = 1;
 const KEYS = (
   'link sequencer storageUnits spareUnits replicas actorThreads logBytes entryBytesMax attachMax ' +
-  'historyBytes holeFillMs sessionTimeoutMs backpointers compaction directory durability etcd signal'
+  'historyBytes holeFillMs sessionTimeoutMs backpointers compaction directory processes durability etcd signal'
 ).split(' ');
 
 /** Validates the options and fills in defaults. Throws ERR_INVALID_ARGUMENT for an invalid option. */
@@ -223,6 +230,7 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
     durability: durabilityOf(options.durability, directory),
     isKept: directory !== undefined,
     hasWindow: directory !== undefined,
+    isShared: processesOf(options),
     etcd,
     isClustered: etcd !== undefined,
     actorThreads:
@@ -264,6 +272,14 @@ export function directoryOf(options: OpenOptions): string | undefined {
   if (directory !== undefined) checkDirectory(directory);
   if (sequencer !== false || (directory === undefined && etcd === undefined)) return directory;
   throw new TangoError('ERR_UNSUPPORTED', 'a log that outlives its process needs its sequencer');
+}
+
+/** Validates and returns the `processes` option alone. Like `directory`, it selects the backend. */
+export function processesOf({ processes = false, directory }: OpenOptions): boolean {
+  if (typeof processes !== 'boolean') throw invalid('processes', processes, 'a boolean');
+  if (processes && directory === undefined)
+    throw invalid('processes', processes, 'used with `directory`');
+  return processes;
 }
 
 export function checkDirectory(directory: unknown): string {

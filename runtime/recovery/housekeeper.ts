@@ -39,7 +39,7 @@ const CHECKPOINT_MS = 100;
 const WARM_MS = 50;
 
 /** A periodic task: round() runs, and runs again `everyMs` after it has completed. */
-interface PeriodicTask {
+export interface PeriodicTask {
   readonly everyMs: number;
   readonly round: () => Procedure<void>;
   isRunning?: boolean;
@@ -53,13 +53,14 @@ export function housekeeperOn(
   memory: LogMemory,
   flight: Flight,
   times: ClientTimes,
+  backendTask?: (client: LogClient) => PeriodicTask,
 ): Housekeeper {
   const client = clientOn({ memory, flight, thread, times, repair });
   const onStalled = (stalled: number, incarnation: number): void => {
     const message: StalledMessage = { stalled, incarnation };
     parentPort?.postMessage(message);
   };
-  return new Housekeeper(client, new Monitor({ client, thread, onStalled }));
+  return new Housekeeper(client, new Monitor({ client, thread, onStalled }), backendTask?.(client));
 }
 
 export class Housekeeper implements Actor {
@@ -68,7 +69,7 @@ export class Housekeeper implements Actor {
   readonly #tasks: readonly PeriodicTask[];
   #isScanWarm = false;
 
-  constructor(client: LogClient, monitor: Monitor) {
+  constructor(client: LogClient, monitor: Monitor, backendTask?: PeriodicTask) {
     this.#client = client;
     const filler = new HoleFiller(client);
     const warmer = new ChunkWarmer(client);
@@ -78,6 +79,7 @@ export class Housekeeper implements Actor {
       { everyMs: client.times.holeFillMs, round: () => filler.round() },
       { everyMs: CHECKPOINT_MS, round: () => this.#checkpoint() },
       { everyMs: WARM_MS, round: () => warmer.round() },
+      ...(backendTask === undefined ? [] : [backendTask]),
     ];
   }
 

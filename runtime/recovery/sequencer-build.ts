@@ -143,7 +143,9 @@ class Scan {
   constructor(client: LogAccess) {
     this.#client = client;
     this.#k = client.memory.sizes.backpointers;
-    this.#historyStart = client.memory.sequencer.trimMark();
+    // A checkpoint by another process omits what that process has trimmed, even if this process retains it.
+    const { sequencer, storeProgress } = client.memory;
+    this.#historyStart = Math.max(sequencer.trimMark(), storeProgress?.trimMark() ?? 0);
     this.end = this.#historyStart;
   }
 

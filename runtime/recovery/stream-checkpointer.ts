@@ -27,8 +27,8 @@ export function* checkpointStreams(
   positionsMin = INTERVAL_POSITIONS_MIN,
 ): Procedure<void> {
   const { sequencer, capabilities, usage } = client.memory;
-  // In a cluster, only the gateway appends. A local entry would take the position of an entry from etcd.
-  if (!capabilities.appendsLocally) return;
+  // If other processes share the log, only a thread that can append to a shared store writes checkpoints.
+  if (!capabilities.appendsLocally && client.gateway?.sharedStore === undefined) return;
   const intervalPositions = Math.max(positionsMin, POSITIONS_PER_STREAM * sequencer.streamsKnown);
   const base = sequencer.tail();
   const last = sequencer.checkpointPosition();

@@ -8,6 +8,7 @@ import { type ProcessTable, processOf } from '../../shared-memory/process-table.
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { Recovered } from '../journal/disk-store.ts';
+import type { ProcessStats } from '../journal/process-files.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { dataBytesMax } from '../objects/checkpoints/data-quota.ts';
 import type { StateSizes } from './state-sizes.ts';
@@ -69,6 +70,11 @@ export interface TangoStats {
   readonly disk: DiskStats | undefined;
   /** The statistics of the cluster, or `undefined` if the log is not in etcd. */
   readonly cluster: ClusterStats | undefined;
+  /**
+   * The processes that have the store open, including this one, in the order in which they opened it. It is
+   * `undefined` unless the log was opened with `processes: true`.
+   */
+  readonly processes?: readonly ProcessStats[] | undefined;
 }
 
 /** How much of the log the states of all objects take up. */

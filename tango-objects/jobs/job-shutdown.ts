@@ -45,7 +45,7 @@ export function stopBeforePools(views: Views): void {
  * function to call if the migration fails, so that later crashes count again.
  */
 export function prepareMigration(views: Views): () => void {
-  const threads = views.client.memory.capabilities.hasOtherProcesses ? [] : ownedThreads(views);
+  const threads = views.client.memory.capabilities.isRemote ? [] : ownedThreads(views);
   const write = (code: typeof FLAG_THREADS | typeof UNFLAG_THREADS): void => {
     if (threads.length > 0) void writeToAll(views, [code, threads, ThreadFlag.MIGRATING]);
   };

@@ -138,6 +138,7 @@ const LAYERS = [
   'runtime/cluster/etcd/',
   'runtime/options/',
   'runtime/journal/',
+  'runtime/processes/',
   'runtime/cluster/',
   'runtime/stats/',
   'runtime/backends/',

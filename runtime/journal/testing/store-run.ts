@@ -5,7 +5,8 @@
 
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import { Absent, BATCH_HEADER_BYTES, BatchWriter } from '../batch.ts';
+import { Absent, BATCH_HEADER_BYTES } from '../batch.ts';
+import { BatchWriter } from '../batch-writer.ts';
 import type { JournalFile } from '../journal-folder.ts';
 import { type JournalContents, JournalReader } from '../journal-reader.ts';
 import { JournalWriter } from '../journal-writer.ts';

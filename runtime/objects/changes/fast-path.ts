@@ -90,7 +90,7 @@ export class FastPath {
     const payload = encodeBatch(client.incarnation, number, records, bytes);
     // The lane declines if a notice has arrived since tryOpen(), for example because the session has ended.
     const guard = { notices: this.#notices, onlyAt };
-    const position = client.lanes.append(payload, streams, EntryKind.OBJECTS, guard);
+    const position = client.fastAppender.tryAppend(payload, streams, EntryKind.OBJECTS, guard);
     if (position !== DECLINED) priority.streams = streams;
     return position;
   }
@@ -108,6 +108,7 @@ export class FastPath {
       openState.isOpen &&
       // A directory that was restored from a checkpoint may know of more drops than the shared count.
       client.memory.views.drops() <= directory.drops &&
+      (client.memory.storeProgress?.directoryEnd() ?? 0) <= this.#context.playback.position &&
       !session.isOver(session.term) &&
       !priority.mustYield &&
       !compaction.isBusy &&

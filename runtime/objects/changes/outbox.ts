@@ -318,12 +318,21 @@ export class Outbox {
     const appended = new Deferred<Position>();
     try {
       const payload = encodeBatch(writer, number, entry.records, batch.isLarge ? 0 : batch.bytes);
-      client.append(payload, batch.streams, false, appended, EntryKind.OBJECTS);
+      const request = { payload, streams: batch.streams, urgent: false, kind: EntryKind.OBJECTS };
+      // A shared store may make the append wait for long. Check the session again when its turn has come.
+      if (client.sharedStore)
+        client.sharedStore.append(request, appended, () => this.#checkSession(batch));
+      else client.append(payload, batch.streams, false, appended, EntryKind.OBJECTS);
       if (!appended.isSettled()) yield appended;
       return appended.take();
     } catch (error) {
       return yield* this.#findAfterFailure(number, error);
     }
+  }
+
+  #checkSession({ generation }: ChangeBatch): void {
+    const { session } = this.#context;
+    if (session.isOver(generation)) throw session.refusal();
   }
 
   /** Appends the parts of a large change. If that fails, the change is certain to have no effect. */

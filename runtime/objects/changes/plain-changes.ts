@@ -64,11 +64,13 @@ export class PlainChanges {
 
   /** Queues a change. It is sent at the end of this event-loop tick, together with other changes. */
   change(change: PlainChange): Promise<Outcome> {
-    const { link, openState, calls, outbox, fastPath, session } = this.#context;
+    const { client, link, openState, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome, durableResults } = change;
     const generation = change.generation ?? session.term;
     let bytes: number;
     try {
+      // Another process may have dropped the object.
+      client.sharedStore?.trySync();
       if (!fastPath.isOpen) this.#check(change.player);
       this.mayBePending = true;
       if (!this.#sharesEntry && this.#seemsNoOp(change, generation)) {
@@ -107,10 +109,11 @@ export class PlainChanges {
 
   /** Makes a change, blocks until it has taken effect, and returns its result. */
   changeSync(change: PlainChange): unknown {
-    const { link, openState, calls, outbox, fastPath, session } = this.#context;
+    const { client, link, openState, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome } = change;
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
     const generation = change.generation ?? session.term;
+    if (client.sharedStore !== undefined) this.#context.syncStore();
     const isFast = !calls.isPending && fastPath.tryOpen();
     if (!isFast) {
       this.#check(change.player);

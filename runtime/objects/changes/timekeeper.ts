@@ -62,7 +62,9 @@ export class Timekeeper implements ObjectTime {
     const { client, openState, playback, play } = this.#context;
     if (client.memory.views.watches() === 0 && !client.memory.capabilities.hasOtherProcesses)
       return;
-    if (openState.isOpen && !playback.isFrozen && !playback.isApplying) play();
+    if (!openState.isOpen || playback.isFrozen || playback.isApplying) return;
+    this.#context.syncStore();
+    play();
   }
 
   inBackground(body: () => void, ended: (error?: unknown) => void): void {

@@ -42,6 +42,9 @@ import {
 } from './transact-options.ts';
 import { Transaction } from './transaction.ts';
 
+/** The shortest time for which a transaction that has had a conflict asks other processes to wait. */
+const RESERVE_MS_MIN = 20;
+
 export class Transactions {
   readonly #context: ChangeContext;
   /** The transaction whose function is running. */
@@ -164,6 +167,7 @@ export class Transactions {
   ): Attempt<T> | undefined {
     const { client, fastPath, openState, calls, link, outbox, playback } = this.#context;
     if (checked.stale || checked.signal?.aborted) return undefined;
+    if (client.sharedStore?.trySync() === false) return undefined;
     // Catch up FIRST: an entry that is played here may close the fast path.
     if (!client.isTail(playback.position)) {
       this.#checkCall();
@@ -196,16 +200,19 @@ export class Transactions {
     first: Attempt<T> | undefined,
     generation: number,
   ): CallSteps<T> {
-    const { outbox, priority } = this.#context;
+    const { client, outbox, priority } = this.#context;
+    // How long other processes wait for the next attempt. It is 0 until there has been a conflict.
+    let reserveMs = 0;
     try {
       priority.onPlayed();
       let wasTrimmed = false;
       let trimmed = 0;
       for (let count = 1; ; count++) {
+        const startedMs = client.sharedStore && client.context.now();
         let attempt: Attempt<T> | undefined = count === 1 ? first : undefined;
         if (attempt === undefined) {
           checkMayAttempt(checked, count - 1, trimmed);
-          attempt = yield* this.#runBodyWhenReady(body, checked, wasTrimmed);
+          attempt = yield* this.#runBodyWhenReady(body, checked, { wasTrimmed, reserveMs });
           attempt.commit(outbox, generation);
         }
         if (attempt.status === 'pending') yield attempt.whenEnded();
@@ -217,10 +224,17 @@ export class Transactions {
         }
         wasTrimmed = status === 'trimmed';
         if (wasTrimmed) trimmed++;
+        if (startedMs !== undefined)
+          reserveMs = Math.max(
+            RESERVE_MS_MIN,
+            2 * reserveMs,
+            2 * (client.context.now() - startedMs),
+          );
         priority.onConflict(count, record === undefined ? ANY_STREAM : contestedStream(record));
         if (record !== undefined) this.#publishConflict(record, count);
       }
     } finally {
+      if (reserveMs > 0) client.sharedStore?.cancelReservation();
       priority.end();
     }
   }
@@ -247,10 +261,14 @@ export class Transactions {
   *#runBodyWhenReady<T>(
     body: () => T,
     checked: CheckedTransact,
-    wasTrimmed: boolean,
+    { wasTrimmed, reserveMs }: { readonly wasTrimmed: boolean; readonly reserveMs: number },
   ): CallSteps<Attempt<T>> {
     const { client, playback, priority } = this.#context;
     if (priority.mustYield) yield* runProcedure(client, priority.waitForPriority());
+    const { gateway, sharedStore } = client;
+    if (sharedStore && reserveMs > 0) yield* runProcedure(client, sharedStore.reserve(reserveMs));
+    if (gateway && !checked.stale && sharedStore?.trySync() === false)
+      yield* runProcedure(client, gateway.sync());
     // caughtUp() checks this too, but even an empty generator costs as much as the rest of the call.
     const isBehind = !client.isTail(playback.position);
     if (isBehind && (!checked.stale || wasTrimmed)) {
@@ -264,10 +282,7 @@ export class Transactions {
       yield* caughtUp(client, playback);
     }
     const attempt = this.#runBody(body, checked, wasTrimmed);
-    if (
-      client.memory.capabilities.hasOtherProcesses &&
-      (yield* this.#isOutdated(attempt, checked))
-    ) {
+    if (client.memory.capabilities.isRemote && (yield* this.#isOutdated(attempt, checked))) {
       return this.#runBody(body, checked, wasTrimmed);
     }
     return attempt;

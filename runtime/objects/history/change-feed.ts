@@ -141,6 +141,7 @@ export function readChanges(
   context.openState.check();
   checkKeys('changes', options, KEYS);
   const { client, openState } = context;
+  context.syncStore();
   const { from = client.tail(), to, objects } = options;
   if (to !== undefined) checkPosition(to, 'to');
   if (objects !== undefined) checkNames(objects);

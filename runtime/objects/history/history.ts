@@ -72,6 +72,7 @@ export class Snapshot implements ObjectsAt {
   static async at(context: HistoryContext, position: Position): Promise<Snapshot> {
     context.openState.check();
     checkPosition(position);
+    context.syncStore();
     if (position > context.client.tail()) throw unwrittenError(position);
     const { object, player } = detachedObject(Directory, DIRECTORY_ID, 'the directory');
     const snapshot = new Snapshot(context, position, object);

@@ -20,6 +20,8 @@ export interface ThreadContext {
   readonly follow: () => Promise<Position>;
   /** Like follow(), but in a cluster it first waits for the latest entries of other processes. */
   readonly sync: () => Promise<Position>;
+  /** See MailboxLink.syncStore(). */
+  readonly syncStore: () => void;
 }
 
 /** The methods of the thread's link that objects use to run procedures and to wait for them. */

@@ -188,7 +188,7 @@ export class ObjectHost {
       if (Number(position) >= 0) mark('state given to another checkpointer');
       return offer(thread, at, position);
     });
-    replace(client.lanes, 'append', (append) => (payload, ...rest) => {
+    replace(client.lanes, 'tryAppend', (append) => (payload, ...rest) => {
       const position = append(payload, ...rest) as Position;
       if (position === DECLINED) return position;
       this.#options.acknowledged(position, decoder.decode(payload as Uint8Array));

@@ -19,6 +19,7 @@ export class MinimalLink implements ViewsLink {
   readonly blockUntilDurable = nothing;
   readonly startIdleTimer = nothing;
   readonly work = nothing;
+  readonly syncStore = nothing;
   readonly takeWhenDurable = <T>(outcome: Deferred<T>): T => outcome.take();
   readonly timeSliced = <T>(result: Promise<T>): Promise<T> => result;
   readonly atTickEnd = (task: () => void): void => queueMicrotask(task);

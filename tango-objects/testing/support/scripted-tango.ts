@@ -169,11 +169,11 @@ export class ScriptedTango extends Tango {
   /** Calls `before` just before this client's next fast-path append. */
   beforeFastAppend(before: () => void): void {
     const { lanes } = this.#parts.link.client;
-    const { append } = lanes;
-    lanes.append = (...entry) => {
-      lanes.append = append;
+    const { tryAppend: append } = lanes;
+    lanes.tryAppend = (...entry) => {
+      lanes.tryAppend = append;
       before();
-      return lanes.append(...entry);
+      return lanes.tryAppend(...entry);
     };
   }
 
@@ -199,14 +199,14 @@ export class ScriptedTango extends Tango {
     const { client } = this.#parts.link;
     const append = client.append.bind(client);
     const { lanes } = client;
-    const atOnce = lanes.append.bind(lanes);
+    const atOnce = lanes.tryAppend.bind(lanes);
     // Decline the fast path, so that the append takes the slow path.
-    lanes.append = (payload, streams, urgent, kind) =>
+    lanes.tryAppend = (payload, streams, urgent, kind) =>
       streams[0] === stream ? DECLINED : atOnce(payload, streams, urgent, kind);
     client.append = (payload, streams, urgent, completion, kind) => {
       if (streams[0] !== stream) return append(payload, streams, urgent, completion, kind);
       client.append = append;
-      lanes.append = atOnce;
+      lanes.tryAppend = atOnce;
       // Copy the payload, because an append in the callback would reuse its buffer.
       const own = Uint8Array.from(payload);
       intercept((instead) => append(own, streams, urgent, instead, kind), {

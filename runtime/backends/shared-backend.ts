@@ -1,0 +1,154 @@
+/**
+ * The backend of a log in a directory that several processes share. Each thread appends to the store's file
+ * itself, under a lock of the operating system, and applies what other processes have written to shared
+ * memory. The code is in runtime/processes/, which is loaded on demand.
+ */
+
+import type { LogMemory } from '../../actors/log-memory.ts';
+import { DISK_FAILED, DISK_FULL, STORE_REPLACED } from '../../actors/sequencer.ts';
+import { assert } from '../../shared-memory/assert.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
+import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
+import type { Recovered } from '../journal/disk-store.ts';
+import type { ProcessStats } from '../journal/process-files.ts';
+import { unflushedChangesError } from '../log/disk-error.ts';
+import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
+import type { MailboxLink } from '../log/mailbox-link.ts';
+import type { Views } from '../objects/views.ts';
+import type { OpenOptions } from '../options/open-options.ts';
+import type { SharedStore } from '../processes/shared-store.ts';
+import type { SharedStoreLocation } from '../processes/store-access.ts';
+import type { StoreGateway } from '../processes/store-gateway.ts';
+import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
+import { DiskBackendClient } from './disk-backend.ts';
+import { MemoryBackend } from './memory-backend.ts';
+import { prepareNextOpen } from './next-open.ts';
+
+/** Returns the backend for the store in the directory. Creates the directory if necessary. */
+export async function openSharedDisk(directory: string, given: OpenOptions): Promise<Backend> {
+  const { SharedStore } = await import('../processes/shared-store.ts');
+  const store = await SharedStore.open(directory, given);
+  try {
+    return new SharedDiskBackend(store, store.optionsFor(given));
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
+}
+
+class SharedDiskBackend extends MemoryBackend {
+  override readonly startsEmpty = false;
+  readonly #store: SharedStore;
+  #recovered: Recovered | undefined;
+  /** Set once start() has succeeded. */
+  #log: FlushableLog | undefined;
+
+  constructor(store: SharedStore, given: OpenOptions) {
+    super(given);
+    this.#store = store;
+  }
+
+  override async load(): Promise<void> {
+    this.#recovered = await this.#store.load(this.memory, this.options);
+  }
+
+  override share(): SharedBackend {
+    const [sharedStore, waitsForDisk] = [this.#location, this.options.durability === 'commit'];
+    return {
+      forBackendThread: { kind: 'shared', store: sharedStore },
+      forAttachedThreads: { backend: 'shared', waitsForDisk, sharedStore },
+    };
+  }
+
+  override connect(): Promise<BackendClient> {
+    const waitsForDisk = this.options.durability === 'commit';
+    return connectToSharedDisk(
+      this.memory,
+      { sharedStore: this.#location, waitsForDisk },
+      this.#recovered,
+    );
+  }
+
+  override async start(_link: MailboxLink, log: FlushableLog): Promise<void> {
+    await this.#store.start(this.memory);
+    flushBeforeExit(log, () => this.#acknowledgesEarly);
+    this.#log = log;
+  }
+
+  override beginClose(views: Views): void {
+    prepareNextOpen(views);
+  }
+
+  override async beforeThreadsStop(): Promise<void> {
+    if (this.#log !== undefined) cancelFlushBeforeExit(this.#log);
+  }
+
+  override async close(): Promise<void> {
+    const { sequencer } = this.memory;
+    const reason = sequencer.rejectReason();
+    const failure = await this.#store.close(this.memory);
+    if (this.#log === undefined || !this.#acknowledgesEarly) return;
+    if (sequencer.durableMark() >= sequencer.tail() && reason !== STORE_REPLACED) return;
+    const isFull = (failure as NodeJS.ErrnoException | undefined)?.code === 'ENOSPC';
+    throw unflushedChangesError(isFull ? DISK_FULL : reason || DISK_FAILED);
+  }
+
+  get #acknowledgesEarly(): boolean {
+    return this.memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] !== 0;
+  }
+
+  get #location(): SharedStoreLocation {
+    const { location } = this.#store;
+    assert(location !== undefined, 'the store must be loaded first');
+    return location;
+  }
+}
+
+/** @param recovered The statistics of opening the store, which only the owner has. */
+export async function connectToSharedDisk(
+  memory: LogMemory,
+  {
+    sharedStore,
+    waitsForDisk,
+  }: { readonly sharedStore?: SharedStoreLocation | undefined; readonly waitsForDisk?: boolean },
+  recovered?: Recovered,
+): Promise<BackendClient> {
+  assert(sharedStore !== undefined, 'the handle must say where the store is');
+  const [{ openStoreAccess }, { StoreGateway }, { statsOf }] = await Promise.all([
+    import('../processes/store-access.ts'),
+    import('../processes/store-gateway.ts'),
+    import('../journal/process-files.ts'),
+  ]);
+  const access = await openStoreAccess(sharedStore);
+  const linkOptions: BackendClient['linkOptions'] = {
+    waitsForDisk,
+    gateway: (client) => new StoreGateway(client, access),
+    ownStep: (client) => client.gateway as StoreGateway,
+  };
+  return new SharedDiskClient(memory, linkOptions, recovered, () =>
+    access.processes().map(statsOf),
+  );
+}
+
+class SharedDiskClient extends DiskBackendClient {
+  readonly #processes: () => ProcessStats[];
+
+  constructor(
+    memory: LogMemory,
+    linkOptions: BackendClient['linkOptions'],
+    recovered: Recovered | undefined,
+    processes: () => ProcessStats[],
+  ) {
+    super(memory, linkOptions, recovered);
+    this.#processes = processes;
+  }
+
+  override stats(): BackendStats {
+    return { ...super.stats(), processes: this.#processes() };
+  }
+
+  override incarnationsUsed(writtenBy: number): number {
+    const highest = Math.max(this.memory.processes?.newest() ?? 0, processOf(writtenBy));
+    return firstIncarnation(highest + 1) - 1;
+  }
+}

@@ -1,0 +1,241 @@
+/**
+ * Follows a store's file, batch by batch, while other processes write it. Each thread has its own cursor.
+ *
+ *   … │ batch │ batch │ end mark │        the next batch overwrites the end mark, and adds a new one
+ *
+ * So a single read shows that nothing is new. If the cursor finds neither the end mark nor the next batch,
+ * it lists the segments to find out why:
+ *
+ *   the next batch begins another segment      it continues there
+ *   a write is in progress, or was cut short   the store ends at the cursor's last batch
+ *   its segment has been moved or reused       it starts again at the oldest position that it can still read
+ *   the next batch is damaged                  ERR_CORRUPT
+ */
+
+import {
+  BATCH_HEADER_BYTES,
+  BatchReader,
+  END_MARK_BYTES,
+  type FoundBatch,
+  follows,
+} from './batch.ts';
+import type { ReadableFile } from './journal-folder.ts';
+import { damagedError } from './journal-reader.ts';
+import type { FileShape } from './segment-index.ts';
+import { SegmentList, type StartedSegment, withoutOriginals } from './segment-list.ts';
+import { segmentOffset } from './segments.ts';
+import { STORE_NAME } from './store-file.ts';
+import { SHAPE_BYTES } from './store-shape.ts';
+
+/** The size of the first read of advance(), which usually finds little or nothing, and of later reads. */
+const [FIRST_READ_BYTES, READ_BYTES] = [512, 32 * 1024];
+/** advance() returns after about this many bytes, so that its thread can do other work. */
+const ADVANCE_BYTES_MAX = 512 * 1024;
+/** How many times to read the next batch before reporting damage. A read can overlap with a write. */
+const READS_MAX = 4;
+
+const NO_BATCH: FoundBatch = {
+  checksum: 0,
+  bytes: 0,
+  before: 0,
+  number: 0,
+  first: 0,
+  trimMark: 0,
+  positions: 0,
+  threads: 0,
+  segments: 0,
+  window: 0,
+};
+
+export interface BatchVisitor {
+  /** Returns the first position that the visitor does not have yet. */
+  tail(): number;
+  /**
+   * Receives the verified batch at offset `at` of `reader`. The visitor may already have its positions.
+   * Returns false to receive the batch again in the next advance().
+   */
+  visit(batch: FoundBatch, reader: BatchReader, at: number): boolean;
+  /** Reports that the file has lost positions below `trimMark`. Returns false to be called again later. */
+  skipTo(trimMark: number): boolean;
+}
+
+/** A visitor for a cursor that only has to find the end of the store. */
+export const NO_VISITOR: BatchVisitor = { tail: () => 0, visit: () => true, skipTo: () => true };
+
+/** What the cursor has learned from listing the segments. */
+type SeekResult = 'at end' | 'moved' | 'blocked' | 'unclear';
+
+export class BatchCursor {
+  /** The last batch that the cursor has passed, and its file offset. Read-only outside this class. */
+  last = NO_BATCH;
+  offset = SHAPE_BYTES;
+  /**
+   * The reservation in the end mark, in milliseconds, or undefined if there is no end mark. It is valid
+   * after advance() has returned true.
+   */
+  reservedMs: number | undefined;
+  readonly segments: SegmentList;
+  readonly #file: ReadableFile;
+  readonly #shape: FileShape;
+  /** The displacement of the current segment. See displacementOf(). */
+  #displacement = 0;
+  #bytes!: Uint8Array;
+  #firstBytes!: Uint8Array;
+  #reader!: BatchReader;
+  /** The number of the last batch after which the rest of its segment was searched for signs of damage. */
+  #searchedAfter = -1;
+
+  constructor(file: ReadableFile, shape: FileShape) {
+    this.#file = file;
+    this.#shape = shape;
+    this.segments = new SegmentList(file, shape);
+    this.#allocate(READ_BYTES);
+  }
+
+  /** The first position after the last batch. */
+  get mark(): number {
+    return this.last.first + this.last.positions;
+  }
+
+  /** The file offset after the last batch. */
+  get endOffset(): number {
+    return this.offset + this.last.bytes;
+  }
+
+  get segmentIndex(): number {
+    return Math.floor((this.offset - SHAPE_BYTES) / this.#shape.segmentBytes);
+  }
+
+  /** The bytes of the current segment after the last batch. */
+  get bytesLeft(): number {
+    return segmentOffset(this.segmentIndex + 1, this.#shape.segmentBytes) - this.endOffset;
+  }
+
+  /**
+   * Passes the new batches to `visitor`. Returns true if the visitor has received every batch that was
+   * complete when the call began. Otherwise call it again. Throws ERR_CORRUPT and system errors.
+   */
+  advance(visitor: BatchVisitor): boolean {
+    let [length, total, failures] = [FIRST_READ_BYTES, 0, 0];
+    while (total < ADVANCE_BYTES_MAX) {
+      const { endOffset: start, bytesLeft } = this;
+      const count = this.#read(start, Math.min(length, bytesLeft));
+      const reader = this.#reader;
+      let at = 0;
+      let needed = BATCH_HEADER_BYTES;
+      while (at + END_MARK_BYTES <= count) {
+        this.reservedMs = reader.endMarkAt(at, this.last.checksum);
+        if (this.reservedMs !== undefined) return true;
+        const batch = at + BATCH_HEADER_BYTES <= count && reader.headerAt(at, bytesLeft - at);
+        if (!batch || !follows(batch, this.last)) break;
+        needed = batch.bytes;
+        if (at + batch.bytes > count || !reader.hasValidRecords(at, batch)) break;
+        if (!visitor.visit(batch, reader, at)) return false;
+        this.last = batch;
+        this.offset = start + at;
+        at += batch.bytes;
+      }
+      total += at;
+      if (at > 0) failures = 0;
+      else if (needed <= length) {
+        const result = this.#seek(visitor, failures > 0);
+        if (result === 'at end' || result === 'blocked') return result === 'at end';
+        if (result === 'moved') total += FIRST_READ_BYTES;
+        else if (++failures === READS_MAX) throw damagedError(STORE_NAME, start);
+      }
+      length = Math.max(READ_BYTES, needed + END_MARK_BYTES);
+    }
+    return false;
+  }
+
+  /** Moves past a batch that this thread has just written at `offset`. */
+  wrote(batch: FoundBatch, offset: number): void {
+    this.#moveTo(batch, offset, 0);
+    this.reservedMs = this.bytesLeft > 0 ? 0 : undefined;
+  }
+
+  /** Moves past the batch at `offset`, if there is a later batch than the last one, and it ends by `tail`. */
+  tryJump(offset: number, tail: number): void {
+    const batch = this.#headerAt(offset, 0);
+    if (batch === undefined || batch.number <= this.last.number) return;
+    if (batch.first + batch.positions <= tail) this.#moveTo(batch, offset, 0);
+  }
+
+  /** Moves to the start of a segment, so that advance() continues with its first batch. */
+  enter({ index, batch, displacement }: StartedSegment): void {
+    const before = {
+      ...NO_BATCH,
+      number: batch.number - 1,
+      checksum: batch.before,
+      first: batch.first,
+    };
+    this.#moveTo(before, segmentOffset(index, this.#shape.segmentBytes), displacement);
+  }
+
+  #moveTo(last: FoundBatch, offset: number, displacement: number): void {
+    this.last = last;
+    this.offset = offset;
+    this.#displacement = displacement;
+  }
+
+  /**
+   * Called if neither the end mark nor the next batch follows the last batch.
+   * @param isRepeated Whether the last read was already a retry, so it is unlikely to have met a write.
+   */
+  #seek(visitor: BatchVisitor, isRepeated: boolean): SeekResult {
+    const { last } = this;
+    const segments = withoutOriginals(this.segments.read());
+    const next = segments.find(({ batch }) => follows(batch, last));
+    if (next !== undefined) {
+      this.enter(next);
+      return 'moved';
+    }
+    // Check AFTER the other reads. A segment is overwritten from its start, so they saw the original bytes.
+    const isInPlace = this.#headerAt(this.offset, this.#displacement)?.checksum === last.checksum;
+    if (isInPlace && !segments.some(({ number }) => number > last.number)) {
+      this.reservedMs = undefined;
+      return this.#isNextDamaged() ? 'unclear' : 'at end';
+    }
+    // A segment is reused only below the trim mark that its new first batch records.
+    const trimMark = segments.reduce((most, { batch }) => Math.max(most, batch.trimMark), 0);
+    if (isInPlace && (!isRepeated || trimMark <= this.mark)) return 'unclear';
+    const tail = visitor.tail();
+    const start = segments.findLast(({ first }) => first <= Math.max(tail, trimMark));
+    if (start === undefined) return 'unclear';
+    if (trimMark > tail && !visitor.skipTo(trimMark)) return 'blocked';
+    this.enter(start);
+    return 'moved';
+  }
+
+  /** Returns true if a header in the rest of the segment proves that the next batch has been durable. */
+  #isNextDamaged(): boolean {
+    if (this.#searchedAfter === this.last.number) return false;
+    const rest = new Uint8Array(this.bytesLeft);
+    this.#file.read(rest, this.endOffset);
+    const reader = new BatchReader(rest, this.#shape.id, this.#shape.backpointers);
+    reader.fileOffset = this.endOffset + this.#displacement;
+    if (reader.provesDurable(0, this.last.number + 1)) return true;
+    this.#searchedAfter = this.last.number;
+    return false;
+  }
+
+  #headerAt(offset: number, displacement: number): FoundBatch | undefined {
+    if (this.#read(offset, FIRST_READ_BYTES) < BATCH_HEADER_BYTES) return undefined;
+    this.#reader.fileOffset = offset + displacement;
+    return this.#reader.headerAt(0, this.#shape.segmentBytes);
+  }
+
+  /** Reads into the start of the buffer, and returns the number of bytes read. */
+  #read(offset: number, length: number): number {
+    if (length > this.#bytes.length) this.#allocate(length);
+    this.#reader.fileOffset = offset + this.#displacement;
+    const bytes = length === FIRST_READ_BYTES ? this.#firstBytes : this.#bytes.subarray(0, length);
+    return this.#file.read(bytes, offset);
+  }
+
+  #allocate(length: number): void {
+    this.#bytes = new Uint8Array(length);
+    this.#firstBytes = this.#bytes.subarray(0, FIRST_READ_BYTES);
+    this.#reader = new BatchReader(this.#bytes, this.#shape.id, this.#shape.backpointers);
+  }
+}

@@ -1,0 +1,38 @@
+/** Creates the keeper of a shared store. Only the backend thread loads this module. */
+import { clientActor } from '../../actors/actor-ids.ts';
+import type { HostedActors } from '../../actors/actor-thread.ts';
+import type { LogMemory } from '../../actors/log-memory.ts';
+import type { Flight } from '../../shared-memory/flight.ts';
+import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
+import type { ClientTimes } from '../log/client-options.ts';
+import { clientOn } from '../log/thread-client.ts';
+import { repair } from '../recovery/repair.ts';
+import { openStoreAccess, type SharedStoreLocation } from './store-access.ts';
+import { StoreGateway } from './store-gateway.ts';
+import { StoreKeeper } from './store-keeper.ts';
+
+/** Opens the store, and returns the function that creates the keeper on the backend thread. */
+export async function loadKeeper(
+  location: SharedStoreLocation,
+  { thread, times }: { readonly thread: ThreadIndex; readonly times: ClientTimes },
+): Promise<(memory: LogMemory, flight: Flight) => HostedActors> {
+  const access = await openStoreAccess(location, true);
+  return (memory, flight) => {
+    const client = clientOn({
+      memory,
+      flight,
+      thread,
+      times,
+      repair,
+      gateway: (own) => new StoreGateway(own, access),
+    });
+    const actor = new StoreKeeper(client, client.gateway as StoreGateway, access);
+    return {
+      specs: [{ id: clientActor(thread), actor }],
+      adopt: () => undefined,
+      finish: () => actor.finish(),
+      // The thread must not spin: it cannot see how busy the other processes keep the cores.
+      servesIo: true,
+    };
+  };
+}

@@ -1,0 +1,174 @@
+/**
+ * Publishes this process's record, and reads those of the other processes (process-files.ts). It runs in the
+ * housekeeper's thread, which never waits for a sync, so a slow disk does not make the process look frozen.
+ *
+ * A process counts as dead once its file is unlocked, or once its record has not changed for its lease. Other
+ * processes then release what it holds. A frozen process learns this from its own clock: it checks the lease
+ * while it holds the write lock, so a change that relies on a lost lock cannot follow the lock's release.
+ */
+
+import { assert } from '../../shared-memory/assert.ts';
+import type { LivenessReport, ProcessTable } from '../../shared-memory/process-table.ts';
+import { monotonicMs } from '../../shared-memory/real-time.ts';
+import type { StoreProgress } from '../../shared-memory/store-progress.ts';
+import { isFull } from '../journal/journal-folder.ts';
+import { HEARTBEAT_MS_MAX, ProcessFile, type ProcessRecord } from '../journal/process-files.ts';
+import type { LogAccess } from '../log/log-access.ts';
+import type { Procedure } from '../log/procedure.ts';
+import type { PeriodicTask } from '../recovery/housekeeper.ts';
+import { SessionSurvey } from '../recovery/session-survey.ts';
+import type { SharedStoreLocation } from './store-access.ts';
+
+/** The interval between two rounds. With the polling of sessions, a death takes effect within 100 ms. */
+const WATCH_MS = 25;
+const HEARTBEATS_PER_SESSION = 10;
+
+/** What this process knows about the process in one file. */
+interface Watched {
+  readonly file: ProcessFile;
+  record: ProcessRecord | undefined;
+  /** When `record` was first seen. */
+  seenMs: number;
+  /** Whether the process of `record` has exited. */
+  isDead: boolean;
+}
+
+export function heartbeatMsOf(sessionTimeoutMs: number): number {
+  return Math.min(HEARTBEAT_MS_MAX, sessionTimeoutMs / HEARTBEATS_PER_SESSION);
+}
+
+/** Returns the housekeeper's task that runs a ProcessWatch. */
+export function watchTask(client: LogAccess, location: SharedStoreLocation): PeriodicTask {
+  const watch = new ProcessWatch(client, location);
+  function* round(): Procedure<void> {
+    try {
+      client.outsideFlight(() => watch.round());
+    } catch (error) {
+      // The next round tries again. If the failure lasts, this process's lease expires.
+      if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+    }
+  }
+  return { everyMs: WATCH_MS, round };
+}
+
+export class ProcessWatch {
+  readonly #client: Pick<LogAccess, 'memory' | 'times'>;
+  readonly #location: SharedStoreLocation;
+  readonly #table: ProcessTable;
+  readonly #progress: StoreProgress;
+  readonly #survey: SessionSurvey;
+  readonly #files: Watched[] = [];
+  #own: ProcessRecord | undefined;
+  #writtenMs = Number.NEGATIVE_INFINITY;
+  #nextSurveyMs = 0;
+  /** The holding of the write lock that was last seen (see StoreProgress), and when it was first seen. */
+  #holding = { value: 0, sinceMs: 0 };
+  /** Identifies the contents of the process table. */
+  #published = '';
+
+  constructor(client: Pick<LogAccess, 'memory' | 'times'>, location: SharedStoreLocation) {
+    const { processes, storeProgress } = client.memory;
+    assert(processes !== undefined && storeProgress !== undefined, 'the store must be shared');
+    this.#client = client;
+    this.#location = location;
+    this.#table = processes;
+    this.#progress = storeProgress;
+    this.#survey = new SessionSurvey(client);
+  }
+
+  /** Throws system errors. */
+  round(): void {
+    const { directory } = this.#location;
+    // Read both BEFORE the files. A process that joins after that has a higher number, and a higher mark.
+    const newest = this.#table.newest();
+    const trimMark = this.#client.memory.sequencer.trimMark();
+    for (;;) {
+      const file = ProcessFile.open(directory, this.#files.length);
+      if (file === undefined) break;
+      this.#files.push({ file, record: undefined, seenMs: 0, isDead: false });
+    }
+    this.#publishOwn(trimMark);
+    const alive = new Map<number, LivenessReport | undefined>();
+    let retainedFrom = trimMark;
+    for (const [index, watched] of this.#files.entries()) {
+      const record = index === this.#location.index ? this.#own : this.#readIfAlive(watched);
+      if (record === undefined) continue;
+      alive.set(record.process, record.threads);
+      retainedFrom = Math.min(retainedFrom, record.trimMark);
+    }
+    this.#progress.setRetainedFrom(retainedFrom);
+    const text = JSON.stringify([newest, ...alive]);
+    if (text !== this.#published) this.#table.setLiveProcesses(alive, newest);
+    this.#published = text;
+  }
+
+  close(): void {
+    for (const { file } of this.#files.splice(0)) file.close();
+  }
+
+  #readIfAlive(watched: Watched): ProcessRecord | undefined {
+    // Read the clock BEFORE the file to decide that the lease is over, and AFTER it to start the lease.
+    const nowMs = monotonicMs();
+    const record = watched.file.read();
+    if (record !== watched.record)
+      Object.assign(watched, { record, seenMs: monotonicMs(), isDead: false });
+    if (record === undefined || watched.isDead) return undefined;
+    watched.isDead = !watched.file.isInUse();
+    return watched.isDead || nowMs - watched.seenMs > record.leaseMs ? undefined : record;
+  }
+
+  /** Writes this process's record if it has changed, or if a heartbeat is due. */
+  #publishOwn(trimMark: number): void {
+    const { file } = this.#files[this.#location.index];
+    const before = (this.#own ??= file.readSettled());
+    if (before === undefined) return;
+    const nowMs = monotonicMs();
+    const heartbeatMs = heartbeatMsOf(this.#client.times.sessionTimeoutMs);
+    const threads = this.#report(nowMs);
+    const blocksWriters = this.#blocksWriters(nowMs);
+    const isSame =
+      trimMark === before.trimMark && JSON.stringify(threads) === JSON.stringify(before.threads);
+    if (isSame && nowMs + WATCH_MS < this.#writtenMs + heartbeatMs) return;
+    const record = {
+      ...before,
+      heartbeat: before.heartbeat + 1,
+      writtenAt: Date.now(),
+      trimMark,
+      blocksWriters,
+      threads,
+    };
+    this.#own = writeRecord(file, record);
+    this.#writtenMs = nowMs;
+    // Check AFTER the write: until then, other processes may have found that the lease was over.
+    if (this.#table.isCutOff()) this.#survey.endAllSessions();
+    this.#table.setSafeUntil(nowMs + record.leaseMs);
+  }
+
+  #report(nowMs: number): LivenessReport | undefined {
+    // No thread has ever had a session, so there is nothing to release.
+    if (this.#client.memory.views.users() === 0) return undefined;
+    while (nowMs >= this.#nextSurveyMs) {
+      this.#survey.endStalledSessions();
+      // Stalls are detected by counting polls. Do not make up for a long pause, in which no thread could run.
+      this.#nextSurveyMs = Math.max(this.#nextSurveyMs, nowMs - WATCH_MS) + this.#survey.pollMs;
+    }
+    return this.#survey.report();
+  }
+
+  #blocksWriters(nowMs: number): boolean {
+    const value = this.#progress.holding();
+    if (value !== this.#holding.value) this.#holding = { value, sinceMs: nowMs };
+    return value !== 0 && nowMs - this.#holding.sinceMs > HEARTBEAT_MS_MAX;
+  }
+}
+
+/** Writes the record and returns it. On a full disk, it leaves out the threads, which may not fit. */
+function writeRecord(file: ProcessFile, record: ProcessRecord): ProcessRecord {
+  try {
+    file.write(record);
+    return record;
+  } catch (error) {
+    if (!isFull(error as Error) || record.threads === undefined) throw error;
+    return writeRecord(file, { ...record, threads: undefined });
+  }
+}

@@ -1,0 +1,363 @@
+/**
+ * Opens and closes a store that processes share, for the log's owner. Processes open the store one at a
+ * time, under the directory's lock:
+ *
+ *   the first process   recovers, creates or resizes the store, exactly as without `processes`
+ *   a later process     finds the end of the store without stopping the others, and changes no size
+ *   both                take a process file and a process number, and write a batch that records the number
+ *
+ * The last process to close the store records that no further position has been granted. Without that
+ * batch, the next process assumes a power loss, and turns the grant window into junk.
+ */
+import { mkdirSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { LogMemory } from '../../actors/log-memory.ts';
+import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
+import { abortedError } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { assert } from '../../shared-memory/assert.ts';
+import { WriteLockState } from '../../shared-memory/journal-lock.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
+import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
+import { monotonicMs, performance, setTimeout } from '../../shared-memory/real-time.ts';
+import { BatchCursor, NO_VISITOR } from '../journal/batch-cursor.ts';
+import { holderOf, isShared, lockHolderOf } from '../journal/directory-lock.ts';
+import { DiskStore, type Recovered } from '../journal/disk-store.ts';
+import { contentsOf, damagedError, type JournalContents } from '../journal/journal-reader.ts';
+import {
+  listProcesses,
+  PROCESSES_NAME,
+  ProcessFile,
+  processFilePath,
+  WRITE_LOCK_NAME,
+} from '../journal/process-files.ts';
+import { segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
+import { segmentOffset } from '../journal/segments.ts';
+import {
+  acquireDirectory,
+  directoryError,
+  type StoreDirectory,
+} from '../journal/store-directory.ts';
+import { STORE_NAME, type StoreFile } from '../journal/store-file.ts';
+import { tryLock, unlock, unlockAndClose } from '../journal/system-lock.ts';
+import { DEFAULT_TIMES } from '../log/client-options.ts';
+import type { LogOptions, OpenOptions } from '../options/open-options.ts';
+import { heartbeatMsOf, ProcessWatch } from './process-watch.ts';
+import { lockShared, type SharedStoreLocation } from './store-access.ts';
+import { StoreWriter } from './store-writer.ts';
+import { blockedError } from './write-turns.ts';
+
+/** The highest process number. It leaves 67 million incarnations to a process that has the store alone. */
+export const PROCESS_MAX = 2 ** 15 - 2 ** 10;
+/** How long to wait for other processes to finish opening the store. The first one has to verify it. */
+const JOIN_MS_MAX = 60_000;
+const JOIN_POLL_MS = 2;
+/** How long close() waits for the write lock. Without the lock, it only syncs. */
+const CLOSE_LOCK_MS = 200;
+
+export class SharedStore {
+  /** Known after load(). */
+  location: SharedStoreLocation | undefined;
+  readonly #disk: DiskStore;
+  readonly #directory: StoreDirectory;
+  /** Whether no other process had the store open when this one began to open it. */
+  readonly #isFirst: boolean;
+  #writeLock: FileHandle | undefined;
+  #processFile: FileHandle | undefined;
+  /** This process's number, and the index of its file. */
+  #own: { readonly process: number; readonly index: number } | undefined;
+  /** Set once this process has joined. */
+  #joined: { readonly cursor: BatchCursor; readonly writer: StoreWriter } | undefined;
+
+  private constructor(disk: DiskStore, directory: StoreDirectory, isFirst: boolean) {
+    this.#disk = disk;
+    this.#directory = directory;
+    this.#isFirst = isFirst;
+  }
+
+  /** Creates and locks the directory. Rejects with ERR_LOCKED if the store is open without `processes`. */
+  static async open(path: string, options: OpenOptions): Promise<SharedStore> {
+    let directory: StoreDirectory | undefined;
+    const disk = await DiskStore.open(
+      path,
+      options,
+      false,
+      async () => (directory = await acquireToJoin(path, options.signal)),
+    );
+    assert(directory !== undefined, 'the directory is locked');
+    try {
+      return new SharedStore(disk, directory, !(await isShared(directory.path)));
+    } catch (error) {
+      await disk.close();
+      throw directoryError(directory.path, error);
+    }
+  }
+
+  /** See DiskStore.optionsFor(). */
+  optionsFor(options: OpenOptions): OpenOptions {
+    const merged = this.#disk.optionsFor(options);
+    const recorded = this.#disk.store?.shape.entryBytesMax;
+    if (this.#isFirst || merged.entryBytesMax === recorded) return merged;
+    const text = 'entryBytesMax cannot be changed while other processes have the store open';
+    const details = `entryBytesMax=${merged.entryBytesMax}, recorded=${recorded}`;
+    throw new TangoError(
+      'ERR_INVALID_ARGUMENT',
+      `${text}: ${details}; close the log in all of them first`,
+    );
+  }
+
+  /** Initializes the log's memory. If this is the first process, an existing store stays unchanged. */
+  async load(memory: LogMemory, options: LogOptions): Promise<Recovered> {
+    const { path, lock } = this.#directory;
+    const startedMs = performance.now();
+    try {
+      const recovered = this.#isFirst
+        ? await this.#loadAsFirst(memory, options)
+        : await this.#loadAsLater(memory, options);
+      const { file } = this.#disk;
+      const { process, index } = this.#registered();
+      assert(file !== undefined, 'the store has been read');
+      this.location = { directory: path, file, process, index };
+      memory.threads.setLastIncarnation(firstIncarnation(process));
+      memory.processes?.raiseNewest(this.#joined?.cursor.last.number ?? 0, process);
+      memory.storeProgress?.raiseTrimMark(memory.sequencer.trimMark());
+      // Fill the process table now, because the first objects may be opened before the housekeeper runs.
+      const watch = new ProcessWatch(
+        { memory, times: { ...DEFAULT_TIMES, ...options } },
+        this.location,
+      );
+      try {
+        watch.round();
+      } finally {
+        watch.close();
+      }
+      // The other threads open the store by its final name, so a new file has to be installed now.
+      if (this.#disk.isTemporary) await this.#commit(memory);
+      if (this.#joined !== undefined) await lock.releaseDirectory();
+      return { ...recovered, ms: performance.now() - startedMs };
+    } catch (error) {
+      await lock.releaseDirectory();
+      throw directoryError(path, error);
+    }
+  }
+
+  /** Makes the store writable for this process's threads, and lets the next process open it. */
+  async start(memory: LogMemory): Promise<void> {
+    try {
+      if (this.#joined === undefined) await this.#commit(memory);
+    } catch (error) {
+      throw directoryError(this.#directory.path, error);
+    }
+    const { cursor } = this.#joined ?? {};
+    assert(cursor !== undefined, 'the process has joined');
+    memory.journalStats[JournalStat.FILE_BYTES] = this.#store.file.size();
+    // Positions are granted under the write lock, and any thread may sync at any time.
+    memory.sequencer.raiseGrantLimit(Number.MAX_SAFE_INTEGER);
+    memory.writeLock.transfer(WriteLockState.JOURNAL, WriteLockState.FREE);
+    memory.storeProgress?.setCursor(cursor.offset);
+    await this.#directory.lock.releaseDirectory();
+  }
+
+  /**
+   * Syncs the store and releases it. The actor threads have stopped. Returns the error of a failed sync
+   * instead of throwing it.
+   */
+  async close(memory?: LogMemory): Promise<unknown> {
+    let failure: unknown;
+    try {
+      if (memory !== undefined && this.#joined !== undefined)
+        await this.#leave(memory, this.#joined);
+    } catch (error) {
+      failure = error;
+    }
+    // Unlock in one tick, so that the next process does not find the store shared but without processes.
+    const handles = [this.#processFile, this.#writeLock];
+    [this.#joined, this.#processFile, this.#writeLock] = [undefined, undefined, undefined];
+    await Promise.allSettled([
+      ...handles.map((file) => file && unlockAndClose(file)),
+      this.#disk.close(),
+    ]);
+    return failure;
+  }
+
+  get #store(): StoreFile {
+    const { store } = this.#disk;
+    assert(store !== undefined, 'the store exists');
+    return store;
+  }
+
+  #registered(): { readonly process: number; readonly index: number } {
+    assert(this.#own !== undefined, 'the process has a number');
+    return this.#own;
+  }
+
+  /** Makes the first process's first writes to the store. */
+  async #commit(memory: LogMemory): Promise<void> {
+    this.#disk.commit(memory);
+    await this.#join(memory, this.#cursorAtEnd(), () => this.#registered().process);
+  }
+
+  async #loadAsFirst(memory: LogMemory, options: LogOptions): Promise<Recovered> {
+    const recovered = await this.#disk.fill(memory, options);
+    const index = await this.#takeProcessFile();
+    this.#register(index, options, {
+      threads: memory.threads.lastIncarnation(),
+      trimMark: memory.sequencer.trimMark(),
+    });
+    return recovered;
+  }
+
+  async #loadAsLater(memory: LogMemory, options: LogOptions): Promise<Recovered> {
+    const index = await this.#takeProcessFile();
+    const cursor = this.#cursorAtEnd();
+    // Write the record with the lock, so that no segment above its trim mark is reused from then on.
+    await this.#join(memory, cursor, () => this.#register(index, options, cursor.last));
+    return this.#disk.fill(memory, options, this.#contentsAt(cursor));
+  }
+
+  /** Locks the first process file that is not in use, creating it if necessary, and returns its index. */
+  async #takeProcessFile(): Promise<number> {
+    const { path } = this.#directory;
+    mkdirSync(join(path, PROCESSES_NAME), { recursive: true });
+    this.#writeLock = await open(join(path, WRITE_LOCK_NAME), 'a+');
+    for (let index = 0; ; index++) {
+      const file = await open(processFilePath(path, index), 'a+');
+      this.#processFile = file;
+      if (tryLock(file)) {
+        // No other process takes the file in between, because this process has the directory's lock.
+        unlock(file);
+        await lockShared(file);
+        return index;
+      }
+      await file.close();
+    }
+  }
+
+  /** Chooses the number after the one that `last` records, writes this process's record, and returns it. */
+  #register(
+    index: number,
+    { sessionTimeoutMs }: LogOptions,
+    last: { threads: number; trimMark: number },
+  ): number {
+    const { path } = this.#directory;
+    const taken = new Set(listProcesses(path).map(({ process }) => process));
+    let number = processOf(last.threads);
+    do number = number >= PROCESS_MAX ? 1 : number + 1;
+    while (taken.has(number));
+    // A lease starts at the last heartbeat. Add one interval, so that it never ends before the timeout.
+    const leaseMs = sessionTimeoutMs + heartbeatMsOf(sessionTimeoutMs);
+    const now = Date.now();
+    const file = ProcessFile.open(path, index);
+    try {
+      file?.write({
+        process: number,
+        pid: process.pid,
+        openedAt: now,
+        writtenAt: now,
+        heartbeat: 0,
+        leaseMs,
+        trimMark: last.trimMark,
+        blocksWriters: false,
+      });
+    } finally {
+      file?.close();
+    }
+    this.#own = { process: number, index };
+    return number;
+  }
+
+  /** Writes and syncs the batch that records this process's number, which `numberOf` returns with the lock. */
+  async #join(memory: LogMemory, cursor: BatchCursor, numberOf: () => number): Promise<void> {
+    const writer = new StoreWriter({
+      store: this.#store,
+      cursor,
+      memory,
+      isCurrentFile: () => true,
+      now: monotonicMs,
+    });
+    const hasJoined = await this.#tryWithLock(cursor, DEFAULT_TIMES.operationMs, () => {
+      const threads = firstIncarnation(numberOf() + 1) - 1;
+      writer.writeEmpty({ threads, hasNoTrims: cursor.last.hasNoTrims === true });
+    });
+    if (!hasJoined) throw blockedError(listProcesses(this.#directory.path));
+    this.#joined = { cursor, writer };
+    // Sync BEFORE this process grants a position. The last durable batch may record a clean close.
+    writer.sync();
+  }
+
+  async #leave(
+    memory: LogMemory,
+    { cursor, writer }: { cursor: BatchCursor; writer: StoreWriter },
+  ): Promise<void> {
+    const { sequencer } = memory;
+    const reason = sequencer.rejectReason();
+    // FIRST, so that an attached thread that takes the write lock after this one appends nothing.
+    sequencer.setRejectReason(JOURNAL_ENDED);
+    if (reason !== 0 && reason !== JOURNAL_ENDED) return;
+    const { process } = this.#registered();
+    cursor.tryJump(memory.storeProgress?.cursor() ?? 0, Number.POSITIVE_INFINITY);
+    await this.#tryWithLock(cursor, CLOSE_LOCK_MS, () => {
+      if (listProcesses(this.#directory.path).some((other) => other.process !== process)) return;
+      writer.sync();
+      writer.writeEmpty({ window: 0, hasNoTrims: cursor.last.hasNoTrims === true });
+    });
+    writer.sync();
+  }
+
+  /** Follows the file and calls `action`, with the write lock. Resolves to false if `ms` pass without it. */
+  async #tryWithLock(cursor: BatchCursor, ms: number, action: () => void): Promise<boolean> {
+    const writeLock = this.#writeLock;
+    assert(writeLock !== undefined, 'the process has opened its files');
+    for (const endMs = performance.now() + ms; ; await sleep(0)) {
+      while (!cursor.advance(NO_VISITOR));
+      if (tryLock(writeLock)) break;
+      if (performance.now() >= endMs) return false;
+    }
+    try {
+      while (!cursor.advance(NO_VISITOR));
+      action();
+      return true;
+    } finally {
+      unlock(writeLock);
+    }
+  }
+
+  /** Returns a cursor at the start of the newest segment. */
+  #cursorAtEnd(): BatchCursor {
+    const { file, shape } = this.#store;
+    const cursor = new BatchCursor(file, shape);
+    const newest = cursor.segments.read().at(-1);
+    if (newest === undefined) throw damagedError(STORE_NAME, segmentOffset(0, 0));
+    cursor.enter(newest);
+    return cursor;
+  }
+
+  /** Describes the store up to the cursor. Its grant window does not count: the other processes are alive. */
+  #contentsAt({ segments, last, offset }: BatchCursor): JournalContents {
+    const started = withoutOriginals(segments.read()).filter(({ number }) => number <= last.number);
+    return {
+      ...contentsOf(this.#store.shape, segmentsFrom(started, last.trimMark), last, offset),
+      window: 0,
+    };
+  }
+}
+
+/** Locks the directory. Waits for processes that are opening the store, but not for an exclusive holder. */
+async function acquireToJoin(path: string, signal?: AbortSignal): Promise<StoreDirectory> {
+  const endMs = performance.now() + JOIN_MS_MAX;
+  for (; ; await sleep(JOIN_POLL_MS)) {
+    try {
+      return await acquireDirectory(path, 'join');
+    } catch (error) {
+      if (!(error instanceof TangoError) || error.code !== 'ERR_LOCKED') throw error;
+      const { use = 'join' } = lockHolderOf(path);
+      if (use !== 'join' || performance.now() >= endMs || (await holderOf(path))) throw error;
+      if (signal?.aborted) throw abortedError(signal);
+    }
+  }
+}
+
+function sleep(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}

@@ -1,0 +1,264 @@
+/**
+ * Applies the store's batches to this process's memory. Every thread has a follower, and the first thread to
+ * read a batch applies it, under the sequencer's lock:
+ *
+ *   the file ──▶ the replicas ──▶ the stream state and the tail
+ *
+ * So memory never has an entry that the file lacks, and there are no holes. The replicas are only a cache: if
+ * they cannot accept an entry, the window mark moves past it, and threads read it from the file.
+ *
+ * If a thread dies while it holds the sequencer's lock, the sequencer is built again as usual, and the next
+ * follower continues at its tail.
+ */
+import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { assert } from '../../shared-memory/assert.ts';
+import * as layout from '../../shared-memory/entry-layout.ts';
+import type { PlacedEntry } from '../../shared-memory/lane.ts';
+import { processOf } from '../../shared-memory/process-table.ts';
+import type { StoreProgress } from '../../shared-memory/store-progress.ts';
+import { streamOfHeader } from '../../shared-memory/stream-header.ts';
+import { WAKE_ON_LOG, WAKE_STREAM_BITS } from '../../shared-memory/view-table.ts';
+import { joinWords, WORD_BYTES } from '../../shared-memory/words.ts';
+import {
+  BATCH_HEADER_BYTES,
+  type BatchReader,
+  type FoundBatch,
+  type RecordVisitor,
+} from '../journal/batch.ts';
+import type { BatchCursor, BatchVisitor } from '../journal/batch-cursor.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { Position } from '../log/log-entry.ts';
+import { DIRECTORY_ID } from '../objects/base/checkpoint-index.ts';
+
+/** A cursor that is this many positions behind the tail jumps to where another thread has got to. */
+const JUMP_POSITIONS_MIN = 8;
+/** How often to try the sequencer's lock. This spins several times as long as applying a batch takes. */
+const LOCK_ATTEMPTS_MAX = 2000;
+
+export class StoreFollower implements BatchVisitor, RecordVisitor {
+  readonly #client: LogClient;
+  readonly #progress: StoreProgress;
+  readonly #cursor: BatchCursor;
+  /** Makes the file durable. */
+  readonly #syncFile: () => void;
+  /** The stream headers of the entry in progress: those in the file, and the unused ones of the grant. */
+  readonly #headers: Int32Array;
+  readonly #grantedHeaders: Int32Array;
+  /** The batch in progress, and the words of the buffer that holds it. */
+  #batch!: FoundBatch;
+  #words: Int32Array = new Int32Array(0);
+  /** The wake-up mask (see ViewTable) of the entries that were applied since the last wake-up. */
+  #news = 0;
+
+  constructor(client: LogClient, cursor: BatchCursor, syncFile: () => void) {
+    const { storeProgress, sequencer } = client.memory;
+    assert(storeProgress !== undefined, 'a shared store must have a progress record');
+    this.#client = client;
+    this.#progress = storeProgress;
+    this.#cursor = cursor;
+    this.#syncFile = syncFile;
+    this.#headers = new Int32Array(STREAMS_PER_ENTRY_MAX * sequencer.headerWords);
+    this.#grantedHeaders = new Int32Array(this.#headers.length);
+  }
+
+  /**
+   * Applies the batches that are new in the file. Returns true if this process now has every entry that was
+   * in the file when the call began. Never waits. Throws ERR_CORRUPT, ERR_UNSUPPORTED and system errors.
+   */
+  tryFollow(): boolean {
+    const cursor = this.#cursor;
+    const { sequencer } = this.#client.memory;
+    if (cursor.last.number === 0 || !sequencer.isTail(cursor.mark)) {
+      const tail = sequencer.tail();
+      if (cursor.last.number === 0 || tail - cursor.mark >= JUMP_POSITIONS_MIN)
+        cursor.tryJump(this.#progress.cursor(), tail);
+    }
+    const { number } = cursor.last;
+    const isAtEnd = cursor.advance(this);
+    if (cursor.last.number !== number) this.publish();
+    return isAtEnd;
+  }
+
+  /** Tells the other threads how far this one has got, and wakes those that wait for the new entries. */
+  publish(): void {
+    this.#progress.setCursor(this.#cursor.offset);
+    if (this.#news !== 0) this.#client.memory.views.wakeWaiters(this.#news);
+    this.#news = 0;
+  }
+
+  /** Begins a flight and takes the sequencer's lock. Returns false if the sequencer is not available. */
+  tryLock(): boolean {
+    const client = this.#client;
+    const { sequencer } = client.memory;
+    client.enter();
+    for (let i = 0; i < LOCK_ATTEMPTS_MAX; i++) {
+      if (!sequencer.tryLock(client.incarnation)) continue;
+      sequencer.holdsLock = true;
+      if (sequencer.serves(client.map.epoch)) return true;
+      this.unlock(true);
+      return false;
+    }
+    client.exit();
+    return false;
+  }
+
+  /** @param isIntact False if an unexpected error may have left the stream state half updated. */
+  unlock(isIntact: boolean): void {
+    const { memory, incarnation } = this.#client;
+    if (isIntact) {
+      memory.sequencer.unlock();
+      memory.sequencer.holdsLock = false;
+    } else memory.sequencer.recover(incarnation);
+    this.#client.exit();
+  }
+
+  /** Applies an entry that is in the file at `position`, which is the tail. Needs the sequencer's lock. */
+  place(position: Position, entry: PlacedEntry, streamHeaders: Int32Array): void {
+    const { lanes, memory, space } = this.#client;
+    const { sequencer } = memory;
+    const { streams } = entry;
+    if (streams.length > 0 && !sequencer.hasCapacityForAll(streams, streams.length)) {
+      const text = 'this process has reached the maximum number of streams; open the log again';
+      throw new TangoError('ERR_TOO_MANY_STREAMS', text);
+    }
+    this.#news |= WAKE_ON_LOG;
+    for (let i = 0; i < streams.length; i++) {
+      this.#news |= 1 << (streams[i] % WAKE_STREAM_BITS);
+      if (streams[i] === DIRECTORY_ID) this.#mayHaveDropped(position + 1);
+    }
+    if (!lanes.place(position, entry, streamHeaders)) this.#evictBelow(position + 1);
+    // The only system entries in a store are checkpoints of the stream state. One process's is enough.
+    if (entry.kind === layout.EntryKind.SYSTEM) sequencer.raiseCheckpointPosition(position);
+    const granted = sequencer.grantNext(streams, streams.length, this.#grantedHeaders);
+    assert(granted === position, 'only the holder of the lock advances the tail');
+    space.add(BATCH_HEADER_BYTES + entry.payload.length, streams.length);
+  }
+
+  /** Applies the header fields of a batch. Several threads may do so for the same batch, in any order. */
+  applyHeader(batch: FoundBatch, previous: FoundBatch): void {
+    const { sequencer, processes, views } = this.#client.memory;
+    if (batch.threads !== previous.threads)
+      processes?.raiseNewest(batch.number, processOf(batch.threads));
+    if (batch.trimMark !== previous.trimMark) this.#progress.raiseTrimMark(batch.trimMark);
+    if (batch.isTrimForced !== true || batch.trimMark <= sequencer.trimMark()) return;
+    // A position that has been read as trimmed must not reappear after a power loss.
+    this.#syncFile();
+    sequencer.raiseTrimMark(batch.trimMark);
+    views.wakeWaiters();
+  }
+
+  /** Makes threads read `position` as trimmed. `batch` records the trim. */
+  applyTrim(position: Position, batch: FoundBatch): void {
+    const { sharedFile } = this.#client.memory;
+    if (sharedFile.trimsBatch() < batch.number) this.#syncFile();
+    // Readers of the file consult its trim records, so there is no need to change the replicas.
+    sharedFile.recordTrims(batch.number, batch.first);
+    this.#evictBelow(position + 1);
+  }
+
+  // The methods of BatchVisitor.
+
+  tail(): Position {
+    return this.#client.memory.sequencer.tail();
+  }
+
+  visit(batch: FoundBatch, reader: BatchReader, at: number): boolean {
+    this.applyHeader(batch, this.#cursor.last);
+    this.#batch = batch;
+    if (batch.positions === 0) {
+      reader.records(at, batch, this);
+      return true;
+    }
+    if (batch.first + batch.positions <= this.tail()) return true;
+    if (!this.tryLock()) return false;
+    let isIntact = false;
+    try {
+      reader.records(at, batch, this);
+      isIntact = true;
+    } catch (error) {
+      isIntact = error instanceof TangoError;
+      throw error;
+    } finally {
+      this.unlock(isIntact);
+    }
+    return true;
+  }
+
+  skipTo(trimMark: Position): boolean {
+    const { sequencer, views } = this.#client.memory;
+    if (!this.tryLock()) return false;
+    let isIntact = false;
+    try {
+      if (sequencer.tail() < trimMark) {
+        // FIRST, so that a thread that sees the new tail also sees everything below it as trimmed.
+        this.#progress.raiseTrimMark(trimMark);
+        sequencer.raiseTrimMark(trimMark);
+        this.#evictBelow(trimMark);
+        this.#mayHaveDropped(trimMark);
+        sequencer.resetStreams(trimMark);
+        sequencer.setTail(trimMark);
+      }
+      isIntact = true;
+    } finally {
+      this.unlock(isIntact);
+    }
+    views.wakeWaiters();
+    return true;
+  }
+
+  // The methods of RecordVisitor.
+
+  entry(position: Position, from: Uint8Array, offset: number): void {
+    const { sequencer } = this.#client.memory;
+    if (!sequencer.isTail(position)) return;
+    if (this.#words.buffer !== from.buffer)
+      this.#words = new Int32Array(from.buffer, from.byteOffset);
+    const words = this.#words;
+    const base = offset / WORD_BYTES;
+    const countWord = words[base + layout.STREAM_COUNT_WORD];
+    const headersWords = (countWord & layout.STREAM_COUNT_MASK) * sequencer.headerWords;
+    const streams: number[] = [];
+    for (let i = 0; i < headersWords; i++) {
+      this.#headers[i] = words[base + layout.ENTRY_HEADER_WORDS + i];
+      if (i % sequencer.headerWords === 0) streams.push(streamOfHeader(this.#headers, i));
+    }
+    const start = offset + layout.payloadOffset(headersWords);
+    const entry = {
+      payload: from.subarray(start, start + words[base + layout.PAYLOAD_BYTES_WORD]),
+      streams,
+      kind: (countWord >>> layout.ENTRY_KIND_SHIFT) as layout.EntryKind,
+      sequence: joinWords(
+        words[base + layout.WRITER_SEQUENCE_LOW_WORD],
+        words[base + layout.WRITER_SEQUENCE_HIGH_WORD],
+      ),
+      writer: words[base + layout.WRITER_THREAD_WORD],
+    };
+    this.place(position, entry, this.#headers);
+  }
+
+  /** Only a process that has the store to itself writes such records. */
+  absent(position: Position, count: number): void {
+    const { sequencer } = this.#client.memory;
+    if (position + count <= sequencer.tail()) return;
+    this.#evictBelow(position + count);
+    sequencer.setTail(position + count);
+  }
+
+  trimmed(position: Position): void {
+    this.applyTrim(position, this.#batch);
+  }
+
+  /** Makes threads read the positions below `end` from the file. Call it BEFORE the tail passes them. */
+  #evictBelow(end: Position): void {
+    const { sequencer } = this.#client.memory;
+    sequencer.raiseWindowMark(end);
+    sequencer.raiseDecidedMark(end);
+  }
+
+  /** Makes threads play the log up to `end` before their next change, which may be for a dropped object. */
+  #mayHaveDropped(end: Position): void {
+    this.#progress.raiseDirectoryEnd(end);
+    this.#client.memory.threads.notice();
+  }
+}

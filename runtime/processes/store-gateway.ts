@@ -1,0 +1,347 @@
+/**
+ * One thread's access to a store that processes share. The file is the log, the write lock is the sequencer,
+ * and this process's memory only follows the file.
+ *
+ *   append   take the write lock ──▶ follow the file ──▶ write a batch ──▶ apply it ──▶ release the lock
+ *   read     follow the file, which takes one system call if nothing is new
+ *   commit   sync the file, without the lock
+ *
+ * A thread holds the write lock only within one synchronous call that runs no application code, and never
+ * waits for another thread meanwhile. The system releases the lock if the thread or its process dies.
+ */
+
+import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
+import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
+import { Counter } from '../../actors/thread-counters.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { assert } from '../../shared-memory/assert.ts';
+import type { EntryKind } from '../../shared-memory/entry-layout.ts';
+import { type AppendGuard, DECLINED } from '../../shared-memory/lane.ts';
+import { RESERVED_MS_MAX } from '../journal/batch.ts';
+import { BatchCursor } from '../journal/batch-cursor.ts';
+import { isFailedSync, isFull } from '../journal/journal-folder.ts';
+import { StoreReplaced } from '../journal/journal-writer.ts';
+import { dropFromUnits } from '../log/chain.ts';
+import { Deadline, RepairBackoff, timeoutError } from '../log/deadline.ts';
+import type { Completion } from '../log/deferred.ts';
+import { diskError } from '../log/disk-error.ts';
+import { type InlineSync, untilTrimsDurable } from '../log/durable-results.ts';
+import type { AppendRequest, GatewayCalls, SharedStoreCalls } from '../log/log-access.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { Position } from '../log/log-entry.ts';
+import type { Procedure } from '../log/procedure.ts';
+import { AppendQueue } from './append-queue.ts';
+import type { StoreAccess } from './store-access.ts';
+import { StoreFollower } from './store-follower.ts';
+import { StoreWatcher } from './store-watcher.ts';
+import { StoreWriter } from './store-writer.ts';
+import { WriteTurns } from './write-turns.ts';
+
+export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync {
+  readonly sharedStore: SharedStoreCalls = this;
+  readonly cursor: BatchCursor;
+  readonly writer: StoreWriter;
+  isClosed = false;
+  isReadWaiting = false;
+  readonly #client: LogClient;
+  readonly #access: StoreAccess;
+  readonly #follower: StoreFollower;
+  readonly #turns: WriteTurns;
+  readonly #watcher: StoreWatcher;
+  readonly #queue: AppendQueue;
+  readonly #streamHeaders: Int32Array;
+  #hasJoined = false;
+  #isSyncing = false;
+
+  constructor(client: LogClient, access: StoreAccess) {
+    const { memory } = client;
+    const { store, isCurrentFile } = access;
+    const cursor = new BatchCursor(store.file, store.shape);
+    this.#client = client;
+    this.#access = access;
+    this.cursor = cursor;
+    this.writer = new StoreWriter({
+      store,
+      cursor,
+      memory,
+      isCurrentFile,
+      now: () => client.context.now(),
+    });
+    this.#follower = new StoreFollower(client, cursor, () => store.file.sync());
+    this.#turns = new WriteTurns(client, access, this);
+    this.#watcher = new StoreWatcher(access, memory.views, () => this.trySync());
+    this.#queue = new AppendQueue(client, this.#turns, (entry) => this.#append(entry, undefined));
+    this.#streamHeaders = new Int32Array(STREAMS_PER_ENTRY_MAX * memory.sequencer.headerWords);
+  }
+
+  /** Whether the owner has finished opening the store. Until then, nothing is read or written here. */
+  get hasJoined(): boolean {
+    return (this.#hasJoined ||= this.#client.memory.storeProgress?.cursor() !== 0);
+  }
+
+  trySync(): boolean {
+    if (this.isClosed || !this.hasJoined) return true;
+    try {
+      return this.#follower.tryFollow();
+    } catch (error) {
+      throw this.failure(error, 'the store cannot be read');
+    }
+  }
+
+  *sync(): Procedure<Position> {
+    const client = this.#client;
+    const backoff = new RepairBackoff(client);
+    for (
+      let [deadline, number] = [new Deadline(client), -1];
+      !this.trySync();
+      yield* backoff.pause()
+    ) {
+      if (this.cursor.last.number !== number)
+        [deadline, number] = [new Deadline(client), this.cursor.last.number];
+      else if (deadline.passed) throw timeoutError('the sequencer', 'it is not serving requests');
+    }
+    return client.tail();
+  }
+
+  tryAppend(
+    payload: Uint8Array,
+    streams: ArrayLike<number>,
+    kind: EntryKind,
+    guard?: AppendGuard,
+  ): number {
+    if (!this.#queue.isEmpty) return DECLINED;
+    try {
+      if (!this.#turns.tryLockBriefly()) return DECLINED;
+      try {
+        if (guard?.onlyAt !== undefined && guard.onlyAt !== this.cursor.mark) return DECLINED;
+        // No notice announces that the lease has expired. The slow path checks the caller's session.
+        if (guard !== undefined && this.#mayHaveLostSessions()) return DECLINED;
+        return this.#append({ payload, streams, kind, urgent: false }, guard?.notices);
+      } finally {
+        this.#turns.unlock();
+      }
+    } catch (error) {
+      // Nothing was appended. The slow path meets the same error, and reports it.
+      if (error instanceof TangoError) return DECLINED;
+      throw error;
+    }
+  }
+
+  append(entry: AppendRequest, completion: Completion<number>, check?: () => void): void {
+    this.#queue.add(entry, completion, check);
+  }
+
+  *trim(position: Position, lowestHold?: () => Position): Procedure<void> {
+    const client = this.#client;
+    const { sequencer } = client.memory;
+    const isTrimForced = lowestHold === undefined;
+    yield* this.#turns.withLock(() => {
+      const { last } = this.cursor;
+      if (position < last.trimMark || (position === last.trimMark && !isTrimForced)) return;
+      this.#write(() => this.writer.writeEmpty({ trimMark: position, isTrimForced }));
+      client.memory.storeProgress?.raiseTrimMark(position);
+    });
+    if (isTrimForced) yield* untilTrimsDurable(client);
+    // Read the holds AFTER waiting for the lock, so that a hold taken during the wait is respected.
+    const end = Math.min(position, lowestHold?.() ?? position);
+    sequencer.raiseTrimMark(end);
+    yield* dropFromUnits(client, end);
+    client.counters.add(Counter.TRIMS);
+  }
+
+  *trimOne(position: Position): Procedure<void> {
+    const { cursor, writer } = this;
+    const batch = yield* this.#turns.withLock(() => {
+      writer.begin();
+      writer.batch.addTrimmed(cursor.mark - position);
+      this.#write(() => writer.write({ hasNoTrims: false }));
+      return cursor.last;
+    });
+    try {
+      this.#client.outsideFlight(() => this.#follower.applyTrim(position, batch));
+    } catch (error) {
+      throw this.failure(error, 'the trim may be lost');
+    }
+    this.#client.counters.add(Counter.TRIMS);
+  }
+
+  *reserve(ms: number): Procedure<void> {
+    yield* this.#turns.withLock(() => {
+      this.#write(() => this.writer.writeEndMark(Math.min(Math.ceil(ms), RESERVED_MS_MAX)));
+      this.#turns.reservedAt = this.cursor.last.number;
+    });
+  }
+
+  cancelReservation(): void {
+    const turns = this.#turns;
+    if (turns.reservedAt !== this.cursor.last.number) return;
+    // If this fails, the reservation expires by itself.
+    this.tryWithLock(() => {
+      if (turns.reservedAt === this.cursor.last.number) this.writer.writeEndMark();
+    });
+    turns.reservedAt = -1;
+  }
+
+  /** Calls `action` with the write lock, if that is free. Returns false if it is not, or if `action` fails. */
+  tryWithLock(action: () => void): boolean {
+    try {
+      if (!this.#turns.tryLock()) return false;
+      try {
+        this.#write(action);
+        return true;
+      } finally {
+        this.#turns.unlock();
+      }
+    } catch (error) {
+      if (error instanceof TangoError) return false;
+      throw error;
+    }
+  }
+
+  watch(): void {
+    if (!this.isClosed) this.#watcher.watch();
+  }
+
+  /** Syncs the file. A failure is recorded in the sequencer, from where it reaches the waiting callers. */
+  tryWrite(): void {
+    const client = this.#client;
+    try {
+      if (this.#needsSync()) client.outsideFlight(() => this.writer.sync());
+    } catch (error) {
+      this.failure(error, 'the latest changes may be lost');
+    }
+  }
+
+  syncInBackground(): void {
+    if (this.#isSyncing || !this.#needsSync()) return;
+    const { context } = this.#client;
+    const [last, startedMs] = [this.cursor.last, context.now()];
+    this.#isSyncing = true;
+    this.#access
+      .syncAsync()
+      .then(() => this.isClosed || this.writer.synced(last, context.now() - startedMs))
+      .catch((error) => this.isClosed || this.failure(error, 'the latest changes may be lost'))
+      .finally(() => {
+        this.#isSyncing = false;
+      });
+  }
+
+  close(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    this.#watcher.close();
+    this.#access.close();
+  }
+
+  /**
+   * Converts an error of the file system, and makes this process reject all later changes unless the disk is
+   * merely full. Rethrows any other error that is not a TangoError.
+   */
+  failure(error: unknown, state: string): TangoError {
+    if (error instanceof TangoError) return error;
+    const isReplaced = error instanceof StoreReplaced;
+    if (!isReplaced && (error as NodeJS.ErrnoException).syscall === undefined) throw error;
+    if (isFull(error as Error) && !isFailedSync(error)) return diskError(DISK_FULL, state);
+    const { sequencer, views } = this.#client.memory;
+    const reason = isReplaced ? STORE_REPLACED : DISK_FAILED;
+    if (sequencer.rejectReason() !== JOURNAL_ENDED) sequencer.setRejectReason(reason);
+    views.wakeWaiters();
+    return diskError(reason, state);
+  }
+
+  /** Brings the cursor up to the tail, and returns whether a sync would make anything durable. */
+  #needsSync(): boolean {
+    const { sequencer } = this.#client.memory;
+    const reason = sequencer.rejectReason();
+    // After a failed sync, a second sync would wrongly report success.
+    if (this.isClosed || !this.hasJoined || (reason !== 0 && reason !== JOURNAL_ENDED))
+      return false;
+    if (!sequencer.isTail(this.cursor.mark)) this.trySync();
+    return !this.writer.isSynced || sequencer.durableMark() < this.cursor.mark;
+  }
+
+  #mayHaveLostSessions(): boolean {
+    const { views, processes } = this.#client.memory;
+    return views.users() !== 0 && processes?.isCutOff() === true;
+  }
+
+  /** Calls `write`, and converts its errors. */
+  #write(write: () => void): void {
+    try {
+      write();
+    } catch (error) {
+      throw this.failure(error, 'nothing was changed');
+    }
+  }
+
+  /**
+   * Appends an entry. Needs the write lock. Returns DECLINED if the sequencer is not available, or if the
+   * notice count differs from `notices`. If it throws a TangoError, nothing was appended.
+   */
+  #append({ payload, streams, kind }: AppendRequest, notices: number | undefined): number {
+    const client = this.#client;
+    const { sequencer, threads } = client.memory;
+    const { writer, cursor } = this;
+    const follower = this.#follower;
+    const position = cursor.mark;
+    // Take the sequencer's lock BEFORE the write, so that nothing can prevent applying the entry afterwards.
+    if (!follower.tryLock()) return DECLINED;
+    let isIntact = true;
+    try {
+      if (notices !== undefined && threads.notices() !== notices) return DECLINED;
+      assert(
+        sequencer.isTail(position),
+        'the holder of the write lock has followed the whole file',
+      );
+      if (!sequencer.hasCapacityForAll(streams, streams.length))
+        throw new TangoError(
+          'ERR_TOO_MANY_STREAMS',
+          'the log has reached the maximum number of streams',
+        );
+      for (let i = 0; i < streams.length; i++)
+        client.sequencerHandler.nextHeader(
+          streams[i],
+          this.#streamHeaders,
+          i * sequencer.headerWords,
+        );
+      const entry = {
+        payload,
+        streams,
+        kind,
+        sequence: client.nextSequence(),
+        writer: client.incarnation,
+      };
+      const header = {
+        position,
+        writerThread: entry.writer,
+        writerSequence: entry.sequence,
+        payloadBytes: payload.length,
+        streamCount: streams.length,
+        epoch: client.map.epoch,
+        kind,
+      };
+      writer.begin();
+      writer.batch.addNewEntry(
+        header,
+        this.#streamHeaders,
+        streams.length * sequencer.headerWords,
+        payload,
+      );
+      try {
+        // The linearization point of the append.
+        writer.write();
+      } catch (error) {
+        throw this.failure(error, 'nothing was changed');
+      }
+      isIntact = false;
+      follower.place(position, entry, this.#streamHeaders);
+      isIntact = true;
+    } finally {
+      follower.unlock(isIntact);
+    }
+    follower.publish();
+    client.counters.add(Counter.APPENDS);
+    client.counters.add(Counter.APPENDED_BYTES, payload.length);
+    return position;
+  }
+}

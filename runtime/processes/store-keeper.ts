@@ -1,0 +1,147 @@
+/**
+ * The actor on the backend thread of a process that shares a store. It takes the place of the journal, but
+ * no change passes through it. It syncs the file for threads that continue with other work meanwhile, and
+ * does the upkeep that no caller should wait for:
+ *
+ *   follow    applies other processes' batches and trims, syncs, and evicts positions from memory
+ *   maintain  grows and shrinks the file, repairs the end mark, and checkpoints the stream state
+ *
+ * It keeps no state that matters, so a replacement simply starts again.
+ */
+import type { Actor, ActorContext } from '../../actors/actor.ts';
+import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
+import { DISK_FAILED, JOURNAL_ENDED } from '../../actors/sequencer.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
+import { evict } from '../journal/window.ts';
+import { dropFromUnits } from '../log/chain.ts';
+import type { LogClient } from '../log/log-client.ts';
+import { type Procedure, pause } from '../log/procedure.ts';
+import { OVERSHOOT } from '../objects/checkpoints/backpressure.ts';
+import { PendingTrims } from '../recovery/pending-trims.ts';
+import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
+import type { StoreAccess } from './store-access.ts';
+import type { StoreGateway } from './store-gateway.ts';
+import { StoreSpace } from './store-space.ts';
+
+/** Negative, to distinguish it from the log client's timers. */
+const TIMER_SYNC = -1;
+/** The interval between two rounds. It is short enough to flush every change within 100 ms. */
+const ROUND_MS = 50;
+
+export class StoreKeeper implements Actor {
+  readonly role = 'journal';
+  readonly #client: LogClient;
+  readonly #gateway: StoreGateway;
+  readonly #trims: PendingTrims;
+  readonly #space: StoreSpace;
+  readonly #requests: RequestHead[] = [];
+  readonly #reply = new Message();
+  /** The storage units have dropped every position below this mark. */
+  #dropped = 0;
+  #isCheckpointing = false;
+
+  constructor(client: LogClient, gateway: StoreGateway, access: StoreAccess) {
+    this.#client = client;
+    this.#gateway = gateway;
+    this.#trims = new PendingTrims(client);
+    this.#space = new StoreSpace(client, gateway, access);
+  }
+
+  start(context: ActorContext): void {
+    this.#client.start(context);
+    this.#client.run(this.#runRounds(), { done: () => {}, failed: throwUnlessTangoError });
+  }
+
+  receive(message: Message): void {
+    const { type, from, to, operation, tenant, epoch, position } = message;
+    if (type !== MessageType.JOURNAL_SYNC) return this.#client.receive(message);
+    const count = this.#requests.push({ from, to, operation, tenant, epoch, position });
+    // Sync after the messages that are already queued, so that they share the sync.
+    if (count === 1) this.#client.context.after(0, TIMER_SYNC);
+  }
+
+  onTimer(timer: number): void {
+    const { memory, context } = this.#client;
+    if (timer >= 0) return this.#client.onTimer(timer);
+    let outcome: number = SlotOutcome.OK;
+    try {
+      // Follow FIRST: a request may be for a batch that only records a trim.
+      this.#gateway.trySync();
+      this.#gateway.tryWrite();
+    } catch (error) {
+      throwUnlessTangoError(error);
+      outcome = DISK_FAILED;
+    }
+    const reason = memory.sequencer.rejectReason();
+    if (reason !== 0 && reason !== JOURNAL_ENDED) outcome = reason;
+    for (const request of this.#requests.splice(0))
+      context.send(this.#reply.replyTo(request, MessageType.JOURNAL_SYNC + 1, outcome));
+  }
+
+  onMembership(): void {
+    this.#client.onMembership();
+  }
+
+  /** Called when the log is closed. The owner makes the last sync. */
+  finish(): void {
+    this.#gateway.close();
+  }
+
+  *#runRounds(): Procedure<void> {
+    for (; !this.#gateway.isClosed; yield* pause(ROUND_MS)) {
+      try {
+        if (this.#gateway.hasJoined) yield* this.#round();
+      } catch (error) {
+        // The next round tries again. The application's own calls report a lasting failure.
+        this.#gateway.failure(error, 'the upkeep of the store has failed');
+      }
+    }
+  }
+
+  *#round(): Procedure<void> {
+    const client = this.#client;
+    const gateway = this.#gateway;
+    const { sequencer } = client.memory;
+    yield* gateway.sync();
+    if (gateway.isClosed) return;
+    this.#applyTrims();
+    gateway.tryWrite();
+    client.space.flush();
+    evict(client);
+    // Without an end mark, every read has to list the segments.
+    if (gateway.cursor.reservedMs === undefined && gateway.cursor.bytesLeft > 0)
+      gateway.tryWithLock(() => gateway.writer.writeEndMark());
+    if (sequencer.rejectReason() === 0) client.outsideFlight(() => this.#space.maintain());
+    this.#checkpointStreams();
+    const mark = sequencer.memoryMark();
+    if (mark > this.#dropped) yield* dropFromUnits(client, mark);
+    this.#dropped = mark;
+  }
+
+  /** Applies the store's trims, except for what threads of this process hold or pin. */
+  #applyTrims(): void {
+    const { memory, space } = this.#client;
+    this.#trims.add(Math.min(memory.storeProgress?.trimMark() ?? 0, memory.sequencer.tail()));
+    // A hold that outlasts the limit would let the file grow without bound. Its transaction is retried.
+    const isStuck = space.used() > OVERSHOOT * space.limit;
+    const hold = isStuck ? Number.POSITIVE_INFINITY : this.#trims.lowestHold();
+    const end = Math.min(this.#trims.unpinnedEnd(), hold);
+    if (end > memory.sequencer.trimMark()) memory.sequencer.raiseTrimMark(end);
+  }
+
+  /** Runs beside the rounds, because an append may have to wait for a frozen process. */
+  #checkpointStreams(): void {
+    if (this.#isCheckpointing) return;
+    this.#isCheckpointing = true;
+    const ended = (error?: unknown): void => {
+      this.#isCheckpointing = false;
+      if (error !== undefined) throwUnlessTangoError(error);
+    };
+    this.#client.run(checkpointStreams(this.#client), { done: () => ended(), failed: ended });
+  }
+}
+
+function throwUnlessTangoError(error: unknown): void {
+  if (!(error instanceof TangoError)) throw error;
+}

@@ -1,0 +1,104 @@
+/**
+ * Manages the size of a shared store's file, for the keeper of each process. It grows the file ahead of the
+ * writers, so that they need not do so with the write lock. It also shrinks the file, and publishes how much
+ * more the store can hold.
+ */
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
+import { isFailedSync, isFull } from '../journal/journal-folder.ts';
+import { type JournalWriter, StoreReplaced } from '../journal/journal-writer.ts';
+import { ShrinkSchedule } from '../journal/shrinking.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { StoreAccess } from './store-access.ts';
+import type { StoreGateway } from './store-gateway.ts';
+
+/** How often the free space of the disk is measured while no process writes. */
+const IDLE_MEASURE_MS = 500;
+/** The most steps of shrinking in one round. Each of them holds the write lock for a few syncs. */
+const SHRINK_STEPS_MAX = 2;
+
+export class StoreSpace {
+  readonly #client: LogClient;
+  readonly #gateway: StoreGateway;
+  readonly #access: StoreAccess;
+  readonly #shrinking = new ShrinkSchedule();
+  /** The segments in use, and a description of the state of the store for which they were listed. */
+  #listed: { readonly writer: JournalWriter; readonly state: string } | undefined;
+  /** The last batch and the time at the last measurement of the free space. */
+  #measured = { number: -1, ms: 0 };
+
+  constructor(client: LogClient, gateway: StoreGateway, access: StoreAccess) {
+    this.#client = client;
+    this.#gateway = gateway;
+    this.#access = access;
+  }
+
+  /** Call it AFTER following the file. Throws system errors other than those of a full disk. */
+  maintain(): void {
+    const { cursor } = this.#gateway;
+    const nowMs = this.#client.context.now();
+    const before = this.#listed;
+    const writer = this.#segments();
+    if (writer === undefined) return;
+    const isIdle = cursor.last.number === this.#measured.number && this.#listed === before;
+    if (!isIdle || nowMs >= this.#measured.ms + IDLE_MEASURE_MS) {
+      this.#measured = { number: cursor.last.number, ms: nowMs };
+      this.#publishFreeSpace(this.#grow(writer));
+    }
+    if (this.#shrinking.isDue(writer.segments, nowMs)) this.#shrink();
+  }
+
+  /** Returns the segments in use, or undefined if another process has changed them during the listing. */
+  #segments(): JournalWriter | undefined {
+    const { cursor, writer } = this.#gateway;
+    const retainedFrom = this.#client.memory.storeProgress?.retainedFrom();
+    const state = `${cursor.segmentIndex} ${cursor.last.segments} ${cursor.last.trimMark} ${retainedFrom}`;
+    try {
+      const isSameSegment =
+        this.#listed !== undefined && cursor.bytesLeft <= this.#listed.writer.unwritten;
+      if (this.#listed?.state !== state || !isSameSegment)
+        this.#listed = { writer: writer.listSegments(), state };
+    } catch (error) {
+      if (error instanceof StoreReplaced) return undefined;
+      throw error;
+    }
+    return writer.continued(this.#listed.writer);
+  }
+
+  /** Adds a segment if less than half a segment, or less than the reserve for deletions, is free. */
+  #grow(writer: JournalWriter): JournalWriter {
+    const { segmentBytes } = this.#access.store.shape;
+    if (writer.freeBytes(0) >= Math.max(segmentBytes / 2, this.#client.space.reserveBytes))
+      return writer;
+    try {
+      this.#access.growTo(writer.bytes + segmentBytes);
+    } catch (error) {
+      if (!isFull(error as Error) || isFailedSync(error)) throw error;
+    }
+    this.#listed = undefined;
+    return this.#segments() ?? writer;
+  }
+
+  #publishFreeSpace(writer: JournalWriter): void {
+    const { usage, storeProgress, journalStats } = this.#client.memory;
+    const growthBytes = writer.file.growthMax?.(writer.bytes) ?? Number.POSITIVE_INFINITY;
+    journalStats[JournalStat.FILE_BYTES] = writer.bytes;
+    usage.setDiskFree(writer.freeBytes(growthBytes));
+    storeProgress?.setDiskFreeTotal(usage.total());
+  }
+
+  #shrink(): void {
+    const gateway = this.#gateway;
+    for (let steps = 0; steps < SHRINK_STEPS_MAX && this.#shrinking.isInProgress; steps++) {
+      gateway.tryWithLock(() => {
+        this.#listed = undefined;
+        try {
+          if (gateway.writer.shrink())
+            this.#shrinking.finished(gateway.writer.listSegments().segments);
+        } catch (error) {
+          this.#shrinking.failed();
+          throw error;
+        }
+      });
+    }
+  }
+}

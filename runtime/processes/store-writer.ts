@@ -1,0 +1,247 @@
+/**
+ * Writes batches to a store that processes share. Every method except sync() needs the write lock, and a
+ * cursor that is at the end of the store.
+ *
+ * A write does not sync. Other processes can read the batch at once, and it survives the death of this
+ * process. Any thread syncs later, without the lock, for all processes. Three rules keep the file
+ * recoverable after a power loss (protocol.md#shared-store):
+ *
+ * - Each header says how many earlier batches may be unsynced, so recovery can tell a loss from damage.
+ * - Fewer than WINDOW batches are ever unsynced, so recovery knows which positions may have been granted.
+ * - Everything is synced before a new segment is begun, so only the last segment can be torn, and no segment
+ *   is reused before its trim is durable.
+ *
+ * If the writer dies in a write, it leaves bytes with a wrong checksum, which the next writer overwrites.
+ */
+import { footprintMax, type LogMemory } from '../../actors/log-memory.ts';
+import { assert } from '../../shared-memory/assert.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
+import type { StoreProgress } from '../../shared-memory/store-progress.ts';
+import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
+import { BATCH_HEADER_BYTES, END_MARK_BYTES, type FoundBatch } from '../journal/batch.ts';
+import { type BatchCursor, NO_VISITOR } from '../journal/batch-cursor.ts';
+import { BatchWriter, endMarkOf } from '../journal/batch-writer.ts';
+import type { FileCheck } from '../journal/disk-folder.ts';
+import { isFailedSync, writeFully } from '../journal/journal-folder.ts';
+import { contentsOf } from '../journal/journal-reader.ts';
+import { type BatchFields, JournalWriter, StoreReplaced } from '../journal/journal-writer.ts';
+import { segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
+import { segmentOffset, segmentsIn } from '../journal/segments.ts';
+import { shrinkStep } from '../journal/shrinking.ts';
+import type { StoreFile } from '../journal/store-file.ts';
+
+/** The grant window of a shared store. A batch has at most one position. It must not exceed UNSYNCED_MAX. */
+export const WINDOW = 8000;
+const NO_END_MARK = new Uint8Array(END_MARK_BYTES);
+
+/** The header fields that differ from those of the last batch. */
+export type HeaderChanges = Partial<BatchFields>;
+
+export interface WriterParts {
+  readonly store: StoreFile;
+  readonly cursor: BatchCursor;
+  readonly memory: LogMemory;
+  readonly isCurrentFile: FileCheck;
+  readonly now: () => number;
+}
+
+export class StoreWriter {
+  /** The next batch. Call begin(), add at most one record, and then call write(). */
+  readonly batch: BatchWriter;
+  readonly #parts: WriterParts;
+  readonly #progress: StoreProgress;
+  /** A writer for the current segment. It does not know which other segments are free by now. */
+  #inSegment: JournalWriter | undefined;
+
+  constructor(parts: WriterParts) {
+    const { storeProgress, sizes } = parts.memory;
+    assert(storeProgress !== undefined, 'a shared store must have a progress record');
+    this.#parts = parts;
+    this.#progress = storeProgress;
+    this.batch = new BatchWriter(BATCH_HEADER_BYTES + footprintMax(sizes));
+  }
+
+  begin(): void {
+    this.batch.begin(Number.POSITIVE_INFINITY);
+  }
+
+  /**
+   * Writes the batch, and moves the cursor past it. Throws system errors and StoreReplaced, in which case the
+   * batch is not in the store.
+   */
+  write(changes: HeaderChanges = {}): void {
+    const writer = this.#writerInSegment();
+    if (writer.fits(this.batch)) this.#write(writer, changes, false);
+    else this.#write(this.#syncedWriter(), changes, true);
+  }
+
+  /** Writes a batch without records. */
+  writeEmpty(changes: HeaderChanges): void {
+    this.begin();
+    this.write(changes);
+  }
+
+  /** Writes the end mark, which may be missing or may have another reservation. */
+  writeEndMark(reservedMs = 0): void {
+    const { store, cursor } = this.#parts;
+    if (cursor.bytesLeft === 0) return;
+    writeFully(store.file, endMarkOf(cursor.last.checksum, reservedMs), cursor.endOffset);
+    cursor.reservedMs = reservedMs;
+  }
+
+  /** Whether every batch that the cursor has passed is known to be durable. */
+  get isSynced(): boolean {
+    return this.#progress.durableBatch() >= this.#parts.cursor.last.number;
+  }
+
+  /** Makes every batch that the cursor has passed durable. Throws system errors and StoreReplaced. */
+  sync(): void {
+    const { store, cursor, now } = this.#parts;
+    const startedMs = now();
+    store.file.sync();
+    this.synced(cursor.last, now() - startedMs);
+  }
+
+  /** Publishes that a sync, which began AFTER `last` was read and took `ms`, has succeeded. */
+  synced(last: FoundBatch, ms: number): void {
+    const { store, memory, isCurrentFile } = this.#parts;
+    const { sequencer, journalStats, views } = memory;
+    // Check BEFORE anything is acknowledged.
+    if (!isCurrentFile(store.file)) throw new StoreReplaced();
+    journalStats[JournalStat.SYNCS]++;
+    journalStats[JournalStat.LAST_MS] = ms;
+    journalStats[JournalStat.SLOWEST_MS] = Math.max(journalStats[JournalStat.SLOWEST_MS], ms);
+    this.#progress.raiseDurableBatch(last.number);
+    sequencer.raiseDurableMark(last.first + last.positions);
+    views.wakeWaiters(WAKE_ON_LOG);
+  }
+
+  /** Runs one step of shrinking the file, and returns true if it was the last. Throws like write(). */
+  shrink(): boolean {
+    const writer = this.#syncedWriter();
+    return shrinkStep(writer, {
+      writeEmpty: (beginsSegment) => {
+        this.begin();
+        this.#write(writer, {}, beginsSegment || !writer.fits(this.batch));
+        this.sync();
+      },
+      blocking: (call) => call(),
+    });
+  }
+
+  /**
+   * Returns a writer that knows which segments are in use now, in a file of `count` segments. It needs no
+   * lock if the result is only used for estimates.
+   */
+  listSegments(count?: number): JournalWriter {
+    const { store, cursor } = this.#parts;
+    const { last } = cursor;
+    // Free segments only up to the trim mark that the store records, AND that every process has applied.
+    const trimMark = Math.min(last.trimMark, this.#progress.retainedFrom());
+    const started = withoutOriginals(cursor.segments.read()).filter(
+      ({ number }) => number <= last.number,
+    );
+    if (started.at(-1)?.index !== cursor.segmentIndex) throw new StoreReplaced();
+    const { end } = contentsOf(store.shape, segmentsFrom(started, trimMark), last, cursor.offset);
+    return new JournalWriter(store.file, store.shape, { ...end, trimMark }, count);
+  }
+
+  /** Moves a writer from listSegments() to the cursor, which must still be in the same segment. */
+  continued(writer: JournalWriter): JournalWriter {
+    const { cursor, store } = this.#parts;
+    const { number, checksum } = cursor.last;
+    if (writer.end.number === number && writer.end.checksum === checksum) return writer;
+    const offset = cursor.endOffset - segmentOffset(cursor.segmentIndex, store.shape.segmentBytes);
+    writer.continueFrom({
+      offset,
+      number,
+      checksum,
+      last: cursor.offset,
+      mark: cursor.mark,
+      trimMark: 0,
+    });
+    return writer;
+  }
+
+  #writerInSegment(): JournalWriter {
+    const { last, segmentIndex } = this.#parts.cursor;
+    const known = this.#inSegment?.segments;
+    if (known?.index !== segmentIndex || known.count !== last.segments) this.#inSegment = undefined;
+    return this.continued((this.#inSegment ??= this.listSegments(last.segments)));
+  }
+
+  /** Syncs, and returns a writer that may begin or move segments. */
+  #syncedWriter(): JournalWriter {
+    const { file, shape } = this.#parts.store;
+    // Count BEFORE the sync. Other processes grow the file without the lock, and without syncing it.
+    const count = segmentsIn(file, shape.segmentBytes);
+    this.sync();
+    this.#inSegment = undefined;
+    return this.listSegments(count);
+  }
+
+  #write(writer: JournalWriter, changes: HeaderChanges, beginsSegment: boolean): void {
+    const { store, cursor, memory } = this.#parts;
+    const { last } = cursor;
+    let unsynced = this.#unsynced();
+    if (unsynced >= WINDOW - 1) {
+      this.sync();
+      unsynced = 0;
+    }
+    const {
+      trimMark = last.trimMark,
+      threads = last.threads,
+      window = WINDOW,
+      isTrimForced = false,
+    } = changes;
+    const { hasNoTrims = last.hasNoTrims === true || memory.sharedFile.trimsEnd() <= trimMark } =
+      changes;
+    const fields = { trimMark, threads, window, hasNoTrims, unsynced, isTrimForced };
+    try {
+      // Erase the end mark BEFORE there is a batch elsewhere, or readers would miss that batch.
+      if (beginsSegment && cursor.bytesLeft > 0)
+        writeFully(store.file, NO_END_MARK, cursor.endOffset);
+      writer.writeUnsynced(this.batch, fields, beginsSegment);
+    } catch (error) {
+      this.#inSegment = undefined;
+      if (isFailedSync(error) || !this.#isWrittenAfterAll()) throw error;
+      return;
+    }
+    const { number, checksum, last: offset } = writer.end;
+    const { bytes, positions } = this.batch;
+    const segments = writer.segments.count;
+    cursor.wrote(
+      {
+        checksum,
+        bytes,
+        before: last.checksum,
+        number,
+        first: cursor.mark,
+        trimMark,
+        positions,
+        threads,
+        segments,
+        window,
+        hasNoTrims,
+        unsynced,
+        isTrimForced,
+      },
+      offset,
+    );
+    memory.journalStats[JournalStat.BYTES] += bytes;
+  }
+
+  /** Returns how many of the batches up to the last one may not be durable. */
+  #unsynced(): number {
+    const { number, unsynced = 0 } = this.#parts.cursor.last;
+    return Math.max(0, Math.min(unsynced + 1, number - this.#progress.durableBatch()));
+  }
+
+  /** After a failed write, returns true if the whole batch has reached the file. Other processes may have it. */
+  #isWrittenAfterAll(): boolean {
+    const { cursor } = this.#parts;
+    const { number } = cursor.last;
+    while (!cursor.advance(NO_VISITOR));
+    return cursor.last.number > number;
+  }
+}

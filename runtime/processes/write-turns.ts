@@ -1,0 +1,145 @@
+/**
+ * Takes the write lock of a shared store for one thread. The system's own wait for a lock has no timeout, and
+ * would freeze the event loop for as long as the holder is stopped. So threads poll.
+ *
+ * A transaction that has had a conflict can reserve the next batch, by storing a duration in the end mark.
+ * Other writers then wait until that batch is written, or the duration has passed. A reservation is advisory
+ * and needs no lock, so a transaction function that hangs, or whose process stops, delays other writers once.
+ */
+import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import type { BatchCursor } from '../journal/batch-cursor.ts';
+import { FROZEN_MS, isFrozen, type ProcessRecord } from '../journal/process-files.ts';
+import { Deadline, RepairBackoff } from '../log/deadline.ts';
+import { diskError } from '../log/disk-error.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { Procedure } from '../log/procedure.ts';
+import type { StoreAccess } from './store-access.ts';
+
+/** The pause between two attempts of tryLockBriefly(), and the most pauses in one call. */
+const [NAP_MS, NAPS_MAX] = [0.1, 12];
+/** How often a read that waits for a change checks whether a frozen process holds the lock. */
+const FROZEN_POLL_MS = 50;
+
+/** What WriteTurns needs from StoreGateway. */
+interface Gateway {
+  readonly cursor: BatchCursor;
+  readonly isClosed: boolean;
+  readonly hasJoined: boolean;
+  readonly isReadWaiting: boolean;
+  trySync(): boolean;
+}
+
+export class WriteTurns {
+  /** The number of the batch whose end mark holds this thread's reservation, or -1. */
+  reservedAt = -1;
+  readonly #client: LogClient;
+  readonly #access: StoreAccess;
+  readonly #gateway: Gateway;
+  /** The number of the last batch when this thread first had to wait after that batch, and the time then. */
+  #waitingAt = -1;
+  #waitingSinceMs = 0;
+  #checkedMs = 0;
+
+  constructor(client: LogClient, access: StoreAccess, gateway: Gateway) {
+    this.#client = client;
+    this.#access = access;
+    this.#gateway = gateway;
+  }
+
+  /**
+   * Takes the lock and follows the file to its end. Returns false, without the lock, if that is not possible
+   * at once. Throws if the log accepts no more changes.
+   */
+  tryLock(): boolean {
+    const gateway = this.#gateway;
+    const { sequencer, storeProgress } = this.#client.memory;
+    if (gateway.isClosed) throw diskError(JOURNAL_ENDED, 'nothing was changed');
+    if (!gateway.hasJoined || !this.#access.tryLock()) return false;
+    let isReady = false;
+    try {
+      // Check AFTER taking the lock: the owner sets the reason, and THEN takes the lock for its last sync.
+      const reason = sequencer.rejectReason();
+      if (reason !== 0) throw diskError(reason, 'nothing was changed');
+      storeProgress?.setHolding(gateway.cursor.last.checksum | 1);
+      isReady = gateway.trySync() && !this.#isReservedByOther();
+    } finally {
+      if (!isReady) this.unlock();
+    }
+    return isReady;
+  }
+
+  /** Like tryLock(), but blocks the thread for a millisecond or two if the lock is taken. */
+  tryLockBriefly(): boolean {
+    if (this.tryLock()) return true;
+    // Do not delay a reconfiguration, and do not wait again for a lock that is taken for long.
+    if (this.#client.flight.depth > 0 || this.#waitingAt === this.#gateway.cursor.last.number)
+      return false;
+    for (let naps = 0; naps < NAPS_MAX; naps++) {
+      this.#access.nap(NAP_MS);
+      // Follow the file now, so that less is left to do with the lock.
+      if (this.#gateway.trySync() && !this.#isReservedByOther() && this.tryLock()) return true;
+    }
+    return false;
+  }
+
+  unlock(): void {
+    this.#client.memory.storeProgress?.setHolding(0);
+    this.#access.unlock();
+  }
+
+  /** Waits for the lock, and calls `action` with it. Throws ERR_TIMEOUT, or like tryLock(). */
+  *withLock<T>(action: () => T, deadline = new Deadline(this.#client)): Procedure<T> {
+    for (const backoff = new RepairBackoff(this.#client); !this.tryLock(); yield* backoff.pause()) {
+      this.#gateway.trySync();
+      this.#checkTimeout(deadline);
+    }
+    try {
+      return action();
+    } finally {
+      this.unlock();
+    }
+  }
+
+  #isReservedByOther(): boolean {
+    const { reservedMs = 0, last } = this.#gateway.cursor;
+    return reservedMs > 0 && last.number !== this.reservedAt && this.#waitedMs() < reservedMs;
+  }
+
+  /** Returns how long this thread has been waiting since the last batch was written. */
+  #waitedMs(): number {
+    const [{ number }, nowMs] = [this.#gateway.cursor.last, this.#client.context.now()];
+    if (number !== this.#waitingAt) [this.#waitingAt, this.#waitingSinceMs] = [number, nowMs];
+    return nowMs - this.#waitingSinceMs;
+  }
+
+  /**
+   * Throws ERR_TIMEOUT at the deadline. A read waits for its thread's earlier changes, so these changes fail
+   * earlier if the holder of the lock is frozen.
+   */
+  #checkTimeout(deadline: Deadline): void {
+    const isLong = this.#waitedMs() >= FROZEN_MS;
+    if (deadline.passed) throw blockedError(this.#access.processes());
+    if (!isLong || !this.#gateway.isReadWaiting) return;
+    const nowMs = this.#client.context.now();
+    if (nowMs - this.#checkedMs < FROZEN_POLL_MS) return;
+    const processes = this.#access.processes();
+    if (processes.some(isFrozen)) throw blockedError(processes);
+    this.#checkedMs = nowMs;
+  }
+}
+
+/** The error for a writer that cannot get the lock. It names the processes that may be holding it. */
+export function blockedError(processes: readonly ProcessRecord[]): TangoError {
+  const writing = processes.filter((record) => record.blocksWriters && !isFrozen(record));
+  const suspects = writing.length > 0 ? writing : processes.filter(isFrozen);
+  if (suspects.length === 0)
+    return new TangoError(
+      'ERR_TIMEOUT',
+      "the store's write lock did not become free, so nothing was changed",
+    );
+  const text =
+    "a process is frozen or stalled while it holds the store's write lock, so nothing was changed";
+  const pids = suspects.map(({ pid }) => pid).join(',');
+  return new TangoError('ERR_TIMEOUT', `${text}: pid=${pids}; resume or kill that process`);
+}

@@ -1,0 +1,104 @@
+/**
+ * What the threads of one process know about a store that processes share (runtime/processes/). Any thread
+ * may write any field, and dying at any point only leaves a field out of date.
+ *
+ *    0 +---------------------------------------------------------------+
+ *      | the fields below, 64 bits each                                |
+ *  128 +---------------------------------------------------------------+
+ *      | the current holding of the write lock, or 0 (32 bit)          |
+ *      +---------------------------------------------------------------+
+ */
+import { LONG_BYTES, loadLong, raiseLong, storeLong, WORD_BYTES } from './words.ts';
+
+const [CURSOR, DURABLE_BATCH, TRIM_MARK, RETAINED_FROM, DIRECTORY_END, DISK_FREE_TOTAL] = [
+  0, 8, 9, 10, 11, 12,
+];
+const LONGS = 16;
+
+export function allocateStoreProgress(): SharedArrayBuffer {
+  return new SharedArrayBuffer(LONGS * LONG_BYTES + WORD_BYTES);
+}
+
+export class StoreProgress {
+  readonly #longs: BigInt64Array;
+  readonly #holding: Int32Array;
+
+  constructor(buffer: SharedArrayBuffer) {
+    this.#longs = new BigInt64Array(buffer, 0, LONGS);
+    this.#holding = new Int32Array(buffer, LONGS * LONG_BYTES, 1);
+  }
+
+  /**
+   * Returns the file offset of a recent batch that this process has applied, or 0 until the process has
+   * joined. It is only a hint: the batch may have been overwritten since.
+   */
+  cursor(): number {
+    return loadLong(this.#longs, CURSOR);
+  }
+
+  setCursor(offset: number): void {
+    storeLong(this.#longs, CURSOR, offset);
+  }
+
+  /** Returns the number of a batch that is durable, as are all batches before it. */
+  durableBatch(): number {
+    return loadLong(this.#longs, DURABLE_BATCH);
+  }
+
+  raiseDurableBatch(number: number): void {
+    raiseLong(this.#longs, DURABLE_BATCH, number);
+  }
+
+  /**
+   * Returns the trim mark that the store records. The sequencer's trim mark lags behind it while threads of
+   * this process hold or pin earlier positions.
+   */
+  trimMark(): number {
+    return loadLong(this.#longs, TRIM_MARK);
+  }
+
+  /** Call it BEFORE the tail passes the batch that records the mark. */
+  raiseTrimMark(position: number): void {
+    raiseLong(this.#longs, TRIM_MARK, position);
+  }
+
+  /** Returns the lowest position that any process may still read. Segments below it can be reused. */
+  retainedFrom(): number {
+    return loadLong(this.#longs, RETAINED_FROM);
+  }
+
+  setRetainedFrom(position: number): void {
+    storeLong(this.#longs, RETAINED_FROM, position);
+  }
+
+  /** Returns the position after the last entry that may have dropped an object. */
+  directoryEnd(): number {
+    return loadLong(this.#longs, DIRECTORY_END);
+  }
+
+  /** Call it BEFORE the tail passes the entry. */
+  raiseDirectoryEnd(position: number): void {
+    raiseLong(this.#longs, DIRECTORY_END, position);
+  }
+
+  /** Returns what LogUsage.total() was when LogUsage.diskFree() was last measured. */
+  diskFreeTotal(): number {
+    return loadLong(this.#longs, DISK_FREE_TOTAL);
+  }
+
+  setDiskFreeTotal(total: number): void {
+    storeLong(this.#longs, DISK_FREE_TOTAL, total);
+  }
+
+  /**
+   * Returns 0 if no thread of this process holds the write lock. Otherwise it returns a value that differs
+   * between holdings, so that a long holding can be detected.
+   */
+  holding(): number {
+    return Atomics.load(this.#holding, 0);
+  }
+
+  setHolding(value: number): void {
+    Atomics.store(this.#holding, 0, value);
+  }
+}
