@@ -73,12 +73,12 @@ function buildProgram(): Command {
  * the command's modules are not loaded.
  */
 export async function loadCommandIfNamed(
-  [asked]: readonly string[],
+  [requested]: readonly string[],
   name: string,
   summary: string,
   make: () => Promise<Command>,
 ): Promise<Command> {
-  return asked === name ? await make() : new Command(name).summary(summary);
+  return requested === name ? await make() : new Command(name).summary(summary);
 }
 
 /** Describes a usage error in one sentence. */
@@ -89,10 +89,10 @@ function describeUsageError(
 ): string {
   const [, quoted = ''] = /'([^']*)'/.exec(error.message) ?? [];
   const name = args.find((arg) => !arg.startsWith('-'));
-  const command = program.commands.find((one) => one.name() === name) ?? program;
+  const command = program.commands.find((subcommand) => subcommand.name() === name) ?? program;
   switch (error.code) {
     case 'commander.unknownCommand': {
-      const names = program.commands.map((one) => one.name());
+      const names = program.commands.map((subcommand) => subcommand.name());
       return `tangolog has no command ${show(quoted)}${hint(quoted, names)}`;
     }
     case 'commander.unknownOption': {
@@ -107,7 +107,7 @@ function describeUsageError(
     case 'commander.excessArguments':
       return describeExcessArguments(command);
     case 'commander.missingArgument': {
-      const missing = command.registeredArguments.find((one) => one.name() === quoted);
+      const missing = command.registeredArguments.find((argument) => argument.name() === quoted);
       return `${command.name()} needs an argument: ${missing?.description}`;
     }
     default:
@@ -118,9 +118,9 @@ function describeUsageError(
 function describeExcessArguments(command: Command): string {
   const { length } = command.registeredArguments;
   const given = command.args.map(show).join(' ');
-  const most =
+  const allowed =
     length === 0 ? 'no arguments' : length === 1 ? 'one argument' : `${length} arguments`;
-  return `${command.name()} takes ${most}: ${given}`;
+  return `${command.name()} takes ${allowed}: ${given}`;
 }
 
 /** Returns a message suffix that suggests the closest known word, or lists all known words. */

@@ -26,7 +26,7 @@ export class Bank extends TangoObject<Transfer> {
 
   /** The sum of all balances. In a transaction, it conflicts with every transfer. */
   get total(): number {
-    return this.query(() => [...this.#balances.values()].reduce((sum, one) => sum + one, 0));
+    return this.query(() => [...this.#balances.values()].reduce((sum, value) => sum + value, 0));
   }
 
   /** The log position of the last transfer. */

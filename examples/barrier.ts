@@ -20,14 +20,14 @@ class DoubleBarrier {
   async enter(member: string): Promise<void> {
     const nodes = await this.#tango.namespace('example');
     await nodes.create(`${this.#path}/${member}`, undefined, { ephemeral: true });
-    const all = `${this.#path} ready`;
+    const readyPath = `${this.#path} ready`;
     // Wait for all members or for the "ready" node. That node is needed because a fast thread may leave
     // before a slow thread has counted the members.
     await this.#tango.until(() => {
-      if (nodes.exists(all) !== undefined) return true;
+      if (nodes.exists(readyPath) !== undefined) return true;
       return nodes.children(this.#path).length === this.#count ? true : undefined;
     });
-    await nodes.create(all).catch(() => {});
+    await nodes.create(readyPath).catch(() => {});
   }
 
   async leave(member: string): Promise<void> {
@@ -74,9 +74,9 @@ async function main(): Promise<void> {
   await tango.until(() => (nodes.children('/members').length < THREADS ? true : undefined));
   console.log(`one was killed: ${nodes.children('/members').join(' ')}`);
 
-  const ends = workers.slice(1).map((worker) => once(worker, 'exit'));
+  const exits = workers.slice(1).map((worker) => once(worker, 'exit'));
   for (const worker of workers) worker.postMessage('leave');
-  await Promise.all(ends);
+  await Promise.all(exits);
 }
 
 if (isMainThread) void main();

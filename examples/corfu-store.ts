@@ -76,9 +76,9 @@ export class CorfuStore {
       if (entry.position < this.#played) continue;
       this.#played = entry.position + 1;
       const { puts, tests } = decode(entry.payload) as CommitRecord;
-      const isPassed = ([key, version]: [string, Position]): boolean =>
+      const passes = ([key, version]: [string, Position]): boolean =>
         (this.#index.get(key) ?? -1) === version;
-      if (!Object.entries(tests).every(isPassed)) continue;
+      if (!Object.entries(tests).every(passes)) continue;
       for (const [key, position] of Object.entries(puts)) this.#index.set(key, position);
       this.#committed.add(entry.position);
     }
@@ -108,8 +108,8 @@ async function main(): Promise<void> {
   const [x, by] = await ours.multiGet(['x', 'by']);
   console.log(`x=${x}, and both clients agree: ${by === (await theirs.multiGet(['by']))[0]}`);
 
-  const then = ours.snapshot((first ?? 0) + 1);
-  console.log(`snapshot after the first put: ${JSON.stringify(await then.multiGet(['x', 'by']))}`);
+  const past = ours.snapshot((first ?? 0) + 1);
+  console.log(`snapshot after the first put: ${JSON.stringify(await past.multiGet(['x', 'by']))}`);
 }
 
 void main();

@@ -73,9 +73,9 @@ async function main(): Promise<void> {
   console.log(`on, and off again: ${whenOff > 100 ? 'some' : 'too few'} requests had it`);
   console.log(`${since <= WORKERS ? 'none' : since} since, and ${reported} changes were reported`);
 
-  const ends = workers.map((worker) => once(worker, 'exit'));
+  const exits = workers.map((worker) => once(worker, 'exit'));
   await tango.close();
-  await Promise.all(ends);
+  await Promise.all(exits);
 }
 
 /** Ignores ERR_CLOSED, which is how a worker learns that the program is ending. */

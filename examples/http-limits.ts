@@ -57,9 +57,9 @@ async function main(): Promise<void> {
   const allowed = statuses.filter((status) => status === 200).length;
   console.log(`${hits.value} requests to ${SERVERS} servers, counted together`);
   console.log(`${allowed} let through: 4 clients with a limit of ${LIMIT}`);
-  const ends = workers.map((worker) => once(worker, 'exit'));
+  const exits = workers.map((worker) => once(worker, 'exit'));
   for (const worker of workers) worker.postMessage('close');
-  await Promise.all(ends);
+  await Promise.all(exits);
 }
 
 async function statusOf(port: number, client: string): Promise<number | undefined> {

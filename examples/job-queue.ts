@@ -46,13 +46,13 @@ async function main(): Promise<void> {
   await workers[0].terminate();
 
   await tango.until(() => results.size === JOBS || undefined);
-  const right = [...results].filter(([n, sum]) => sum === sumOfDivisors(n)).length;
+  const correct = [...results].filter(([n, sum]) => sum === sumOfDivisors(n)).length;
   const { waiting, running } = sums.stats();
-  console.log(`${right} of ${JOBS} jobs done once each, ${waiting + running} left`);
+  console.log(`${correct} of ${JOBS} jobs done once each, ${waiting + running} left`);
 
-  const ends = workers.slice(1).map((worker) => once(worker, 'exit'));
+  const exits = workers.slice(1).map((worker) => once(worker, 'exit'));
   await tango.close();
-  await Promise.all(ends);
+  await Promise.all(exits);
 }
 
 function start(handle: TangoHandle): Worker {

@@ -58,9 +58,9 @@ async function main(): Promise<void> {
     `term ${TERMS + 1}: the last candidate leads; terms seen: ${[...work.keys()].join(' ')}`,
   );
 
-  const ends = [...threads.values()].map((worker) => once(worker, 'exit'));
+  const exits = [...threads.values()].map((worker) => once(worker, 'exit'));
   await tango.close();
-  await Promise.all(ends);
+  await Promise.all(exits);
 }
 
 /** Ignores ERR_CLOSED, which is how a worker learns that the program is ending. */

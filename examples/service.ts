@@ -11,16 +11,16 @@ import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import { attach, open, type Tango, type TangoHandle } from '../index.ts';
 
 const SESSION_MS = 3_600_000;
-const REQUESTS_A_MINUTE = 100;
+const REQUESTS_PER_MINUTE = 100;
 
 interface User {
   readonly score: number;
   readonly tags: readonly string[];
 }
 
-type Answer = [status: number, body?: unknown];
+type Reply = [status: number, body?: unknown];
 
-async function routesOf(tango: Tango): Promise<(request: IncomingMessage) => Promise<Answer>> {
+async function createHandler(tango: Tango): Promise<(request: IncomingMessage) => Promise<Reply>> {
   const users = await tango.map<string, User>('users', {
     indexes: { score: (user) => user.score, tag: { each: (user) => user.tags } },
   });
@@ -30,7 +30,7 @@ async function routesOf(tango: Tango): Promise<(request: IncomingMessage) => Pro
   const mail = await tango.jobs<string>('mail');
 
   /** Creates the user, the session and the welcome job. It runs in a transaction. */
-  function signUp(name: string, tags: string[]): Answer {
+  function signUp(name: string, tags: string[]): Reply {
     if (users.has(name)) return [409];
     const token = randomUUID();
     users.setSync(name, { score: 0, tags });
@@ -50,12 +50,12 @@ async function routesOf(tango: Tango): Promise<(request: IncomingMessage) => Pro
     const name = sessions.get(headers.authorization ?? '');
     if (name === undefined) return [401];
     const used = await hits.update(name, (count = 0) => count + 1, { ttlMs: 60_000 });
-    if (used > REQUESTS_A_MINUTE) return [429];
+    if (used > REQUESTS_PER_MINUTE) return [429];
     switch (route) {
       case 'POST /points': {
         const points = Number(query.get('add'));
         if (!Number.isSafeInteger(points)) return [400];
-        const user = await users.update(name, (one) => ({ ...one!, score: one!.score + points }));
+        const user = await users.update(name, (old) => ({ ...old!, score: old!.score + points }));
         return [200, user.score];
       }
       case 'GET /me': {
@@ -64,12 +64,12 @@ async function routesOf(tango: Tango): Promise<(request: IncomingMessage) => Pro
       }
       case 'GET /top': {
         const best = users.range({ index: 'score', reverse: true, limit: 10 });
-        return [200, Array.from(best, ([one, { score }]) => [one, score])];
+        return [200, Array.from(best, ([key, { score }]) => [key, score])];
       }
       case 'GET /tagged': {
         const tag = query.get('tag') ?? '';
         const tagged = users.range({ index: 'tag', gte: tag, lte: tag, limit: 10 });
-        return [200, Array.from(tagged, ([one]) => one)];
+        return [200, Array.from(tagged, ([key]) => key)];
       }
       default:
         return [404];
@@ -100,10 +100,12 @@ function startWorker(tango: Tango): Worker {
 
 async function main(directory?: string, port = '0'): Promise<void> {
   await using tango = await open({ directory });
-  const answer = await routesOf(tango);
+  const handleRequest = await createHandler(tango);
   const worker = startWorker(tango);
   await using server = createServer(async (request, response) => {
-    const [status, body = ''] = await answer(request).catch((error): Answer => [500, error.code]);
+    const [status, body = ''] = await handleRequest(request).catch(
+      (error): Reply => [500, error.code],
+    );
     response.statusCode = status;
     response.end(typeof body === 'string' ? body : JSON.stringify(body));
   });
@@ -115,20 +117,22 @@ async function main(directory?: string, port = '0'): Promise<void> {
 }
 
 async function runDemo(base: string, tango: Tango, worker: Worker): Promise<void> {
-  const ask = async (method: string, path: string, authorization = ''): Promise<string> => {
+  const send = async (method: string, path: string, authorization = ''): Promise<string> => {
     const response = await fetch(base + path, { method, headers: { authorization } });
     return response.ok ? response.text() : `${response.status}`;
   };
   const inboxes = await tango.map('inboxes');
-  const ann = await ask('POST', '/users?name=ann&tag=chess&tag=go');
+  const ann = await send('POST', '/users?name=ann&tag=chess&tag=go');
   await tango.until(() => inboxes.get('ann'));
   await worker.terminate();
-  await ask('POST', '/points?add=5', await ask('POST', '/users?name=bob&tag=chess'));
-  for (const path of ['/me', '/top', '/tagged?tag=go']) console.log(await ask('GET', path, ann));
-  for (let i = 0; i < REQUESTS_A_MINUTE; i++) await ask('GET', '/me', ann);
-  console.log(`too many: ${await ask('GET', '/me', ann)}, no session: ${await ask('GET', '/me')}`);
+  await send('POST', '/points?add=5', await send('POST', '/users?name=bob&tag=chess'));
+  for (const path of ['/me', '/top', '/tagged?tag=go']) console.log(await send('GET', path, ann));
+  for (let i = 0; i < REQUESTS_PER_MINUTE; i++) await send('GET', '/me', ann);
+  console.log(
+    `too many: ${await send('GET', '/me', ann)}, no session: ${await send('GET', '/me')}`,
+  );
   console.log(`from the next worker: ${await tango.until(() => inboxes.get('bob'))}`);
-  console.log(/^tangolog_threads .*/m.exec(await ask('GET', '/metrics'))?.[0]);
+  console.log(/^tangolog_threads .*/m.exec(await send('GET', '/metrics'))?.[0]);
 }
 
 if (isMainThread) void main(process.argv[2], process.argv[3]);

@@ -28,10 +28,10 @@ async function main(): Promise<void> {
   console.log(`now: ${describe([...items])}, ${orders.length} orders`);
 
   // All objects of a snapshot show the same log position, so they are consistent with each other.
-  const then = await tango.at(evening);
-  const itemsThen = await then.map<string, Item>('items');
+  const snapshot = await tango.at(evening);
+  const itemsThen = await snapshot.map<string, Item>('items');
   console.log(
-    `in the evening: ${describe([...itemsThen])}, ${(await then.list('orders')).length} orders`,
+    `in the evening: ${describe([...itemsThen])}, ${(await snapshot.list('orders')).length} orders`,
   );
   const atOpening = await (await tango.at(opening)).map<string, Item>('items');
   console.log(`at opening: ${describe([...atOpening])}`);

@@ -102,20 +102,24 @@ export class Faults {
       victim === 'sequencer' ? before.sequencer : unitActor(unit),
     );
     const units = new ProjectionMap(before).units();
-    const hostedUnits = units.filter((one) => hostThreadOf(memory, unitActor(one)) === hostThread);
+    const hostedUnits = units.filter((id) => hostThreadOf(memory, unitActor(id)) === hostThread);
     const withSequencer = hostThreadOf(memory, before.sequencer) === hostThread;
     const killMs = processMs();
     this.#setStatus(`${killed} killed`);
     await tango.kill(victim === 'sequencer' ? 'sequencer' : unit);
-    const answer = await this.#untilReconfigured(before.epoch);
-    const outcome = describeOutcome(memory, { victim, unit, hostedUnits, withSequencer }, answer);
+    const projection = await this.#untilReconfigured(before.epoch);
+    const outcome = describeOutcome(
+      memory,
+      { victim, unit, hostedUnits, withSequencer },
+      projection,
+    );
     const gap = await this.#measureGap(killMs);
     this.#setStatus(`${killed} killed, gap ${gap}`);
     await untilRecovered(memory, () => this.#isLate());
-    const whole = `${gap} without service, recovered after ${(processMs() - killMs).toFixed(0)} ms`;
+    const timing = `${gap} without service, recovered after ${(processMs() - killMs).toFixed(0)} ms`;
     const after = latestProjection(memory);
     const chains = `chains ${formatChains(before)} → ${formatChains(after)}`;
-    const what = `${killed} killed: ${whole}; ${outcome}; epoch ${before.epoch} → ${after.epoch}, ${chains}`;
+    const what = `${killed} killed: ${timing}; ${outcome}; epoch ${before.epoch} → ${after.epoch}, ${chains}`;
     this.injected.push({ atMs, what });
   }
 
@@ -167,10 +171,10 @@ interface KilledThread {
 }
 
 /** Describes which actors died and how they were replaced, based on the first projection after the kill. */
-function describeOutcome(memory: LogMemory, dead: KilledThread, answer: Projection): string {
+function describeOutcome(memory: LogMemory, dead: KilledThread, projection: Projection): string {
   const { victim, unit, hostedUnits, withSequencer } = dead;
-  const map = new ProjectionMap(answer);
-  const others = hostedUnits.filter((guest) => victim === 'sequencer' || guest !== unit);
+  const map = new ProjectionMap(projection);
+  const others = hostedUnits.filter((id) => victim === 'sequencer' || id !== unit);
   const diedTogether = withSequencer && victim !== 'sequencer' ? ['the sequencer'] : [];
   if (others.length > 0) diedTogether.push(formatUnits(others));
   const parts = [
@@ -179,18 +183,14 @@ function describeOutcome(memory: LogMemory, dead: KilledThread, answer: Projecti
       : 'alone on its thread',
   ];
   if (withSequencer)
-    parts.push(`the new sequencer started on ${hostThreadName(memory, answer.sequencer)}`);
-  const preserved = hostedUnits.filter((guest) => map.has(guest));
-  for (const hostThread of new Set(
-    preserved.map((guest) => hostThreadName(memory, unitActor(guest))),
-  )) {
-    const there = preserved.filter(
-      (guest) => hostThreadName(memory, unitActor(guest)) === hostThread,
-    );
-    parts.push(`memory of ${formatUnits(there)} preserved, now on ${hostThread}`);
+    parts.push(`the new sequencer started on ${hostThreadName(memory, projection.sequencer)}`);
+  const preserved = hostedUnits.filter((id) => map.has(id));
+  for (const hostThread of new Set(preserved.map((id) => hostThreadName(memory, unitActor(id))))) {
+    const onThread = preserved.filter((id) => hostThreadName(memory, unitActor(id)) === hostThread);
+    parts.push(`memory of ${formatUnits(onThread)} preserved, now on ${hostThread}`);
   }
-  const left = hostedUnits.filter((guest) => !map.has(guest));
-  if (left.length > 0) parts.push(`${formatUnits(left)} replaced by a spare`);
+  const replaced = hostedUnits.filter((id) => !map.has(id));
+  if (replaced.length > 0) parts.push(`${formatUnits(replaced)} replaced by a spare`);
   return parts.join('; ');
 }
 

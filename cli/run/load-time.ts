@@ -7,8 +7,8 @@ const POLL_MS = 10;
 export class LoadTime {
   readonly totalMs: number;
   readonly #stop: AbortSignal;
-  #beforeMs = 0;
-  #startMs = 0;
+  #earlierRoundsMs = 0;
+  #roundStartMs = 0;
 
   /** Aborting `stop` ends the load early. */
   constructor(seconds: number, stop: AbortSignal) {
@@ -17,8 +17,8 @@ export class LoadTime {
   }
 
   get elapsedMs(): number {
-    const round = this.#startMs === 0 ? 0 : performance.now() - this.#startMs;
-    return this.#beforeMs + round;
+    const round = this.#roundStartMs === 0 ? 0 : performance.now() - this.#roundStartMs;
+    return this.#earlierRoundsMs + round;
   }
 
   get isOver(): boolean {
@@ -30,7 +30,7 @@ export class LoadTime {
   }
 
   begin(): void {
-    this.#startMs = performance.now();
+    this.#roundStartMs = performance.now();
   }
 
   /** Polls `shouldEnd`, and resolves when it returns true or the time is up. */
@@ -39,7 +39,7 @@ export class LoadTime {
   }
 
   end(): void {
-    this.#beforeMs = this.elapsedMs;
-    this.#startMs = 0;
+    this.#earlierRoundsMs = this.elapsedMs;
+    this.#roundStartMs = 0;
   }
 }

@@ -82,11 +82,11 @@ export async function untilRecovered(memory: LogMemory, isLate: () => boolean): 
 
 /** Resolves once the decided mark reaches the current tail. The hole filler lags behind a fast load. */
 export async function untilDecided({ sequencer }: LogMemory): Promise<void> {
-  const loaded = sequencer.tail();
-  const lateMs = performance.now() + DECIDED_MS_MAX;
-  while (sequencer.decidedMark() < loaded) {
-    if (performance.now() > lateMs)
-      throw new Error(`timed out waiting for the decided mark: tail=${loaded}`);
+  const tail = sequencer.tail();
+  const deadlineMs = performance.now() + DECIDED_MS_MAX;
+  while (sequencer.decidedMark() < tail) {
+    if (performance.now() > deadlineMs)
+      throw new Error(`timed out waiting for the decided mark: tail=${tail}`);
     await setTimeout(POLL_MS);
   }
 }

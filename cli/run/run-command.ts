@@ -151,7 +151,7 @@ async function runLog(flags: RunFlags): Promise<void> {
       `${window} appends in flight per thread`,
       count(streams, 'shared stream'),
     ],
-    run: (one, stop) => runLogJob({ ...options, ...one }, process.stdout, stop),
+    run: (share, stop) => runLogJob({ ...options, ...share }, process.stdout, stop),
     verdict: (entries) =>
       `${grouped(entries)} entries verified on every replica and in every stream`,
     rates: ['appended/s', 'played/s', 'bytes/s'],
@@ -173,7 +173,7 @@ async function runMoney(flags: RunFlags): Promise<void> {
       `${count(flags.accounts, 'account')} with ${OPENING_BALANCE} each`,
       `${count(window, 'transfer')} in flight per thread`,
     ],
-    run: (one, stop) => runMoneyJob({ ...options, ...one }, process.stdout, stop),
+    run: (share, stop) => runMoneyJob({ ...options, ...share }, process.stdout, stop),
     verdict: (transfers) =>
       `${count(transfers, 'transfer')} verified, each applied exactly once, and the sum never changed`,
     rates: ['transfers/s'],
@@ -183,7 +183,7 @@ async function runMoney(flags: RunFlags): Promise<void> {
 interface Workload {
   /** Phrases that describe the workload in the report's header. */
   readonly what: readonly string[];
-  run(one: Pick<RunOptions, 'link' | 'seconds'>, stop: AbortSignal): Promise<LinkReport>;
+  run(share: Pick<RunOptions, 'link' | 'seconds'>, stop: AbortSignal): Promise<LinkReport>;
   verdict(verified: number): string;
   /** The column headings of the workload's rates. */
   readonly rates: readonly string[];
@@ -226,9 +226,9 @@ function checkSizes(flags: RunFlags, entryBytes: number): void {
     throw new UsageError(text);
   }
   if (fits(nominalBytes(flags), threads, entryBytes)) return;
-  let least = UNIT_BYTES_MIN;
-  while (least < LOG_BYTES.max && !fits(least, threads, entryBytes)) least *= 2;
-  const range = `from ${showBytes(least)} to ${showBytes(LOG_BYTES.max)}`;
+  let minimum = UNIT_BYTES_MIN;
+  while (minimum < LOG_BYTES.max && !fits(minimum, threads, entryBytes)) minimum *= 2;
+  const range = `from ${showBytes(minimum)} to ${showBytes(LOG_BYTES.max)}`;
   const entries = flags.workload === 'log' ? ` and --entry-bytes=${entryBytes}` : '';
   const why = `with --threads=${threads}${entries}`;
   throw new UsageError(`--log-bytes must be ${range} ${why}: --log-bytes=${showBytes(logBytes)}`);

@@ -117,8 +117,8 @@ export abstract class RunJob<
   /** Verifies the round while all load threads are paused. */
   protected abstract verify(): Promise<void>;
   /** Discards the verified data to free space for the next round. */
-  protected abstract forget(): Promise<void>;
-  protected abstract figures(full: string): ProgressParts;
+  protected abstract discardVerified(): Promise<void>;
+  protected abstract progressParts(logSize: string): ProgressParts;
 
   /**
    * Runs until the time is up or `stop` is aborted. Rejects if a check or a thread fails. All load threads
@@ -135,10 +135,10 @@ export abstract class RunJob<
         await this.verify();
         this.#rounds++;
         if (this.time.isOver) break;
-        await this.forget();
+        await this.discardVerified();
         this.#phase = 'load';
       }
-      await this.threads.leave();
+      await this.threads.close();
     } finally {
       progress.stop();
       await this.threads.terminate();
@@ -181,7 +181,7 @@ export abstract class RunJob<
   }
 
   #describe(): string {
-    const { rates, others } = this.figures(this.#describeSize());
+    const { rates, others } = this.progressParts(this.#describeSize());
     const { status } = this.faults;
     return [
       `${(this.time.elapsedMs / 1000).toFixed(1).padStart(5)} s`,

@@ -88,13 +88,13 @@ export class RunThreads<
   }
 
   /** Asks every thread to detach and exit, and terminates any thread that does not. */
-  async leave(): Promise<void> {
+  async close(): Promise<void> {
     await Promise.all(
       this.#threads.map(async (thread) => {
-        const late = setTimeout(() => thread.kill(), EXIT_MS_MAX);
+        const timer = setTimeout(() => thread.kill(), EXIT_MS_MAX);
         // The run is already verified, so a thread that fails now does not change its result.
         await thread.close().catch(() => {});
-        clearTimeout(late);
+        clearTimeout(timer);
       }),
     );
   }

@@ -34,11 +34,11 @@ export interface RunThreadControl {
 
 /** The base class of one thread's load, which runs until it is paused. */
 export abstract class Load<Workload, Name extends string> implements RunThreadControl {
-  protected readonly parts: LoadContext<Workload, Name>;
+  protected readonly context: LoadContext<Workload, Name>;
   protected isLoading = false;
 
-  constructor(parts: LoadContext<Workload, Name>) {
-    this.parts = parts;
+  constructor(context: LoadContext<Workload, Name>) {
+    this.context = context;
   }
 
   pause(): void {
@@ -49,21 +49,21 @@ export abstract class Load<Workload, Name extends string> implements RunThreadCo
    * Starts the loops, and resolves when all have returned. Each loop must return once `isLoading` is false.
    */
   protected async loadUntilPause(loops: () => Promise<void>[]): Promise<void> {
-    this.parts.marks.mark(performance.now());
+    this.context.marks.mark(performance.now());
     this.isLoading = true;
     try {
       await Promise.all(loops());
     } finally {
       this.isLoading = false;
     }
-    this.parts.counters.publish();
+    this.context.counters.publish();
   }
 
   /** Records the acknowledgement of an operation that started at `startMs`. */
   protected acknowledged(startMs: number): void {
     const nowMs = performance.now();
-    recordLatency(this.parts.latency, nowMs - startMs);
-    this.parts.marks.mark(nowMs);
+    recordLatency(this.context.latency, nowMs - startMs);
+    this.context.marks.mark(nowMs);
   }
 }
 
@@ -74,7 +74,7 @@ export abstract class Load<Workload, Name extends string> implements RunThreadCo
 export function serveLoad<Workload, const Names extends readonly string[]>(
   names: Names,
   make: (
-    parts: LoadContext<Workload, Names[number]>,
+    context: LoadContext<Workload, Names[number]>,
   ) => RunThreadControl | Promise<RunThreadControl>,
 ): Promise<void> {
   return serveControl(async () => {

@@ -1,6 +1,6 @@
 /** The `tangolog simulate` command: its options, its help, and the loop over the seeds. */
 import { basename, relative } from 'node:path';
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate } from 'node:timers/promises';
 import { Command } from 'commander';
 import {
   runSeed,
@@ -105,7 +105,7 @@ export async function simulate(
   signal: AbortSignal,
 ): Promise<SimulateReport> {
   const limits = { ...(trace && { traceLines: TRACE_LINES }), ...(steps && { steps }) };
-  const how: SeedRun = { name: 'simulate', run, ...limits };
+  const seedRun: SeedRun = { name: 'simulate', run, ...limits };
   const totals = new Totals(rareEvents);
   let last: SeedOutcome | undefined;
   let failure: SeedFailure | undefined;
@@ -114,9 +114,9 @@ export async function simulate(
   const progress = new Progress(stream, () => describeProgress(totals, seeds, seconds()));
   try {
     for (let done = 0; done < seeds && !signal.aborted; done++) {
-      last = runSeed(from + done, how);
+      last = runSeed(from + done, seedRun);
       totals.add(last);
-      await turn();
+      await setImmediate();
     }
   } catch (error) {
     if (!(error instanceof SeedFailure)) throw error;

@@ -56,7 +56,7 @@ export function summarise(options: SimulateOptions, report: SimulateReport): str
     ...tallyTable('fault', totals.faults, single),
     ...tallyTable('rare event', totals.marks, single),
     formatTotals(options, report),
-    ...cutShort(totals, options),
+    ...cutShortLines(totals, options),
     `trace hash ${totals.traceHash}`,
     ...(failure === undefined ? ['ok'] : []),
   ].join('\n');
@@ -64,15 +64,15 @@ export function summarise(options: SimulateOptions, report: SimulateReport): str
 
 function formatTotals({ seeds, single }: SimulateOptions, report: SimulateReport): string {
   const { totals, seconds, stoppedEarly } = report;
-  const did = [
+  const work = [
     count(totals.steps, 'event'),
     `${formatNumber(totals.virtualMs / 1000)} s of virtual time`,
   ];
-  const took = `in ${humanise(seconds * 1e9, 'ns')}`;
-  if (single) return `${did.join(', ')}, ${took}`;
+  const duration = `in ${humanise(seconds * 1e9, 'ns')}`;
+  if (single) return `${work.join(', ')}, ${duration}`;
   const early = stoppedEarly ? `, stopped early: ${formatNumber(seeds)} were planned` : '';
   const rate = `${formatNumber(totals.seeds / seconds)} seeds/s`;
-  return `${count(totals.seeds, 'seed')}, ${did.join(', ')}, ${took}, ${rate}${early}`;
+  return `${count(totals.seeds, 'seed')}, ${work.join(', ')}, ${duration}, ${rate}${early}`;
 }
 
 /** Formats the tallies, most frequent first. For a single seed, omits the rows that never occurred. */
@@ -89,10 +89,10 @@ function tallyTable(head: string, tallies: ReadonlyMap<string, Tally>, single: b
   return [textTable([head, 'times', ...(single ? [] : ['in seeds'])], rows), ''];
 }
 
-function cutShort(totals: Totals, { single }: SimulateOptions): string[] {
+function cutShortLines(totals: Totals, { single }: SimulateOptions): string[] {
   if (totals.cutShort === 0) return [];
-  const who = single ? '' : `${count(totals.cutShort, 'seed')} `;
-  return [`${who}cut short by --steps, without the checks at the end of a seed`];
+  const subject = single ? '' : `${count(totals.cutShort, 'seed')} `;
+  return [`${subject}cut short by --steps, without the checks at the end of a seed`];
 }
 
 /**
@@ -108,18 +108,18 @@ export function explainFailure(
   const steps = trace === '' ? [] : ['the last steps, in virtual time:', trace];
   return [
     `seed ${seed} failed: ${reason}`,
-    ...(includeTrace ? [...steps, ...thrownAt(cause)] : []),
+    ...(includeTrace ? [...steps, ...stackFramesOf(cause)] : []),
     `repeat: ${command}`,
   ].join('\n');
 }
 
 /** Returns the stack frames of the error's root cause. */
-function thrownAt(error: unknown): string[] {
+function stackFramesOf(error: unknown): string[] {
   let origin = error;
   while (origin instanceof Error && origin.cause instanceof Error) origin = origin.cause;
   if (!(origin instanceof Error)) return [];
-  const places = origin.stack?.split('\n').filter((line) => /^ +at /.test(line)) ?? [];
-  return places.length === 0 ? [] : ['thrown:', ...places];
+  const frames = origin.stack?.split('\n').filter((line) => /^ +at /.test(line)) ?? [];
+  return frames.length === 0 ? [] : ['thrown:', ...frames];
 }
 
 function formatNumber(number: number): string {

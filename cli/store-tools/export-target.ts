@@ -9,10 +9,10 @@ import { SIGNALS } from '../interrupts.ts';
 import { UsageError } from '../text/option-values.ts';
 
 type Write = (piece: string | Uint8Array) => Promise<void>;
-type Use<T> = (write: Write) => Promise<T>;
+type Producer<T> = (write: Write) => Promise<T>;
 
 /** Calls `use` with a write function. The file appears only if `use` succeeds. */
-type Target = <T>(use: Use<T>) => Promise<T>;
+type Target = <T>(produce: Producer<T>) => Promise<T>;
 
 /**
  * Returns the target of an export. Throws UsageError if the file is inside the store's directory.
@@ -20,19 +20,21 @@ type Target = <T>(use: Use<T>) => Promise<T>;
  * @param file The output file, or undefined for standard output.
  * @param isZipped Whether to compress even if the file name does not end in .gz.
  */
-export function writingTo(directory: string, file?: string, isZipped = false): Target {
-  if (file === undefined) return (use) => (isZipped ? withGzip(toOutput, use) : use(toOutput));
+export function exportTarget(directory: string, file?: string, isZipped = false): Target {
+  if (file === undefined)
+    return (produce) => (isZipped ? withGzip(writeToStdout, produce) : produce(writeToStdout));
   const path = existsSync(file) ? realpathSync(file) : resolve(file);
-  const own = existsSync(directory) ? realpathSync(directory) : resolve(directory);
+  const storePath = existsSync(directory) ? realpathSync(directory) : resolve(directory);
   const folder = existsSync(dirname(path)) ? realpathSync(dirname(path)) : dirname(path);
-  if (`${folder}${sep}`.startsWith(`${own}${sep}`)) {
+  if (`${folder}${sep}`.startsWith(`${storePath}${sep}`)) {
     throw new UsageError(`the file must be outside the store's directory: file=${file}`);
   }
   // A pipe or a device cannot be replaced by renaming, so it is written directly.
   const isSpecial = existsSync(path) && !statSync(path).isFile();
   const toPath = isSpecial ? toFile : replaceAtomically;
   const isGzip = isZipped || /\.gz$/i.test(path);
-  return (use) => toPath(path, file, (write) => (isGzip ? withGzip(write, use) : use(write)));
+  return (produce) =>
+    toPath(path, file, (write) => (isGzip ? withGzip(write, produce) : produce(write)));
 }
 
 /** Returns the message of a system error without the system call and path. */
@@ -40,12 +42,12 @@ export function reasonOf(error: unknown): string {
   return (error as Error).message.replace(/, \w+(?: '.*')?$/s, '');
 }
 
-async function toOutput(piece: string | Uint8Array): Promise<void> {
+async function writeToStdout(piece: string | Uint8Array): Promise<void> {
   if (!process.stdout.write(piece)) await once(process.stdout, 'drain');
 }
 
 /** Calls `use` with a write function that compresses its input and passes the result to `write`. */
-async function withGzip<T>(write: Write, use: Use<T>): Promise<T> {
+async function withGzip<T>(write: Write, produce: Producer<T>): Promise<T> {
   const gzip = createGzip();
   const written = pipeline(gzip, async (pieces: AsyncIterable<Uint8Array>) => {
     for await (const piece of pieces) await write(piece);
@@ -53,7 +55,7 @@ async function withGzip<T>(write: Write, use: Use<T>): Promise<T> {
   // Prevents an unhandled rejection if `use` fails before the promise is awaited below.
   written.catch(() => {});
   try {
-    const result = await use(async (piece) => {
+    const result = await produce(async (piece) => {
       // After a failed write, 'drain' never fires.
       if (!gzip.write(piece)) await Promise.race([once(gzip, 'drain'), written]);
     });
@@ -66,7 +68,7 @@ async function withGzip<T>(write: Write, use: Use<T>): Promise<T> {
 }
 
 /** Writes a temporary file and renames it to `path`. `name` is the file name for error messages. */
-async function replaceAtomically<T>(path: string, name: string, use: Use<T>): Promise<T> {
+async function replaceAtomically<T>(path: string, name: string, produce: Producer<T>): Promise<T> {
   const unfinished = join(dirname(path), `.${basename(path)}.${process.pid}.unfinished`);
   const onSignal = (signal: NodeJS.Signals): void => {
     rmSync(unfinished, { force: true });
@@ -75,7 +77,7 @@ async function replaceAtomically<T>(path: string, name: string, use: Use<T>): Pr
   };
   for (const signal of SIGNALS) process.once(signal, onSignal);
   try {
-    const result = await toFile(unfinished, name, use);
+    const result = await toFile(unfinished, name, produce);
     await rename(unfinished, path);
     return result;
   } finally {
@@ -84,16 +86,16 @@ async function replaceAtomically<T>(path: string, name: string, use: Use<T>): Pr
   }
 }
 
-async function toFile<T>(path: string, name: string, use: Use<T>): Promise<T> {
-  const wrong = (error: unknown): string =>
+async function toFile<T>(path: string, name: string, produce: Producer<T>): Promise<T> {
+  const describeFailure = (error: unknown): string =>
     `the file cannot be written: file=${name}: ${reasonOf(error)}`;
   const file: FileHandle = await open(path, 'w').catch((error) => {
-    throw new UsageError(wrong(error));
+    throw new UsageError(describeFailure(error));
   });
   try {
-    const result = await use((piece) =>
+    const result = await produce((piece) =>
       file.appendFile(piece).catch((error) => {
-        throw new Error(wrong(error));
+        throw new Error(describeFailure(error));
       }),
     );
     // Sync BEFORE the file replaces an older export.

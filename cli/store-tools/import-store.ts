@@ -62,7 +62,7 @@ export async function importStore(
 ): Promise<Imported> {
   const path = resolve(directory);
   checkEmpty(path);
-  const made = makeDirectory(path);
+  const outermostCreated = makeDirectory(path);
   try {
     const lock = await lockDirectory(path, 'import');
     const unfinished = join(path, UNFINISHED);
@@ -80,7 +80,7 @@ export async function importStore(
       await lock.release();
     }
   } catch (error) {
-    removeDirectory(path, made);
+    removeDirectory(path, outermostCreated);
     throw error;
   }
 }
@@ -104,7 +104,8 @@ function makeDirectory(path: string): string | undefined {
 function removeDirectory(path: string, outermost: string | undefined): void {
   if (outermost === undefined) return;
   try {
-    for (let one = path; one.length >= outermost.length; one = dirname(one)) rmdirSync(one);
+    for (let folder = path; folder.length >= outermost.length; folder = dirname(folder))
+      rmdirSync(folder);
   } catch {
     // The directory is no longer empty, so leave it.
   }
@@ -231,7 +232,7 @@ class NewObjects {
    * For an export written by tangolog: how many lines have times that look like another unit, and the first
    * such finding.
    */
-  #doubtful: { lines: number; readonly first: string } | undefined;
+  #suspectTimes: { lines: number; readonly first: string } | undefined;
   /** The number of lines imported. */
   lines = 0;
 
@@ -258,10 +259,10 @@ class NewObjects {
       if (result === EXPIRED) this.#expired++;
       return result;
     };
-    const taken = importLine().catch(rejectLine);
+    const change = importLine().catch(rejectLine);
     // Prevents an unhandled rejection until #settled() awaits the promise.
-    taken.catch(() => {});
-    this.#pending.push(taken);
+    change.catch(() => {});
+    this.#pending.push(change);
     this.#pendingLength += length;
     const isFull = this.#pending.length >= PENDING_MAX || this.#pendingLength >= PENDING_LENGTH_MAX;
     if (isFull) await this.#settled();
@@ -278,8 +279,8 @@ class NewObjects {
     if (this.#expired > 0) {
       notes.push(`left out ${count(this.#expired, 'entry', 'entries')} that had expired`);
     }
-    if (this.#doubtful !== undefined) {
-      const { lines, first } = this.#doubtful;
+    if (this.#suspectTimes !== undefined) {
+      const { lines, first } = this.#suspectTimes;
       notes.push(`the times in ${count(lines, 'line')} were read as milliseconds; ${first}`);
     }
     for (const [name, { object, line }] of this.#started) {
@@ -303,8 +304,8 @@ class NewObjects {
     const finding = findWrongUnit(fields);
     if (finding === undefined) return;
     if (!this.#marks.isFromTangolog) throw new LineError(finding);
-    this.#doubtful ??= { lines: 0, first: `line ${line}: ${finding}` };
-    this.#doubtful.lines++;
+    this.#suspectTimes ??= { lines: 0, first: `line ${line}: ${finding}` };
+    this.#suspectTimes.lines++;
   }
 
   async #settled(): Promise<void> {
@@ -312,7 +313,7 @@ class NewObjects {
     this.#pending = [];
     this.#pendingLength = 0;
     // Await in order, so that the first invalid line is the one reported.
-    for (const one of pending) await one;
+    for (const change of pending) await change;
   }
 
   async #objectOf(

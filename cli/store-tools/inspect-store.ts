@@ -70,7 +70,7 @@ function contentsOf(
 ): Promise<Pick<StoreReport, 'log' | 'objects'>> {
   return withReadOnlyStore(
     directory,
-    async (at, _tango, store) => {
+    async (snapshot, _tango, store) => {
       const { end, window, cutBytes } = store.contents;
       const log: LogReport = {
         first: end.trimMark,
@@ -80,10 +80,10 @@ function contentsOf(
         cutBytes,
       };
       const objects: ObjectReport[] = [];
-      for (const object of at.named()) {
+      for (const object of snapshot.named()) {
         if (isLockTable(object)) continue;
         const { name, type } = object;
-        const { count, bytes } = await classOfObject(object).inspect(at, object);
+        const { count, bytes } = await classOfObject(object).inspect(snapshot, object);
         objects.push({ name, class: type, elements: count ?? null, bytes: bytes ?? null });
       }
       return { log, objects };
@@ -130,8 +130,8 @@ function objectTable(objects: readonly ObjectReport[]): string {
   if (objects.length === 0) return 'no objects';
   const formatCount = (value: number | null): string => (value === null ? '-' : grouped(value));
   const rows = objects.map(({ name, class: type, elements, bytes }) => {
-    const own = isKnownClass(type) ? type : `${type} (the application's)`;
-    return [printable(name), own, formatCount(elements), formatCount(bytes)];
+    const label = isKnownClass(type) ? type : `${type} (the application's)`;
+    return [printable(name), label, formatCount(elements), formatCount(bytes)];
   });
   return textTable(['object', 'class', 'elements', 'bytes'], rows);
 }
@@ -141,7 +141,7 @@ function printable(name: string): string {
   if (/^[^\p{C}\p{Z}"]+$/u.test(name)) return name;
   // JSON.stringify leaves some control characters unescaped, such as bidirectional overrides and C1
   // controls.
-  const escaped = (one: string): string => `\\u{${one.codePointAt(0)?.toString(16)}}`;
+  const escaped = (character: string): string => `\\u{${character.codePointAt(0)?.toString(16)}}`;
   return JSON.stringify(name).replace(/\p{C}/gu, escaped);
 }
 

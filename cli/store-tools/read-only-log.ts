@@ -23,7 +23,7 @@ export interface ReadOnlyOptions {
  */
 export async function withReadOnlyStore<T>(
   directory: string,
-  use: (at: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>,
+  use: (snapshot: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>,
   { report, verifiesAll = false }: ReadOnlyOptions = {},
 ): Promise<T> {
   const onRead = (bytes: number): void =>
@@ -37,9 +37,9 @@ export async function withReadOnlyStore<T>(
   });
   // Another process may have opened the store while it was being read.
   await store.checkUnmodified();
-  const at = await tango.at(tango.log.tailSync());
-  assert(at instanceof Snapshot, 'a log has snapshots');
-  return await use(at, tango, store);
+  const snapshot = await tango.at(tango.log.tailSync());
+  assert(snapshot instanceof Snapshot, 'a log has snapshots');
+  return await use(snapshot, tango, store);
 }
 
 async function openReadOnly(store: ReadOnlyStore): Promise<Tango> {

@@ -257,8 +257,8 @@ commands(
     writeFileSync(join(nights, 'night.jsonl'), 'an older one');
     const target = new URL(`./export-target${extname(import.meta.url)}`, import.meta.url);
     const program = `
-    import { writingTo } from ${JSON.stringify(target.href)};
-    await writingTo('store', 'night.jsonl')(async (write) => {
+    import { exportTarget } from ${JSON.stringify(target.href)};
+    await exportTarget('store', 'night.jsonl')(async (write) => {
       await write('half of a new one');
       process.kill(process.pid, 'SIGTERM');
       await new Promise((resolve) => setTimeout(resolve, ${RUN_MS_MAX}));

@@ -8,9 +8,9 @@ import { count } from '../text/counts.ts';
 import { type ReportProgress, withProgress } from '../text/delayed-progress.ts';
 import { bytesOption, UsageError } from '../text/option-values.ts';
 
-const DIRECTORY = 'directory of a store, as given to open({ directory })';
+const DIRECTORY_HELP = 'directory of a store, as given to open({ directory })';
 const OPENING = 'opening the store';
-const EXIT = 'Exit: 0 success, 1 failure, 2 usage error.';
+const EXIT_HELP = 'Exit: 0 success, 1 failure, 2 usage error.';
 
 /** The remedies that a command appends to its error messages. */
 type Remedies = Partial<Record<TangoErrorCode, string>>;
@@ -31,11 +31,11 @@ function inspectCommand(): Command {
   return new Command('inspect')
     .summary('show the contents of a store')
     .description('shows the contents of a store on disk, without modifying it')
-    .argument('<dir>', DIRECTORY, directoryOf)
+    .argument('<dir>', DIRECTORY_HELP, directoryOf)
     .option('--json', 'print the report as JSON')
     .addHelpText(
       'after',
-      `\nIf a process has the store open, only its size and that process are shown.\n${EXIT}`,
+      `\nIf a process has the store open, only its size and that process are shown.\n${EXIT_HELP}`,
     )
     .action((directory: string, { json }: { json?: boolean }) =>
       withErrorCode(async () => {
@@ -50,7 +50,7 @@ function verifyCommand(): Command {
   return new Command('verify')
     .summary('check a store for damage')
     .description('reads a whole store on disk and replays its objects, without modifying it')
-    .argument('<dir>', DIRECTORY, directoryOf)
+    .argument('<dir>', DIRECTORY_HELP, directoryOf)
     .addHelpText('after', '\nExit: 0 intact, 1 damaged or in use, 2 usage error.')
     .action((directory: string) =>
       withErrorCode(async () => {
@@ -64,22 +64,22 @@ function exportCommand(onExit: (code: number) => void): Command {
   return new Command('export')
     .summary('write the objects of a store as JSON')
     .description('writes all objects of a store on disk as JSON lines, without modifying the store')
-    .argument('<dir>', DIRECTORY, directoryOf)
+    .argument('<dir>', DIRECTORY_HELP, directoryOf)
     .argument('[file]', 'output file, written atomically; standard output if omitted or -')
     .option('--gzip', 'compress the output (implied by a file name that ends in .gz)')
-    .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT}`)
+    .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT_HELP}`)
     .action((directory: string, file: string | undefined, { gzip }: { gzip?: boolean }) =>
       withErrorCode(async () => {
         const { exportStore } = await import('./export-store.ts');
-        const { writingTo } = await import('./export-target.ts');
-        const toTarget = writingTo(directory, isStandard(file) ? undefined : file, gzip);
+        const { exportTarget } = await import('./export-target.ts');
+        const toTarget = exportTarget(directory, isStandardStream(file) ? undefined : file, gzip);
         const run = (report?: ReportProgress) =>
           toTarget((write) => exportStore(directory, write, report));
         // On a terminal, the progress line would overwrite the exported lines.
-        const isOnTerminal = isStandard(file) && process.stdout.isTTY;
+        const isOnTerminal = isStandardStream(file) && process.stdout.isTTY;
         const exported = await (isOnTerminal ? run() : withProgress(OPENING, run));
         const { objects, missing, otherEntries, historyDamage } = exported;
-        for (const one of missing) console.error(`not exported: ${one}`);
+        for (const message of missing) console.error(`not exported: ${message}`);
         if (otherEntries > 0) {
           const entries = count(otherEntries, 'entry', 'entries');
           console.error(
@@ -90,7 +90,7 @@ function exportCommand(onExit: (code: number) => void): Command {
           const text = 'entries of log.append were counted only up to damage in older history';
           console.error(`warning: ${text}: ${historyDamage.message}`);
         }
-        if (!isStandard(file)) print(`exported ${count(objects, 'object')} to ${file}`);
+        if (!isStandardStream(file)) print(`exported ${count(objects, 'object')} to ${file}`);
         if (missing.length > 0) onExit(1);
       }, EXPORT_REMEDIES),
     );
@@ -117,13 +117,13 @@ function importCommand(): Command {
       bytesOption('--log-bytes', { min: UNIT_BYTES_MIN, max: UNIT_BYTES_MAX }),
     )
     .option('--partial', 'accept a truncated export')
-    .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT}`)
+    .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT_HELP}`)
     .action((directory: string, file: string | undefined, { logBytes, partial }: ImportFlags) =>
       withErrorCode(async () => {
         checkImportOrder(directory, file);
         const { importStore } = await import('./import-store.ts');
         const { openInput } = await import('./export-source.ts');
-        const source = await openInput(isStandard(file) ? undefined : file);
+        const source = await openInput(isStandardStream(file) ? undefined : file);
         // If the import is still reading, it rejects with this error.
         source.on('error', () => {});
         await interruptible(SIGNALS, async (stop) => {
@@ -134,7 +134,7 @@ function importCommand(): Command {
           const { objects, notes } = await withProgress('reading the input', (report) =>
             importStore(directory, source, { ...options, report }),
           );
-          for (const one of notes) console.error(`note: ${one}`);
+          for (const note of notes) console.error(`note: ${note}`);
           print(`imported ${count(objects, 'object')} into ${directory}`);
         }).finally(() => source.destroy());
       }, IMPORT_REMEDIES),
@@ -162,10 +162,12 @@ function checkImportOrder(directory: string, file: string | undefined): void {
   const text =
     `the first argument must be the directory for the new store, but it is a file: ${values}; ` +
     'the order is tangolog import <dir> [file]';
-  throw isStandard(file) ? new TangoError('ERR_INVALID_ARGUMENT', text) : new UsageError(text);
+  throw isStandardStream(file)
+    ? new TangoError('ERR_INVALID_ARGUMENT', text)
+    : new UsageError(text);
 }
 
-function isStandard(file: string | undefined): file is undefined | '-' {
+function isStandardStream(file: string | undefined): file is undefined | '-' {
   return file === undefined || file === '-';
 }
 

@@ -48,9 +48,9 @@ const DECODER_OPTIONS = { fatal: true, ignoreBOM: true };
  */
 async function* toUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const { first, all } = await peek(source, 2);
-  const [one, other] = first;
-  const isLittleEndian = (one === 0xff && other === 0xfe) || (one !== 0 && other === 0);
-  const isBigEndian = (one === 0xfe && other === 0xff) || (one === 0 && other !== 0);
+  const [byte0, byte1] = first;
+  const isLittleEndian = (byte0 === 0xff && byte1 === 0xfe) || (byte0 !== 0 && byte1 === 0);
+  const isBigEndian = (byte0 === 0xfe && byte1 === 0xff) || (byte0 === 0 && byte1 !== 0);
   if (!isLittleEndian && !isBigEndian) return yield* all;
   const decoder = new TextDecoder(isLittleEndian ? 'utf-16le' : 'utf-16be', DECODER_OPTIONS);
   for await (const piece of all) yield Buffer.from(decode(decoder, piece, true));

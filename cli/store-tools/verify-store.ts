@@ -18,46 +18,46 @@ export function verifyStore(directory: string, report?: ReportProgress): Promise
   const options = { report, verifiesAll: true };
   return withReadOnlyStore(
     directory,
-    (at, _tango, store) => verifyObjects(at, store, report),
+    (snapshot, _tango, store) => verifyObjects(snapshot, store, report),
     options,
   );
 }
 
 async function verifyObjects(
-  at: Snapshot,
+  snapshot: Snapshot,
   store: ReadOnlyStore,
   report?: ReportProgress,
 ): Promise<string> {
   let elements = 0;
   let unplayed = 0;
   const describe = (): string => `checked ${count(elements, 'element')}`;
-  const objects = at.named().filter((object) => !isLockTable(object));
+  const objects = snapshot.named().filter((object) => !isLockTable(object));
   for (const object of objects) {
-    const lines = classOfObject(object);
+    const objectClass = classOfObject(object);
     if (isKnownClass(object.type)) {
-      for await (const _fields of await lines.read(at, object)) {
+      for await (const _fields of await objectClass.read(snapshot, object)) {
         if (++elements % ELEMENTS_PER_REPORT === 0) report?.(describe);
       }
     } else {
-      await lines.inspect(at, object);
+      await objectClass.inspect(snapshot, object);
       unplayed++;
     }
   }
   const { end, cutBytes } = store.contents;
   const positions = count(end.mark - end.trimMark, 'position');
-  const found = [
+  const lines = [
     `ok: ${positions}, ${count(objects.length, 'object')}, ${count(elements, 'element')}`,
   ];
   if (unplayed > 0) {
-    const own = count(unplayed, 'object');
-    found.push(`${own} with a custom class: read, but not replayed`);
+    const custom = count(unplayed, 'object');
+    lines.push(`${custom} with a custom class: read, but not replayed`);
   }
   if (cutBytes > 0) {
     const where = `offset=${store.endOffsetOf(end) ?? 0}, ${count(cutBytes, 'byte')}`;
-    found.push(`the last change is incomplete and was ignored: ${where}`);
-    found.push(
+    lines.push(`the last change is incomplete and was ignored: ${where}`);
+    lines.push(
       'this is normal after a crash; after close(), it means that the end of the file is damaged',
     );
   }
-  return found.join('\n');
+  return lines.join('\n');
 }

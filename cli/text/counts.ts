@@ -4,6 +4,6 @@ export function grouped(value: number): string {
   return value.toLocaleString('en-US');
 }
 
-export function count(number: number, one: string, many = `${one}s`): string {
-  return `${grouped(number)} ${number === 1 ? one : many}`;
+export function count(number: number, singular: string, plural = `${singular}s`): string {
+  return `${grouped(number)} ${number === 1 ? singular : plural}`;
 }

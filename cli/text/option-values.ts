@@ -34,7 +34,7 @@ export function wordOption<W extends string>(
   words: readonly W[],
 ): (text: string) => W {
   return (text) => {
-    const word = words.find((one) => one === text);
+    const word = words.find((allowed) => allowed === text);
     if (word !== undefined) return word;
     throw new UsageError(`${name} must be ${words.join(' or ')}: ${name}=${text}`);
   };
@@ -55,7 +55,7 @@ export function bytesOption(name: string, { min, max }: Bounds): (text: string) 
 
 /** Formats a size in the largest unit that divides it evenly, such as 64KiB. */
 export function showBytes(bytes: number): string {
-  const power = [3, 2, 1].find((one) => bytes > 0 && bytes % 1024 ** one === 0) ?? 0;
+  const power = [3, 2, 1].find((n) => bytes > 0 && bytes % 1024 ** n === 0) ?? 0;
   return `${bytes / 1024 ** power}${UNITS[power]}`;
 }
 

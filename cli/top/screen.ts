@@ -33,7 +33,7 @@ const SYMBOLS: readonly (readonly [PositionState, string])[] = [
 ];
 
 /** How many events are shown at the top, where even a small terminal displays them. Older events go last. */
-const CHANGES_FIRST = 3;
+const EVENTS_AT_TOP = 3;
 /** How many counters fit on one line. */
 const COUNTS_SHOWN = 4;
 
@@ -43,11 +43,11 @@ export function screen(stats: DashboardStats): string[] {
   const events = changes.map(
     ({ secondsAgo, what }) => `${formatAge(secondsAgo).padEnd(12)}${what}`,
   );
-  const earlier = events.slice(CHANGES_FIRST);
+  const earlier = events.slice(EVENTS_AT_TOP);
   const lines = [
     `tangolog: ${state}, epoch ${formatInteger(epoch)}, tail ${formatInteger(tail)}, ` +
       `${formatCount(streams, 'stream')}`,
-    ...events.slice(0, CHANGES_FIRST),
+    ...events.slice(0, EVENTS_AT_TOP),
     '',
     ...RATES.map((rate) => rateLine(stats, rate)),
     countsLine(stats),
@@ -92,14 +92,14 @@ function countsLine({ totals }: DashboardStats): string {
 
 function tapeLines({ from, to, cells, last }: Tape): string[] {
   if (cells.length === 0) return ['the log is empty'];
-  const symbolOf = (isThere: (place: PositionState) => boolean): string =>
-    SYMBOLS.find(([place]) => isThere(place))?.[1] ?? ' ';
+  const symbolOf = (occurs: (state: PositionState) => boolean): string =>
+    SYMBOLS.find(([state]) => occurs(state))?.[1] ?? ' ';
   const columns = Math.min(WIDTH, cells.length);
   const partAt = (column: number): number => Math.floor((column * cells.length) / columns);
   // A column may cover two cells.
   const symbols = Array.from({ length: columns }, (_, column) => {
     const parts = cells.slice(partAt(column), partAt(column + 1));
-    return symbolOf((place) => parts.some((cell) => cell[place] !== undefined));
+    return symbolOf((state) => parts.some((cell) => cell[state] !== undefined));
   });
   const ends = [formatInteger(from), formatInteger(to)];
   return [
@@ -108,16 +108,16 @@ function tapeLines({ from, to, cells, last }: Tape): string[] {
     'last positions: █ entry   x junk   o unwritten   . trimmed   ! lost',
     last
       .slice(-WIDTH)
-      .map((there) => symbolOf((place) => place === there))
+      .map((current) => symbolOf((state) => state === current))
       .join(''),
   ];
 }
 
 function chainLines({ ranges, units, earlierRanges, spareUnits, size }: DashboardStats): string[] {
   const used = new Map(
-    units.map((one) => {
-      const usage = unitUsage(one, size);
-      return [one.unit, 'share' in usage ? percent(usage.share) : shortBytes(usage.bytes)];
+    units.map((stats) => {
+      const usage = unitUsage(stats, size);
+      return [stats.unit, 'share' in usage ? percent(usage.share) : shortBytes(usage.bytes)];
     }),
   );
   const lines = ranges.map(({ from, to, extents }) => {
@@ -136,16 +136,16 @@ function chainLines({ ranges, units, earlierRanges, spareUnits, size }: Dashboar
 
 function threadLine(threadStats: DashboardThread): string {
   const { thread, isAlive, rates } = threadStats;
-  const who = `${isAlive ? '' : 'exited: '}${describeRoles(threadStats)}`;
+  const roles = `${isAlive ? '' : 'exited: '}${describeRoles(threadStats)}`;
   const cells = [rates?.appends, rates?.reads, rates?.received];
   return threadColumns(
     String(thread),
-    who,
+    roles,
     ...cells.map((value) => (value ? formatShort(value) : '')),
   );
 }
 
-function threadColumns(thread: string, who: string, ...cells: readonly string[]): string {
+function threadColumns(thread: string, roles: string, ...cells: readonly string[]): string {
   const columns = cells.map((cell) => cell.padStart(12));
-  return `${thread.padStart(6)}  ${who.slice(0, 36).padEnd(36)}${columns.join('')}`;
+  return `${thread.padStart(6)}  ${roles.slice(0, 36).padEnd(36)}${columns.join('')}`;
 }

@@ -45,9 +45,9 @@ export async function* streamStats(url: URL, signal: AbortSignal): AsyncGenerato
 
 async function connect(url: URL, signal: AbortSignal): Promise<IncomingMessage> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const request = get(url, { signal, agent: false }, (answer) => {
+    const request = get(url, { signal, agent: false }, (message) => {
       request.setTimeout(0);
-      resolve(answer);
+      resolve(message);
     });
     request.setTimeout(RESPONSE_MS_MAX, () => request.destroy(new Error('no answer')));
     request.on('error', (error) => {

@@ -65,11 +65,11 @@ async function redraw(
   let hasEntered = false;
   let silence: NodeJS.Timeout | undefined;
   try {
-    for await (const now of statsStream) {
+    for await (const stats of statsStream) {
       if (!hasEntered) terminal.write(ENTER);
       hasEntered = true;
       // Leave the last row empty: a newline there would scroll the screen.
-      const lines = screen(now).slice(0, (terminal.rows ?? DEFAULT_ROWS) - 1);
+      const lines = screen(stats).slice(0, (terminal.rows ?? DEFAULT_ROWS) - 1);
       // Truncate lines, because a longer line would wrap onto a second row.
       const width = terminal.columns || WIDTH;
       const text = lines.map((line) => `${line.slice(0, width)}${END_OF_LINE}\n`).join('');
@@ -92,9 +92,9 @@ async function printOnce(
   statsStream: AsyncIterable<DashboardStats>,
   terminal: Terminal,
 ): Promise<boolean> {
-  for await (const now of statsStream) {
-    if (now.history.length === 0) continue;
-    terminal.write(`${screen(now).join('\n')}\n`);
+  for await (const stats of statsStream) {
+    if (stats.history.length === 0) continue;
+    terminal.write(`${screen(stats).join('\n')}\n`);
     return true;
   }
   return false;

@@ -87,13 +87,13 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
     });
   }
 
-  protected figures(full: string): ProgressParts {
+  protected progressParts(logSize: string): ProgressParts {
     const { appended, played } = this.threads.counts();
     const rates = [
       `${humanise(this.#appendRate.perSecond(appended), 'appends/s').padStart(9)} appends`,
       `${humanise(this.#playRate.perSecond(played), 'reads/s').padStart(9)} reads`,
     ];
-    return { rates, others: [full, `${humanise(this.#verified, '')} verified`] };
+    return { rates, others: [logSize, `${humanise(this.#verified, '')} verified`] };
   }
 
   protected async loadRound(): Promise<void> {
@@ -107,7 +107,7 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
     const onEnd = (): void => {
       ended = true;
     };
-    for (const one of loading) one.then(onEnd, onEnd);
+    for (const load of loading) load.then(onEnd, onEnd);
     await this.time.waitForEnd(() => {
       this.faults.injectIfDue(this.time.elapsedMs);
       return ended || this.fullness() >= ROUND_FULLNESS_MAX;
@@ -125,20 +125,21 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
     const from = this.#verifiedTo;
     const to = log.tailSync();
     const expected = new ExpectedEntries(this.#options, from, to);
-    for (const [thread, one] of this.#appended.entries()) expected.add(thread, one);
+    for (const [thread, appended] of this.#appended.entries()) expected.add(thread, appended);
     const streams = await scanLog(log, expected, this.#incarnations);
     this.#systemEntries += await checkReplicas(this.memory, log.projection(), expected);
     for (const stream of streamsOfRun(this.#options)) {
       await checkStream(log, stream, from, streams.get(stream) ?? []);
     }
     for (const [thread, streamsPlayed] of played.entries()) {
-      for (const one of streamsPlayed) checkPlayed(one, streams.get(one.stream) ?? [], thread);
+      for (const summary of streamsPlayed)
+        checkPlayed(summary, streams.get(summary.stream) ?? [], thread);
     }
     this.#verified += expected.count;
     this.#verifiedTo = to;
   }
 
-  protected async forget(): Promise<void> {
+  protected async discardVerified(): Promise<void> {
     await this.tango.log.trimPrefix(this.#verifiedTo);
     const deadline = performance.now() + RECLAIM_MS_MAX;
     const isReclaimed = (): boolean =>

@@ -2,4 +2,4 @@
 import { serveLoad } from '../serve-load.ts';
 import { COUNTER_NAMES, LogLoad, type LogWorkload } from './log-load.ts';
 
-void serveLoad<LogWorkload, typeof COUNTER_NAMES>(COUNTER_NAMES, (parts) => new LogLoad(parts));
+void serveLoad<LogWorkload, typeof COUNTER_NAMES>(COUNTER_NAMES, (context) => new LogLoad(context));

@@ -81,16 +81,16 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
   #sequence = 1;
   #positions: number[] = [];
 
-  constructor(parts: LogLoadContext) {
-    super(parts);
-    this.#payloads = new Payloads(parts.workload.entryBytes);
-    const { workload, thread } = parts;
+  constructor(context: LogLoadContext) {
+    super(context);
+    this.#payloads = new Payloads(context.workload.entryBytes);
+    const { workload, thread } = context;
     // Each stream is played by exactly one thread. A thread's own stream is played by the next thread.
     const played = streamsOfRun(workload).filter((stream, i) => {
       const player = stream < FIRST_SHARED_STREAM ? stream + 1 : i;
       return player % workload.threads === thread;
     });
-    this.#players = played.map((stream) => new StreamPlayer(stream, parts));
+    this.#players = played.map((stream) => new StreamPlayer(stream, context));
   }
 
   /**
@@ -99,7 +99,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
   async load(): Promise<Appended> {
     const first = this.#sequence;
     this.#positions = [];
-    const { window } = this.parts.workload;
+    const { window } = this.context.workload;
     await this.loadUntilPause(() => [
       ...Array.from({ length: window }, () => this.#appendLoop(first)),
       this.#playLoop(),
@@ -115,13 +115,13 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
       while ((await player.playSome(PLAY_BATCH)) > 0) await setImmediate();
       played.push(player.endRound());
     }
-    this.parts.counters.publish();
+    this.context.counters.publish();
     return played;
   }
 
   /** Appends sequentially. `window` of these loops run concurrently. */
   async #appendLoop(first: number): Promise<void> {
-    const { tango, workload, thread, counters } = this.parts;
+    const { tango, workload, thread, counters } = this.context;
     const appended = counters.index('appended');
     while (this.isLoading) {
       const sequence = this.#sequence++;
@@ -152,7 +152,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
           await setImmediate();
         }
       }
-      this.parts.counters.publish();
+      this.context.counters.publish();
       if (played === 0) await setTimeout(PLAY_PAUSE_MS);
     }
   }

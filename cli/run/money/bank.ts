@@ -38,12 +38,12 @@ export interface Books {
 
 export const OPENING_BALANCE = 1000;
 /** Matches the names of all objects of a bank. */
-export const OBJECTS =
+export const OBJECT_NAMES =
   /^(accounts|transfers|receipts|receipts filed|transfers of teller \d+ of thread \d+)$/;
 /** How many accounts one transaction opens. */
-const OPENED_AT_ONCE = 200;
+const ACCOUNTS_PER_TRANSACTION = 200;
 /** How many receipts one transaction dequeues. */
-const FILED_AT_ONCE = 128;
+const RECEIPTS_PER_TRANSACTION = 128;
 
 /** Opens the bank's objects in a log or a snapshot, including the teller counters of `threads`. */
 async function objectsOf(
@@ -77,16 +77,20 @@ export class Bank {
     this.#objects = objects;
   }
 
-  static async of(...which: Parameters<typeof objectsOf>): Promise<Bank> {
-    return new Bank(await objectsOf(...which));
+  static async of(...args: Parameters<typeof objectsOf>): Promise<Bank> {
+    return new Bank(await objectsOf(...args));
   }
 
   /** Creates any of the first `count` accounts that do not exist yet. Called once, by one thread. */
-  async open(tango: Tango, count: number): Promise<void> {
+  async createAccounts(tango: Tango, count: number): Promise<void> {
     const { accounts } = this.#objects;
-    for (let first = 0; first < count; first += OPENED_AT_ONCE) {
+    for (let first = 0; first < count; first += ACCOUNTS_PER_TRANSACTION) {
       await tango.transact(() => {
-        for (let account = first; account < Math.min(first + OPENED_AT_ONCE, count); account++) {
+        for (
+          let account = first;
+          account < Math.min(first + ACCOUNTS_PER_TRANSACTION, count);
+          account++
+        ) {
           if (!accounts.has(account)) accounts.setSync(account, OPENING_BALANCE);
         }
       });
@@ -110,10 +114,10 @@ export class Bank {
   }
 
   /** Dequeues and counts receipts. Throws if a receipt has no matching transfer. Call it in a transaction. */
-  file(): void {
+  fileReceipts(): void {
     const { receipts, transfers, filed } = this.#objects;
     let count = 0;
-    for (; count < FILED_AT_ONCE; count++) {
+    for (; count < RECEIPTS_PER_TRANSACTION; count++) {
       const id = receipts.shiftSync();
       if (id === undefined) break;
       if (!transfers.has(id)) throw new Error(`a receipt without a transfer: id=${id}`);

@@ -5,7 +5,7 @@ import {
   checkBalances,
   checkBooks,
   checkCounted,
-  checkSame,
+  checkSameState,
   checkTransfers,
   type RoundState,
 } from './check-money.ts';
@@ -26,7 +26,7 @@ const money = suite('check money');
 money('accepts a snapshot with all accounts and the correct sum', () => {
   checkBooks(BOOKS, 3, 'here');
   checkCounted(BOOKS, 7, 'here');
-  checkSame(BOOKS, { ...BOOKS }, 'here');
+  checkSameState(BOOKS, { ...BOOKS }, 'here');
 });
 
 money('detects a wrong sum, balance, account count, transfer count or final state', () => {
@@ -39,7 +39,10 @@ money('detects a wrong sum, balance, account count, transfer count or final stat
   assertRejects({ receipts: 6 }, /expected 5 receipts, found 6/);
   assert.throws(() => checkCounted(BOOKS, 6, 'here'), /5 transfers counted, found 6/);
   for (const other of [{ digest: 8 }, { transfers: 4 }]) {
-    assert.throws(() => checkSame(BOOKS, { ...BOOKS, ...other }, 'here'), /expected \d transfers/);
+    assert.throws(
+      () => checkSameState(BOOKS, { ...BOOKS, ...other }, 'here'),
+      /expected \d transfers/,
+    );
   }
 });
 
@@ -72,9 +75,9 @@ function endWith(...ids: readonly number[]): RoundState & { transfers: Map<numbe
 }
 
 money('requires acknowledged transfers, and allows transfers with an unknown outcome', () => {
-  assert.equal(checkTransfers(KNOWN, endWith(1)), { moved: 1, unknown: 2, landed: 0 });
-  assert.equal(checkTransfers(KNOWN, endWith(1, 5)), { moved: 1, unknown: 2, landed: 1 });
-  assert.equal(checkTransfers(KNOWN, endWith(1, 4, 5)), { moved: 1, unknown: 2, landed: 2 });
+  assert.equal(checkTransfers(KNOWN, endWith(1)), { moved: 1, unknown: 2, tookEffect: 0 });
+  assert.equal(checkTransfers(KNOWN, endWith(1, 5)), { moved: 1, unknown: 2, tookEffect: 1 });
+  assert.equal(checkTransfers(KNOWN, endWith(1, 4, 5)), { moved: 1, unknown: 2, tookEffect: 2 });
 });
 
 money('detects a lost transfer, and a transfer that should not exist', () => {

@@ -31,7 +31,7 @@ export function checkCounted(books: Books, countedBefore: number, where: string)
   throw mismatchError(where, `${books.transfers} transfers counted`, counted);
 }
 
-export function checkSame(books: Books, others: Books, where: string): void {
+export function checkSameState(books: Books, others: Books, where: string): void {
   const show = ({ transfers, digest }: Books): string => `${transfers} transfers, digest ${digest}`;
   if (show(books) !== show(others)) throw mismatchError(where, show(others), show(books));
 }
@@ -41,7 +41,7 @@ export interface CheckedTransfers {
   readonly moved: number;
   /** The number of transfers with an unknown outcome. `landed` is how many of them took effect. */
   readonly unknown: number;
-  readonly landed: number;
+  readonly tookEffect: number;
 }
 
 /** The state at the end of a round, or at a position within it. */
@@ -60,7 +60,7 @@ export function checkTransfers(
   known: Iterable<KnownTransfer>,
   { transfers }: Pick<RoundState, 'transfers'>,
 ): CheckedTransfers {
-  let [moved, unknown, landed] = [0, 0, 0];
+  let [moved, unknown, tookEffect] = [0, 0, 0];
   for (const { id, amount, state } of known) {
     const recorded = transfers.get(id);
     const isUnknown = state === TransferState.BEGUN || state === TransferState.UNKNOWN;
@@ -70,7 +70,7 @@ export function checkTransfers(
       throw mismatchError(`transfer ${id}`, 'an acknowledged transfer', 'none');
     }
     if (state === TransferState.MOVED) moved++;
-    else if (isUnknown) landed++;
+    else if (isUnknown) tookEffect++;
     else
       throw mismatchError(
         `transfer ${id}`,
@@ -80,14 +80,14 @@ export function checkTransfers(
     if (recorded !== amount)
       throw mismatchError(`transfer ${id}`, `an amount of ${amount}`, recorded);
   }
-  if (transfers.size !== moved + landed) {
+  if (transfers.size !== moved + tookEffect) {
     throw mismatchError(
       'transfers',
-      `${moved + landed} (the transfers that were started)`,
+      `${moved + tookEffect} (the transfers that were started)`,
       transfers.size,
     );
   }
-  return { moved, unknown, landed };
+  return { moved, unknown, tookEffect };
 }
 
 /** Checks that applying each recorded transfer once to the initial balances yields the current balances. */

@@ -39,7 +39,7 @@ existingStore('is rejected if an application created it', async () => {
 existingStore('is accepted if tangolog run created it', async () => {
   const accepted = rejectionMessage(async (tango) => {
     const bank = await Bank.of(tango, { threads: 1, accounts: 2, window: 1 }, [0]);
-    await bank.open(tango, 2);
+    await bank.createAccounts(tango, 2);
     await (await tango.lock('any')).acquire();
   });
   assert.is(await accepted, 'none');

@@ -4,7 +4,7 @@ import { TangoMap } from '../../../tango-objects/map/tango-map.ts';
 import { isLockTable } from '../../../tango-objects/monitoring/object-info.ts';
 import { withReadOnlyStore } from '../../store-tools/read-only-log.ts';
 import type { ReportProgress } from '../../text/delayed-progress.ts';
-import { OBJECTS } from './bank.ts';
+import { OBJECT_NAMES } from './bank.ts';
 
 /**
  * Rejects if the directory contains a store with foreign objects, or a store that cannot be opened. Does
@@ -17,12 +17,12 @@ export async function checkExistingStore(
   if (!hasStore(directory)) return;
   await withReadOnlyStore(
     directory,
-    async (at) => {
-      const foreign = at
+    async (snapshot) => {
+      const foreign = snapshot
         .named()
-        .find((object) => !isLockTable(object) && !OBJECTS.test(object.name));
+        .find((object) => !isLockTable(object) && !OBJECT_NAMES.test(object.name));
       if (foreign !== undefined) throw foreignStoreError(directory, foreign.name);
-      const accounts = await at.object(TangoMap, 'accounts');
+      const accounts = await snapshot.object(TangoMap, 'accounts');
       for (const key of accounts.keys()) {
         if (typeof key !== 'number') throw foreignStoreError(directory, 'accounts');
       }

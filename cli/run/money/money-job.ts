@@ -23,7 +23,7 @@ import {
   checkBalances,
   checkBooks,
   checkCounted,
-  checkSame,
+  checkSameState,
   checkTransfers,
 } from './check-money.ts';
 import { COUNTER_NAMES, type MoneyLoadControl } from './money-load.ts';
@@ -55,7 +55,7 @@ export async function runMoneyJob(
   const bank = await whileOpening(options, () => Bank.of(tango, options, threads));
   const found = bank.accounts.size;
   const accounts = Math.max(found, options.accounts);
-  await bank.open(tango, accounts);
+  await bank.createAccounts(tango, accounts);
   const books = await tango.transact(() => bank.read(), { readOnly: true });
   if (found > 0) {
     const where = `found in ${options.directory}`;
@@ -80,7 +80,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   readonly #options: MoneyRunOptions;
   readonly #rate = new RateMeter();
   /** The end of the warm-up and the number of transfers until then, which are excluded from the rate. */
-  #warm = { atMs: 0, moved: 0 };
+  #warmUp = { atMs: 0, moved: 0 };
   /** The maximum transfers per thread and round, chosen so that their records use a small part of the log. */
   readonly #journalTransfers: number;
   /** The journals of this round. */
@@ -99,7 +99,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   /** When a load thread was killed, in milliseconds of load, or 0 before the kill. */
   #killedMs = 0;
   #replacement: Promise<void> | undefined;
-  #verified = { moved: 0, unknown: 0, landed: 0 };
+  #verified = { moved: 0, unknown: 0, tookEffect: 0 };
   /** The number of past positions that passed the audit. */
   #auditedPositions = 0;
 
@@ -117,25 +117,25 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     this.#options = options;
     this.#countedBefore = countedBefore;
     this.#balancesBefore = new Map(bank.accounts);
-    const most = Math.floor(nominalBytes(options) / (LOG_BYTES_PER_TRANSFER * threads));
-    this.#journalTransfers = Math.min(most, JOURNAL_TRANSFERS_MAX);
+    const fitting = Math.floor(nominalBytes(options) / (LOG_BYTES_PER_TRANSFER * threads));
+    this.#journalTransfers = Math.min(fitting, JOURNAL_TRANSFERS_MAX);
   }
 
   report(): LinkReport {
     const { moved, refused, conflicts, attempts, snapshots } = this.threads.counts();
     const { threads, faults } = this.#options;
-    const { moved: verified, unknown, landed } = this.#verified;
-    const loadMs = this.time.elapsedMs - this.#warm.atMs;
+    const { moved: verified, unknown, tookEffect } = this.#verified;
+    const loadMs = this.time.elapsedMs - this.#warmUp.atMs;
     const sum = grouped(this.#options.accounts * OPENING_BALANCE);
     const snapshotsText = count(snapshots + this.#snapshots, 'snapshot');
     const report = this.linkReport({
       verified,
-      rates: [humanise(((moved - this.#warm.moved) * 1000) / loadMs, 'transfers/s')],
+      rates: [humanise(((moved - this.#warmUp.moved) * 1000) / loadMs, 'transfers/s')],
       details: [
         `${count(moved, 'transfer')}; the rate excludes the first quarter of the load ` +
           'as warm-up',
         `verified: ${grouped(verified)} transfers exactly once, ` +
-          `${unknown} of unknown outcome (${landed} took effect)`,
+          `${unknown} of unknown outcome (${tookEffect} took effect)`,
         `the sum is ${sum} in ${snapshotsText} of ${count(threads + 1, 'thread')} ` +
           `and in their final states, and at ${count(this.#auditedPositions, 'position')} of history`,
         `${abortedPercent(attempts, moved + refused)} % of ${count(attempts, 'attempt')} aborted, ` +
@@ -150,14 +150,14 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     return faults ? { ...report, spared: [...report.spared, 'a load thread'] } : report;
   }
 
-  protected figures(full: string): ProgressParts {
+  protected progressParts(logSize: string): ProgressParts {
     const { moved, attempts, refused, snapshots } = this.threads.counts();
     const rate = humanise(this.#rate.perSecond(moved), 'transfers/s').padStart(9);
     const others = [
       `${abortedPercent(attempts, moved + refused)} % aborted`,
       `sum ${grouped(this.#options.accounts * OPENING_BALANCE)}`,
       `${humanise(snapshots + this.#snapshots, '')} snapshots`,
-      full,
+      logSize,
     ];
     return { rates: [`${rate} transfers`], others };
   }
@@ -175,7 +175,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     await this.time.waitForEnd(() => {
       // Faults must not overlap: a gap is measured over the threads that were running before the kill.
       if (this.#replacement === undefined) this.faults.injectIfDue(this.time.elapsedMs);
-      if (!this.faults.isInProgress) this.#killOne(onEnd);
+      if (!this.faults.isInProgress) this.#killLoadThreadIfDue(onEnd);
       this.#auditIfDue();
       this.#recordWarmUpEnd();
       return ended || this.#failure !== undefined;
@@ -191,8 +191,8 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
 
   #recordWarmUpEnd(): void {
     const { elapsedMs, totalMs } = this.time;
-    if (this.#warm.atMs > 0 || elapsedMs < totalMs * WARM_UP_SHARE) return;
-    this.#warm = { atMs: elapsedMs, moved: this.threads.counts().moved };
+    if (this.#warmUp.atMs > 0 || elapsedMs < totalMs * WARM_UP_SHARE) return;
+    this.#warmUp = { atMs: elapsedMs, moved: this.threads.counts().moved };
   }
 
   #load(thread: number, onEnd: () => void): void {
@@ -216,7 +216,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   }
 
   /** Kills the last load thread halfway through the load, whatever it is doing, and starts a replacement. */
-  #killOne(onEnd: () => void): void {
+  #killLoadThreadIfDue(onEnd: () => void): void {
     const { elapsedMs, totalMs } = this.time;
     if (!this.#options.faults || this.#killedMs > 0 || elapsedMs < totalMs / 2) return;
     this.#killedMs = elapsedMs;
@@ -266,17 +266,17 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     for (const [thread, other] of others.entries()) {
       const where = `the end, in thread ${thread}`;
       checkBooks(other, this.#options.accounts, where);
-      checkSame(other, books, where);
+      checkSameState(other, books, where);
     }
     const balances = new Map(this.#bank.accounts);
     const { transfers } = this.#bank;
     const known = this.#journals.flatMap((journal) => [...journal]);
-    const { moved, unknown, landed } = checkTransfers(known, { transfers });
+    const { moved, unknown, tookEffect } = checkTransfers(known, { transfers });
     checkBalances(known, { before: this.#balancesBefore, balances, transfers }, 'the end');
     await this.#verifyHistory();
     this.#verified.moved += moved;
     this.#verified.unknown += unknown;
-    this.#verified.landed += landed;
+    this.#verified.tookEffect += tookEffect;
     this.#balancesBefore = balances;
     this.#countedBefore = books.counted;
   }
@@ -301,7 +301,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     await Promise.all(Array.from({ length: threads }, (_, thread) => auditInThread(thread)));
   }
 
-  protected async forget(): Promise<void> {
+  protected async discardVerified(): Promise<void> {
     await this.tango.transact(() => this.#bank.closeBooks());
     // The checkpoint saves a thread that starts in the next round from replaying earlier rounds.
     await this.tango.checkpoint();

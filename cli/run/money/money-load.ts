@@ -16,7 +16,7 @@ type MoneyLoadContext = LoadContext<MoneyWorkload, CounterName>;
 export type MoneyLoadControl = RunThreadControl & Pick<MoneyLoad, 'load' | 'books' | 'checkPast'>;
 
 /** A past position to audit, with the data of its round. */
-export interface Past {
+export interface PastAudit {
   readonly position: number;
   /** The balances at the beginning of the round. */
   readonly before: ReadonlyMap<number, number>;
@@ -30,13 +30,13 @@ const TRANSFERS_PER_AUDIT = 256;
 export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
   readonly #bank: Bank;
 
-  private constructor(parts: MoneyLoadContext, bank: Bank) {
-    super(parts);
+  private constructor(context: MoneyLoadContext, bank: Bank) {
+    super(context);
     this.#bank = bank;
   }
 
-  static async start(parts: MoneyLoadContext): Promise<MoneyLoad> {
-    return new MoneyLoad(parts, await Bank.of(parts.tango, parts.workload, [parts.thread]));
+  static async start(context: MoneyLoadContext): Promise<MoneyLoad> {
+    return new MoneyLoad(context, await Bank.of(context.tango, context.workload, [context.thread]));
   }
 
   /**
@@ -45,18 +45,18 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
    */
   async load(number: number, buffer: SharedArrayBuffer): Promise<void> {
     const journal = new TransferJournal(number, buffer);
-    const tellers = Array.from({ length: this.parts.workload.window }, (_, i) => i);
+    const tellers = Array.from({ length: this.context.workload.window }, (_, i) => i);
     await this.loadUntilPause(() => tellers.map((teller) => this.#runTeller(teller, journal)));
   }
 
   /** Reads this thread's view of the books at the tail of the log. */
   books(): Promise<Books> {
-    return this.parts.tango.transact(() => this.#bank.read(), { readOnly: true });
+    return this.context.tango.transact(() => this.#bank.read(), { readOnly: true });
   }
 
   /** Audits the books at a past position. Returns false if the position has been trimmed. */
-  async checkPast({ position, before, journals }: Past): Promise<boolean> {
-    const { tango, workload } = this.parts;
+  async checkPast({ position, before, journals }: PastAudit): Promise<boolean> {
+    const { tango, workload } = this.context;
     const where = `history, position ${position}`;
     let past: Bank;
     try {
@@ -67,7 +67,9 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
     }
     checkBooks(past.read(), workload.accounts, where);
     const balances = new Map(past.accounts);
-    const known = journals.flatMap((one) => [...new TransferJournal(one.number, one.buffer)]);
+    const known = journals.flatMap(({ number, buffer }) => [
+      ...new TransferJournal(number, buffer),
+    ]);
     checkBalances(known, { before, balances, transfers: past.transfers }, where);
     return true;
   }
@@ -83,7 +85,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
   }
 
   async #move(transfer: Transfer, teller: number, journal: TransferJournal): Promise<void> {
-    const { tango, counters } = this.parts;
+    const { tango, counters } = this.context;
     const startMs = performance.now();
     let isMoved = false;
     try {
@@ -92,7 +94,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
         return this.#bank.move(transfer, teller);
       });
     } catch (error) {
-      const state = stateAfter(error);
+      const state = stateOrRethrow(error);
       journal.end(transfer, state);
       if (state === TransferState.CONFLICT) counters.add(CONFLICTS, 1);
       return;
@@ -106,21 +108,21 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
   }
 
   async #audit(): Promise<void> {
-    const { tango, counters, workload, thread } = this.parts;
+    const { tango, counters, workload, thread } = this.context;
     checkBooks(await this.books(), workload.accounts, `a snapshot of thread ${thread}`);
     counters.add(SNAPSHOTS, 1);
     try {
-      await tango.transact(() => this.#bank.file());
+      await tango.transact(() => this.#bank.fileReceipts());
     } catch (error) {
       // Conflicts with other tellers are expected. If the outcome is unknown, the next audit checks the
       // receipts anyway. Any other error is rethrown.
-      stateAfter(error);
+      stateOrRethrow(error);
     }
   }
 
   /** Picks two different accounts at random. */
   #pickAccounts(): [from: number, to: number] {
-    const { accounts } = this.parts.workload;
+    const { accounts } = this.context.workload;
     const from = Math.floor(Math.random() * accounts);
     const to = Math.floor(Math.random() * (accounts - 1));
     return [from, to < from ? to : to + 1];
@@ -133,7 +135,7 @@ const [MOVED, REFUSED, CONFLICTS, ATTEMPTS, SNAPSHOTS] = COUNTER_NAMES.map((_, i
  * Maps an error that a conflict or an injected fault can cause to a transfer state. Rethrows any other
  * error, which fails the thread.
  */
-function stateAfter(error: unknown): TransferState {
+function stateOrRethrow(error: unknown): TransferState {
   if (!(error instanceof TangoError)) throw error;
   if (error.code === 'ERR_CONFLICT') return TransferState.CONFLICT;
   if (error.code !== 'ERR_TIMEOUT' && error.code !== 'ERR_ACTOR_EXITED') throw error;
