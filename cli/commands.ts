@@ -48,7 +48,7 @@ export async function runCommands(
     if (error instanceof CommanderError && error.exitCode === 0) return 0;
     const usage = error instanceof UsageError || error instanceof CommanderError;
     if (!(error instanceof CommanderError)) console.error(messageOf(error));
-    // If no command was given, commander has already printed the help.
+    // The code 'commander.help' means that no command was given, and commander has already printed the help.
     else if (error.code !== 'commander.help')
       console.error(describeUsageError(error, program, args));
     return usage ? EXIT_USAGE : EXIT_FAILED;

@@ -4,7 +4,7 @@ export const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
  * Calls `run`, and aborts `stop` when one of the signals arrives. If the same signal arrives again, it has
- * its default effect.
+ * its default effect and kills the process.
  */
 export async function interruptible<T>(
   signals: readonly NodeJS.Signals[],

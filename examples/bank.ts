@@ -15,7 +15,10 @@ export class Bank extends TangoObject<Transfer> {
     return this.query(() => this.#balances.get(account) ?? 0, account);
   }
 
-  /** Resolves to false if the funds are insufficient. Conflicts only on these two accounts. */
+  /**
+   * Moves money, or resolves to false if the funds are insufficient. The second argument of update() lists
+   * the keys that change, so that transactions that read other accounts do not conflict with the transfer.
+   */
   transfer(from: string, to: string, amount: number): Promise<boolean> {
     return this.update([from, to, amount], [from, to]);
   }
@@ -24,7 +27,7 @@ export class Bank extends TangoObject<Transfer> {
     return this.updateSync([from, to, amount], [from, to]);
   }
 
-  /** The sum of all balances. In a transaction, it conflicts with every transfer. */
+  /** The sum of all balances: 0, as the mint's is negative. In a transaction, any transfer conflicts. */
   get total(): number {
     return this.query(() => [...this.#balances.values()].reduce((sum, value) => sum + value, 0));
   }
@@ -39,12 +42,15 @@ export class Bank extends TangoObject<Transfer> {
     if (!Number.isSafeInteger(amount) || amount <= 0) throw new RangeError(`amount: ${amount}`);
   }
 
-  /** Keeps transfers without sufficient funds out of the log. Only the mint may overdraw. */
+  /** Keeps transfers without sufficient funds out of the log. Only the account 'mint' may overdraw. */
   protected override hasEffect([from, , amount]: Transfer): boolean {
     return from === 'mint' || (this.#balances.get(from) ?? 0) >= amount;
   }
 
-  /** Applies a transfer. Only this method changes the view, and it depends only on the log. */
+  /**
+   * Applies a transfer from the log. Every thread runs this method, so it must be deterministic. It checks
+   * the funds again, because another thread's transfer may have reached the log first.
+   */
   protected apply(transfer: Transfer, { position }: ApplyContext): boolean {
     if (!this.hasEffect(transfer)) return false;
     const [from, to, amount] = transfer;
@@ -54,6 +60,7 @@ export class Bank extends TangoObject<Transfer> {
     return true;
   }
 
+  /** Returns the state to store in a checkpoint. restore() receives it when a view starts from there. */
   protected checkpoint(): unknown {
     return [this.#balances, this.#lastAt];
   }

@@ -5,7 +5,10 @@ import { attach, open, type Tango, type TangoHandle } from '../index.ts';
 
 const THREADS = 4;
 
-/** No thread continues until all have entered, and no thread leaves until all are ready to leave. */
+/**
+ * enter() resolves once all members have called it, and so does leave(). A barrier can be used only once,
+ * because its "ready" node is never deleted.
+ */
 class DoubleBarrier {
   readonly #tango: Tango;
   readonly #path: string;
@@ -27,6 +30,7 @@ class DoubleBarrier {
       if (nodes.exists(readyPath) !== undefined) return true;
       return nodes.children(this.#path).length === this.#count ? true : undefined;
     });
+    // Every member tries to create the node, and all but the first fail.
     await nodes.create(readyPath).catch(() => {});
   }
 

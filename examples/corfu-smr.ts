@@ -39,7 +39,10 @@ class Replica {
     this.#log = log;
   }
 
-  /** Appends a command and resolves to its result, which is the same in every replica. */
+  /**
+   * Appends a command and resolves to its result, which is the same in every replica. Calls of propose() and
+   * play() on one replica must not overlap.
+   */
   async propose(command: string): Promise<number | undefined> {
     const position = await this.#log.append(Buffer.from(command));
     let result: number | undefined;

@@ -22,7 +22,11 @@ interface CommitRecord {
 export class CorfuStore {
   readonly #log: SharedLog;
   readonly #until: Position;
+  /** The position of each key's current value. */
   readonly #index = new Map<string, Position>();
+  /** The positions of the commit records that have taken effect. */
+  readonly #committed = new Set<Position>();
+  /** The commit records below this position have been played. */
   #played: Position = 0;
 
   /** If `until` is given, the store is a snapshot of the entries before that position. */
@@ -43,7 +47,10 @@ export class CorfuStore {
     return Promise.all(keys.map((key) => this.#value(versions[key])));
   }
 
-  /** Writes all keys atomically. Resolves to the commit record's position, or undefined if a test fails. */
+  /**
+   * Writes all keys atomically, provided that each key in `tests` still has the given version. Resolves to
+   * the commit record's position, or to undefined if a version differs.
+   */
   async multiPut(
     values: Record<string, unknown>,
     tests: Record<string, Position> = {},
@@ -59,13 +66,10 @@ export class CorfuStore {
     return this.#committed.has(position) ? position : undefined;
   }
 
-  /** The store as it was at `position`, exclusive. */
+  /** Returns the store as it was just before the entry at `position`. */
   snapshot(position: Position): CorfuStore {
     return new CorfuStore(this.#log, position);
   }
-
-  /** The positions of the commit records that have taken effect. */
-  readonly #committed = new Set<Position>();
 
   async #play(): Promise<void> {
     const to = Math.min(await this.#log.tail(), this.#until);

@@ -1,6 +1,7 @@
 /**
  * Feature flags that all threads share. Reading a flag is a local memory access, yet linearizable: once a
- * change has returned, no thread sees the old value. A thread that must react to changes follows a feed.
+ * change has returned, no thread sees the old value (with etcd, this holds only within one process). A thread
+ * that must react to changes follows a change feed.
  */
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';

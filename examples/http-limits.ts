@@ -1,6 +1,7 @@
 /**
- * HTTP servers in worker threads that share a counter and a rate limit. Each client gets exactly LIMIT
- * requests per time window, whichever threads serve them.
+ * HTTP servers in worker threads that share a counter and a rate limit. In each time window, a client's first
+ * LIMIT requests are allowed and the rest are rejected, whichever threads serve them. The counts of past
+ * windows are never deleted; service.ts uses `ttlMs` for that.
  */
 import { once } from 'node:events';
 import { createServer, get, type IncomingMessage } from 'node:http';

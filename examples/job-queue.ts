@@ -1,6 +1,7 @@
 /**
  * A job queue whose workers may die. A worker finishes a job in the transaction that stores its result, so
- * each result is stored exactly once. Other workers retry the jobs of a dead worker.
+ * each result is stored exactly once. Other workers retry the jobs of a dead worker, so the computation
+ * itself may run more than once.
  *
  * If you pass a directory, you can also kill the whole program. It resumes when you start it again.
  */

@@ -1,6 +1,7 @@
 /**
  * Leader election among threads: when the leader dies, the next candidate acquires the lock. The lock's
- * fencing token increases with each leader, so writes from a former leader are rejected.
+ * fencing token is a number that increases with each holder. A leader checks its token in every transaction,
+ * so a former leader can change nothing.
  */
 import { once } from 'node:events';
 import { isMainThread, threadId, Worker, workerData } from 'node:worker_threads';

@@ -1,7 +1,7 @@
 /**
- * A complete service on one store: users, sessions, a rate limit, a leaderboard, tags, jobs and metrics.
- * `service.js DIRECTORY PORT` serves until SIGTERM. Without arguments, it sends itself some requests and
- * exits. Passwords are omitted.
+ * A complete service on one store: users, login sessions, a rate limit, a leaderboard, tags, jobs and
+ * metrics. `service.js DIRECTORY PORT` serves until SIGTERM. Without arguments, it runs in memory, sends
+ * itself some requests and exits. There are no passwords: signing up returns a session token.
  */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -25,7 +25,7 @@ async function createHandler(tango: Tango): Promise<(request: IncomingMessage) =
     indexes: { score: (user) => user.score, tag: { each: (user) => user.tags } },
   });
   const sessions = await tango.map<string, string>('sessions');
-  // A crash may lose the last hits, which is better than flushing on every request.
+  // The rate limit's counts. A crash may lose the latest counts, but requests need not wait for the disk.
   const hits = await tango.map<string, number>('hits', { durability: 'later' });
   const mail = await tango.jobs<string>('mail');
 
@@ -49,6 +49,7 @@ async function createHandler(tango: Tango): Promise<(request: IncomingMessage) =
     }
     const name = sessions.get(headers.authorization ?? '');
     if (name === undefined) return [401];
+    // `ttlMs` applies only to a new key, so the count resets a minute after the user's first request.
     const used = await hits.update(name, (count = 0) => count + 1, { ttlMs: 60_000 });
     if (used > REQUESTS_PER_MINUTE) return [429];
     switch (route) {
@@ -80,7 +81,7 @@ async function createHandler(tango: Tango): Promise<(request: IncomingMessage) =
 /** Runs the welcome jobs in a worker thread. If the thread dies, its replacement retries them. */
 async function welcomeUsers(handle: TangoHandle): Promise<void> {
   await using tango = await attach(handle);
-  // After a crash, the most recent jobs run again.
+  // This thread does not wait for the disk. If a crash loses a job's completion, the job runs again.
   const mail = await tango.jobs<string>('mail', { durability: 'later' });
   const inboxes = await tango.map<string, string>('inboxes', { durability: 'later' });
   await mail.work((job) =>

@@ -1,6 +1,7 @@
 /**
  * One OpenTelemetry trace that follows a request through the log into another thread. Threads do not share
- * a context, so it is propagated as it is between services: as text next to the data, here in a job.
+ * a trace context, so it is propagated in the same way as between services: as text next to the data. Here
+ * the text is stored in a job.
  *
  * Needs `@opentelemetry/api` and `@opentelemetry/sdk-trace-node`.
  */

@@ -1,5 +1,6 @@
 /**
- * A worker thread whose methods the main thread calls. `tangolog run` and the benchmarks both use it.
+ * A worker thread that exposes one object, its control object, whose methods the main thread calls by RPC.
+ * `tangolog run` and the benchmarks both use it.
  *
  *   main thread ── new ────▶ the worker opens its control object ── ready ──▶ main thread
  *               ── call ───▶ a method of the control object ────── result ──▶
@@ -23,7 +24,7 @@ export class ControlledThread<Control extends object> {
   /** The uncaught error of the worker, if there was one. */
   #error: unknown;
 
-  /** Starts `entry`, which must call `serveControl`. Ports in `workerData` are transferred. */
+  /** Starts `entry`, which must call `serveControl`. Top-level ports in `workerData` are transferred. */
   constructor(entry: URL, workerData: object, name: string) {
     const transferList = Object.values(workerData).filter((value) => value instanceof MessagePort);
     const { port1, port2 } = new MessageChannel();

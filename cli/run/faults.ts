@@ -1,6 +1,6 @@
 /**
  * Fault injection for `tangolog run`. The sequencer's thread is killed after a third of the load, and a
- * storage unit's thread after two thirds. Other threads get no warning.
+ * storage unit's thread after two thirds. The log must detect each death and recover by itself.
  *
  *   kill ──▶ gap in service ──▶ new epoch, appends resume ──▶ every chain is fully replicated again
  */
@@ -42,7 +42,7 @@ export class Faults {
   readonly #options: FaultsOptions;
   readonly #due: { readonly victim: FaultTarget; readonly atMs: number }[] = [];
   #inProgress: Promise<void> | undefined;
-  /** When the load stopped, on the process clock. Infinity while the load is running. */
+  /** When the last round's load stopped, in processMs() time. Infinity while the load is running. */
   #loadEndMs = Number.POSITIVE_INFINITY;
   #status = '';
   #statusMs = 0;
@@ -69,7 +69,10 @@ export class Faults {
     return processMs() - this.#statusMs < STATUS_MS ? this.#status : '';
   }
 
-  /** Injects the next fault if it is due after `elapsedMs` of load and no other fault is in progress. */
+  /**
+   * Injects the next fault if it is due after `elapsedMs` of load and no other fault is in progress. Call it
+   * repeatedly while the load runs: each call also records that the load is running.
+   */
   injectIfDue(elapsedMs: number): void {
     this.#loadEndMs = Number.POSITIVE_INFINITY;
     const [next] = this.#due;
@@ -83,8 +86,8 @@ export class Faults {
   }
 
   /**
-   * Resolves when the log has fully recovered, and rejects if that takes too long. Call it when no append
-   * is in flight.
+   * Call it once a round's load has stopped. Resolves when the log has fully recovered from any fault in
+   * progress, and rejects if that takes more than RECOVERY_MS_MAX from now.
    */
   async settled(): Promise<void> {
     this.#loadEndMs = processMs();
@@ -94,7 +97,7 @@ export class Faults {
   async #inject(victim: FaultTarget, atMs: number): Promise<void> {
     const { tango, memory } = this.#options;
     const before = latestProjection(memory);
-    // The last unit of the chain that is currently written to.
+    // The unit to kill is the last replica of the first chain that receives new entries.
     const unit = before.ranges.at(-1)?.extents[0].chain.at(-1) as UnitId;
     const killed = victim === 'sequencer' ? 'sequencer' : `unit ${unit}`;
     const hostThread = hostThreadOf(
@@ -123,7 +126,7 @@ export class Faults {
     this.injected.push({ atMs, what });
   }
 
-  /** Waits for the first projection after `epoch`, which excludes the dead thread. */
+  /** Waits for a projection later than `epoch`. In it, no actor is on the dead thread. */
   async #untilReconfigured(epoch: number): Promise<Projection> {
     for (;;) {
       const projection = latestProjection(this.#options.memory);
@@ -139,6 +142,7 @@ export class Faults {
     for (;;) {
       await setTimeout(POLL_MS);
       const { lastMs, gapMs } = this.#options.marks.findGap(killMs);
+      // While the load runs, wait for an acknowledgement well after the reconfiguration.
       if (lastMs < reconfiguredMs + POLL_MS && this.#loadEndMs === Number.POSITIVE_INFINITY)
         continue;
       if (lastMs <= reconfiguredMs) return 'unknown (no later append)';
@@ -167,6 +171,7 @@ interface KilledThread {
   readonly unit: UnitId;
   /** The units that the killed thread hosted. */
   readonly hostedUnits: readonly UnitId[];
+  /** Whether the killed thread hosted the sequencer. */
   readonly withSequencer: boolean;
 }
 

@@ -8,6 +8,7 @@ export class LoadTime {
   readonly totalMs: number;
   readonly #stop: AbortSignal;
   #earlierRoundsMs = 0;
+  /** When the current round began, or 0 between rounds. */
   #roundStartMs = 0;
 
   /** Aborting `stop` ends the load early. */
@@ -33,7 +34,7 @@ export class LoadTime {
     this.#roundStartMs = performance.now();
   }
 
-  /** Polls `shouldEnd`, and resolves when it returns true or the time is up. */
+  /** Polls `shouldEnd`, and resolves when it returns true, the time is up or `stop` is aborted. */
   async waitForEnd(shouldEnd: () => boolean): Promise<void> {
     while (!shouldEnd() && !this.isOver) await setTimeout(POLL_MS);
   }

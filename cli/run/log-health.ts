@@ -10,6 +10,7 @@ import { NO_SEQUENCER, type Projection } from '../../actors/projection.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 
 const POLL_MS = 2;
+/** How long untilDecided() waits before it rejects. */
 const DECIDED_MS_MAX = 10_000;
 
 /** Returns the latest projection. Some threads may still be using an earlier one. */
@@ -25,8 +26,8 @@ export function hostThreadOf(memory: LogMemory, actor: ActorId): number {
 }
 
 /**
- * Returns a unit of the current chain that shares its thread with neither the sequencer nor another unit of
- * that chain.
+ * Returns a unit of the first chain that receives new entries. The unit shares its thread with neither the
+ * sequencer nor another unit of that chain. Throws if there is no such unit.
  */
 export function unitAloneOnItsThread(memory: LogMemory): UnitId {
   const { sequencer, ranges } = latestProjection(memory);
@@ -80,7 +81,10 @@ export async function untilRecovered(memory: LogMemory, isLate: () => boolean): 
   }
 }
 
-/** Resolves once the decided mark reaches the current tail. The hole filler lags behind a fast load. */
+/**
+ * Resolves once the decided mark reaches the current tail. The hole filler, which advances that mark, lags
+ * behind a fast load.
+ */
 export async function untilDecided({ sequencer }: LogMemory): Promise<void> {
   const tail = sequencer.tail();
   const deadlineMs = performance.now() + DECIDED_MS_MAX;

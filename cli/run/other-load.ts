@@ -9,6 +9,7 @@ interface Usage {
   readonly nowMs: number;
   /** Idle milliseconds, summed over all cores. */
   readonly idleMs: number;
+  /** The CPU time of this process. */
   readonly ownMs: number;
 }
 

@@ -1,5 +1,6 @@
 /** A progress line. It is updated in place on a terminal, and printed once per second elsewhere. */
 
+/** The intervals between updates, on a terminal and elsewhere. */
 const TERMINAL_MS = 100;
 const PLAIN_MS = 1000;
 const DEFAULT_COLUMNS = 80;

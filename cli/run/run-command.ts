@@ -30,10 +30,11 @@ import { formatHeader, summarise } from './run-report.ts';
 const LOG_BYTES: Bounds = { min: UNIT_BYTES_MIN, max: 2 ** 30 };
 const DEFAULT_LOG_BYTES = 256 * 2 ** 20;
 /**
- * A unit needs this many chunks per thread, including the log's own threads, so that no thread has to wait
- * for a chunk.
+ * A thread writes its entries into chunks that it leases from each storage unit. A unit needs this many
+ * chunks per thread, so that no thread has to wait for a chunk.
  */
 const CHUNKS_PER_THREAD = 4;
+/** The allowance for threads that write to the log but are not load threads. */
 const OTHER_THREADS = 2;
 
 const WORKLOADS = ['money', 'log'] as const;
@@ -122,7 +123,7 @@ export function runCommand(): Command {
 
 const HELP = `
 Without --link, the load runs for half of the time over the direct link and for the other half over
-the mailbox link, each in a separate log.
+the mailbox link. Each half has its own log, unless both use the store in --directory.
 
 The sequencer's thread is killed after a third of the load, and a storage unit's thread after two
 thirds. The log must recover by itself. With a single actor thread, both die together.
@@ -133,8 +134,8 @@ be the same in every snapshot, in every thread's final state, and in history. Ev
 transfer must exist exactly once, and a transfer whose thread was killed at most once. The balances
 must match these transfers.
 
-Log: each entry's content is derived from its thread and sequence number. At the end, and whenever the
-log is 60 % full, the threads pause. Each acknowledged entry is read back from every replica. Each
+Log: each entry's content is derived from its thread and sequence number. At the end, and whenever a
+unit is 60 % full, the threads pause. Each acknowledged entry is read back from every replica. Each
 stream is compared with a full scan, both through its backpointers and as it was played live. Only
 then is the log trimmed.
 
@@ -184,6 +185,7 @@ interface Workload {
   /** Phrases that describe the workload in the report's header. */
   readonly what: readonly string[];
   run(share: Pick<RunOptions, 'link' | 'seconds'>, stop: AbortSignal): Promise<LinkReport>;
+  /** Returns the report's first sentence, given the number of verified entries or transfers. */
   verdict(verified: number): string;
   /** The column headings of the workload's rates. */
   readonly rates: readonly string[];
@@ -236,6 +238,7 @@ function checkSizes(flags: RunFlags, entryBytes: number): void {
 
 /** Returns true if a unit of this size has enough chunks for all threads to lease. */
 function fits(logBytes: number, threads: number, entryBytes: number): boolean {
+  // The size of the largest entry: it has the most streams, with 4 backpointers each.
   const footprint = entryFootprint(entryBytes, STREAMS_PER_ENTRY_MAX, 4);
   // A unit needs at least two chunks.
   if (logBytes < 4 * footprint) return false;

@@ -3,7 +3,7 @@
  *
  *   load ──▶ pause ──▶ recover ──▶ verify ──▶ discard the verified data ──▶ load …
  *
- * faults.ts kills log threads during the load. Verification starts only when every chain is fully
+ * faults.ts kills actor threads during the load. Verification starts only when every chain is fully
  * replicated again. Data is discarded only after it is verified, so a run of any length is verified
  * completely.
  */
@@ -68,8 +68,8 @@ export function openRunLog(options: RunOptions, entryBytesMax: number): Promise<
     replicas,
     logBytes,
     entryBytesMax,
-    // One extra slot for the main thread, and one for a replacement that starts before the killed thread's
-    // exit is noticed.
+    // Besides the load threads, allow for the main thread, and for a replacement that starts before the
+    // killed thread's exit is noticed.
     attachMax: threads + 2,
     ...(actorThreads === undefined ? {} : { actorThreads }),
   });
@@ -78,6 +78,7 @@ export function openRunLog(options: RunOptions, entryBytesMax: number): Promise<
 /** The workload's own parts of the progress line. */
 export interface ProgressParts {
   readonly rates: readonly string[];
+  /** The parts that come last, where a narrow terminal truncates the line. */
   readonly others: readonly string[];
 }
 
@@ -118,6 +119,7 @@ export abstract class RunJob<
   protected abstract verify(): Promise<void>;
   /** Discards the verified data to free space for the next round. */
   protected abstract discardVerified(): Promise<void>;
+  /** Returns the workload's parts of the progress line, which should include the text `logSize`. */
   protected abstract progressParts(logSize: string): ProgressParts;
 
   /**
@@ -171,8 +173,8 @@ export abstract class RunJob<
   }
 
   /**
-   * Describes the log's size. On disk, the units hold only a window of the log, so their fill level would
-   * be misleading.
+   * Describes the log's size. On disk, the units hold only the most recent entries, so their fill level
+   * would be misleading.
    */
   #describeSize(): string {
     const { memory } = this;

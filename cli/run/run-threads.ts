@@ -12,7 +12,7 @@ import { newLatencies, percentileOf } from './latencies.ts';
 import type { RunThreadControl, RunThreadData } from './serve-load.ts';
 import { ServiceMarks } from './service-gaps.ts';
 
-/** A thread that has not exited this long after leave() is terminated. */
+/** A thread that has not exited this long after close() is terminated. */
 const EXIT_MS_MAX = 2000;
 
 export interface RunThreadsOptions<Names extends readonly string[], Workload> {
@@ -62,12 +62,12 @@ export class RunThreads<
     return this.#threads.map((_, thread) => this.call(thread, invoke));
   }
 
-  /** Ends the round. Each thread stops once its operations in flight have completed. */
+  /** Asks every thread to end its round. Does not wait for the operations in flight. */
   async pause(): Promise<void> {
     await Promise.all(this.callAll((control) => (control as Controlled<RunThreadControl>).pause()));
   }
 
-  /** Returns the counters summed over all threads. They may lag slightly. */
+  /** Returns the counters summed over all threads, as each thread last published them. */
   counts(): CounterValues<Names[number]> {
     return this.#counters.sum();
   }

@@ -10,9 +10,12 @@ import { ServiceMarks } from './service-gaps.ts';
 export interface RunThreadData<Workload> {
   readonly tango: TangoHandle;
   readonly workload: Workload;
+  /** The load thread's number, from 0. A replacement gets the number of the killed thread. */
   readonly thread: number;
   readonly counters: SharedArrayBuffer;
+  /** This thread's histogram (latencies.ts). */
   readonly latency: Float64Array;
+  /** The buffer of the run's ServiceMarks. */
   readonly marks: SharedArrayBuffer;
 }
 
@@ -28,7 +31,7 @@ export interface LoadContext<Workload, Name extends string> {
 
 /** The methods that the main thread can call on any load. */
 export interface RunThreadControl {
-  /** Stops the load. load() resolves once all operations in flight have completed. */
+  /** Stops the load. The subclass's pending load() call resolves once nothing is in flight. */
   pause(): void;
 }
 

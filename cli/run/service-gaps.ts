@@ -1,15 +1,16 @@
 /**
- * Detects gaps in service: intervals in which no thread had an append acknowledged. The threads share a
- * ring buffer with one slot per time interval, and each acknowledgement marks its slot:
+ * Detects gaps in service: intervals in which no thread had an append or a transfer acknowledged. The threads
+ * share a ring buffer with one slot per time interval, and each acknowledgement marks its slot:
  *
  *   thread 0   | ||  |          | | |
  *   thread 1   |  || |  |         ||
  *   buffer     | ||| |  |·······| |||
  *
- * A mark holds the number of the buffer's current lap, so that marks from earlier laps are ignored.
+ * The dots show a gap. A mark holds the number of the buffer's current lap, so that marks from earlier laps
+ * are ignored.
  */
 
-/** The shortest gap that is reported. Acknowledgements arrive in batches, so shorter gaps are meaningless. */
+/** Only longer gaps are reported. Acknowledgements arrive in batches, so short gaps are meaningless. */
 export const GAP_MS_MIN = 0.25;
 /** The time that one slot covers. */
 const SLOT_MS = GAP_MS_MIN / 2;
@@ -34,7 +35,7 @@ export class ServiceMarks {
   }
 
   /**
-   * Records that an append was acknowledged, or that a thread started its load.
+   * Records that an operation was acknowledged, or that a thread started its load.
    *
    * @param nowMs The value of performance.now().
    */
@@ -45,7 +46,7 @@ export class ServiceMarks {
 
   /**
    * Returns the time of the last mark up to `toMs`, and the longest gap that ended between `fromMs` and
-   * that mark. `gapMs` is 0 if the gap is shorter than GAP_MS_MIN. All times are on the processMs()
+   * that mark. `gapMs` is 0 unless the gap exceeds GAP_MS_MIN. All times are on the processMs()
    * clock.
    */
   findGap(fromMs: number, toMs = processMs()): { lastMs: number; gapMs: number } {

@@ -63,8 +63,9 @@ Each seed runs a separate log, with clients that append, read, fill, trim and pl
 runs on one thread in virtual time, while messages are delayed, reordered and lost, and threads stall
 and die. The history is checked against the log's contract. A seed always produces the same run.
 
-A run of many seeds should cover all the rare events. Runs with equal trace hashes are identical. The
-command stops at the first failing seed or on an interrupt, and reports the seeds completed so far.
+The report counts the faults, and the rare events: unusual situations that a run of many seeds should
+all reach. Runs with equal trace hashes are identical. The command stops at the first failing seed or
+on an interrupt, and reports the seeds completed so far.
 Exit: 0 success, 1 a seed failed, 2 usage error.`;
 
 /** Validates the options that depend on each other. Throws UsageError. */
@@ -83,7 +84,7 @@ export function checkFlags({ seed, seeds, steps, trace = false }: SimulateFlags)
 /** The system under simulation. */
 export interface Simulation {
   readonly run: SeedRun['run'];
-  /** The marks to list in the report even if they never occurred. */
+  /** The names of the rare events, which the report lists even if they never occurred. */
   readonly rareEvents: readonly string[];
 }
 

@@ -98,7 +98,7 @@ function cutShortLines(totals: Totals, { single }: SimulateOptions): string[] {
 /**
  * Formats a failure with its reason and the command that reproduces it.
  *
- * @param includeTrace Whether to include the trace and the stack, as for --seed.
+ * @param includeTrace Whether to include the trace and the stack. It is true if --seed was given.
  */
 export function explainFailure(
   { seed, reason, trace, cause }: SeedFailure,

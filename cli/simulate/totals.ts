@@ -1,4 +1,7 @@
-/** Statistics summed over the seeds of a run. */
+/**
+ * Statistics summed over the seeds of a run. A seed runs one or more `Simulation`s, called its worlds. A step
+ * is one simulated event, and a mark is the name under which a world counts a rare event.
+ */
 import { faultsOf, type SeedOutcome } from '../../actors/testing/simulation/simulate-seeds.ts';
 import type { Simulation } from '../../actors/testing/simulation/simulation.ts';
 
@@ -22,6 +25,7 @@ export class Totals {
   cutShort = 0;
   /** Includes the kinds of fault that never occurred, with a count of zero. */
   readonly faults = new Map<string, Tally>();
+  /** The rare events. */
   readonly marks = new Map<string, Tally>();
   #hash = FNV_OFFSET_BASIS;
 

@@ -6,6 +6,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { UsageError } from '../text/option-values.ts';
 import { reasonOf } from './export-target.ts';
 
+/** The first bytes of every gzip stream. */
 const GZIP = [0x1f, 0x8b];
 
 /**

@@ -1,4 +1,4 @@
-/** Exports all objects of a store as JSON lines (docs/reference/format.md#exports). */
+/** Exports the objects of a store, except its locks, as JSON lines (docs/reference/format.md#exports). */
 import { TangoError } from '../../common/tango-error.ts';
 import { limitOf } from '../../runtime/journal/store-shape.ts';
 import { DIRECTORY_ID } from '../../runtime/objects/base/checkpoint-index.ts';

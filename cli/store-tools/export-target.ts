@@ -11,12 +11,13 @@ import { UsageError } from '../text/option-values.ts';
 type Write = (piece: string | Uint8Array) => Promise<void>;
 type Producer<T> = (write: Write) => Promise<T>;
 
-/** Calls `use` with a write function. The file appears only if `use` succeeds. */
+/** Calls `produce` with a write function. A regular file appears only if `produce` succeeds. */
 type Target = <T>(produce: Producer<T>) => Promise<T>;
 
 /**
  * Returns the target of an export. Throws UsageError if the file is inside the store's directory.
  *
+ * @param directory The store's directory.
  * @param file The output file, or undefined for standard output.
  * @param isZipped Whether to compress even if the file name does not end in .gz.
  */
@@ -46,13 +47,13 @@ async function writeToStdout(piece: string | Uint8Array): Promise<void> {
   if (!process.stdout.write(piece)) await once(process.stdout, 'drain');
 }
 
-/** Calls `use` with a write function that compresses its input and passes the result to `write`. */
+/** Calls `produce` with a write function that compresses its input and passes the result to `write`. */
 async function withGzip<T>(write: Write, produce: Producer<T>): Promise<T> {
   const gzip = createGzip();
   const written = pipeline(gzip, async (pieces: AsyncIterable<Uint8Array>) => {
     for await (const piece of pieces) await write(piece);
   });
-  // Prevents an unhandled rejection if `use` fails before the promise is awaited below.
+  // Prevents an unhandled rejection if `produce` fails before the promise is awaited below.
   written.catch(() => {});
   try {
     const result = await produce(async (piece) => {

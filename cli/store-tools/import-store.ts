@@ -33,7 +33,10 @@ const PENDING_MAX = 1024;
 const PENDING_LENGTH_MAX = 4 * 1024 * 1024;
 
 export interface ImportOptions {
-  /** Overrides the limit in the export's first line, and is never raised automatically. See OpenOptions. */
+  /**
+   * The new store's size limit (see OpenOptions). The import fails if the objects do not fit. By default, the
+   * limit comes from the export's first line, and is raised if necessary: see fillStore.
+   */
   readonly logBytes?: number | undefined;
   /** Accepts a truncated export, and skips its incomplete last line and incomplete objects. */
   readonly isPartial?: boolean | undefined;
@@ -49,7 +52,7 @@ export interface Imported {
 }
 
 /**
- * Creates a store in `directory` from the lines in `source`. If it fails, the directory is unchanged.
+ * Creates a store in `directory` from the lines in `source`. If it fails, no store is left behind.
  *
  * Rejects with ERR_INVALID_ARGUMENT if the directory already contains a store or a line is invalid; the
  * message names the line. Also rejects with ERR_LOCKED, ERR_LOG_FULL, ERR_DISK_FULL, or any error from
@@ -112,8 +115,9 @@ function removeDirectory(path: string, outermost: string | undefined): void {
 }
 
 /**
- * Writes the objects, then raises the export's limit if necessary. The objects of a full store may exceed
- * that limit because a new log lays them out differently. A limit that the user chose is enforced instead.
+ * Writes the objects into a new store. If tangolog wrote the export and the caller chose no limit, the
+ * objects may exceed the export's limit, which is then raised. Without this, the export of a full store might
+ * not fit, because a new log lays the objects out differently.
  */
 async function fillStore(
   directory: string,
@@ -129,7 +133,10 @@ async function fillStore(
   return { ...imported, notes: [...imported.notes, note] };
 }
 
-/** `neededLogBytes` is undefined if the objects fit the limit that the store was created with. */
+/**
+ * Creates the store, imports every line, and closes the store. `neededLogBytes` is the raised limit, or
+ * undefined if the objects fit the limit that the store was created with.
+ */
 async function writeObjects(
   directory: string,
   source: AsyncIterable<Uint8Array>,
@@ -139,6 +146,7 @@ async function writeObjects(
   const first = await lines.next();
   if (first.done) throw new TangoError('ERR_INVALID_ARGUMENT', 'there are no lines to import');
   const { number, fields } = first.value;
+  // The marks are an export's first and last lines. The first line holds the sizes of the exported log.
   const marks = new ExportMarks();
   const sizes = isMark(fields) ? withLineNumber(number, () => marks.read(fields)) : undefined;
   const logBytes = chosen ?? sizes?.logBytes;
@@ -172,7 +180,8 @@ async function writeObjects(
 }
 
 /**
- * Doubles `logBytes` until the data fits. Returns undefined if it already fits.
+ * Doubles `logBytes` until the data fits. Returns undefined if it already fits, and Infinity (no limit) if
+ * the result would exceed the largest possible limit.
  *
  * @param share The size of the data divided by the size that `logBytes` allows.
  */
@@ -195,6 +204,7 @@ async function* readLines(
   source: AsyncIterable<Uint8Array>,
   isPartial: boolean,
 ): AsyncGenerator<ReadLine> {
+  // Invalid JSON is reported only when another line follows, because the last line may merely be truncated.
   let pendingError: TangoError | undefined;
   for await (const { number, text } of textLines(unzipped(source, isPartial), lineError)) {
     if (pendingError !== undefined) throw pendingError;
@@ -220,6 +230,7 @@ interface StartedObject {
   line: number;
 }
 
+/** The objects being imported. It creates each object at its first line, and passes it its lines. */
 class NewObjects {
   readonly #tango: Tango;
   readonly #marks: ExportMarks;
@@ -229,8 +240,8 @@ class NewObjects {
   /** The number of entries skipped because they had expired. */
   #expired = 0;
   /**
-   * For an export written by tangolog: how many lines have times that look like another unit, and the first
-   * such finding.
+   * For an export written by tangolog: how many lines have times that do not look like milliseconds, and
+   * the message about the first such line.
    */
   #suspectTimes: { lines: number; readonly first: string } | undefined;
   /** The number of lines imported. */
@@ -269,7 +280,7 @@ class NewObjects {
   }
 
   /**
-   * Finishes all objects, and returns messages about skipped or doubtful data.
+   * Finishes all objects, and returns messages about skipped or suspect data.
    *
    * @param isPartial Whether incomplete objects are dropped instead of failing the import.
    */
@@ -297,8 +308,8 @@ class NewObjects {
   }
 
   /**
-   * Rejects times that look like another unit. An export written by tangolog only gets a note, because a
-   * fake clock or a huge `ttlMs` produces such times.
+   * Throws if a time does not look like milliseconds. An export written by tangolog gets a note instead,
+   * because a fake clock or a huge `ttlMs` produces such times.
    */
   #checkUnits(line: number, fields: Fields): void {
     const finding = findWrongUnit(fields);

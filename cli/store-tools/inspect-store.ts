@@ -15,6 +15,7 @@ export interface StoreReport {
   readonly directory: string;
   readonly format: number;
   readonly fileBytes: number;
+  /** The options that are recorded in the store, such as `entryBytesMax` and `replicas`. */
   readonly shape: StoreShape;
   /** The stored `logBytes`, or null if the store has no limit. */
   readonly limit: number | null;
@@ -29,9 +30,11 @@ export interface LogReport {
   readonly first: number;
   /** The next position to be written. */
   readonly tail: number;
+  /** True if the last process closed the store before it exited. */
   readonly closed: boolean;
+  /** The last complete batch of entries in the file, and the file offset at which it ends. */
   readonly lastBatch: { readonly number: number; readonly offset: number | null };
-  /** The size of a batch that was being written when the process exited. It was never acknowledged. */
+  /** The size of an incomplete last batch, or 0. After a crash, it was never acknowledged as durable. */
   readonly cutBytes: number;
 }
 
@@ -45,8 +48,8 @@ export interface ObjectReport {
 }
 
 /**
- * Inspects a store. Rejects like withReadOnlyStore, except that an open store yields a report without
- * contents.
+ * Inspects a store. Rejects like withReadOnlyStore, except that a store that another process has open
+ * yields a report without `log` and `objects`.
  */
 export async function inspectStore(
   directory: string,
@@ -75,6 +78,7 @@ function contentsOf(
       const log: LogReport = {
         first: end.trimMark,
         tail: end.mark,
+        // close() writes a last batch whose grant window is 0.
         closed: window === 0,
         lastBatch: { number: end.number, offset: store.endOffsetOf(end) ?? null },
         cutBytes,

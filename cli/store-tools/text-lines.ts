@@ -1,7 +1,7 @@
 /**
  * Splits a byte stream into lines of text. It accepts UTF-8, and the UTF-16 that some editors and
  * spreadsheets write, with or without a byte-order mark and with any line endings. Only one line is in
- * memory at a time.
+ * memory at a time, unless the lines end in a carriage return without a line feed.
  */
 import { TextDecoder } from 'node:util';
 import { LineError } from '../../tango-objects/export/class-lines.ts';
@@ -15,6 +15,7 @@ export interface TextLine {
 }
 
 const LINE_FEED = 0x0a;
+/** The most bytes that are decoded in one call. */
 const SLICE_BYTES = 16 * 1024 * 1024;
 
 /** Yields the non-empty lines. `makeError` creates the error for a line that cannot be decoded. */

@@ -1,4 +1,7 @@
-/** Verifies every batch of a store, including its history, replays its objects, and reads every element. */
+/**
+ * Verifies every batch of a store, including its history. Then replays the objects of built-in types and
+ * reads every element. Objects of custom classes are not replayed, because their code is not available.
+ */
 
 import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
@@ -8,6 +11,7 @@ import { count } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { withReadOnlyStore } from './read-only-log.ts';
 
+/** How many elements are checked between two progress reports. */
 const ELEMENTS_PER_REPORT = 1024;
 
 /**

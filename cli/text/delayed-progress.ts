@@ -34,7 +34,7 @@ export class DelayedProgress implements Disposable {
     this.#timer = setInterval(() => this.#showIfDue(), TERMINAL_INTERVAL_MS).unref();
   }
 
-  /** Also checks the clock, because synchronous work keeps the timer from firing. */
+  /** Sets the text, and shows it if an update is due, because synchronous work blocks the timer. */
   readonly report: ReportProgress = (describe) => {
     this.#describe = describe;
     this.#showIfDue();

@@ -37,7 +37,7 @@ function scale(value: number, sizes: Scale, smallest: string, suffix: string): s
   return unit === '' ? threeDigits(value) : `${threeDigits(value)} ${unit}`;
 }
 
-/** Formats a number with three significant digits. Integers are not rounded. */
+/** Formats a number with three significant digits, but at most three decimals. Integers are not rounded. */
 function threeDigits(value: number): string {
   if (Number.isInteger(value)) return String(value);
   // Round first, so that 0.999999 is formatted as 1.00.

@@ -32,7 +32,7 @@ const SYMBOLS: readonly (readonly [PositionState, string])[] = [
   ['entry', '█'],
 ];
 
-/** How many events are shown at the top, where even a small terminal displays them. Older events go last. */
+/** How many events are shown at the top, where even a small terminal displays them. The rest go last. */
 const EVENTS_AT_TOP = 3;
 /** How many counters fit on one line. */
 const COUNTS_SHOWN = 4;
@@ -90,6 +90,10 @@ function countsLine({ totals }: DashboardStats): string {
   return shown.map(([name, title]) => `${title} ${formatInteger(totals[name])}`).join(', ');
 }
 
+/**
+ * Draws the states of the log's positions in two rows: a sample of all untrimmed positions, and then the most
+ * recent positions, one per column.
+ */
 function tapeLines({ from, to, cells, last }: Tape): string[] {
   if (cells.length === 0) return ['the log is empty'];
   const symbolOf = (occurs: (state: PositionState) => boolean): string =>
@@ -113,6 +117,7 @@ function tapeLines({ from, to, cells, last }: Tape): string[] {
   ];
 }
 
+/** Lists the chains of each range, newest range first, with each unit's usage. */
 function chainLines({ ranges, units, earlierRanges, spareUnits, size }: DashboardStats): string[] {
   const used = new Map(
     units.map((stats) => {

@@ -1,14 +1,17 @@
 /**
- * Bundles the compiled library into a few files that replace its entry points, because a thread loads them
- * much faster. `--sourcemap` also writes source maps.
+ * Bundles the compiled library, because a thread loads a few large files much faster than many small modules.
+ * The bundles overwrite the entry points in dist/, and their shared code goes into dist/joined/. The other
+ * compiled modules stay as they are. `--sourcemap` also writes source maps.
  */
 import { readFile } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { build, type Plugin } from 'esbuild';
 import { splitConstants } from './constants.ts';
 
+/** The package's main module, and the entry files of the log's threads and of a pool's threads. */
 const ENTRIES = ['index', 'runtime/log-worker', 'tango-objects/pool/pool-worker'];
 
+/** Applies splitConstants to every module. Each module imports its constants from 'own:constants'. */
 const constants: Plugin = {
   name: 'constants',
   setup({ onLoad, onResolve }) {

@@ -48,6 +48,7 @@ export async function runLogJob(
 
 class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
   readonly #options: LogRunOptions;
+  /** The incarnation under which each load thread writes. See scanLog. */
   readonly #incarnations = new Map<number, number>();
   readonly #appendRate = new RateMeter();
   readonly #playRate = new RateMeter();
@@ -145,6 +146,7 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
     const isReclaimed = (): boolean =>
       this.tango.stats().log.units.every(({ unit, watermark }) => {
         const { slots } = this.memory.unit(unit);
+        // addressLimit() - count is the address below which the unit has reclaimed its slots.
         return slots.addressLimit() - slots.count >= watermark;
       });
     while (!isReclaimed()) {

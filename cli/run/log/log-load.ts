@@ -22,6 +22,7 @@ export const COUNTER_NAMES = ['appended', 'played'] as const;
 type CounterName = (typeof COUNTER_NAMES)[number];
 type LogLoadContext = LoadContext<LogWorkload, CounterName>;
 
+/** The ids of the shared streams start here, above the id of any thread's own stream. */
 const FIRST_SHARED_STREAM = 1000;
 /** How many entries a player reads before it yields to the thread's appends. */
 const PLAY_BATCH = 64;
@@ -67,6 +68,7 @@ export function streamsOf(workload: LogWorkload, thread: number, sequence: numbe
   return next === shared ? [shared, thread] : [next, thread, shared];
 }
 
+/** Extends a digest by one position. The result depends on the order of the positions. */
 export function digestOf(digest: number, position: number): number {
   return (Math.imul(digest, 31) + position) | 0;
 }
@@ -107,7 +109,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
     return { first, positions: Float64Array.from(this.#positions) };
   }
 
-  /** Plays every stream to the tail and resets the players for the next round. No thread may be appending. */
+  /** Plays this thread's streams to the tail, and ends their round. No thread may be appending. */
   async catchUp(): Promise<Played[]> {
     const played: Played[] = [];
     for (const player of this.#players) {
@@ -180,7 +182,7 @@ class StreamPlayer {
     await this.#cursor.sync();
   }
 
-  /** Plays up to `count` entries from the last sync, and resolves to the number played. */
+  /** Plays up to `count` of the entries that the last sync() found, and resolves to the number played. */
   async playSome(count: number): Promise<number> {
     for (let played = 0; played < count; played++) {
       // The async variant lets this thread append while the next entry is still being written.

@@ -1,7 +1,7 @@
 /**
- * Verifies a quiescent range of the log against the appends that were acknowledged to the load threads.
- * log-scan.ts checks the log's internal consistency. Every check throws a VerificationError at the first
- * difference.
+ * Verifies a range of the log against the appends that were acknowledged to the load threads. No thread may
+ * be appending. The checks of the log's internal consistency are in runtime/testing/simulation/log-scan.ts.
+ * Every check throws a VerificationError at the first difference.
  *
  *   ExpectedEntries   the acknowledged appends, each with its own position
  *   scanLog           a full scan yields exactly these appends; returns the positions of each stream
@@ -170,8 +170,8 @@ function checkWriter(
 
 /**
  * Checks the memory of every replica, from the head of each chain to its tail. Every position must be
- * decided and identical on all replicas: an acknowledged entry, a system entry, or junk. Returns the number
- * of system entries.
+ * decided and identical on all replicas: an acknowledged entry, junk, or a system entry, which the log wrote
+ * itself. Returns the number of system entries.
  */
 export async function checkReplicas(
   memory: LogMemory,

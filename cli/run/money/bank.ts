@@ -1,7 +1,8 @@
 /**
  * One thread's view of the objects of the `money` workload: a map of accounts, a map of completed
  * transfers, a counter per teller, and a queue of receipts. A teller is a loop that makes one transfer at a
- * time. When a teller audits the books, it also dequeues and counts receipts.
+ * time. Each transfer queues a receipt, and tellers periodically file receipts: they dequeue them and add
+ * their number to another counter. To audit is to read the `Books` and check them (check-money.ts).
  */
 import type { Tango, TangoCounter, TangoMap, TangoSnapshot } from '../../../index.ts';
 
@@ -20,17 +21,18 @@ export interface Transfer {
   readonly amount: number;
 }
 
-/** A summary of one snapshot of the objects. */
+/** A summary of the objects at one position of the log. */
 export interface Books {
   /** The sum of all accounts. */
   readonly sum: number;
   readonly accounts: number;
   /** The lowest balance. */
   readonly lowest: number;
+  /** The number of transfers since the last closeBooks(). */
   readonly transfers: number;
   /** The number of queued receipts plus the number already filed. */
   readonly receipts: number;
-  /** The sum of the teller counters that this thread has open. */
+  /** The sum of the teller counters that this Bank has opened. closeBooks() does not reset them. */
   readonly counted: number;
   /** A digest of the balances, in account order. */
   readonly digest: number;
@@ -40,7 +42,7 @@ export const OPENING_BALANCE = 1000;
 /** Matches the names of all objects of a bank. */
 export const OBJECT_NAMES =
   /^(accounts|transfers|receipts|receipts filed|transfers of teller \d+ of thread \d+)$/;
-/** How many accounts one transaction opens. */
+/** How many accounts one transaction creates. */
 const ACCOUNTS_PER_TRANSACTION = 200;
 /** How many receipts one transaction dequeues. */
 const RECEIPTS_PER_TRANSACTION = 128;
@@ -77,6 +79,7 @@ export class Bank {
     this.#objects = objects;
   }
 
+  /** Opens the objects. See objectsOf for the arguments. */
   static async of(...args: Parameters<typeof objectsOf>): Promise<Bank> {
     return new Bank(await objectsOf(...args));
   }
@@ -99,7 +102,7 @@ export class Bank {
 
   /**
    * Makes a transfer. Returns false and changes nothing if the balance is too low. Call it in a
-   * transaction.
+   * transaction. `teller` is an index into the counters that this Bank has opened.
    */
   move({ id, from, to, amount }: Transfer, teller: number): boolean {
     const { accounts, transfers, counters, receipts } = this.#objects;
@@ -133,7 +136,7 @@ export class Bank {
     filed.addSync(-filed.value);
   }
 
-  /** Summarizes the objects. Call it in a read-only transaction. */
+  /** Summarizes the objects. Call it in a read-only transaction, unless they belong to a snapshot. */
   read(): Books {
     let [sum, accounts, lowest, digest] = [0, 0, Number.POSITIVE_INFINITY, 0];
     for (const [account, balance] of this.accounts) {

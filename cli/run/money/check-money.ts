@@ -2,7 +2,8 @@
  * The invariants of the `money` workload. Every check throws at the first difference.
  *
  *   checkBooks       in any snapshot of any thread, no money is created or lost
- *   checkSame        two threads have the same final state
+ *   checkCounted     the tellers' counters agree with the number of recorded transfers
+ *   checkSameState   two threads have the same final state
  *   checkTransfers   at the end of a round, the recorded transfers match the acknowledged outcomes
  *   checkBalances    at any point in a round, the balances match the recorded transfers
  */
@@ -39,8 +40,9 @@ export function checkSameState(books: Books, others: Books, where: string): void
 export interface CheckedTransfers {
   /** The number of acknowledged transfers that were found. */
   readonly moved: number;
-  /** The number of transfers with an unknown outcome. `landed` is how many of them took effect. */
+  /** The number of transfers with an unknown outcome. */
   readonly unknown: number;
+  /** The number of transfers with an unknown outcome that were found. */
   readonly tookEffect: number;
 }
 
@@ -53,8 +55,8 @@ export interface RoundState {
 }
 
 /**
- * Checks that every acknowledged transfer exists. Transfers with an unknown outcome may exist, and no
- * others.
+ * Checks that every acknowledged transfer exists. A transfer with an unknown outcome may or may not exist,
+ * and no other transfer may exist.
  */
 export function checkTransfers(
   known: Iterable<KnownTransfer>,

@@ -7,8 +7,8 @@ import type { ReportProgress } from '../../text/delayed-progress.ts';
 import { OBJECT_NAMES } from './bank.ts';
 
 /**
- * Rejects if the directory contains a store with foreign objects, or a store that cannot be opened. Does
- * not modify the directory.
+ * Rejects if the directory contains a store that cannot be opened, or that has objects which the `money`
+ * workload would not create. Does not modify the directory.
  */
 export async function checkExistingStore(
   directory: string,

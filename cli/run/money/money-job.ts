@@ -1,7 +1,7 @@
 /**
  * The `money` workload: threads transfer money between accounts in transactions, while audits check the
- * total. One load thread is killed along the way. A round ends when the time is up, when a transfer journal
- * is full, or on a signal.
+ * total. Unless faults are disabled, one load thread is killed halfway. A round ends when the time is up,
+ * when a thread's TransferJournal is full, or on a signal.
  */
 
 import { extname } from 'node:path';
@@ -41,7 +41,7 @@ const HISTORY_AUDITS = 4;
 const WARM_UP_SHARE = 1 / 4;
 /** The log space budgeted for each transfer of a round. */
 const LOG_BYTES_PER_TRANSFER = 512;
-/** Fits the largest change, which opens a few hundred accounts. */
+/** The log's `entryBytesMax`. It fits the largest change, which creates a few hundred accounts. */
 export const MONEY_ENTRY_BYTES = 16 * 1024;
 
 /** Runs until the time is up or `stop` is aborted. Rejects if a check or a thread fails. */
@@ -81,12 +81,14 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   readonly #rate = new RateMeter();
   /** The end of the warm-up and the number of transfers until then, which are excluded from the rate. */
   #warmUp = { atMs: 0, moved: 0 };
-  /** The maximum transfers per thread and round, chosen so that their records use a small part of the log. */
+  /** The capacity of a journal, chosen so that a round's transfers use only a small part of the log. */
   readonly #journalTransfers: number;
   /** The journals of this round. */
   #journals: TransferJournal[] = [];
   #journalCount = 0;
+  /** Each thread's current load() call. */
   #loading: Promise<void>[] = [];
+  /** The sum of the teller counters at the beginning of the round. */
   #countedBefore: number;
   /** The position at which the round began. */
   #from = 0;
@@ -98,6 +100,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   #failure: unknown;
   /** When a load thread was killed, in milliseconds of load, or 0 before the kill. */
   #killedMs = 0;
+  /** Defined from the kill of a load thread until its replacement has started its load. */
   #replacement: Promise<void> | undefined;
   #verified = { moved: 0, unknown: 0, tookEffect: 0 };
   /** The number of past positions that passed the audit. */
@@ -282,8 +285,8 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   }
 
   /**
-   * Audits past positions of the round that have not been trimmed. The load threads replay them in
-   * parallel.
+   * Audits evenly spaced past positions of the round, skipping any that have been trimmed. The positions are
+   * divided among the load threads.
    */
   async #verifyHistory(): Promise<void> {
     const length = (await this.tango.sync()) - this.#from;
@@ -308,7 +311,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   }
 }
 
-/** Returns the percentage of transaction attempts that aborted. */
+/** Returns the percentage of attempts that aborted. `ended` counts the moved and the declined transfers. */
 function abortedPercent(attempts: number, ended: number): string {
   const share = attempts > 0 ? (attempts - ended) / attempts : 0;
   return (100 * Math.max(share, 0)).toFixed(1);

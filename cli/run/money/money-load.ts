@@ -9,7 +9,10 @@ import { Bank, type Books, type MoneyWorkload, type Transfer } from './bank.ts';
 import { checkBalances, checkBooks } from './check-money.ts';
 import { TransferJournal, TransferState } from './transfer-journal.ts';
 
-/** `attempts` counts every run of a transfer's transaction function. */
+/**
+ * The first three count the transfers that moved money, were declined, and ended with ERR_CONFLICT.
+ * `attempts` counts every run of a transfer's transaction function, and `snapshots` counts the audits.
+ */
 export const COUNTER_NAMES = ['moved', 'refused', 'conflicts', 'attempts', 'snapshots'] as const;
 type CounterName = (typeof COUNTER_NAMES)[number];
 type MoneyLoadContext = LoadContext<MoneyWorkload, CounterName>;
@@ -129,6 +132,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
   }
 }
 
+/** The indexes of the counters. */
 const [MOVED, REFUSED, CONFLICTS, ATTEMPTS, SNAPSHOTS] = COUNTER_NAMES.map((_, index) => index);
 
 /**

@@ -1,17 +1,25 @@
 /**
  * Records one thread's transfers in shared memory, which survives the thread. Each transfer is recorded
  * BEFORE its transaction starts, and its outcome afterwards. Other threads read the journal only after the
- * thread has paused or exited.
+ * thread has paused or exited. This journal is unrelated to the actor that writes a log to disk.
  *
  * Each transfer occupies four 32-bit words: state, from, to, amount.
  */
 import type { Transfer } from './bank.ts';
 
-/** A transfer remains BEGUN, with an unknown outcome, if its thread was killed. */
+/**
+ *   BEGUN      in flight, or its thread was killed and the outcome is unknown
+ *   MOVED      committed and acknowledged
+ *   REFUSED    declined, because the balance was too low
+ *   CONFLICT   given up with ERR_CONFLICT, without effect
+ *   UNKNOWN    failed with an error after which it may or may not have taken effect
+ *
+ * 0 marks the unused part of a journal.
+ */
 export const TransferState = { BEGUN: 1, MOVED: 2, REFUSED: 3, CONFLICT: 4, UNKNOWN: 5 } as const;
 export type TransferState = (typeof TransferState)[keyof typeof TransferState];
 
-/** The maximum capacity of a journal, which covers one thread in one round. */
+/** The maximum capacity of a journal. Each thread gets a new journal in each round. */
 export const JOURNAL_TRANSFERS_MAX = 2 ** 16;
 const TRANSFER_WORDS = 4;
 

@@ -4,8 +4,8 @@
  * see docs/reference/format.md.
  *
  * An operation's row reads `TYPE operation CODE: LENGTH`, where the length counts the code and all fields.
- * `any` means that the type does not limit the value. A later row replaces an earlier row with the same
- * text before the colon.
+ * `any` in place of a code or a length means that the type accepts any value there. A later row replaces an
+ * earlier row with the same text before the colon.
  */
 
 const FORMAT_1 = `
