@@ -1,6 +1,7 @@
 /**
  * Feature flags that all threads share. Reading a flag is a local memory access, yet linearizable: once a
- * change has returned, no thread sees the old value. A thread that must react to changes follows a feed.
+ * change has returned, no thread sees the old value (with etcd, this holds only within one process). A thread
+ * that must react to changes follows a change feed.
  */
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
@@ -73,9 +74,9 @@ async function main(): Promise<void> {
   console.log(`on, and off again: ${whenOff > 100 ? 'some' : 'too few'} requests had it`);
   console.log(`${since <= WORKERS ? 'none' : since} since, and ${reported} changes were reported`);
 
-  const ends = workers.map((worker) => once(worker, 'exit'));
+  const exits = workers.map((worker) => once(worker, 'exit'));
   await tango.close();
-  await Promise.all(ends);
+  await Promise.all(exits);
 }
 
 /** Ignores ERR_CLOSED, which is how a worker learns that the program is ending. */

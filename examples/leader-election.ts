@@ -1,6 +1,7 @@
 /**
  * Leader election among threads: when the leader dies, the next candidate acquires the lock. The lock's
- * fencing token increases with each leader, so writes from a former leader are rejected.
+ * fencing token is a number that increases with each holder. A leader checks its token in every transaction,
+ * so a former leader can change nothing.
  */
 import { once } from 'node:events';
 import { isMainThread, threadId, Worker, workerData } from 'node:worker_threads';
@@ -58,9 +59,9 @@ async function main(): Promise<void> {
     `term ${TERMS + 1}: the last candidate leads; terms seen: ${[...work.keys()].join(' ')}`,
   );
 
-  const ends = [...threads.values()].map((worker) => once(worker, 'exit'));
+  const exits = [...threads.values()].map((worker) => once(worker, 'exit'));
   await tango.close();
-  await Promise.all(ends);
+  await Promise.all(exits);
 }
 
 /** Ignores ERR_CLOSED, which is how a worker learns that the program is ending. */

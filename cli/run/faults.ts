@@ -1,6 +1,6 @@
 /**
  * Fault injection for `tangolog run`. The sequencer's thread is killed after a third of the load, and a
- * storage unit's thread after two thirds. Other threads get no warning.
+ * storage unit's thread after two thirds. The log must detect each death and recover by itself.
  *
  *   kill ──▶ gap in service ──▶ new epoch, appends resume ──▶ every chain is fully replicated again
  */
@@ -42,7 +42,7 @@ export class Faults {
   readonly #options: FaultsOptions;
   readonly #due: { readonly victim: FaultTarget; readonly atMs: number }[] = [];
   #inProgress: Promise<void> | undefined;
-  /** When the load stopped, on the process clock. Infinity while the load is running. */
+  /** When the last round's load stopped, in processMs() time. Infinity while the load is running. */
   #loadEndMs = Number.POSITIVE_INFINITY;
   #status = '';
   #statusMs = 0;
@@ -69,7 +69,10 @@ export class Faults {
     return processMs() - this.#statusMs < STATUS_MS ? this.#status : '';
   }
 
-  /** Injects the next fault if it is due after `elapsedMs` of load and no other fault is in progress. */
+  /**
+   * Injects the next fault if it is due after `elapsedMs` of load and no other fault is in progress. Call it
+   * repeatedly while the load runs: each call also records that the load is running.
+   */
   injectIfDue(elapsedMs: number): void {
     this.#loadEndMs = Number.POSITIVE_INFINITY;
     const [next] = this.#due;
@@ -83,8 +86,8 @@ export class Faults {
   }
 
   /**
-   * Resolves when the log has fully recovered, and rejects if that takes too long. Call it when no append
-   * is in flight.
+   * Call it once a round's load has stopped. Resolves when the log has fully recovered from any fault in
+   * progress, and rejects if that takes more than RECOVERY_MS_MAX from now.
    */
   async settled(): Promise<void> {
     this.#loadEndMs = processMs();
@@ -94,7 +97,7 @@ export class Faults {
   async #inject(victim: FaultTarget, atMs: number): Promise<void> {
     const { tango, memory } = this.#options;
     const before = latestProjection(memory);
-    // The last unit of the chain that is currently written to.
+    // The unit to kill is the last replica of the first chain that receives new entries.
     const unit = before.ranges.at(-1)?.extents[0].chain.at(-1) as UnitId;
     const killed = victim === 'sequencer' ? 'sequencer' : `unit ${unit}`;
     const hostThread = hostThreadOf(
@@ -102,24 +105,28 @@ export class Faults {
       victim === 'sequencer' ? before.sequencer : unitActor(unit),
     );
     const units = new ProjectionMap(before).units();
-    const hostedUnits = units.filter((one) => hostThreadOf(memory, unitActor(one)) === hostThread);
+    const hostedUnits = units.filter((id) => hostThreadOf(memory, unitActor(id)) === hostThread);
     const withSequencer = hostThreadOf(memory, before.sequencer) === hostThread;
     const killMs = processMs();
     this.#setStatus(`${killed} killed`);
     await tango.kill(victim === 'sequencer' ? 'sequencer' : unit);
-    const answer = await this.#untilReconfigured(before.epoch);
-    const outcome = describeOutcome(memory, { victim, unit, hostedUnits, withSequencer }, answer);
+    const projection = await this.#untilReconfigured(before.epoch);
+    const outcome = describeOutcome(
+      memory,
+      { victim, unit, hostedUnits, withSequencer },
+      projection,
+    );
     const gap = await this.#measureGap(killMs);
     this.#setStatus(`${killed} killed, gap ${gap}`);
     await untilRecovered(memory, () => this.#isLate());
-    const whole = `${gap} without service, recovered after ${(processMs() - killMs).toFixed(0)} ms`;
+    const timing = `${gap} without service, recovered after ${(processMs() - killMs).toFixed(0)} ms`;
     const after = latestProjection(memory);
     const chains = `chains ${formatChains(before)} → ${formatChains(after)}`;
-    const what = `${killed} killed: ${whole}; ${outcome}; epoch ${before.epoch} → ${after.epoch}, ${chains}`;
+    const what = `${killed} killed: ${timing}; ${outcome}; epoch ${before.epoch} → ${after.epoch}, ${chains}`;
     this.injected.push({ atMs, what });
   }
 
-  /** Waits for the first projection after `epoch`, which excludes the dead thread. */
+  /** Waits for a projection later than `epoch`. In it, no actor is on the dead thread. */
   async #untilReconfigured(epoch: number): Promise<Projection> {
     for (;;) {
       const projection = latestProjection(this.#options.memory);
@@ -135,6 +142,7 @@ export class Faults {
     for (;;) {
       await setTimeout(POLL_MS);
       const { lastMs, gapMs } = this.#options.marks.findGap(killMs);
+      // While the load runs, wait for an acknowledgement well after the reconfiguration.
       if (lastMs < reconfiguredMs + POLL_MS && this.#loadEndMs === Number.POSITIVE_INFINITY)
         continue;
       if (lastMs <= reconfiguredMs) return 'unknown (no later append)';
@@ -163,14 +171,15 @@ interface KilledThread {
   readonly unit: UnitId;
   /** The units that the killed thread hosted. */
   readonly hostedUnits: readonly UnitId[];
+  /** Whether the killed thread hosted the sequencer. */
   readonly withSequencer: boolean;
 }
 
 /** Describes which actors died and how they were replaced, based on the first projection after the kill. */
-function describeOutcome(memory: LogMemory, dead: KilledThread, answer: Projection): string {
+function describeOutcome(memory: LogMemory, dead: KilledThread, projection: Projection): string {
   const { victim, unit, hostedUnits, withSequencer } = dead;
-  const map = new ProjectionMap(answer);
-  const others = hostedUnits.filter((guest) => victim === 'sequencer' || guest !== unit);
+  const map = new ProjectionMap(projection);
+  const others = hostedUnits.filter((id) => victim === 'sequencer' || id !== unit);
   const diedTogether = withSequencer && victim !== 'sequencer' ? ['the sequencer'] : [];
   if (others.length > 0) diedTogether.push(formatUnits(others));
   const parts = [
@@ -179,18 +188,14 @@ function describeOutcome(memory: LogMemory, dead: KilledThread, answer: Projecti
       : 'alone on its thread',
   ];
   if (withSequencer)
-    parts.push(`the new sequencer started on ${hostThreadName(memory, answer.sequencer)}`);
-  const preserved = hostedUnits.filter((guest) => map.has(guest));
-  for (const hostThread of new Set(
-    preserved.map((guest) => hostThreadName(memory, unitActor(guest))),
-  )) {
-    const there = preserved.filter(
-      (guest) => hostThreadName(memory, unitActor(guest)) === hostThread,
-    );
-    parts.push(`memory of ${formatUnits(there)} preserved, now on ${hostThread}`);
+    parts.push(`the new sequencer started on ${hostThreadName(memory, projection.sequencer)}`);
+  const preserved = hostedUnits.filter((id) => map.has(id));
+  for (const hostThread of new Set(preserved.map((id) => hostThreadName(memory, unitActor(id))))) {
+    const onThread = preserved.filter((id) => hostThreadName(memory, unitActor(id)) === hostThread);
+    parts.push(`memory of ${formatUnits(onThread)} preserved, now on ${hostThread}`);
   }
-  const left = hostedUnits.filter((guest) => !map.has(guest));
-  if (left.length > 0) parts.push(`${formatUnits(left)} replaced by a spare`);
+  const replaced = hostedUnits.filter((id) => !map.has(id));
+  if (replaced.length > 0) parts.push(`${formatUnits(replaced)} replaced by a spare`);
   return parts.join('; ');
 }
 

@@ -22,6 +22,7 @@ export const COUNTER_NAMES = ['appended', 'played'] as const;
 type CounterName = (typeof COUNTER_NAMES)[number];
 type LogLoadContext = LoadContext<LogWorkload, CounterName>;
 
+/** The ids of the shared streams start here, above the id of any thread's own stream. */
 const FIRST_SHARED_STREAM = 1000;
 /** How many entries a player reads before it yields to the thread's appends. */
 const PLAY_BATCH = 64;
@@ -67,6 +68,7 @@ export function streamsOf(workload: LogWorkload, thread: number, sequence: numbe
   return next === shared ? [shared, thread] : [next, thread, shared];
 }
 
+/** Extends a digest by one position. The result depends on the order of the positions. */
 export function digestOf(digest: number, position: number): number {
   return (Math.imul(digest, 31) + position) | 0;
 }
@@ -81,16 +83,16 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
   #sequence = 1;
   #positions: number[] = [];
 
-  constructor(parts: LogLoadContext) {
-    super(parts);
-    this.#payloads = new Payloads(parts.workload.entryBytes);
-    const { workload, thread } = parts;
+  constructor(context: LogLoadContext) {
+    super(context);
+    this.#payloads = new Payloads(context.workload.entryBytes);
+    const { workload, thread } = context;
     // Each stream is played by exactly one thread. A thread's own stream is played by the next thread.
     const played = streamsOfRun(workload).filter((stream, i) => {
       const player = stream < FIRST_SHARED_STREAM ? stream + 1 : i;
       return player % workload.threads === thread;
     });
-    this.#players = played.map((stream) => new StreamPlayer(stream, parts));
+    this.#players = played.map((stream) => new StreamPlayer(stream, context));
   }
 
   /**
@@ -99,7 +101,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
   async load(): Promise<Appended> {
     const first = this.#sequence;
     this.#positions = [];
-    const { window } = this.parts.workload;
+    const { window } = this.context.workload;
     await this.loadUntilPause(() => [
       ...Array.from({ length: window }, () => this.#appendLoop(first)),
       this.#playLoop(),
@@ -107,7 +109,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
     return { first, positions: Float64Array.from(this.#positions) };
   }
 
-  /** Plays every stream to the tail and resets the players for the next round. No thread may be appending. */
+  /** Plays this thread's streams to the tail, and ends their round. No thread may be appending. */
   async catchUp(): Promise<Played[]> {
     const played: Played[] = [];
     for (const player of this.#players) {
@@ -115,13 +117,13 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
       while ((await player.playSome(PLAY_BATCH)) > 0) await setImmediate();
       played.push(player.endRound());
     }
-    this.parts.counters.publish();
+    this.context.counters.publish();
     return played;
   }
 
   /** Appends sequentially. `window` of these loops run concurrently. */
   async #appendLoop(first: number): Promise<void> {
-    const { tango, workload, thread, counters } = this.parts;
+    const { tango, workload, thread, counters } = this.context;
     const appended = counters.index('appended');
     while (this.isLoading) {
       const sequence = this.#sequence++;
@@ -152,7 +154,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
           await setImmediate();
         }
       }
-      this.parts.counters.publish();
+      this.context.counters.publish();
       if (played === 0) await setTimeout(PLAY_PAUSE_MS);
     }
   }
@@ -180,7 +182,7 @@ class StreamPlayer {
     await this.#cursor.sync();
   }
 
-  /** Plays up to `count` entries from the last sync, and resolves to the number played. */
+  /** Plays up to `count` of the entries that the last sync() found, and resolves to the number played. */
   async playSome(count: number): Promise<number> {
     for (let played = 0; played < count; played++) {
       // The async variant lets this thread append while the next entry is still being written.

@@ -1,7 +1,7 @@
 /**
  * The `money` workload: threads transfer money between accounts in transactions, while audits check the
- * total. One load thread is killed along the way. A round ends when the time is up, when a transfer journal
- * is full, or on a signal.
+ * total. Unless faults are disabled, one load thread is killed halfway. A round ends when the time is up,
+ * when a thread's TransferJournal is full, or on a signal.
  */
 
 import { extname } from 'node:path';
@@ -23,7 +23,7 @@ import {
   checkBalances,
   checkBooks,
   checkCounted,
-  checkSame,
+  checkSameState,
   checkTransfers,
 } from './check-money.ts';
 import { COUNTER_NAMES, type MoneyLoadControl } from './money-load.ts';
@@ -41,7 +41,7 @@ const HISTORY_AUDITS = 4;
 const WARM_UP_SHARE = 1 / 4;
 /** The log space budgeted for each transfer of a round. */
 const LOG_BYTES_PER_TRANSFER = 512;
-/** Fits the largest change, which opens a few hundred accounts. */
+/** The log's `entryBytesMax`. It fits the largest change, which creates a few hundred accounts. */
 export const MONEY_ENTRY_BYTES = 16 * 1024;
 
 /** Runs until the time is up or `stop` is aborted. Rejects if a check or a thread fails. */
@@ -55,7 +55,7 @@ export async function runMoneyJob(
   const bank = await whileOpening(options, () => Bank.of(tango, options, threads));
   const found = bank.accounts.size;
   const accounts = Math.max(found, options.accounts);
-  await bank.open(tango, accounts);
+  await bank.createAccounts(tango, accounts);
   const books = await tango.transact(() => bank.read(), { readOnly: true });
   if (found > 0) {
     const where = `found in ${options.directory}`;
@@ -80,13 +80,15 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   readonly #options: MoneyRunOptions;
   readonly #rate = new RateMeter();
   /** The end of the warm-up and the number of transfers until then, which are excluded from the rate. */
-  #warm = { atMs: 0, moved: 0 };
-  /** The maximum transfers per thread and round, chosen so that their records use a small part of the log. */
+  #warmUp = { atMs: 0, moved: 0 };
+  /** The capacity of a journal, chosen so that a round's transfers use only a small part of the log. */
   readonly #journalTransfers: number;
   /** The journals of this round. */
   #journals: TransferJournal[] = [];
   #journalCount = 0;
+  /** Each thread's current load() call. */
   #loading: Promise<void>[] = [];
+  /** The sum of the teller counters at the beginning of the round. */
   #countedBefore: number;
   /** The position at which the round began. */
   #from = 0;
@@ -98,8 +100,9 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   #failure: unknown;
   /** When a load thread was killed, in milliseconds of load, or 0 before the kill. */
   #killedMs = 0;
+  /** Defined from the kill of a load thread until its replacement has started its load. */
   #replacement: Promise<void> | undefined;
-  #verified = { moved: 0, unknown: 0, landed: 0 };
+  #verified = { moved: 0, unknown: 0, tookEffect: 0 };
   /** The number of past positions that passed the audit. */
   #auditedPositions = 0;
 
@@ -117,25 +120,25 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     this.#options = options;
     this.#countedBefore = countedBefore;
     this.#balancesBefore = new Map(bank.accounts);
-    const most = Math.floor(nominalBytes(options) / (LOG_BYTES_PER_TRANSFER * threads));
-    this.#journalTransfers = Math.min(most, JOURNAL_TRANSFERS_MAX);
+    const fitting = Math.floor(nominalBytes(options) / (LOG_BYTES_PER_TRANSFER * threads));
+    this.#journalTransfers = Math.min(fitting, JOURNAL_TRANSFERS_MAX);
   }
 
   report(): LinkReport {
     const { moved, refused, conflicts, attempts, snapshots } = this.threads.counts();
     const { threads, faults } = this.#options;
-    const { moved: verified, unknown, landed } = this.#verified;
-    const loadMs = this.time.elapsedMs - this.#warm.atMs;
+    const { moved: verified, unknown, tookEffect } = this.#verified;
+    const loadMs = this.time.elapsedMs - this.#warmUp.atMs;
     const sum = grouped(this.#options.accounts * OPENING_BALANCE);
     const snapshotsText = count(snapshots + this.#snapshots, 'snapshot');
     const report = this.linkReport({
       verified,
-      rates: [humanise(((moved - this.#warm.moved) * 1000) / loadMs, 'transfers/s')],
+      rates: [humanise(((moved - this.#warmUp.moved) * 1000) / loadMs, 'transfers/s')],
       details: [
         `${count(moved, 'transfer')}; the rate excludes the first quarter of the load ` +
           'as warm-up',
         `verified: ${grouped(verified)} transfers exactly once, ` +
-          `${unknown} of unknown outcome (${landed} took effect)`,
+          `${unknown} of unknown outcome (${tookEffect} took effect)`,
         `the sum is ${sum} in ${snapshotsText} of ${count(threads + 1, 'thread')} ` +
           `and in their final states, and at ${count(this.#auditedPositions, 'position')} of history`,
         `${abortedPercent(attempts, moved + refused)} % of ${count(attempts, 'attempt')} aborted, ` +
@@ -150,14 +153,14 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     return faults ? { ...report, spared: [...report.spared, 'a load thread'] } : report;
   }
 
-  protected figures(full: string): ProgressParts {
+  protected progressParts(logSize: string): ProgressParts {
     const { moved, attempts, refused, snapshots } = this.threads.counts();
     const rate = humanise(this.#rate.perSecond(moved), 'transfers/s').padStart(9);
     const others = [
       `${abortedPercent(attempts, moved + refused)} % aborted`,
       `sum ${grouped(this.#options.accounts * OPENING_BALANCE)}`,
       `${humanise(snapshots + this.#snapshots, '')} snapshots`,
-      full,
+      logSize,
     ];
     return { rates: [`${rate} transfers`], others };
   }
@@ -175,7 +178,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     await this.time.waitForEnd(() => {
       // Faults must not overlap: a gap is measured over the threads that were running before the kill.
       if (this.#replacement === undefined) this.faults.injectIfDue(this.time.elapsedMs);
-      if (!this.faults.isInProgress) this.#killOne(onEnd);
+      if (!this.faults.isInProgress) this.#killLoadThreadIfDue(onEnd);
       this.#auditIfDue();
       this.#recordWarmUpEnd();
       return ended || this.#failure !== undefined;
@@ -191,8 +194,8 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
 
   #recordWarmUpEnd(): void {
     const { elapsedMs, totalMs } = this.time;
-    if (this.#warm.atMs > 0 || elapsedMs < totalMs * WARM_UP_SHARE) return;
-    this.#warm = { atMs: elapsedMs, moved: this.threads.counts().moved };
+    if (this.#warmUp.atMs > 0 || elapsedMs < totalMs * WARM_UP_SHARE) return;
+    this.#warmUp = { atMs: elapsedMs, moved: this.threads.counts().moved };
   }
 
   #load(thread: number, onEnd: () => void): void {
@@ -216,7 +219,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   }
 
   /** Kills the last load thread halfway through the load, whatever it is doing, and starts a replacement. */
-  #killOne(onEnd: () => void): void {
+  #killLoadThreadIfDue(onEnd: () => void): void {
     const { elapsedMs, totalMs } = this.time;
     if (!this.#options.faults || this.#killedMs > 0 || elapsedMs < totalMs / 2) return;
     this.#killedMs = elapsedMs;
@@ -266,24 +269,24 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     for (const [thread, other] of others.entries()) {
       const where = `the end, in thread ${thread}`;
       checkBooks(other, this.#options.accounts, where);
-      checkSame(other, books, where);
+      checkSameState(other, books, where);
     }
     const balances = new Map(this.#bank.accounts);
     const { transfers } = this.#bank;
     const known = this.#journals.flatMap((journal) => [...journal]);
-    const { moved, unknown, landed } = checkTransfers(known, { transfers });
+    const { moved, unknown, tookEffect } = checkTransfers(known, { transfers });
     checkBalances(known, { before: this.#balancesBefore, balances, transfers }, 'the end');
     await this.#verifyHistory();
     this.#verified.moved += moved;
     this.#verified.unknown += unknown;
-    this.#verified.landed += landed;
+    this.#verified.tookEffect += tookEffect;
     this.#balancesBefore = balances;
     this.#countedBefore = books.counted;
   }
 
   /**
-   * Audits past positions of the round that have not been trimmed. The load threads replay them in
-   * parallel.
+   * Audits evenly spaced past positions of the round, skipping any that have been trimmed. The positions are
+   * divided among the load threads.
    */
   async #verifyHistory(): Promise<void> {
     const length = (await this.tango.sync()) - this.#from;
@@ -301,14 +304,14 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     await Promise.all(Array.from({ length: threads }, (_, thread) => auditInThread(thread)));
   }
 
-  protected async forget(): Promise<void> {
+  protected async discardVerified(): Promise<void> {
     await this.tango.transact(() => this.#bank.closeBooks());
     // The checkpoint saves a thread that starts in the next round from replaying earlier rounds.
     await this.tango.checkpoint();
   }
 }
 
-/** Returns the percentage of transaction attempts that aborted. */
+/** Returns the percentage of attempts that aborted. `ended` counts the moved and the declined transfers. */
 function abortedPercent(attempts: number, ended: number): string {
   const share = attempts > 0 ? (attempts - ended) / attempts : 0;
   return (100 * Math.max(share, 0)).toFixed(1);
