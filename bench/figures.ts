@@ -33,23 +33,23 @@ export async function measureFigures(headings: readonly string[]): Promise<numbe
   const folder = mkdtempSync(join(tmpdir(), 'tangolog-figures-'));
   const json = join(folder, 'results.json');
   try {
-    let worst = 0;
+    let worstExitCode = 0;
     for (const [heading, experiments] of sections) {
       if (headings.length > 0 && !headings.includes(heading)) continue;
       const exitCode = await benchCommand(experiments, { json });
       // The run was interrupted, or the results file is not writable.
       if (exitCode > 1) return exitCode;
-      worst = Math.max(worst, exitCode);
-      const run = JSON.parse(readFileSync(json, 'utf8')) as Measured;
-      const results = run.results.flatMap((one) => one.results);
+      worstExitCode = Math.max(worstExitCode, exitCode);
+      const run = JSON.parse(readFileSync(json, 'utf8')) as ResultsFile;
+      const results = run.results.flatMap((experiment) => experiment.results);
       writeFileSync(PAGE, writeFigures(readFileSync(PAGE, 'utf8'), heading, results));
     }
-    return worst;
+    return worstExitCode;
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-interface Measured {
+interface ResultsFile {
   readonly results: readonly Pick<ExperimentRun, 'results'>[];
 }

@@ -82,8 +82,8 @@ export async function benchCommand(
     if (json !== undefined && isFile) await write(json);
   });
   // If the run was interrupted before its first result, do not overwrite older results.
-  const hasNone = exitCode === EXIT_INTERRUPTED && runs.length === 0;
-  if (json !== undefined && !(hasNone && existsSync(json))) {
+  const isInterruptedEarly = exitCode === EXIT_INTERRUPTED && runs.length === 0;
+  if (json !== undefined && !(isInterruptedEarly && existsSync(json))) {
     await write(json);
     print(`\nwritten to ${json}`);
   }
@@ -131,8 +131,8 @@ async function runAll(
   try {
     for (const task of tasks) {
       // Run one experiment at a time, so that they do not disturb each other.
-      const ended = pool.run(task) as Promise<ExperimentRun>;
-      const run = await ended.catch((error: unknown) => {
+      const running = pool.run(task) as Promise<ExperimentRun>;
+      const run = await running.catch((error: unknown) => {
         if (!isInterrupted) print(`\n${task.name} failed: ${describeError(error)}`);
       });
       if (run === undefined) exitCode = 1;

@@ -5,7 +5,7 @@ import type { Knobs } from '../workloads/workload.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
 /** Blocking calls per clock reading. A read can be nearly as cheap as reading the clock. */
-const CALLS_AT_ONCE = 16;
+const CALLS_PER_BURST = 16;
 /** The numbers of calls in flight. 0 selects blocking calls. */
 const windows = { quick: [0, 64], full: [0, 1, 64] };
 
@@ -20,7 +20,7 @@ export const namespace = pointsExperiment({
     seconds: { quick: 0.01, full: 0.2 },
     repeats: { quick: 1, full: 2 },
   },
-  rows({ threads: counts, windows: all }, report) {
+  rows({ threads: counts, windows: windowSizes }, report) {
     report.note(
       'The paper, 18 clients: about 200,000 transactions/s in independent namespaces, and ' +
         'about 20,000 atomic moves/s between two (Tango, section 6.3). ZooKeeper has no such move.',
@@ -30,16 +30,16 @@ export const namespace = pointsExperiment({
     const rows = NODE_CALLS.flatMap((operation) =>
       counts.flatMap((threads) =>
         // One node is moved back and forth, so moves cannot be concurrent.
-        all
-          .filter((one) => operation !== 'move' || one <= 1)
-          .map((one): Row => {
-            const { parameters, window, call } = callStyleOf(one);
+        windowSizes
+          .filter((inFlight) => operation !== 'move' || inFlight <= 1)
+          .map((inFlight): Row => {
+            const { parameters, window, call } = callStyleOf(inFlight);
             const knobs = { operation, clients: threads, window };
             return {
               name: operation === 'multi' ? 'multi of 2' : operation,
               unit: 'calls/s',
               parameters: { threads, ...parameters },
-              ...pointOn({ ...knobs, call, burst: one === 0 ? CALLS_AT_ONCE : 1 }),
+              ...pointOn({ ...knobs, call, burst: inFlight === 0 ? CALLS_PER_BURST : 1 }),
               ...(operation === 'move' ? {} : { peers: peersOf(knobs) }),
             };
           }),
@@ -56,15 +56,15 @@ export const ledgers = pointsExperiment({
   title: 'Ledgers of 4 KiB entries',
   description: 'TangoBK: ledger appends by 1 and 2 writers, and reads, compared with the bare log.',
   parameters: { writers: { quick: [1, 2], full: [1, 2] }, windows },
-  rows({ writers: counts, windows: all }, report) {
+  rows({ writers: counts, windows: windowSizes }, report) {
     report.note(
       'The limits are the same appends, with the same window, and random reads on the bare log. ' +
         'The paper, with 18 nodes: more than 200,000 writes of 4 KB per second (Tango, section 6.3).',
     );
     const entryBytes = LEDGER_ENTRY_BYTES;
     const appends = counts.flatMap((writers) =>
-      all.map((one): Row => {
-        const { parameters, ...style } = callStyleOf(one);
+      windowSizes.map((inFlight): Row => {
+        const { parameters, ...style } = callStyleOf(inFlight);
         const knobs = { clients: writers, ...style };
         return {
           name: 'append',

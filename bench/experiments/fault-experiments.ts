@@ -9,7 +9,7 @@ const LINKS: readonly LinkKind[] = ['mailbox', 'direct'];
 const RATE = 5000;
 /** One thread each for the sequencer and two storage units, and one idle thread. */
 const ACTOR_THREADS = 4;
-const LIMITS_NS = { sequencer: 10e6, unit: 30e6 } as const;
+const PAPER_OUTAGE_NS = { sequencer: 10e6, unit: 30e6 } as const;
 
 /** A single trial with a few hundred kills. */
 const TRIALS = {
@@ -24,16 +24,16 @@ interface Fault {
   readonly killEveryMs: number;
 }
 
-/** Returns one row per phase. `parts` maps the name of each result to the trial's histogram for it. */
-function partsOf(
+/** Returns one row per phase. `phases` maps the name of each result to the trial's histogram for it. */
+function phaseRows(
   { link, entries, killEveryMs }: Fault,
   kill: string,
   parameters: Row['parameters'],
-  parts: Readonly<Record<string, string>>,
+  phases: Readonly<Record<string, string>>,
 ): Row[] {
   const knobs = { kill, clients: 1, link, entries, killEveryMs };
-  const one = { unit: 'ns', parameters, workload: 'failover', knobs, rate: RATE };
-  return Object.entries(parts).map(([name, histogram]) => ({ name, ...one, histogram }));
+  const rowBase = { unit: 'ns', parameters, workload: 'failover', knobs, rate: RATE };
+  return Object.entries(phases).map(([name, histogram]) => ({ name, ...rowBase, histogram }));
 }
 
 /** The sequencer is alone on its thread, so killing the thread affects no other actor. */
@@ -50,23 +50,23 @@ export const failover = pointsExperiment({
       const killed = { link, sequencer: 'killed', entries };
       const replaced = { link, sequencer: 'replaced', entries };
       return [
-        ...partsOf(fault, 'sequencer', killed, {
+        ...phaseRows(fault, 'sequencer', killed, {
           'gap in appends': 'gap',
           'terminate() to notice': 'noticed',
           'notice to projection': 'projected',
           'projection to append': 'resumed',
         }),
-        ...partsOf(fault, 'handover', replaced, {
+        ...phaseRows(fault, 'handover', replaced, {
           'gap in appends': 'gap',
           'reconfigure() to projection': 'projected',
           'projection to append': 'resumed',
         }),
-      ].map((row) => withLimit(row, LIMITS_NS.sequencer));
+      ].map((row) => withGapLimit(row, PAPER_OUTAGE_NS.sequencer));
     });
   },
 });
 
-function withLimit(row: Row, limit: number): Row {
+function withGapLimit(row: Row, limit: number): Row {
   return row.name === 'gap in appends' ? { ...row, limit } : row;
 }
 
@@ -89,7 +89,7 @@ export const replaceUnit = pointsExperiment({
     );
     return LINKS.flatMap((link) => {
       const parameters = { link, entries };
-      const parts = partsOf({ link, entries, killEveryMs }, 'unit', parameters, {
+      const phases = phaseRows({ link, entries, killEveryMs }, 'unit', parameters, {
         'gap in appends': 'gap',
         'terminate() to notice': 'noticed',
         'notice to projection': 'projected',
@@ -97,7 +97,10 @@ export const replaceUnit = pointsExperiment({
         'projection to whole chain': 'whole',
       });
       const copied = { name: 'copied', unit: 'entries/s', figure: 'copied_per_s' };
-      return [...parts.map((row) => withLimit(row, LIMITS_NS.unit)), { ...parts[0], ...copied }];
+      return [
+        ...phases.map((row) => withGapLimit(row, PAPER_OUTAGE_NS.unit)),
+        { ...phases[0], ...copied },
+      ];
     });
   },
 });
@@ -122,10 +125,10 @@ export const unitFailure = pointsExperiment({
       ['append', 'read'].flatMap((operation) =>
         Object.entries({ stays: 'none', dies: 'unit' }).flatMap(([unit, kill]): Row[] => {
           const knobs: Knobs = { kill, clients: 1, operation, link, entries, killEveryMs };
-          const one = { parameters: { link, unit }, workload: 'failover', knobs };
+          const rowBase = { parameters: { link, unit }, workload: 'failover', knobs };
           return [
-            { name: operation, unit: `${operation}s/s`, ...one },
-            { name: `${operation}, longest gap`, unit: 'ns', ...one, histogram: 'gap' },
+            { name: operation, unit: `${operation}s/s`, ...rowBase },
+            { name: `${operation}, longest gap`, unit: 'ns', ...rowBase, histogram: 'gap' },
           ];
         }),
       ),

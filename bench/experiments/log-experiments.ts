@@ -2,7 +2,7 @@
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { Histogram } from '../../shared-memory/histogram.ts';
 import { noteCoreContention } from '../harness/experiment.ts';
-import { measureCopy, measurePieces } from '../harness/limits.ts';
+import { measureCopy, measurePieceCopies } from '../harness/limits.ts';
 import { latencyResult, recordWarm } from '../harness/measure.ts';
 import { randomNumbers } from '../harness/random.ts';
 import { PLAYED_BY } from '../workloads/clients/playback-client.ts';
@@ -24,7 +24,7 @@ const LIMIT_ROUNDS = { quick: { warmUp: 0, rounds: 1 }, full: { warmUp: 2, round
 interface AppendLimits {
   /** The appends per second that bare mailboxes could carry, by window. */
   readonly byWindow: ReadonlyMap<number, number>;
-  readonly copyBytes: number;
+  readonly copyBytesPerSecond: number;
 }
 
 /** @param trips The round trips per round. A small number selects the rounds of a quick run. */
@@ -38,7 +38,7 @@ async function measureAppendLimits(
     const rate = await ringRate(PLAIN_RECORDS, { window, perRound: trips }, rounds);
     byWindow.set(window, rate / ROUND_TRIPS);
   }
-  return { byWindow, copyBytes: await measureCopy(rounds) };
+  return { byWindow, copyBytesPerSecond: await measureCopy(rounds) };
 }
 
 const LIMIT_TRIPS = { quick: 1500, full: 600_000 } as const;
@@ -62,21 +62,24 @@ function appendRows(
   name: string,
   call: string,
   { link, entryBytes, window, clients }: Appends,
-  { byWindow, copyBytes }: AppendLimits,
+  { byWindow, copyBytesPerSecond }: AppendLimits,
 ): Row[] {
   const parameters = { payloadBytes: entryBytes, window, clients, link };
   const knobs = { entryBytes, window, clients, link, call, streams: 0, logBytes: 256 * MIB };
-  const one = { workload: 'append', knobs, parameters };
+  const base = { workload: 'append', knobs, parameters };
   const limit = byWindow.get(window);
   const rate: Row = {
-    ...one,
+    ...base,
     name,
     unit: 'appends/s',
     ...(limit === undefined ? {} : { limit }),
   };
   if (entryBytes < COPY_BYTES_MIN) return [rate];
   const factor = REPLICAS * entryBytes;
-  return [rate, { ...one, name: `${name}, copied`, unit: 'B/s', factor, limit: copyBytes }];
+  return [
+    rate,
+    { ...base, name: `${name}, copied`, unit: 'B/s', factor, limit: copyBytesPerSecond },
+  ];
 }
 
 export const appendThroughput = pointsExperiment({
@@ -97,22 +100,22 @@ export const appendThroughput = pointsExperiment({
         'the limit of B/s is memcpy.',
     );
     return payloadBytes.flatMap((entryBytes) => {
-      const one = { link: 'mailbox', entryBytes, clients: 1 } as const;
+      const base = { link: 'mailbox', entryBytes, clients: 1 } as const;
       const [blocking, ...copied] = appendRows(
         'appendSync',
         'usual',
-        { ...one, window: 1 },
+        { ...base, window: 1 },
         limits,
       );
-      const { limit: _ofRates, ...latency } = blocking;
+      const { limit: _rateLimit, ...latency } = blocking;
       return [
         ...clients.flatMap((count) =>
           windows.flatMap((window) =>
-            appendRows('callback', 'callback', { ...one, window, clients: count }, limits),
+            appendRows('callback', 'callback', { ...base, window, clients: count }, limits),
           ),
         ),
         ...windows.flatMap((window) =>
-          appendRows('promise', 'promise', { ...one, window }, limits),
+          appendRows('promise', 'promise', { ...base, window }, limits),
         ),
         blocking,
         ...copied,
@@ -148,12 +151,12 @@ export const directAppendThroughput = pointsExperiment({
         'the limit of B/s is memcpy.',
     );
     return payloadBytes.flatMap((entryBytes) => {
-      const one = { link: 'direct', entryBytes, window, clients: 1 } as const;
+      const base = { link: 'direct', entryBytes, window, clients: 1 } as const;
       return [
         ...clients.flatMap((count) =>
-          appendRows('callback', 'callback', { ...one, clients: count }, limits),
+          appendRows('callback', 'callback', { ...base, clients: count }, limits),
         ),
-        ...appendRows('promise', 'promise', one, limits),
+        ...appendRows('promise', 'promise', base, limits),
       ];
     });
   },
@@ -196,8 +199,8 @@ export const appendLatency = pointsExperiment({
 });
 
 async function measureMessages(count: number): Promise<Histogram> {
-  await using peer = await startWorker('message echo', SMALLEST_RING_WORDS);
-  return await recordWarm(count, (histogram, times) => pingMessages(peer, histogram, times));
+  await using benchWorker = await startWorker('message echo', SMALLEST_RING_WORDS);
+  return await recordWarm(count, (histogram, times) => pingMessages(benchWorker, histogram, times));
 }
 
 /** The placements of the storage units, by the thread that serves them. */
@@ -230,8 +233,8 @@ export const coLocation = pointsExperiment({
             streams: 0,
           };
           const parameters = { units, payloadBytes, window, clients, link };
-          const one = { workload: 'append', knobs: { ...knobs, call: 'callback' }, parameters };
-          return { ...one, name: 'append', unit: 'appends/s' };
+          const base = { workload: 'append', knobs: { ...knobs, call: 'callback' }, parameters };
+          return { ...base, name: 'append', unit: 'appends/s' };
         }),
       ),
     );
@@ -256,11 +259,11 @@ export const randomRead = pointsExperiment({
     for (const [i, pieceBytes] of payloadBytes.entries()) {
       const pieces = entries[i];
       const order = randomNumbers(copies, pieces);
-      const limit = await measurePieces({ pieceBytes, pieces, order }, roundsOf(copies));
+      const limit = await measurePieceCopies({ pieceBytes, pieces, order }, roundsOf(copies));
       const parameters = { payloadBytes: pieceBytes, entries: pieces };
       const knobs = { entryBytes: pieceBytes, entries: pieces };
-      const one = { name: 'readSync', unit: 'entries/s', parameters, limit };
-      rows.push({ ...one, workload: 'read', knobs });
+      const base = { name: 'readSync', unit: 'entries/s', parameters, limit };
+      rows.push({ ...base, workload: 'read', knobs });
     }
     return rows;
   },
@@ -287,7 +290,7 @@ export const playback = pointsExperiment({
   },
   async rows({ payloadBytes: entryBytes, entries, interleaved }, report) {
     const pieces = { pieceBytes: entryBytes, pieces: entries };
-    const limit = await measurePieces(pieces, roundsOf(entries));
+    const limit = await measurePieceCopies(pieces, roundsOf(entries));
     report.note('The limit is plain copies of the same payloads, in order, to a fixed offset.');
     return [1, interleaved].flatMap((streams) =>
       PLAYED_BY.map(

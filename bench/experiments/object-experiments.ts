@@ -14,16 +14,16 @@ import { type MeasuredPoint, pointsExperiment, type Row } from './points-experim
 /** A target rate that no thread reaches, so the writer runs at full speed. */
 const UNLIMITED_RATE = 1e9;
 /** Reads per clock reading. A read can be as cheap as reading the clock. */
-const READS_AT_ONCE = 64;
+const READS_PER_BURST = 64;
 
 const pointOn = (knobs: Knobs): MeasuredPoint => ({ workload: 'objects', knobs });
 
 /** Returns the equivalent points for lmdb and SQLite, whose files the threads share. */
-function filePeers(knobs: Knobs, ofSqlite: Knobs = {}): Record<string, MeasuredPoint> {
-  const { link: _ofTangolog, ...shared } = knobs;
+function filePeers(knobs: Knobs, sqliteKnobs: Knobs = {}): Record<string, MeasuredPoint> {
+  const { link: _link, ...shared } = knobs;
   return {
     lmdb: pointOn({ ...shared, store: 'lmdb' }),
-    'better-sqlite3': pointOn({ ...shared, ...ofSqlite, store: 'sqlite' }),
+    'better-sqlite3': pointOn({ ...shared, ...sqliteKnobs, store: 'sqlite' }),
   };
 }
 
@@ -38,28 +38,28 @@ export const objectGet = pointsExperiment({
     writesPerSecond: { quick: 100_000, full: 100_000 },
     writesAtOnce: { quick: 100, full: 100 },
   },
-  async rows({ keys: all, gets, writesPerSecond, writesAtOnce }, report) {
+  async rows({ keys: keyCounts, gets, writesPerSecond, writesAtOnce }, report) {
     report.note('The limit is Map.get with the same keys, preceded by two atomic loads.');
     const rows: Row[] = [];
-    for (const keys of all) {
+    for (const keys of keyCounts) {
       const limit = await measureCheckedGets(randomNumbers(gets, keys), keys);
       const parameters = { keys };
-      const quiet = { keys, writeRatio: 0, burst: READS_AT_ONCE };
-      const written = { ...quiet, writesPerSecond, burst: writesAtOnce, call: 'promise' };
+      const readOnly = { keys, writeRatio: 0, burst: READS_PER_BURST };
+      const withWriter = { ...readOnly, writesPerSecond, burst: writesAtOnce, call: 'promise' };
       const read = { unit: 'gets/s', parameters, limit };
       rows.push(
-        { name: 'get', ...read, ...pointOn(quiet), peers: filePeers(quiet) },
+        { name: 'get', ...read, ...pointOn(readOnly), peers: filePeers(readOnly) },
         {
           name: 'get, while another sets',
           ...read,
-          ...pointOn(written),
-          peers: filePeers(written),
+          ...pointOn(withWriter),
+          peers: filePeers(withWriter),
         },
         {
           name: 'set, meanwhile',
           unit: 'sets/s',
           parameters,
-          ...pointOn(written),
+          ...pointOn(withWriter),
           figure: 'writes_per_s',
         },
       );
@@ -78,19 +78,19 @@ export const objectSet = pointsExperiment({
     links: { quick: ['direct', 'mailbox'], full: ['direct', 'mailbox'] },
     setsPerTurn: { quick: [100], full: [1, 100, 1000] },
   },
-  rows({ keys, links, setsPerTurn: all }) {
-    return all.flatMap((setsPerTurn) => {
+  rows({ keys, links, setsPerTurn: burstSizes }) {
+    return burstSizes.flatMap((setsPerTurn) => {
       const sets = { keys, writeRatio: 1, burst: setsPerTurn, call: 'promise' };
       // Each burst ends with one get.
       const share = setsPerTurn / (setsPerTurn + 1);
       const thenGet = { ...sets, burst: setsPerTurn + 1, writeRatio: share };
       return links.flatMap((link): Row[] => {
-        const one = { unit: 'sets/s', parameters: { setsPerTurn, link } };
+        const base = { unit: 'sets/s', parameters: { setsPerTurn, link } };
         return [
-          { name: 'set', ...one, ...pointOn({ ...sets, link }), peers: filePeers(sets) },
+          { name: 'set', ...base, ...pointOn({ ...sets, link }), peers: filePeers(sets) },
           {
             name: 'set, then get',
-            ...one,
+            ...base,
             ...pointOn({ ...thenGet, link }),
             factor: share,
             peers: filePeers(thenGet),
@@ -143,12 +143,12 @@ export const durableSet = pointsExperiment({
     underWay: { quick: [1, 64], full: [1, 64, 1024] },
     syncs: { quick: 10, full: 1000 },
   },
-  rows({ keys, underWay: all, syncs }, report) {
+  rows({ keys, underWay: windowSizes, syncs }, report) {
     report.note(
       'The limit is the raw disk: a file that gets the same bytes and the same number of syncs.',
     );
     const onDisk = { keys, writeRatio: 1, durability: 'disk' };
-    const rows = all.flatMap((underWay) =>
+    const rows = windowSizes.flatMap((underWay) =>
       (underWay === 1 ? [true, false] : [false]).map((blocks): Row => {
         const knobs = { ...onDisk, window: underWay, call: blocks ? 'usual' : 'promise' };
         return {
@@ -163,13 +163,13 @@ export const durableSet = pointsExperiment({
         };
       }),
     );
-    const inMemory = { keys, writeRatio: 1, window: Math.max(...all) };
+    const inMemory = { keys, writeRatio: 1, window: Math.max(...windowSizes) };
     return [
       ...rows,
       {
         name: 'set that does not wait',
         unit: 'sets/s',
-        parameters: { underWay: Math.max(...all) },
+        parameters: { underWay: Math.max(...windowSizes) },
         ...pointOn({ ...inMemory, durability: 'later' }),
         peers: { 'in memory': pointOn(inMemory) },
       },
@@ -236,18 +236,18 @@ export const objectViews = pointsExperiment({
     setsPerTurn: { quick: 100, full: 100 },
     views: { quick: [0, 1], full: [0, 1, 2, 4] },
   },
-  rows({ keys, setsPerTurn: burst, views: all }, report) {
-    noteCoreContention(report, 1 + Math.max(...all));
+  rows({ keys, setsPerTurn: burst, views: viewCounts }, report) {
+    noteCoreContention(report, 1 + Math.max(...viewCounts));
     const sets = { keys, burst, call: 'promise' };
-    return all.flatMap((views): Row[] => {
-      const one = { unit: 'sets/s', parameters: { views } };
-      const idleViews = { name: 'set, views at rest', ...one };
+    return viewCounts.flatMap((views): Row[] => {
+      const base = { unit: 'sets/s', parameters: { views } };
+      const idleViews = { name: 'set, views at rest', ...base };
       if (views === 0) return [{ ...idleViews, ...pointOn({ ...sets, writeRatio: 1 }) }];
-      const beside = { clients: views, writeRatio: 0, writesPerSecond: UNLIMITED_RATE };
-      const writer = { ...pointOn({ ...sets, ...beside }), figure: 'writes_per_s' };
+      const readerKnobs = { clients: views, writeRatio: 0, writesPerSecond: UNLIMITED_RATE };
+      const writer = { ...pointOn({ ...sets, ...readerKnobs }), figure: 'writes_per_s' };
       return [
         { ...idleViews, ...writer, rate: 1 },
-        { name: 'set, views read', ...one, ...writer, rate: 1000 * burst * views },
+        { name: 'set, views read', ...base, ...writer, rate: 1000 * burst * views },
       ];
     });
   },
@@ -264,20 +264,20 @@ export const registerViews = pointsExperiment({
     writesPerSecond: { quick: [0, 10_000], full: [0, 1_000, 5_000, 10_000, 20_000, 40_000] },
     readers: { quick: [1], full: [1, 2, 4, 8] },
   },
-  rows({ writesPerSecond: all, readers: numbers }, report) {
-    noteCoreContention(report, 1 + Math.max(...numbers));
+  rows({ writesPerSecond: writeRates, readers: readerCounts }, report) {
+    noteCoreContention(report, 1 + Math.max(...readerCounts));
     const reads = { object: 'register', writeRatio: 0 };
-    const asFast = all.flatMap((writesPerSecond): Row[] => {
-      const one = {
+    const unpaced = writeRates.flatMap((writesPerSecond): Row[] => {
+      const base = {
         parameters: { writesPerSecond },
         ...pointOn({ ...reads, burst: 16, writesPerSecond }),
       };
-      const read = { name: 'read', unit: 'reads/s', ...one };
+      const read = { name: 'read', unit: 'reads/s', ...base };
       if (writesPerSecond === 0) return [read];
       const written = { name: 'write, meanwhile', unit: 'writes/s', figure: 'writes_per_s' };
-      return [read, { ...written, ...one, limit: writesPerSecond }];
+      return [read, { ...written, ...base, limit: writesPerSecond }];
     });
-    const paced = numbers.map(
+    const paced = readerCounts.map(
       (readers): Row => ({
         name: 'read by the clock',
         unit: 'reads/s',
@@ -288,7 +288,7 @@ export const registerViews = pointsExperiment({
         limit: readers * PACED_RATE,
       }),
     );
-    return [...asFast, ...paced];
+    return [...unpaced, ...paced];
   },
 });
 
@@ -300,37 +300,41 @@ interface ObjectCase {
   readonly row?: Pick<Row, 'factor' | 'figure'>;
 }
 
-const ALL = [0, 1, 64];
+const ALL_WINDOWS = [0, 1, 64];
 /** Reads skip a window of 1, which would only add the cost of an await to each read. */
 const READ_WINDOWS = [0, 64];
 const WRITES = { writeRatio: 1 };
 const READS = { writeRatio: 0 };
 
 const CASES: Readonly<Record<string, ObjectCase>> = {
-  'set: add, delete': { object: 'set', knobs: WRITES, windows: ALL },
+  'set: add, delete': { object: 'set', knobs: WRITES, windows: ALL_WINDOWS },
   'set: has': { object: 'set', knobs: READS, windows: READ_WINDOWS },
-  'list: append': { object: 'list', knobs: WRITES, windows: ALL },
+  'list: append': { object: 'list', knobs: WRITES, windows: ALL_WINDOWS },
   'list: at': { object: 'list', knobs: READS, windows: READ_WINDOWS },
   'queue: push, shift': {
     object: 'queue',
     knobs: { writeRatio: 0.5, burst: 2 },
-    windows: ALL,
+    windows: ALL_WINDOWS,
     row: { factor: 0.5 },
   },
   'queue: push and take': {
     object: 'queue',
     knobs: { ...READS, writesPerSecond: UNLIMITED_RATE },
-    windows: ALL,
+    windows: ALL_WINDOWS,
     row: { figure: 'taken_per_s' },
   },
-  'sorted map: set': { object: 'sorted-map', knobs: WRITES, windows: ALL },
+  'sorted map: set': { object: 'sorted-map', knobs: WRITES, windows: ALL_WINDOWS },
   'sorted map: range': { object: 'sorted-map', knobs: READS, windows: READ_WINDOWS },
   'lock: acquire, release': { object: 'lock', knobs: WRITES, windows: [0, 1] },
   // The two threads wait for each other. With a larger window, a thread would also wait for itself.
   'lock: handed on': { object: 'lock', knobs: { ...WRITES, clients: 2 }, windows: [1] },
-  'counter: add': { object: 'counter', knobs: WRITES, windows: ALL },
-  'counter: add, both': { object: 'counter', knobs: { ...WRITES, clients: 2 }, windows: ALL },
-  'register: set': { object: 'register', knobs: WRITES, windows: ALL },
+  'counter: add': { object: 'counter', knobs: WRITES, windows: ALL_WINDOWS },
+  'counter: add, both': {
+    object: 'counter',
+    knobs: { ...WRITES, clients: 2 },
+    windows: ALL_WINDOWS,
+  },
+  'register: set': { object: 'register', knobs: WRITES, windows: ALL_WINDOWS },
   'register: get': { object: 'register', knobs: READS, windows: READ_WINDOWS },
 };
 
@@ -341,7 +345,7 @@ export const objects = pointsExperiment({
   parameters: {
     keys: { quick: 100, full: 10_000 },
     /** 0 selects blocking calls. A case that supports none of these windows uses its own first window. */
-    windows: { quick: [0], full: ALL },
+    windows: { quick: [0], full: ALL_WINDOWS },
     seconds: { quick: 0.01, full: 0.2 },
     repeats: { quick: 1, full: 2 },
   },
@@ -350,23 +354,29 @@ export const objects = pointsExperiment({
       'A range has ten entries. A queue element counts once, when it is taken. ' +
         'Where other stores have 64 operations in flight, SQLite runs 64 in one transaction.',
     );
-    return Object.entries(CASES).flatMap(([name, { object, knobs, windows: own, row }]) => {
-      const chosen = own.filter((window) => windows.some((one) => one === window));
-      return (chosen.length > 0 ? chosen : own.slice(0, 1)).map((one): Row => {
-        const window = Math.max(1, one);
+    return Object.entries(CASES).flatMap(([name, { object, knobs, windows: supported, row }]) => {
+      const chosen = supported.filter((window) => windows.some((wanted) => wanted === window));
+      return (chosen.length > 0 ? chosen : supported.slice(0, 1)).map((inFlight): Row => {
+        const window = Math.max(1, inFlight);
         const { clients = 1, writesPerSecond } = knobs;
         const threads = writesPerSecond === undefined ? clients : 2;
-        const all = { keys, object, ...knobs, window, call: one === 0 ? 'usual' : 'promise' };
-        const ofSqlite = window === 1 ? {} : { window: 1, burst: window };
+        const allKnobs = {
+          keys,
+          object,
+          ...knobs,
+          window,
+          call: inFlight === 0 ? 'usual' : 'promise',
+        };
+        const sqliteKnobs = window === 1 ? {} : { window: 1, burst: window };
         const peers = {
-          ...filePeers(all, ofSqlite),
-          postMessage: pointOn({ ...all, store: 'postMessage' }),
+          ...filePeers(allKnobs, sqliteKnobs),
+          postMessage: pointOn({ ...allKnobs, store: 'postMessage' }),
         };
         return {
           name,
           unit: 'operations/s',
-          parameters: { threads, call: one === 0 ? 'blocking' : 'awaited', window },
-          ...pointOn(all),
+          parameters: { threads, call: inFlight === 0 ? 'blocking' : 'awaited', window },
+          ...pointOn(allKnobs),
           ...row,
           peers,
         };

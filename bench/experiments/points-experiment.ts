@@ -7,7 +7,7 @@
 import hdr from 'hdr-histogram-js';
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { Experiment, ParameterValues, Report, Result } from '../harness/experiment.ts';
-import { latencyTail, spreadOf } from '../harness/measure.ts';
+import { latencyFromPercentiles, spreadOf } from '../harness/measure.ts';
 import { labelOf } from '../sweep/points.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
 import { mergeNotes } from '../sweep/trial-notes.ts';
@@ -25,7 +25,7 @@ export interface MeasuredPoint {
 }
 
 /** The metrics of a trial, by name. */
-type Figures = TrialResult['figures'];
+type Metrics = TrialResult['figures'];
 
 export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, MeasuredPoint {
   /**
@@ -41,7 +41,7 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Measu
    * The limit: a value in the row's unit, a point that yields the value, or a function that computes the
    * value from the median metrics.
    */
-  readonly limit?: number | MeasuredPoint | ((figures: Figures) => number | Promise<number>);
+  readonly limit?: number | MeasuredPoint | ((figures: Metrics) => number | Promise<number>);
   /** Points whose value is reported for comparison. A peer that cannot run on this machine is omitted. */
   readonly peers?: Readonly<Record<string, MeasuredPoint>>;
 }
@@ -54,9 +54,9 @@ const TRIALS = {
   repeats: { quick: 1, full: 3 },
 } as const;
 
-type Own = Experiment['parameters'];
+type ExperimentParameters = Experiment['parameters'];
 
-export interface RowsPlan<P extends Own> extends Omit<Experiment<P>, 'run'> {
+export interface RowsPlan<P extends ExperimentParameters> extends Omit<Experiment<P>, 'run'> {
   /** Returns the rows to measure. May also measure limits and add results of its own. */
   rows(values: ParameterValues<P>, report: Report): readonly Row[] | Promise<readonly Row[]>;
 }
@@ -69,9 +69,11 @@ const MEASURED_SECONDS_MIN = 1;
 const QUICK_WARM_UP_MS = 5;
 const QUICK_SECONDS_MAX = 10;
 const INTERRUPTS = ['SIGINT', 'SIGTERM'] as const;
-const SEED_END = 2 ** 32;
+const SEED_LIMIT = 2 ** 32;
 
-export function pointsExperiment<P extends Own>(plan: RowsPlan<P>): Experiment<P & typeof TRIALS> {
+export function pointsExperiment<P extends ExperimentParameters>(
+  plan: RowsPlan<P>,
+): Experiment<P & typeof TRIALS> {
   const { name, title, description } = plan;
   return {
     name,
@@ -99,7 +101,7 @@ export function pointsExperiment<P extends Own>(plan: RowsPlan<P>): Experiment<P
   };
 }
 
-interface Measured {
+interface PlannedPoint {
   readonly workload: Workload;
   readonly trial: Pick<Trial, 'point' | 'rate'>;
 }
@@ -108,7 +110,7 @@ interface Measured {
 class Points {
   readonly #report: Report;
   readonly #rejected = new Set<string>();
-  readonly #points = new Map<string, Measured>();
+  readonly #points = new Map<string, PlannedPoint>();
   readonly #trials = new Map<string, TrialResult[]>();
 
   constructor(report: Report) {
@@ -118,12 +120,13 @@ class Points {
   /**
    * Adds a point. If the point cannot run on this machine, reports the reason in a note and returns false.
    */
-  add(one: MeasuredPoint): boolean {
-    const key = keyOf(one);
+  add(measuredPoint: MeasuredPoint): boolean {
+    const key = keyOf(measuredPoint);
     if (this.#points.has(key)) return true;
-    const workload = workloads.find(({ name }) => name === one.workload);
-    if (workload === undefined) throw new Error(`unknown workload: workload=${one.workload}`);
-    const point = pointOf(workload, one.knobs);
+    const workload = workloads.find(({ name }) => name === measuredPoint.workload);
+    if (workload === undefined)
+      throw new Error(`unknown workload: workload=${measuredPoint.workload}`);
+    const point = pointOf(workload, measuredPoint.knobs);
     try {
       workload.check(point);
     } catch (error) {
@@ -133,7 +136,7 @@ class Points {
       this.#rejected.add(message);
       return false;
     }
-    const { rate } = one;
+    const { rate } = measuredPoint;
     this.#points.set(key, { workload, trial: { point, ...(rate === undefined ? {} : { rate }) } });
     return true;
   }
@@ -144,22 +147,22 @@ class Points {
   }
 
   /** Returns undefined if the point was omitted or all its trials failed. */
-  trialsOf(one: MeasuredPoint): readonly TrialResult[] | undefined {
-    return this.#trials.get(keyOf(one));
+  trialsOf(measuredPoint: MeasuredPoint): readonly TrialResult[] | undefined {
+    return this.#trials.get(keyOf(measuredPoint));
   }
 
   async runSmokeTrials(seconds: number, rows: readonly Row[]): Promise<void> {
     for (const [key, { workload, trial }] of this.#points) {
-      const run = (long: number): Promise<TrialResult> =>
-        workload.run({ ...trial, repeat: 1, seconds: long }, QUICK_WARM_UP_MS);
+      const run = (trialSeconds: number): Promise<TrialResult> =>
+        workload.run({ ...trial, repeat: 1, seconds: trialSeconds }, QUICK_WARM_UP_MS);
       let result = await run(seconds);
       // On a busy machine, such a short trial may complete no operation. Retry with longer trials.
       const isEmpty = (): boolean =>
         result.figures.count === 0 ||
         result.figures.rate_per_s === 0 ||
         rows.some((row) => usesPoint(row, key) && !hasValue(row, result));
-      for (let long = 0.1; isEmpty() && long < QUICK_SECONDS_MAX; long *= 4)
-        result = await run(long);
+      for (let trialSeconds = 0.1; isEmpty() && trialSeconds < QUICK_SECONDS_MAX; trialSeconds *= 4)
+        result = await run(trialSeconds);
       this.#trials.set(key, [result]);
     }
   }
@@ -171,7 +174,7 @@ class Points {
     for (const signal of INTERRUPTS) process.once(signal, onInterrupt);
     try {
       const all = [...this.#points];
-      const seed = Math.floor(Math.random() * SEED_END);
+      const seed = Math.floor(Math.random() * SEED_LIMIT);
       const order = orderTrials(all.length, repeats, seed);
       for (const planned of order) {
         const [key, { trial }] = all[planned.point];
@@ -212,22 +215,22 @@ async function resultOf(row: Row, trials: readonly TrialResult[], points: Points
   const { name, unit, parameters, limit, peers = {} } = row;
   const measuredValue = (point: MeasuredPoint): number | undefined => {
     const measured = points.trialsOf(point);
-    return measured && figureOf(row, measured).value;
+    return measured && summarize(row, measured).value;
   };
-  const beside: Record<string, number> = {};
+  const peerValues: Record<string, number> = {};
   for (const [peer, point] of Object.entries(peers)) {
     const value = measuredValue(point);
-    if (value !== undefined) beside[peer] = value;
+    if (value !== undefined) peerValues[peer] = value;
   }
   const given = typeof limit === 'object' ? measuredValue(limit) : limit;
-  const found = typeof given === 'function' ? await given(mediansOf(trials)) : given;
+  const limitValue = typeof given === 'function' ? await given(mediansOf(trials)) : given;
   return {
     name,
     unit,
     parameters,
-    ...figureOf(row, trials),
-    ...(found === undefined ? {} : { limit: found }),
-    ...(peers === row.peers ? { peers: beside } : {}),
+    ...summarize(row, trials),
+    ...(limitValue === undefined ? {} : { limit: limitValue }),
+    ...(peers === row.peers ? { peers: peerValues } : {}),
   };
 }
 
@@ -235,7 +238,7 @@ async function resultOf(row: Row, trials: readonly TrialResult[], points: Points
  * For a latency, merges the histograms of all trials. For other metrics, uses their median, minimum and
  * maximum.
  */
-function figureOf(
+function summarize(
   { name, unit, parameters, figure, histogram = 'latency', factor = 1 }: Row,
   trials: readonly TrialResult[],
 ): Pick<Result, 'value' | 'details'> {
@@ -243,10 +246,13 @@ function figureOf(
     const encoded = trials.flatMap(({ histograms }) => histograms[histogram] ?? []);
     if (encoded.length === 0)
       throw new Error(`the trials were too short to yield a result: name=${name}`);
-    const all = encoded.map((one) => hdr.decodeFromCompressedBase64(one));
+    const all = encoded.map((base64) => hdr.decodeFromCompressedBase64(base64));
     for (const other of all.slice(1)) all[0].add(other);
-    const { value, details = {} } = latencyTail(name, all[0].totalCount, parameters, (percent) =>
-      Math.max(1, all[0].getValueAtPercentile(percent)),
+    const { value, details = {} } = latencyFromPercentiles(
+      name,
+      all[0].totalCount,
+      parameters,
+      (percent) => Math.max(1, all[0].getValueAtPercentile(percent)),
     );
     return { value, details };
   }
@@ -257,7 +263,7 @@ function figureOf(
   return unit === '%' ? { value: median } : { value: median, details: { min, max } };
 }
 
-function mediansOf(trials: readonly TrialResult[]): Figures {
+function mediansOf(trials: readonly TrialResult[]): Metrics {
   const names = Object.keys(trials[0].figures);
   const median = (name: string) => spreadOf(trials.map(({ figures }) => figures[name])).median;
   return Object.fromEntries(names.map((name) => [name, median(name)]));

@@ -9,14 +9,14 @@ const pointOn = (knobs: Knobs) => ({ workload: 'transactions', knobs });
 
 /** Returns a row for the rate, with its peers, and a row for the abort percentage. */
 function rowsOf(name: string, parameters: Row['parameters'], knobs: Knobs): Row[] {
-  const one = { parameters, ...pointOn(knobs) };
+  const base = { parameters, ...pointOn(knobs) };
   const peers = {
     lmdb: pointOn({ ...knobs, store: 'lmdb' }),
     'better-sqlite3': pointOn({ ...knobs, store: 'sqlite' }),
   };
   return [
-    { name, unit: 'transactions/s', ...one, peers },
-    { name: `${name}, aborted`, unit: '%', ...one, figure: 'aborted_percent' },
+    { name, unit: 'transactions/s', ...base, peers },
+    { name: `${name}, aborted`, unit: '%', ...base, figure: 'aborted_percent' },
   ];
 }
 
@@ -30,10 +30,10 @@ export const objectIncrement = pointsExperiment({
     threads: { quick: [1, 2], full: [1, 2, 4] },
     keys: { quick: [1], full: [1, 16] },
   },
-  rows({ threads: numbers, keys: all }, report) {
-    noteCoreContention(report, Math.max(...numbers));
-    return all.flatMap((keys) =>
-      numbers.flatMap((threads) => {
+  rows({ threads: threadCounts, keys: keyCounts }, report) {
+    noteCoreContention(report, Math.max(...threadCounts));
+    return keyCounts.flatMap((keys) =>
+      threadCounts.flatMap((threads) => {
         const parameters = { keys, distribution: 'uniform', threads };
         return rowsOf('increment', parameters, { ...UPDATE, keys, clients: threads });
       }),
@@ -53,10 +53,10 @@ export const objectTransactions = pointsExperiment({
     // Use few repeats, because each trial first sets all keys.
     repeats: { quick: 1, full: 2 },
   },
-  rows: ({ threads: numbers, keys: all, distributions }) =>
-    all.flatMap((keys) =>
+  rows: ({ threads: threadCounts, keys: keyCounts, distributions }) =>
+    keyCounts.flatMap((keys) =>
       distributions.flatMap((distribution) =>
-        numbers.flatMap((threads) => {
+        threadCounts.flatMap((threads) => {
           const parameters = { keys, distribution, threads };
           const knobs = { keys, distribution, clients: threads };
           return rowsOf('read three, write three', parameters, knobs);
@@ -82,16 +82,16 @@ export const objectThreads = pointsExperiment({
   async rows({ threads }, report) {
     const cores = availableParallelism();
     // Always measure two threads, because their interference shows on one core as well.
-    const numbers = threads.filter((number) => number <= Math.max(2, cores));
+    const threadCounts = threads.filter((number) => number <= Math.max(2, cores));
     const coreToCoreNs = Math.round(await measureCoreToCore());
-    const word = { name: 'from one core to another', unit: 'ns', parameters: {} };
-    report.add({ ...word, value: coreToCoreNs });
-    if (numbers.length < threads.length) {
+    const latency = { name: 'from one core to another', unit: 'ns', parameters: {} };
+    report.add({ ...latency, value: coreToCoreNs });
+    if (threadCounts.length < threads.length) {
       report.note(`This machine has ${cores} cores, so higher thread counts were skipped.`);
     }
     return Object.entries(SHARING_MODES).flatMap(([name, objects]) => {
       const knobs = { ...UPDATE, keys: 1, objects };
-      return numbers.map(
+      return threadCounts.map(
         (clients): Row => ({
           name,
           unit: 'transactions/s',

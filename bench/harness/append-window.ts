@@ -23,19 +23,19 @@ export interface AppendPlan {
   readonly trimEvery?: number;
 }
 
-interface Parts {
+interface LinkedClient {
   readonly link: MailboxLink;
   readonly client: LogClient;
 }
 
 /** Blocks until `count` appends are on every replica. Throws the first error of an append. */
-export function appendAll({ link, client }: Parts, plan: AppendPlan): void {
+export function appendAll({ link, client }: LinkedClient, plan: AppendPlan): void {
   const appends = new AppendWindow(client, plan);
   do {
-    appends.begin();
+    appends.fillWindow();
     link.drive(() => appends.isIdle);
     if (appends.error !== undefined) throw appends.error;
-  } while (!appends.isOver);
+  } while (!appends.isFinished);
 }
 
 /**
@@ -59,11 +59,11 @@ class AppendWindow implements Completion<number> {
   readonly #plan: AppendPlan;
   readonly #streams: readonly (readonly number[])[];
   readonly #trimEvery: number;
-  #begun = 0;
-  #ended = 0;
-  #trimming = false;
-  #beginning = false;
-  #full = false;
+  #started = 0;
+  #completed = 0;
+  #isTrimming = false;
+  #isStarting = false;
+  #isWaitingForSpace = false;
 
   constructor(client: LogClient, plan: AppendPlan) {
     this.#client = client;
@@ -74,72 +74,77 @@ class AppendWindow implements Completion<number> {
 
   /** True if nothing is in flight. There may still be appends to start. */
   get isIdle(): boolean {
-    return this.#ended === this.#begun && !this.#beginning && !this.#trimming && !this.#full;
+    return (
+      this.#completed === this.#started &&
+      !this.#isStarting &&
+      !this.#isTrimming &&
+      !this.#isWaitingForSpace
+    );
   }
 
-  get isOver(): boolean {
-    return this.isIdle && this.#begun === this.#plan.count;
+  get isFinished(): boolean {
+    return this.isIdle && this.#started === this.#plan.count;
   }
 
   /** Starts appends until the window is full. */
-  begin(): void {
+  fillWindow(): void {
     // A direct append completes before it returns. Let the running loop continue instead of recursing.
-    if (this.#beginning || this.#full) return;
-    this.#beginning = true;
+    if (this.#isStarting || this.#isWaitingForSpace) return;
+    this.#isStarting = true;
     const { count, window } = this.#plan;
-    while (this.#begun < Math.min(this.#ended + window, count)) {
-      if (this.error !== undefined || this.#full) break;
-      this.#next();
+    while (this.#started < Math.min(this.#completed + window, count)) {
+      if (this.error !== undefined || this.#isWaitingForSpace) break;
+      this.#startAppend();
     }
-    this.#beginning = false;
+    this.#isStarting = false;
   }
 
   done(): void {
-    this.#ended++;
-    if (this.#ended % TRIM_CHECK_EVERY === 0 && isTrimDue(this.#client, this.#trimEvery))
+    this.#completed++;
+    if (this.#completed % TRIM_CHECK_EVERY === 0 && isTrimDue(this.#client, this.#trimEvery))
       this.#trim();
-    this.begin();
+    this.fillWindow();
   }
 
   failed(error: unknown): void {
     const isFull = error instanceof TangoError && error.code === 'ERR_LOG_FULL';
     if (isFull && this.#trimEvery !== Number.POSITIVE_INFINITY) return this.#waitForSpace();
-    this.#ended++;
+    this.#completed++;
     this.error ??= error;
   }
 
   /** Trims and pauses, which slows the client to the rate at which the units reclaim space. */
   #waitForSpace(): void {
-    this.#begun--;
-    if (this.#full) return;
-    this.#full = true;
+    this.#started--;
+    if (this.#isWaitingForSpace) return;
+    this.#isWaitingForSpace = true;
     this.#trim();
     this.#client.run(pause(FULL_PAUSE_MS), {
       done: () => {
-        this.#full = false;
+        this.#isWaitingForSpace = false;
       },
       failed: (error) => {
-        this.#full = false;
+        this.#isWaitingForSpace = false;
         this.error ??= error;
       },
     });
   }
 
-  #next(): void {
-    const streams = this.#streams[this.#begun % this.#streams.length];
-    this.#begun++;
+  #startAppend(): void {
+    const streams = this.#streams[this.#started % this.#streams.length];
+    this.#started++;
     this.#client.append(this.#plan.payload, streams, false, this);
   }
 
   #trim(): void {
-    if (this.#trimming) return;
-    this.#trimming = true;
+    if (this.#isTrimming) return;
+    this.#isTrimming = true;
     this.#client.run(trimPrefix(this.#client, decidedEnd(this.#client)), {
       done: () => {
-        this.#trimming = false;
+        this.#isTrimming = false;
       },
       failed: (error) => {
-        this.#trimming = false;
+        this.#isTrimming = false;
         this.error ??= error;
       },
     });

@@ -58,16 +58,19 @@ export function entriesMax(client: LogClient, payloadBytes: number, streams = 0)
   const { memory, space } = client;
   const { slots, chunks } = memory.unit(0);
   const footprint = entryFootprint(payloadBytes, streams, memory.sizes.backpointers);
-  const counted = Math.max(footprint, space.footprint(payloadBytes, streams));
-  const allowed = APPEND_SHARE * Math.min(slots.count, nominalBytes(memory.sizes) / counted);
-  return Math.floor(Math.min(allowed, chunks.count * Math.floor(chunks.chunkBytes / footprint)));
+  const countedBytes = Math.max(footprint, space.footprint(payloadBytes, streams));
+  const allowedEntries =
+    APPEND_SHARE * Math.min(slots.count, nominalBytes(memory.sizes) / countedBytes);
+  return Math.floor(
+    Math.min(allowedEntries, chunks.count * Math.floor(chunks.chunkBytes / footprint)),
+  );
 }
 
 /** Returns the number of appends after which a continuous load should trim the decided prefix. */
 export function entriesPerTrim(client: LogClient, payloadBytes: number, streams = 0): number {
   const footprint = entryFootprint(payloadBytes, streams, client.memory.sizes.backpointers);
-  const most = entriesMax(client, payloadBytes, streams) / TRIMS_PER_LOG;
-  return Math.max(1, Math.floor(Math.min(most, TRIM_BYTES / footprint)));
+  const entriesPerPart = entriesMax(client, payloadBytes, streams) / TRIMS_PER_LOG;
+  return Math.max(1, Math.floor(Math.min(entriesPerPart, TRIM_BYTES / footprint)));
 }
 
 /** Trims all positions up to the tail, whether they are written or not. Blocks. */
@@ -91,8 +94,8 @@ export function fillLog(
   limit = Number.POSITIVE_INFINITY,
   streams: readonly number[] = [],
 ): number {
-  const most = entriesMax(bench.client, payloadBytes, Math.min(1, streams.length));
-  const count = Math.floor(Math.min(limit, most * FILLED_SHARE));
+  const capacity = entriesMax(bench.client, payloadBytes, Math.min(1, streams.length));
+  const count = Math.floor(Math.min(limit, capacity * FILLED_SHARE));
   const payload = new Uint8Array(payloadBytes).fill(1);
   appendAll(bench, { count, window: 256, payload, streams: roundRobin(streams) });
   return count;

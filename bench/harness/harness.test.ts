@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { humanise, textTable } from '../../cli/text/table.ts';
 import { newHistogram } from '../../shared-memory/histogram.ts';
 import { type Experiment, noteCoreContention, runExperiment } from './experiment.ts';
-import { measureCheckedGets, measureCopy, measurePieces } from './limits.ts';
+import { measureCheckedGets, measureCopy, measurePieceCopies } from './limits.ts';
 import { latencyResult, latencySpread, measureRate, recordLatencies, spreadOf } from './measure.ts';
 import { resultTable } from './result-table.ts';
 
@@ -89,7 +89,7 @@ harness('measures plausible limits', async () => {
   const once = { warmUp: 0, rounds: 1 };
   assert.ok((await measureCopy(once)) > 1000);
   assert.ok((await measureCheckedGets(new Int32Array(1000), 10, once)) > 1000);
-  assert.ok((await measurePieces({ pieceBytes: 64, pieces: 100 }, once)) > 1000);
+  assert.ok((await measurePieceCopies({ pieceBytes: 64, pieces: 100 }, once)) > 1000);
 });
 
 harness('aligns numbers right and words left', () => {

@@ -9,24 +9,24 @@ import { measureRate, type Rounds } from './measure.ts';
 
 const PIECE_BYTES = 4096;
 /** Larger than the caches of most machines, so that the result is the speed of main memory. */
-const CYCLE_BYTES = 64 * 2 ** 20;
+const BUFFER_BYTES = 64 * 2 ** 20;
 
 const DEFAULT_ROUNDS: Rounds = { warmUp: 1, rounds: 5 };
 
 /** Resolves to the bytes copied per second. The first round faults in the pages, so use a warm-up round. */
 export async function measureCopy(rounds: Rounds = DEFAULT_ROUNDS): Promise<number> {
-  const source = new Uint8Array(new SharedArrayBuffer(CYCLE_BYTES)).fill(1);
-  const target = new Uint8Array(new SharedArrayBuffer(CYCLE_BYTES));
+  const source = new Uint8Array(new SharedArrayBuffer(BUFFER_BYTES)).fill(1);
+  const target = new Uint8Array(new SharedArrayBuffer(BUFFER_BYTES));
   // Create the views in advance, because creating one costs about as much as copying a page.
   const pieces: Uint8Array[] = [];
-  for (let offset = 0; offset < CYCLE_BYTES; offset += PIECE_BYTES) {
+  for (let offset = 0; offset < BUFFER_BYTES; offset += PIECE_BYTES) {
     pieces.push(source.subarray(offset, offset + PIECE_BYTES));
   }
   const copyAll = (): number => {
     for (let piece = 0; piece < pieces.length; piece++) {
       target.set(pieces[piece], piece * PIECE_BYTES);
     }
-    return CYCLE_BYTES;
+    return BUFFER_BYTES;
   };
   return (await measureRate(copyAll, rounds)).median;
 }
@@ -60,7 +60,7 @@ function keepAlive(value: number, sum: number): number {
 }
 
 /** Below this size, a loop over words is faster than a call of `copyWithin`. */
-const CALL_BYTES_MIN = 256;
+const COPY_WITHIN_BYTES_MIN = 256;
 
 export interface CopyPlan {
   /** Must be a multiple of 4. */
@@ -72,7 +72,7 @@ export interface CopyPlan {
 }
 
 /** Resolves to the pieces copied per second from a SharedArrayBuffer in the best round. Allocates nothing. */
-export async function measurePieces(
+export async function measurePieceCopies(
   { pieceBytes, pieces, order }: CopyPlan,
   rounds: Rounds,
 ): Promise<number> {
@@ -85,7 +85,7 @@ export async function measurePieces(
   const copyAll = (): number => {
     for (let i = 0; i < count; i++) {
       const start = (order === undefined ? i : order[i]) * pieceBytes;
-      if (pieceBytes >= CALL_BYTES_MIN) bytes.copyWithin(end, start, start + pieceBytes);
+      if (pieceBytes >= COPY_WITHIN_BYTES_MIN) bytes.copyWithin(end, start, start + pieceBytes);
       else copyWords(words, start / WORD_BYTES, end / WORD_BYTES, pieceBytes / WORD_BYTES);
     }
     return count;

@@ -85,15 +85,15 @@ export async function recordLatenciesAsync(
   }
 }
 
-/** Runs `body` with a tenth of `count` as a warm-up, and returns the histogram of a second, full run. */
+/** Runs `record` with a tenth of `count` as a warm-up, and returns the histogram of a second, full run. */
 export async function recordWarm(
   count: number,
-  body: (histogram: Histogram, count: number) => unknown,
+  record: (histogram: Histogram, count: number) => unknown,
 ): Promise<Histogram> {
   const histogram = newHistogram();
-  await body(histogram, Math.ceil(count / 10));
+  await record(histogram, Math.ceil(count / 10));
   histogram.reset();
-  await body(histogram, count);
+  await record(histogram, count);
   return histogram;
 }
 
@@ -105,8 +105,8 @@ export function percentilesOf(
   count: number,
   valueAt: (percent: number) => number,
 ): Record<string, number> {
-  const known = PERCENTILES.filter(([, , countMin]) => count >= countMin);
-  return Object.fromEntries(known.map(([name, percent]) => [name, valueAt(percent)]));
+  const supported = PERCENTILES.filter(([, , countMin]) => count >= countMin);
+  return Object.fromEntries(supported.map(([name, percent]) => [name, valueAt(percent)]));
 }
 
 /**
@@ -118,10 +118,8 @@ export function latencySpread(
   timesMs: readonly number[],
   parameters: Labels,
 ): Result {
-  const sorted = timesMs
-    .map((ms) => Math.max(1, ms * NANOSECONDS_PER_MS))
-    .sort((one, other) => one - other);
-  return latencyTail(name, sorted.length, parameters, (percent) => {
+  const sorted = timesMs.map((ms) => Math.max(1, ms * NANOSECONDS_PER_MS)).sort((a, b) => a - b);
+  return latencyFromPercentiles(name, sorted.length, parameters, (percent) => {
     return sorted[Math.ceil((percent * sorted.length) / 100) - 1];
   });
 }
@@ -136,11 +134,13 @@ export function rateResult(name: string, unit: string, rate: Rate, parameters: L
 
 /** Builds a result in nanoseconds, with the median as its value and the tail percentiles as details. */
 export function latencyResult(name: string, histogram: Histogram, parameters: Labels): Result {
-  return latencyTail(name, histogram.count, parameters, (one) => histogram.percentile(one));
+  return latencyFromPercentiles(name, histogram.count, parameters, (percent) =>
+    histogram.percentile(percent),
+  );
 }
 
 /** Builds the same result as `latencyResult` from `count` samples whose percentiles `valueAt` returns. */
-export function latencyTail(
+export function latencyFromPercentiles(
   name: string,
   count: number,
   parameters: Labels,

@@ -3,20 +3,20 @@
 /** `strings` is uniform, and `keyAt` converts each key to a string. */
 export type Distribution = 'uniform' | 'zipf' | 'strings';
 
-const LIMIT = 2 ** 32;
+const UINT32_LIMIT = 2 ** 32;
 /** Scrambles the seed: xorshift is stuck at 0, and nearby seeds would start with similar numbers. */
-const SPREAD = 0x9e37_79b1;
+const SEED_MULTIPLIER = 0x9e37_79b1;
 /** The exponent of YCSB. Among 10,000 keys, key 0 gets about a tenth of the load. */
 const ZIPF_EXPONENT = 0.99;
 
 /** Returns a generator of numbers in [0, 1). Give each client a different non-negative `seed`. */
 export function randomOf(seed: number): () => number {
-  let state = Math.imul(seed + 1, SPREAD);
+  let state = Math.imul(seed + 1, SEED_MULTIPLIER);
   return () => {
     state ^= state << 13;
     state ^= state >>> 17;
     state ^= state << 5;
-    return (state >>> 0) / LIMIT;
+    return (state >>> 0) / UINT32_LIMIT;
   };
 }
 
@@ -48,14 +48,14 @@ export function randomNumbers(count: number, limit: number, seed = 0): Int32Arra
  * Returns a function that maps [0, 1) to zipf-distributed keys, 0 the likeliest (Gray et al., SIGMOD 1994).
  */
 export function zipfOf(keys: number): (number: number) => number {
-  const share = (key: number): number => (key + 1) ** -ZIPF_EXPONENT;
+  const weight = (key: number): number => (key + 1) ** -ZIPF_EXPONENT;
   let sum = 0;
-  for (let key = 0; key < keys; key++) sum += share(key);
-  const firstTwo = share(0) + share(1);
+  for (let key = 0; key < keys; key++) sum += weight(key);
+  const firstTwo = weight(0) + weight(1);
   const power = 1 / (1 - ZIPF_EXPONENT);
   const eta = (1 - (2 / keys) ** (1 - ZIPF_EXPONENT)) / (1 - firstTwo / sum);
   return (number) => {
-    if (number * sum < share(0)) return 0;
+    if (number * sum < weight(0)) return 0;
     if (number * sum < firstTwo) return 1;
     return Math.min(keys - 1, Math.floor(keys * (eta * number - eta + 1) ** power));
   };

@@ -4,7 +4,7 @@ import type { ParameterValue, Result } from './experiment.ts';
 
 /** Returns the results as a text table, without empty columns. */
 export function resultTable(results: readonly Result[]): string {
-  const heads = ['name', 'value', 'limit', 'ratio', 'details', 'beside', 'parameters'];
+  const headings = ['name', 'value', 'limit', 'ratio', 'details', 'beside', 'parameters'];
   const rows = results.map((result) => [
     result.name,
     humanise(result.value, result.unit),
@@ -14,10 +14,10 @@ export function resultTable(results: readonly Result[]): string {
     listPeers(result),
     listParameters(result.parameters),
   ]);
-  const used = heads.map((_head, column) => rows.some((row) => row[column] !== ''));
+  const isUsed = headings.map((_heading, column) => rows.some((row) => row[column] !== ''));
   return textTable(
-    heads.filter((_head, column) => used[column]),
-    rows.map((row) => row.filter((_cell, column) => used[column])),
+    headings.filter((_heading, column) => isUsed[column]),
+    rows.map((row) => row.filter((_cell, column) => isUsed[column])),
   );
 }
 
@@ -31,7 +31,8 @@ function listDetails({ details = {}, unit, detailsUnit = unit }: Result): string
 function listPeers({ peers = {}, value, unit }: Result): string {
   return Object.entries(peers)
     .map(
-      ([name, figure]) => `${name} ${humanise(figure, unit)} (${humanise(value / figure, '')} ×)`,
+      ([name, peerValue]) =>
+        `${name} ${humanise(peerValue, unit)} (${humanise(value / peerValue, '')} ×)`,
     )
     .join(', ');
 }

@@ -20,7 +20,7 @@ export class RoundThreads<Order, Answer = number> implements AsyncDisposable {
   ): Promise<RoundThreads<Order, Answer>> {
     const group = new RoundThreads<Order, Answer>();
     try {
-      for (const one of data) group.#threads.push(await OrderThread.start(file, one));
+      for (const workerData of data) group.#threads.push(await OrderThread.start(file, workerData));
       return group;
     } catch (error) {
       await group.#killAll();
@@ -60,7 +60,7 @@ export async function measureThreads<Order>(
     const counts = await threads.ask(orders);
     const elapsedMs = performance.now() - startMs;
     await afterEach();
-    const sum = counts.reduce((all, count) => all + count, 0);
+    const sum = counts.reduce((total, count) => total + count, 0);
     if (round >= warmUp) rates.push((sum * 1000) / elapsedMs);
   }
   return { ...spreadOf(rates), rounds: rates };

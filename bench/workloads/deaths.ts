@@ -32,11 +32,11 @@ const POLL_MS = 1;
 export interface Death {
   readonly atMs: number;
   /** When the thread had exited. Not set for a handover, whose phases count from `atMs`. */
-  noticedMs?: number;
+  exitedMs?: number;
   /** When the next projection was installed. */
-  projectedMs?: number;
+  installedMs?: number;
   /** When a spare had completed the chain of the killed unit. */
-  wholeMs?: number;
+  rebuiltMs?: number;
   /** The rate at which the spare copied entries. */
   copiedPerSecond?: number;
 }
@@ -51,7 +51,7 @@ export class Deaths {
   readonly #victim: Victim;
   /** The task of the client that is repeatedly killed and replaced. */
   readonly #victimTask: ClientTask | undefined;
-  #next: ClientThread | undefined;
+  #victimClient: ClientThread | undefined;
 
   constructor(trial: Trial, bench: BenchLog, tasks: readonly ClientTask[]) {
     this.#trial = trial;
@@ -73,14 +73,14 @@ export class Deaths {
 
   /** Starts the next client to be killed. The first one starts before the load. */
   async prepare(threads: ClientThreads): Promise<void> {
-    if (this.#victimTask !== undefined) this.#next = await threads.join(this.#victimTask);
+    if (this.#victimTask !== undefined) this.#victimClient = await threads.join(this.#victimTask);
   }
 
   async run(threads: ClientThreads, startMs: number): Promise<void> {
     const everyMs = numberOf(this.#trial.point, 'killEveryMs');
     const endMs = startMs + this.#trial.seconds * 1000;
     const { memory } = this.#bench.client;
-    this.#begin(startMs, startMs);
+    this.#startVictimLoad(startMs, startMs);
     for (let dueMs = startMs + everyMs / 2; dueMs < endMs; ) {
       await setTimeout(Math.max(0, dueMs - processMs()));
       await untilRecovered(memory, () => processMs() > dueMs + REPAIR_TIMEOUT_MS);
@@ -88,70 +88,72 @@ export class Deaths {
       if (diedMs >= endMs) return;
       const death: Death = { atMs: diedMs - startMs };
       this.all.push(death);
-      await (this.#next === undefined ? this.#disturb(death, startMs) : this.#next.kill());
+      await (this.#victimClient === undefined
+        ? this.#injectFailure(death, startMs)
+        : this.#victimClient.kill());
       await this.prepare(threads);
-      this.#begin(startMs, diedMs);
+      this.#startVictimLoad(startMs, diedMs);
       dueMs = diedMs + everyMs;
     }
   }
 
   /** Starts the load of the next client to be killed. `beginMs` is when its predecessor died. */
-  #begin(startMs: number, beginMs: number): void {
+  #startVictimLoad(startMs: number, beginMs: number): void {
     const { point, rate: perSecond, seconds } = this.#trial;
     const clients = numberOf(point, 'clients');
     const share = perSecond === undefined ? undefined : { perSecond, clients, client: clients - 1 };
     const window = numberOf(point, 'window');
     const order = { startMs, beginMs, ms: seconds * 1000, window, share };
     // The order is rejected if the client is killed before the load ends.
-    this.#next?.run(order).catch(() => {});
+    this.#victimClient?.run(order).catch(() => {});
   }
 
-  async #disturb(death: Death, startMs: number): Promise<void> {
+  async #injectFailure(death: Death, startMs: number): Promise<void> {
     const { tango, client } = this.#bench;
     const { memory } = client;
     if (this.#victim === 'none') return;
     const { epoch } = latestProjection(memory);
     const now = (): number => processMs() - startMs;
-    const disturb = async (): Promise<void> => {
+    const inject = async (): Promise<void> => {
       if (this.#victim === 'sequencer') await tango.kill('sequencer');
       if (this.#victim === 'unit') await tango.kill(unitAloneOnItsThread(memory));
-      if (this.#victim !== 'handover') death.noticedMs = now();
+      if (this.#victim !== 'handover') death.exitedMs = now();
       else await tango.log.reconfigure({ sequencer: 'replace' });
     };
-    const disturbed = disturb();
+    const injected = inject();
     await until(() => memory.layoutStore.newestEpoch() > epoch);
-    death.projectedMs = now();
-    await disturbed;
+    death.installedMs = now();
+    await injected;
     if (this.#victim !== 'unit') return;
-    const copied = await watchCopy(memory, epoch);
-    death.wholeMs = now();
+    const copied = await measureRebuild(memory, epoch);
+    death.rebuiltMs = now();
     death.copiedPerSecond = copied;
   }
 }
 
 async function until(isReached: () => boolean): Promise<void> {
-  const lateMs = processMs() + REPAIR_TIMEOUT_MS;
+  const deadlineMs = processMs() + REPAIR_TIMEOUT_MS;
   while (!isReached()) {
-    if (processMs() > lateMs)
+    if (processMs() > deadlineMs)
       throw new Error(`the log did not recover within ${REPAIR_TIMEOUT_MS} ms`);
     await setTimeout(POLL_MS);
   }
 }
 
 /** Waits until the spare has the dead unit's entries, and resolves to the entries copied per second. */
-async function watchCopy(memory: LogMemory, epoch: number): Promise<number> {
+async function measureRebuild(memory: LogMemory, epoch: number): Promise<number> {
   const read = () => memory.layoutStore.read(epoch + 1);
   await until(() => read() !== undefined);
   const next = read();
-  const owed = next && rebuildOf(next);
-  if (owed === undefined) return 0;
-  const { slots } = memory.unit(owed.unit);
-  const from = Math.max(owed.from, memory.unit(owed.source).slots.watermark());
+  const rebuild = next && rebuildOf(next);
+  if (rebuild === undefined) return 0;
+  const { slots } = memory.unit(rebuild.unit);
+  const from = Math.max(rebuild.from, memory.unit(rebuild.source).slots.watermark());
   // Wait for the copy to start. The housekeeper checks for one ten times per second.
   await until(
     () => slots.stateOf(from) !== SlotOutcome.UNWRITTEN || describeShortChain(memory) === undefined,
   );
   const beganMs = processMs();
   await until(() => describeShortChain(memory) === undefined);
-  return ((owed.to - from) * 1000) / Math.max(POLL_MS, processMs() - beganMs);
+  return ((rebuild.to - from) * 1000) / Math.max(POLL_MS, processMs() - beganMs);
 }

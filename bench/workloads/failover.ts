@@ -148,7 +148,7 @@ function taskOf(point: Point, { tango }: BenchLog, client: number): ClientTask {
     const entryBytes = numberOf(point, 'entryBytes');
     const retainedEntries = numberOf(point, 'entries');
     const defaults = { streams: 1, call: 'usual', window: 1 } as const;
-    return { kind: 'append', handle, link, entryBytes, ...defaults, kept: retainedEntries };
+    return { kind: 'append', handle, link, entryBytes, ...defaults, retainedEntries };
   }
   if (wordOf(point, 'operation') === 'read') {
     const tail = tango.log.tailSync();
@@ -173,22 +173,22 @@ const OPERATIONS = { append: 'appends', read: 'reads', transaction: 'transaction
  */
 function timesOf(completedCounts: readonly number[], deaths: readonly Death[]) {
   const phases = deaths.map((death, i) => {
-    const { atMs, noticedMs, projectedMs, wholeMs, copiedPerSecond } = death;
+    const { atMs, exitedMs, installedMs, rebuiltMs, copiedPerSecond } = death;
     const resumed =
-      projectedMs === undefined
+      installedMs === undefined
         ? undefined
-        : completedCounts.findIndex((count, at) => count > 0 && at * INTERVAL_MS >= projectedMs);
+        : completedCounts.findIndex((count, at) => count > 0 && at * INTERVAL_MS >= installedMs);
     return {
       gap: gapAfter(completedCounts, atMs, deaths[i + 1]?.atMs),
-      noticed: noticedMs && noticedMs - atMs,
-      projected: projectedMs && Math.max(0, projectedMs - (noticedMs ?? atMs)),
-      resumed: resumed && projectedMs && resumed * INTERVAL_MS - projectedMs,
-      whole: wholeMs && projectedMs && wholeMs - projectedMs,
+      noticed: exitedMs && exitedMs - atMs,
+      projected: installedMs && Math.max(0, installedMs - (exitedMs ?? atMs)),
+      resumed: resumed && installedMs && resumed * INTERVAL_MS - installedMs,
+      whole: rebuiltMs && installedMs && rebuiltMs - installedMs,
       copied: copiedPerSecond,
     };
   });
   const valuesOf = (name: keyof (typeof phases)[number]): number[] =>
-    phases.flatMap((part) => part[name] ?? []);
+    phases.flatMap((durations) => durations[name] ?? []);
   return {
     gap: valuesOf('gap'),
     noticed: valuesOf('noticed'),
@@ -206,22 +206,22 @@ function gapAfter(
   toMs = completedCounts.length * INTERVAL_MS,
 ): number {
   let longest = 0;
-  let run = 0;
+  let emptyIntervals = 0;
   for (let i = Math.floor(fromMs / INTERVAL_MS); i < Math.floor(toMs / INTERVAL_MS); i++) {
-    run = completedCounts[i] === 0 ? run + 1 : 0;
-    longest = Math.max(longest, run);
+    emptyIntervals = completedCounts[i] === 0 ? emptyIntervals + 1 : 0;
+    longest = Math.max(longest, emptyIntervals);
   }
   return longest * INTERVAL_MS;
 }
 
 function timelineOf(completedCounts: readonly number[], { all, event }: Deaths): TimelineRow[] {
-  const perRow = ROW_MS / INTERVAL_MS;
+  const intervalsPerRow = ROW_MS / INTERVAL_MS;
   const rows: TimelineRow[] = [];
-  for (let first = 0; first < completedCounts.length; first += perRow) {
+  for (let first = 0; first < completedCounts.length; first += intervalsPerRow) {
     const operations = completedCounts
-      .slice(first, first + perRow)
-      .reduce((sum, one) => sum + one, 0);
-    const ms = (first / perRow + 1) * ROW_MS;
+      .slice(first, first + intervalsPerRow)
+      .reduce((sum, count) => sum + count, 0);
+    const ms = (first / intervalsPerRow + 1) * ROW_MS;
     const hasEvent =
       event !== undefined && all.some(({ atMs }) => atMs >= ms - ROW_MS && atMs < ms);
     rows.push({ ms, operations, ...(hasEvent ? { event } : {}) });

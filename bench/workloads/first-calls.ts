@@ -4,11 +4,11 @@ import { performance } from 'node:perf_hooks';
 import { open } from '../../index.ts';
 import { openPairs, pairsIn } from '../stores/pairs.ts';
 import type { TransactionLocation } from './clients/transaction-client.ts';
-import { TENTH_MS } from './measure-load.ts';
+import { TENTH_OF_SECOND_MS } from './measure-load.ts';
 
 export interface FirstCallsTask {
   /** If undefined, the thread opens its own log, as the first lines of a program would. */
-  readonly place: TransactionLocation | undefined;
+  readonly location: TransactionLocation | undefined;
   readonly operation: 'set' | 'transaction';
   readonly keys: number;
   /** The thread makes at least `calls` calls and runs for at least `ms`. */
@@ -24,10 +24,10 @@ export interface FirstCalls {
 }
 
 export async function makeFirstCalls(task: FirstCallsTask): Promise<FirstCalls> {
-  const { place, operation, keys, calls, ms } = task;
-  await using store = await (place ? openPairs(place) : pairsIn(await open()));
+  const { location, operation, keys, calls, ms } = task;
+  await using store = await (location ? openPairs(location) : pairsIn(await open()));
   const endedMs = new Float64Array(calls);
-  const tenths: number[] = new Array(Math.ceil(ms / TENTH_MS)).fill(0);
+  const tenths: number[] = new Array(Math.ceil(ms / TENTH_OF_SECOND_MS)).fill(0);
   const isTransaction = operation === 'transaction';
   const begunMs = performance.now();
   for (let call = 0, now = 0; call < calls || now < ms; call++) {
@@ -36,7 +36,7 @@ export async function makeFirstCalls(task: FirstCallsTask): Promise<FirstCalls> 
     else store.set(key, call);
     now = performance.now() - begunMs;
     if (call < calls) endedMs[call] = now;
-    if (now < ms) tenths[Math.floor(now / TENTH_MS)]++;
+    if (now < ms) tenths[Math.floor(now / TENTH_OF_SECOND_MS)]++;
   }
   return { endedMs, tenths };
 }

@@ -114,7 +114,7 @@ export function wordOf<W extends string>({ knobs }: Point, name: string): W {
 export function checkKnobs(point: Point, definitions: readonly KnobDefinition[]): void {
   for (const definition of definitions) checkValue(definition, point.knobs[definition.name]);
   for (const name of Object.keys(point.knobs)) {
-    if (definitions.some((one) => one.name === name)) continue;
+    if (definitions.some((definition) => definition.name === name)) continue;
     throw new UsageError(`${point.workload} has no knob ${name}`);
   }
 }
@@ -127,6 +127,6 @@ function checkValue({ name, values, isFraction }: KnobDefinition, value?: KnobVa
     const kind = isFraction ? 'a number' : 'an integer';
     throw new UsageError(`${name} must be ${kind} from ${min} to ${max}: ${name}=${value}`);
   }
-  if (values.some((one) => one === value)) return;
+  if (values.some((allowed) => allowed === value)) return;
   throw new UsageError(`${name} must be ${values.join(' or ')}: ${name}=${value}`);
 }

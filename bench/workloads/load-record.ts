@@ -11,16 +11,16 @@ import { createRequire } from 'node:module';
 import type { Histogram } from 'hdr-histogram-js';
 
 /** Each value below this has its own bucket. Above it, each power of two has half this many buckets. */
-const EXACT = 2048;
-const HALF_BITS = 10;
-const HALF = 1 << HALF_BITS;
+const EXACT_LIMIT = 2048;
+const SUB_BUCKET_BITS = 10;
+const SUB_BUCKETS = 1 << SUB_BUCKET_BITS;
 /** Enough bits for more than an hour in nanoseconds. */
 const VALUE_BITS = 42;
-const HIGHEST = 2 ** VALUE_BITS - 1;
-const CELLS = (VALUE_BITS - HALF_BITS + 1) * HALF;
+const VALUE_MAX = 2 ** VALUE_BITS - 1;
+const BUCKETS = (VALUE_BITS - SUB_BUCKET_BITS + 1) * SUB_BUCKETS;
 /** A value that exceeds 31 bits is bucketed by its high bits, after this many low bits are dropped. */
 const LOW_BITS = 21;
-const LOW = 2 ** LOW_BITS;
+const LOW_DIVISOR = 2 ** LOW_BITS;
 const INTEGER_LIMIT = 2 ** 31;
 const NANOSECONDS_PER_MS = 1e6;
 
@@ -44,12 +44,12 @@ export class LoadRecord {
   constructor({ ms, intervalMs }: RecordPlan, buffer?: SharedArrayBuffer) {
     // The epsilon prevents a rounding error from adding an interval, as with 0.3 s in tenths.
     const intervals = Math.ceil(ms / intervalMs - 1e-6);
-    const bytes = (2 * CELLS + intervals) * Float64Array.BYTES_PER_ELEMENT;
+    const bytes = (2 * BUCKETS + intervals) * Float64Array.BYTES_PER_ELEMENT;
     this.buffer = buffer ?? new SharedArrayBuffer(bytes);
-    const cells = new Float64Array(this.buffer);
-    this.#latency = cells.subarray(0, CELLS);
-    this.#service = cells.subarray(CELLS, 2 * CELLS);
-    this.#ended = cells.subarray(2 * CELLS);
+    const counts = new Float64Array(this.buffer);
+    this.#latency = counts.subarray(0, BUCKETS);
+    this.#service = counts.subarray(BUCKETS, 2 * BUCKETS);
+    this.#ended = counts.subarray(2 * BUCKETS);
     this.#intervalMs = intervalMs;
   }
 
@@ -60,21 +60,21 @@ export class LoadRecord {
 
   /** Clears the record. The load starts at `startMs` on the calling thread's clock. */
   begin(startMs: number): void {
-    for (const cells of [this.#latency, this.#service, this.#ended]) cells.fill(0);
+    for (const counts of [this.#latency, this.#service, this.#ended]) counts.fill(0);
     this.#startMs = startMs;
     this.#operations = 0;
   }
 
   /** Records an unpaced call that performed `operations` operations. */
   add(beganMs: number, endedMs: number, operations: number): void {
-    this.#latency[cellOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
+    this.#latency[bucketOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
     this.#count(beganMs, endedMs, operations);
   }
 
   /** Records a paced call that was scheduled for `plannedMs`. */
   addPlanned(plannedMs: number, beganMs: number, endedMs: number, operations: number): void {
-    this.#service[cellOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
-    this.#latency[cellOf((endedMs - plannedMs) * NANOSECONDS_PER_MS)]++;
+    this.#service[bucketOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
+    this.#latency[bucketOf((endedMs - plannedMs) * NANOSECONDS_PER_MS)]++;
     this.#count(beganMs, endedMs, operations);
   }
 
@@ -107,11 +107,11 @@ export class LoadRecord {
   }
 
   /** Adds this record to the totals of all clients. */
-  addTo(all: LoadTotals): void {
-    addCells(this.#latency, all.latency);
-    addCells(this.#service, all.service);
+  addTo(totals: LoadTotals): void {
+    addBuckets(this.#latency, totals.latency);
+    addBuckets(this.#service, totals.service);
     for (const [i, operations] of this.#ended.entries()) {
-      all.ended[i] = (all.ended[i] ?? 0) + operations;
+      totals.ended[i] = (totals.ended[i] ?? 0) + operations;
     }
   }
 }
@@ -134,30 +134,30 @@ function emptyHistogram(): Histogram {
   return hdr.build({
     bitBucketSize: 64,
     lowestDiscernibleValue: 1,
-    highestTrackableValue: HIGHEST,
+    highestTrackableValue: VALUE_MAX,
     numberOfSignificantValueDigits: 3,
   });
 }
 
-function cellOf(nanoseconds: number): number {
+function bucketOf(nanoseconds: number): number {
   if (nanoseconds < INTEGER_LIMIT) {
     const value = Math.max(0, nanoseconds | 0);
-    const shift = Math.max(0, 31 - HALF_BITS - Math.clz32(value));
-    return (shift << HALF_BITS) + (value >>> shift);
+    const shift = Math.max(0, 31 - SUB_BUCKET_BITS - Math.clz32(value));
+    return (shift << SUB_BUCKET_BITS) + (value >>> shift);
   }
-  const high = Math.min(nanoseconds, HIGHEST) / LOW;
-  const shift = 31 - HALF_BITS - Math.clz32(high);
-  return ((shift + LOW_BITS) << HALF_BITS) + (high >>> shift);
+  const high = Math.min(nanoseconds, VALUE_MAX) / LOW_DIVISOR;
+  const shift = 31 - SUB_BUCKET_BITS - Math.clz32(high);
+  return ((shift + LOW_BITS) << SUB_BUCKET_BITS) + (high >>> shift);
 }
 
-function lowestOf(cell: number): number {
-  if (cell < EXACT) return cell;
-  const shift = (cell >>> HALF_BITS) - 1;
-  return (cell - (shift << HALF_BITS)) * 2 ** shift;
+function lowestValueOf(bucket: number): number {
+  if (bucket < EXACT_LIMIT) return bucket;
+  const shift = (bucket >>> SUB_BUCKET_BITS) - 1;
+  return (bucket - (shift << SUB_BUCKET_BITS)) * 2 ** shift;
 }
 
-function addCells(cells: Float64Array, histogram: Histogram): void {
-  for (let cell = 0; cell < CELLS; cell++) {
-    if (cells[cell] > 0) histogram.recordValueWithCount(lowestOf(cell), cells[cell]);
+function addBuckets(counts: Float64Array, histogram: Histogram): void {
+  for (let bucket = 0; bucket < BUCKETS; bucket++) {
+    if (counts[bucket] > 0) histogram.recordValueWithCount(lowestValueOf(bucket), counts[bucket]);
   }
 }

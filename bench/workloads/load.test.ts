@@ -89,7 +89,7 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 30 }]) {
     const client: LoadClient = {
       callSync: () => {
         ms += 10;
-        time.leaveOut(() => {
+        time.runUntimed(() => {
           ms += 1000;
         });
         ms += 20;

@@ -168,11 +168,11 @@ async function runAsyncPaced(
     const plannedMs = firstMs + number * everyMs;
     if (plannedMs >= endMs) break;
     if (time.now() < plannedMs) await time.wait(plannedMs, false);
-    await inFlight.below(window);
+    await inFlight.untilFewerThan(window);
     if (time.now() >= endMs) break;
     inFlight.add(callOnce(plannedMs));
   }
-  await inFlight.below(1);
+  await inFlight.untilFewerThan(1);
 }
 
 class CallsInFlight {
@@ -193,7 +193,7 @@ class CallsInFlight {
   }
 
   /** Resolves when fewer than `limit` calls are in flight. Rejects with the first error of a call. */
-  async below(limit: number): Promise<void> {
+  async untilFewerThan(limit: number): Promise<void> {
     while (this.#count >= limit) {
       await new Promise<void>((resolve) => {
         this.#onEnd = resolve;

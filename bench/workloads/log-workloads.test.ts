@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { open } from '../../index.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { forLongEnough } from '../../shared-memory/testing/within.ts';
-import { HOLES_AT_ONCE, openFillClient } from './clients/fill-client.ts';
+import { HOLES_PER_BATCH, openFillClient } from './clients/fill-client.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
 import { measureLoad } from './measure-load.ts';
 import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
@@ -51,7 +51,7 @@ workloads('excludes the time spent creating holes', async () => {
   const { handle, log } = tango;
   let leftOut = 0;
   const time = {
-    leaveOut<T>(makeHoles: () => T): T {
+    runUntimed<T>(makeHoles: () => T): T {
       const before = log.tailSync();
       const holes = makeHoles();
       leftOut += log.tailSync() - before;
@@ -59,8 +59,8 @@ workloads('excludes the time spent creating holes', async () => {
     },
   };
   await using client = await openFillClient({ kind: 'fill', handle, link: 'direct' }, time);
-  for (let i = 0; i <= HOLES_AT_ONCE; i++) client.callSync?.();
-  assert.ok(leftOut >= 2 * HOLES_AT_ONCE, `tokens taken meanwhile: ${leftOut}`);
+  for (let i = 0; i <= HOLES_PER_BATCH; i++) client.callSync?.();
+  assert.ok(leftOut >= 2 * HOLES_PER_BATCH, `tokens taken meanwhile: ${leftOut}`);
 });
 
 workloads('plays streams, and counts their entries', async () => {

@@ -8,7 +8,7 @@ import { type BenchLog, roundRobin } from '../harness/bench-log.ts';
 import type { Point } from '../sweep/trial.ts';
 import type { ClientTask } from './client-tasks.ts';
 import { type AppendTask, CALLBACK_BATCH } from './clients/append-client.ts';
-import { HOLES_AT_ONCE } from './clients/fill-client.ts';
+import { HOLES_PER_BATCH } from './clients/fill-client.ts';
 import { PLAYED_BY, type PlayedBy } from './clients/playback-client.ts';
 import * as knob from './knobs.ts';
 import { CALLS, type Durability, numberOf, wordOf } from './knobs.ts';
@@ -81,7 +81,7 @@ export const append: Workload = {
     await using bench = await openTrialLog(appendOptions(point), durability);
     const window = numberOf(point, 'window');
     const call = wordOf<AppendTask['call']>(point, 'call');
-    const callsBack = call === 'callback';
+    const usesCallbacks = call === 'callback';
     const tasks = tasksOf(point, bench, () => ({
       kind: 'append',
       entryBytes: numberOf(point, 'entryBytes'),
@@ -89,10 +89,15 @@ export const append: Workload = {
       call,
       window,
     }));
-    const measured = await measureLoad({ trial, tasks, window: callsBack ? 1 : window, warmUpMs });
+    const measured = await measureLoad({
+      trial,
+      tasks,
+      window: usesCallbacks ? 1 : window,
+      warmUpMs,
+    });
     const { full = 0 } = measured.counts;
     const notes = [measured.blocked ? 'Measured: appendSync, which blocks.' : 'Measured: append.'];
-    if (callsBack) {
+    if (usesCallbacks) {
       const count = CALLBACK_BATCH.toLocaleString('en-US');
       notes[0] = `Measured: appends with callbacks. The latency is for a batch of ${count} appends.`;
     }
@@ -154,7 +159,7 @@ export const fill: Workload = {
     await using bench = await openTrialLog(logOptions(point, { holeFillMs: NO_FILLING_MS }));
     const tasks = tasksOf(point, bench, () => ({ kind: 'fill' }));
     const measured = await measureLoad({ trial, tasks, window: 1, warmUpMs });
-    const holes = HOLES_AT_ONCE.toLocaleString('en-US');
+    const holes = HOLES_PER_BATCH.toLocaleString('en-US');
     const notes = [
       `Measured: fillSync. A client creates ${holes} holes at a time, which is not included in the times.`,
     ];
@@ -195,10 +200,10 @@ export const playback: Workload = {
     const ids = Array.from({ length: streams }, (_, stream) => stream + 1);
     appendEntries(bench, point, ids);
     const by = wordOf<PlayedBy>(point, 'by');
-    const all = numberOf(point, 'entries');
+    const totalEntries = numberOf(point, 'entries');
     const tasks = tasksOf(point, bench, (client) => {
       const stream = client % streams;
-      const entries = by === 'scan' ? all : Math.ceil((all - stream) / streams);
+      const entries = by === 'scan' ? totalEntries : Math.ceil((totalEntries - stream) / streams);
       return { kind: 'playback', stream: ids[stream], entries, by };
     });
     const measured = await measureLoad({ trial, tasks, window: 1, warmUpMs });

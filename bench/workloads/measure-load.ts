@@ -16,8 +16,8 @@ const WARM_UP = { operations: 20_000, roundMs: 300, rounds: 10 } as const;
 /** A short paced load follows the full-speed warm-up, so that leftover background work can finish. */
 const SETTLE_MS = 100;
 /** The lead time for every thread to receive its order. */
-const START_MS = 5;
-export const TENTH_MS = 100;
+const START_DELAY_MS = 5;
+export const TENTH_OF_SECOND_MS = 100;
 
 export interface LoadSetup {
   readonly trial: Trial;
@@ -44,7 +44,7 @@ export interface Measured extends LoadTotals {
 }
 
 export async function measureLoad(setup: LoadSetup): Promise<Measured> {
-  const { trial, tasks, window, intervalMs = TENTH_MS } = setup;
+  const { trial, tasks, window, intervalMs = TENTH_OF_SECOND_MS } = setup;
   const { clients = tasks.length } = setup;
   const ms = trial.seconds * 1000;
   await using threads = await ClientThreads.start(tasks, { ms, intervalMs });
@@ -56,7 +56,7 @@ export async function measureLoad(setup: LoadSetup): Promise<Measured> {
   await warmUp(threads, setup);
   if (perSecond !== undefined) await threads.run(orderOf({ ms: SETTLE_MS }));
   await setup.prepare?.(threads);
-  const startMs = processMs() + START_MS;
+  const startMs = processMs() + START_DELAY_MS;
   const [answers] = await Promise.all([
     threads.run(orderOf({ startMs, ms })),
     setup.meanwhile?.(threads, startMs),
@@ -76,9 +76,9 @@ async function warmUp(threads: ClientThreads, setup: LoadSetup): Promise<void> {
   const { window, warmUpMs } = setup;
   const { operations, roundMs, rounds } = WARM_UP;
   if (warmUpMs !== undefined) return void (await threads.run(() => ({ ms: warmUpMs, window })));
-  const made = setup.tasks.map(() => 0);
-  for (let round = 0; round < rounds && Math.min(...made) < operations; round++) {
+  const completed = setup.tasks.map(() => 0);
+  for (let round = 0; round < rounds && Math.min(...completed) < operations; round++) {
     const answers = await threads.run(() => ({ ms: roundMs, window }));
-    for (const [client, answer] of answers.entries()) made[client] += answer.operations;
+    for (const [client, answer] of answers.entries()) completed[client] += answer.operations;
   }
 }

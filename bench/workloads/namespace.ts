@@ -53,7 +53,7 @@ export const namespace: Workload = {
         `move needs tangolog and a window of 1: store=${store}, window=${window}`,
       );
     }
-    if (operation === 'watch' && [clients, window, burst].some((one) => one !== 1)) {
+    if (operation === 'watch' && [clients, window, burst].some((value) => value !== 1)) {
       const given = `clients=${clients}, window=${window}, burst=${burst}`;
       throw new UsageError(`watch needs one client that makes one set at a time: ${given}`);
     }
@@ -62,8 +62,8 @@ export const namespace: Workload = {
     const { point } = trial;
     namespace.check(point);
     const store = wordOf<NodeLocation['store']>(point, 'store');
-    await using places = await openLocations(store, point, logOptions(point));
-    const location = places.next() as NodeLocation;
+    await using locations = await openLocations(store, point, logOptions(point));
+    const location = locations.next() as NodeLocation;
     const operation = wordOf<NodeCall | 'watch'>(point, 'operation');
     await using watcher = operation === 'watch' ? await Watcher.open(location) : undefined;
     const tasks = Array.from(

@@ -70,7 +70,7 @@ const KNOBS: readonly KnobDefinition[] = [
 ];
 
 /** Notes on what a completed operation survives. Results are comparable only if the stores agree in this. */
-const SURVIVES: Readonly<Record<Store, Partial<Record<Durability, string>>>> = {
+const DURABILITY_NOTES: Readonly<Record<Store, Partial<Record<Durability, string>>>> = {
   tangolog: {
     memory: 'tangolog: two replicas in memory; survives a thread crash but not a process crash.',
     disk: 'tangolog: two replicas in memory; durable before an operation completes.',
@@ -98,18 +98,18 @@ const SURVIVES: Readonly<Record<Store, Partial<Record<Durability, string>>>> = {
   },
 };
 
-const OF_KEYS = ['map', 'set', 'counter', 'register'] as const;
+const BASIC_KINDS = ['map', 'set', 'counter', 'register'] as const;
 /** The object kinds that each store supports. Other stores support all, but only tangolog has ledgers. */
 const KINDS: Partial<Record<Store, readonly ObjectKind[]>> = {
-  lmdb: [...OF_KEYS, 'list', 'queue', 'sorted-map'],
-  sqlite: [...OF_KEYS, 'list', 'queue', 'sorted-map'],
+  lmdb: [...BASIC_KINDS, 'list', 'queue', 'sorted-map'],
+  sqlite: [...BASIC_KINDS, 'list', 'queue', 'sorted-map'],
   level: ['map', 'set', 'register'],
-  redis: OF_KEYS,
-  zookeeper: OF_KEYS,
+  redis: BASIC_KINDS,
+  zookeeper: BASIC_KINDS,
 };
 
 /** Notes on how the object is built, for stores that offer several ways. */
-const MADE_OF: Partial<Record<Store, string>> = {
+const IMPLEMENTATION_NOTES: Partial<Record<Store, string>> = {
   level: "level: all threads share the files, and each thread's concurrent writes form one batch.",
   redis:
     'redis: each client maintains a copy from a stream of changes; before a read it catches up ' +
@@ -124,7 +124,7 @@ export const objects: Workload = {
     knob.checkKnobs(point, KNOBS);
     const store = wordOf<Store>(point, 'store');
     checkInstalled(store);
-    checkAbilities(store, point);
+    checkSupported(store, point);
     if (store === 'tangolog') checkLogOptions(point, objectLogOptions(point));
   },
   async run(trial, warmUpMs) {
@@ -132,14 +132,14 @@ export const objects: Workload = {
     objects.check(point);
     const store = wordOf<Store>(point, 'store');
     const options = store === 'tangolog' ? objectLogOptions(point) : {};
-    await using places = await openLocations(store, point, options);
+    await using locations = await openLocations(store, point, options);
     const clients = numberOf(point, 'clients');
     const tasks = Array.from({ length: clients }, (_, client) =>
-      taskOf(point, places.next(), client),
+      taskOf(point, locations.next(), client),
     );
     const window = numberOf(point, 'window');
     await using writer = new Writer(trial, () => ({
-      ...taskOf(point, places.next(), clients),
+      ...taskOf(point, locations.next(), clients),
       writeRatio: 1,
     }));
     const before = { bytes: 0, syncs: 0 };
@@ -150,12 +150,12 @@ export const objects: Workload = {
       warmUpMs,
       prepare: async () => {
         await writer.start(warmUpMs);
-        Object.assign(before, places.written?.());
+        Object.assign(before, locations.written?.());
       },
       meanwhile: (_threads, startMs) => writer.run(startMs),
     });
-    const { bytes, syncs } = places.written?.() ?? before;
-    const survives = SURVIVES[store][wordOf<Durability>(point, 'durability')];
+    const { bytes, syncs } = locations.written?.() ?? before;
+    const survives = DURABILITY_NOTES[store][wordOf<Durability>(point, 'durability')];
     const call = measured.blocked ? 'Measured: blocking calls.' : 'Measured: async calls.';
     return resultOf(trial, measured, {
       operations: 'operations',
@@ -171,7 +171,7 @@ export const objects: Workload = {
             }
           : {}),
       },
-      notes: [call, survives, MADE_OF[store]].filter((note) => note !== undefined),
+      notes: [call, survives, IMPLEMENTATION_NOTES[store]].filter((note) => note !== undefined),
     });
   },
 };
@@ -223,9 +223,9 @@ function objectLogOptions(point: Point): OpenOptions {
 }
 
 /** Throws a UsageError if the store does not support the point. */
-function checkAbilities(store: Store, point: Point): void {
+function checkSupported(store: Store, point: Point): void {
   const durability = wordOf<Durability>(point, 'durability');
-  const survives = SURVIVES[store];
+  const survives = DURABILITY_NOTES[store];
   if (survives[durability] === undefined) {
     const only = survives.disk === undefined ? 'in memory only' : 'in memory or on disk';
     throw new UsageError(`${store} is measured ${only}: durability=${durability}`);
@@ -245,8 +245,8 @@ function checkAbilities(store: Store, point: Point): void {
   if (KINDS[store]?.includes(object) === false || (object === 'ledgers' && store !== 'tangolog')) {
     throw new UsageError(`${store} does not support this kind of object: object=${object}`);
   }
-  const supportsText = object === 'map' && ['tangolog', 'lmdb', 'sqlite'].includes(store);
-  if (wordOf(point, 'distribution') === 'strings' && !supportsText) {
+  const supportsStringKeys = object === 'map' && ['tangolog', 'lmdb', 'sqlite'].includes(store);
+  if (wordOf(point, 'distribution') === 'strings' && !supportsStringKeys) {
     const given = `store=${store}, object=${object}`;
     throw new UsageError(`string keys need a map in tangolog, lmdb or sqlite: ${given}`);
   }

@@ -50,7 +50,7 @@ const KNOBS: readonly KnobDefinition[] = [
 ];
 
 /** The total time of the first n calls is a metric of its own for each n in this list. */
-const COUNTS = [1000, 10_000, 100_000, 1_000_000];
+const REPORTED_COUNTS = [1000, 10_000, 100_000, 1_000_000];
 
 export const startup: Workload = {
   name: 'startup',
@@ -68,11 +68,11 @@ export const startup: Workload = {
     const store = wordOf<(typeof STORES)[number]>(point, 'store');
     const isThread = wordOf(point, 'fresh') === 'thread';
     const isOwner = store === 'tangolog' && !isThread;
-    await using places = isOwner
+    await using locations = isOwner
       ? undefined
       : await openLocations(store, point, { link: 'direct' });
     const task: FirstCallsTask = {
-      place: places?.next() as TransactionLocation | undefined,
+      location: locations?.next() as TransactionLocation | undefined,
       operation: wordOf(point, 'operation'),
       keys: numberOf(point, 'keys'),
       calls: numberOf(point, 'calls'),
@@ -84,7 +84,7 @@ export const startup: Workload = {
       const ms = endedMs[i] - (i === 0 ? 0 : endedMs[i - 1]);
       latency.recordValue(Math.max(1, Math.round(ms * NANOSECONDS_PER_MS)));
     }
-    const times = COUNTS.filter((count) => count <= endedMs.length).map((count) => [
+    const times = REPORTED_COUNTS.filter((count) => count <= endedMs.length).map((count) => [
       `first_${count}_ms`,
       endedMs[count - 1],
     ]);

@@ -7,7 +7,7 @@ import type { LoadTime } from './load.ts';
 const TIMER_LATE_MS = 1.5;
 /** The maximum expected delay of a wake-up. The thread spins for this last part of a wait. */
 const WAKE_LATE_MS = 0.15;
-const ONE = 0;
+const THREAD_INDEX = 0;
 
 export class ThreadTime implements LoadTime {
   readonly #clock: () => number;
@@ -26,7 +26,7 @@ export class ThreadTime implements LoadTime {
   /**
    * Runs `work` with the clock stopped, so that it is not measured and the load ends correspondingly later.
    */
-  leaveOut<T>(work: () => T): T {
+  runUntimed<T>(work: () => T): T {
     const startMs = this.#clock();
     try {
       return work();
@@ -44,7 +44,7 @@ export class ThreadTime implements LoadTime {
     if (timerMs >= 1) await setTimeout(timerMs);
     if (blocks) {
       const sleepMs = untilMs - this.now() - WAKE_LATE_MS;
-      if (sleepMs > 0) this.#table.sleep(ONE, 0, sleepMs);
+      if (sleepMs > 0) this.#table.sleep(THREAD_INDEX, 0, sleepMs);
     }
     while (this.now() < untilMs) {
       if (!blocks) await setImmediate();

@@ -74,14 +74,15 @@ export const transactions: Workload = {
   knobs: KNOBS,
   check(point) {
     knob.checkKnobs(point, KNOBS);
-    const chosen = ['reads', 'writes', 'updates']
+    const keysPerTransaction = ['reads', 'writes', 'updates']
       .map((name) => numberOf(point, name))
-      .reduce((sum, one) => sum + one, 0);
+      .reduce((sum, count) => sum + count, 0);
     const keys = numberOf(point, 'keys');
-    if (chosen === 0) throw new UsageError('a transaction must read or write: reads=0, writes=0');
-    if (chosen > keys) {
+    if (keysPerTransaction === 0)
+      throw new UsageError('a transaction must read or write: reads=0, writes=0');
+    if (keysPerTransaction > keys) {
       throw new UsageError(
-        `keys must be at least the ${chosen} keys of a transaction: keys=${keys}`,
+        `keys must be at least the ${keysPerTransaction} keys of a transaction: keys=${keys}`,
       );
     }
     const store = wordOf<keyof typeof NOTES>(point, 'store');
@@ -89,7 +90,7 @@ export const transactions: Workload = {
     if (store === 'tangolog') return checkLogOptions(point, optionsOf(point));
     for (const name of TANGOLOG_ONLY_KNOBS) {
       const value = point.knobs[name];
-      if (value === KNOBS.find((one) => one.name === name)?.defaultValue) continue;
+      if (value === KNOBS.find((definition) => definition.name === name)?.defaultValue) continue;
       throw new UsageError(
         `only tangolog has a choice of ${name}: store=${store}, ${name}=${value}`,
       );
@@ -100,9 +101,9 @@ export const transactions: Workload = {
     transactions.check(point);
     const store = wordOf<keyof typeof NOTES>(point, 'store');
     const options = store === 'tangolog' ? optionsOf(point) : {};
-    await using places = await openLocations(store, point, options);
+    await using locations = await openLocations(store, point, options);
     const tasks = Array.from({ length: numberOf(point, 'clients') }, (_, client) =>
-      taskOf(point, places.next() as TransactionLocation, client),
+      taskOf(point, locations.next() as TransactionLocation, client),
     );
     const window = numberOf(point, 'window');
     const measured = await measureLoad({ trial, tasks, window, warmUpMs });
@@ -125,13 +126,13 @@ function taskOf(point: Point, location: TransactionLocation, client: number): Tr
     keys: numberOf(point, 'keys'),
     distribution: wordOf<Distribution>(point, 'distribution'),
     updates: numberOf(point, 'updates'),
-    own: OWN[wordOf<keyof typeof OWN>(point, 'objects')],
+    own: OWN_BY_KNOB[wordOf<keyof typeof OWN_BY_KNOB>(point, 'objects')],
     sharePercent: numberOf(point, 'sharePercent'),
   };
 }
 
 /** Maps the knob `objects` to `TransactionTask.own`. */
-const OWN = { shared: 'nothing', own: 'map', 'own-keys': 'keys' } as const;
+const OWN_BY_KNOB = { shared: 'nothing', own: 'map', 'own-keys': 'keys' } as const;
 
 /** Computes the abort metrics. Each attempt either commits, or aborts and is retried. */
 export function attemptMetrics({ counts }: Measured, seconds: number): Record<string, number> {

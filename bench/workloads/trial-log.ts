@@ -24,11 +24,11 @@ const LOG_BYTES_MIN = 16 * MIB;
 const KEY_BYTES_LOG = 55;
 const KEY_BYTES_VIEW = 145;
 /** The fraction of a log that object state may occupy. */
-const STATES_SHARE = 0.3;
+const OBJECT_DATA_SHARE = 0.3;
 const KEYS_LOG_BYTES_MIN = 256 * MIB;
 const DEFAULT_REPLICAS = 2;
 /** Removal is retried, because a killed process may still write files for a moment. */
-const RETRIES_MAX = 3;
+const REMOVE_RETRIES_MAX = 3;
 const LOG_BYTES_MAX = 2048 * MIB;
 
 /** Returns the options of `open()` for a point. Options for which the workload has no knob stay undefined. */
@@ -81,7 +81,7 @@ export function logBytesFor(point: Point, streams: number): number {
 export function keysLogBytes(point: Point, maps: number, views: number): number {
   const clients = numberOf(point, 'clients');
   const keys = numberOf(point, 'keys');
-  const neededBytes = (maps * keys * KEY_BYTES_LOG) / STATES_SHARE;
+  const neededBytes = (maps * keys * KEY_BYTES_LOG) / OBJECT_DATA_SHARE;
   const viewBytes = clients * views * keys * KEY_BYTES_VIEW;
   const logBytes = Math.ceil(Math.max(KEYS_LOG_BYTES_MIN, neededBytes));
   const allBytes = viewBytes + DEFAULT_REPLICAS * neededBytes;
@@ -122,7 +122,7 @@ export async function openTrialLog(
 export class TrialFolder implements Disposable {
   readonly path: string;
   readonly #remove = (): void =>
-    rmSync(this.path, { recursive: true, force: true, maxRetries: RETRIES_MAX });
+    rmSync(this.path, { recursive: true, force: true, maxRetries: REMOVE_RETRIES_MAX });
 
   constructor(parent: string) {
     this.path = mkdtempSync(join(parent, 'tangolog-trial-'));

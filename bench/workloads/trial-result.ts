@@ -4,12 +4,12 @@ import hdr, { type Histogram } from 'hdr-histogram-js';
 import { percentilesOf } from '../harness/measure.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
 import { emptyTotals } from './load-record.ts';
-import { type Measured, TENTH_MS } from './measure-load.ts';
+import { type Measured, TENTH_OF_SECOND_MS } from './measure-load.ts';
 
 const NANOSECONDS_PER_US = 1000;
 const NANOSECONDS_PER_MS = 1e6;
 /** A target rate counts as reached from this fraction on. */
-const REACHED = 0.99;
+const REACHED_SHARE = 0.99;
 
 export interface ResultParts {
   /** The plural name of the operation, such as `appends`. */
@@ -26,10 +26,11 @@ export interface ResultParts {
 export function resultOf(trial: Trial, measured: Measured, parts: ResultParts): TrialResult {
   const { seconds, rate } = trial;
   const { latency, service, ended } = measured;
-  const perSecond = ended.reduce((sum, one) => sum + one, 0) / seconds;
+  const perSecond = ended.reduce((sum, count) => sum + count, 0) / seconds;
   const isPaced = rate !== undefined;
   const notes = [...(parts.notes ?? [])];
-  if (isPaced && perSecond < REACHED * rate) notes.push(notReached(perSecond, rate, parts));
+  if (isPaced && perSecond < REACHED_SHARE * rate)
+    notes.push(missedRateNote(perSecond, rate, parts));
   return {
     figures: {
       rate_per_s: perSecond,
@@ -43,16 +44,16 @@ export function resultOf(trial: Trial, measured: Measured, parts: ResultParts): 
       ...(isPaced ? { service: hdr.encodeIntoCompressedBase64(service) } : {}),
       ...timeHistograms(parts.times),
     },
-    tenths: tenthsOf(ended, parts.intervalMs ?? TENTH_MS),
+    tenths: tenthsOf(ended, parts.intervalMs ?? TENTH_OF_SECOND_MS),
     ...(parts.timeline === undefined ? {} : { timeline: parts.timeline }),
     notes,
   };
 }
 
 function timeHistograms(times: ResultParts['times'] = {}): Record<string, string> {
-  const known = Object.entries(times).filter(([, values]) => values.length > 0);
+  const nonEmpty = Object.entries(times).filter(([, values]) => values.length > 0);
   return Object.fromEntries(
-    known.map(([name, values]) => {
+    nonEmpty.map(([name, values]) => {
       const { latency } = emptyTotals();
       for (const ms of values)
         latency.recordValue(Math.max(1, Math.round(ms * NANOSECONDS_PER_MS)));
@@ -61,7 +62,7 @@ function timeHistograms(times: ResultParts['times'] = {}): Record<string, string
   );
 }
 
-function notReached(perSecond: number, rate: number, { operations }: ResultParts): string {
+function missedRateNote(perSecond: number, rate: number, { operations }: ResultParts): string {
   const show = (value: number): string => Math.round(value).toLocaleString('en-US');
   return (
     `The target was ${show(rate)} ${operations} per second, but only ${show(perSecond)} completed. ` +
@@ -73,7 +74,9 @@ function latencyMetrics(name: string, histogram: Histogram): Record<string, numb
   const { totalCount, mean, maxValue } = histogram;
   if (totalCount === 0) return {};
   const figures: Record<string, number> = { [`${name}_mean_us`]: mean / NANOSECONDS_PER_US };
-  const percentiles = percentilesOf(totalCount, (one) => histogram.getValueAtPercentile(one));
+  const percentiles = percentilesOf(totalCount, (percent) =>
+    histogram.getValueAtPercentile(percent),
+  );
   for (const [percentile, value] of Object.entries(percentiles)) {
     figures[`${name}_${percentile.replace('.', '')}_us`] = value / NANOSECONDS_PER_US;
   }
@@ -82,7 +85,7 @@ function latencyMetrics(name: string, histogram: Histogram): Record<string, numb
 }
 
 function tenthsOf(ended: readonly number[], intervalMs: number): number[] {
-  const perTenth = TENTH_MS / intervalMs;
+  const perTenth = TENTH_OF_SECOND_MS / intervalMs;
   const tenths: number[] = [];
   for (const [i, operations] of ended.entries()) {
     const tenth = Math.floor(i / perTenth);

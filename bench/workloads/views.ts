@@ -64,7 +64,7 @@ export const views: Workload = {
         keys: numberOf(point, 'keys'),
         changes: numberOf(point, 'changes'),
         entry: wordOf<ViewTask['entry']>(point, 'entry'),
-        opens: wordOf(point, 'view') === 'new',
+        opensNewView: wordOf(point, 'view') === 'new',
       }),
     );
     const measured = await measureLoad({ trial, tasks, window: 1, warmUpMs });

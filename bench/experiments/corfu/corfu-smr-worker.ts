@@ -18,8 +18,8 @@ export type ReplicaOrder =
   /** Executes all remaining commands. The answer is a digest of the state. */
   | { readonly what: 'catch up' };
 
-const COMMANDS = 1;
-const OF_COMMANDS = { streams: [COMMANDS] };
+const COMMAND_STREAM = 1;
+const APPEND_OPTIONS = { streams: [COMMAND_STREAM] };
 const KEYS = 1000;
 /** The maximum number of entries to propose before executing commands again. */
 const BATCH_MAX = 16;
@@ -40,7 +40,7 @@ class Replica {
   constructor(tango: Tango, data: ReplicaData) {
     this.#tango = tango;
     this.#data = data;
-    this.#cursor = tango.log.stream(COMMANDS, tango.log.tailSync());
+    this.#cursor = tango.log.stream(COMMAND_STREAM, tango.log.tailSync());
     this.#entry = new DataView(new ArrayBuffer(data.commandBytes * data.commandsPerEntry));
   }
 
@@ -85,7 +85,7 @@ class Replica {
       this.#entry.setInt32(i * commandBytes, (this.#proposed * seed) % KEYS);
       this.#entry.setInt32(i * commandBytes + Int32Array.BYTES_PER_ELEMENT, this.#proposed);
     }
-    return this.#tango.log.append(new Uint8Array(this.#entry.buffer), OF_COMMANDS);
+    return this.#tango.log.append(new Uint8Array(this.#entry.buffer), APPEND_OPTIONS);
   }
 
   /** Executes all new commands and returns their number. */

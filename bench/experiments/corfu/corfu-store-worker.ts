@@ -21,16 +21,16 @@ export interface CorfuStoreOrder extends CallsPlan {
   readonly keysPerCall: number;
 }
 
-const CHOSEN = 2 ** 16;
+const RANDOM_KEYS = 2 ** 16;
 
 async function open({ handle, keys, valueBytes, seed }: CorfuStoreData) {
   const tango = await attach(handle, { link: 'direct' });
   const store = new CorfuStore(tango.log, tango.log.tailSync());
-  const chosen = [...randomNumbers(CHOSEN, keys, seed)];
+  const randomKeys = [...randomNumbers(RANDOM_KEYS, keys, seed)];
   const value = new Uint8Array(valueBytes).fill(1);
   const keysOf = (number: number, count: number): number[] => {
-    const from = (number * count) % (CHOSEN - count);
-    return chosen.slice(from, from + count);
+    const from = (number * count) % (RANDOM_KEYS - count);
+    return randomKeys.slice(from, from + count);
   };
   const run = (order: CorfuStoreOrder): number | Promise<number> => {
     const { what, keysPerCall } = order;

@@ -6,8 +6,8 @@
 import type { Position, SharedLog, StreamCursor } from '../../../index.ts';
 
 /** The stream of the commit records. */
-const COMMITS = 1;
-const OF_COMMITS = { streams: [COMMITS] };
+const COMMIT_STREAM = 1;
+const COMMIT_OPTIONS = { streams: [COMMIT_STREAM] };
 /** A commit record is a sequence of two fields per key: the key, and the position of its value. */
 const FIELD_BYTES = Float64Array.BYTES_PER_ELEMENT;
 const PUT_BYTES = 2 * FIELD_BYTES;
@@ -18,12 +18,12 @@ export class CorfuStore {
   readonly #index = new Map<number, Position>();
 
   /** The tail at the last playback. If the tail is unchanged, there is nothing to play. */
-  #played: Position = 0;
+  #playedTail: Position = 0;
 
   /** @param from The first position to play. Keys that were put before it cannot be read. */
   constructor(log: SharedLog, from: Position) {
     this.#log = log;
-    this.#commits = log.stream(COMMITS, from);
+    this.#commits = log.stream(COMMIT_STREAM, from);
   }
 
   /** Reads a consistent snapshot of the keys, with one log read per key. Blocks. */
@@ -40,7 +40,7 @@ export class CorfuStore {
       record.setFloat64(i * PUT_BYTES, key);
       record.setFloat64(i * PUT_BYTES + FIELD_BYTES, positions[i]);
     }
-    await this.#log.append(new Uint8Array(record.buffer), OF_COMMITS);
+    await this.#log.append(new Uint8Array(record.buffer), COMMIT_OPTIONS);
     // The outcome of a put is known only once its record has been played.
     this.play();
   }
@@ -48,8 +48,8 @@ export class CorfuStore {
   /** Applies new commit records to the index. */
   play(): void {
     const tail = this.#log.tailSync();
-    if (tail === this.#played) return;
-    this.#played = tail;
+    if (tail === this.#playedTail) return;
+    this.#playedTail = tail;
     this.#commits.syncSync();
     this.#commits.playSync(({ payload }) => {
       const record = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);

@@ -20,7 +20,7 @@ import { ELEMENTS_WORKER, type OpenerData, type OpenerOrder } from '../objects/e
 const PAYLOAD_BYTES = 64;
 const STREAMS = 64;
 /** A checkpoint position that no log reaches. It stops the housekeeper from writing checkpoints. */
-const NEVER = 2 ** 48;
+const UNREACHABLE_POSITION = 2 ** 48;
 
 const parameters = {
   logMib: { quick: 32, full: 512 },
@@ -67,7 +67,7 @@ async function replaceSequencer(
   rounds: number,
 ): Promise<number[]> {
   await using bench = await openBenchLog({ link: 'direct', logBytes });
-  if (!hasCheckpoints) bench.client.memory.sequencer.raiseCheckpointPosition(NEVER);
+  if (!hasCheckpoints) bench.client.memory.sequencer.raiseCheckpointPosition(UNREACHABLE_POSITION);
   const ids = Array.from({ length: STREAMS }, (_, stream) => stream + 1);
   const filled = fillLog(bench, PAYLOAD_BYTES, entries, ids);
   if (filled < entries)

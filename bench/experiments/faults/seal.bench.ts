@@ -65,15 +65,15 @@ function timeMs(work: () => void): number {
 
 function sealAll({ client, link }: BenchLog, units: number): void {
   const { epoch } = client.map;
-  let left = units;
+  let pending = units;
   const failed = (error: unknown): never => {
     throw error;
   };
   for (let unit = 0; unit < units; unit++) {
     const seal = call({ to: unitActor(unit), type: MessageType.UNIT_SEAL, epoch });
-    client.run(seal, { done: () => left--, failed });
+    client.run(seal, { done: () => pending--, failed });
   }
-  link.drive(() => left === 0);
+  link.drive(() => pending === 0);
 }
 
 /** Completes the reconfiguration. It seals the sealed units again, which costs almost nothing. */

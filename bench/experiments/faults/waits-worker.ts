@@ -24,7 +24,7 @@ const [FROM_STEP, TO_STEP] = [7, 13];
 class Waiter {
   readonly #tango: Tango;
   readonly #accounts: TangoMap<number, number>;
-  #moves = 0;
+  #operations = 0;
 
   constructor(tango: Tango, accounts: TangoMap<number, number>) {
     this.#tango = tango;
@@ -33,40 +33,40 @@ class Waiter {
 
   async run({ by, ms }: WaitOrder): Promise<number> {
     const endMs = performance.now() + ms;
-    const move = (): void => this.#move();
+    const transfer = (): void => this.#transfer();
     switch (by) {
       case 'transact':
-        return await longestUntil(endMs, () => this.#tango.transact(move));
+        return await longestCallUntil(endMs, () => this.#tango.transact(transfer));
       case 'transactSync':
-        return longestUntilSync(endMs, () => this.#tango.transactSync(move));
+        return longestCallUntilSync(endMs, () => this.#tango.transactSync(transfer));
       case 'setSync':
-        longestUntilSync(endMs, () => this.#accounts.setSync(this.#next(), 0));
-        return this.#get();
+        longestCallUntilSync(endMs, () => this.#accounts.setSync(this.#nextAccount(), 0));
+        return this.#timeGet();
       case 'set':
-        await longestUntil(endMs, () => this.#accounts.set(this.#next(), 0));
-        return this.#get();
+        await longestCallUntil(endMs, () => this.#accounts.set(this.#nextAccount(), 0));
+        return this.#timeGet();
     }
   }
 
-  #next(): number {
-    return this.#moves++ % ACCOUNTS_COUNT;
+  #nextAccount(): number {
+    return this.#operations++ % ACCOUNTS_COUNT;
   }
 
-  #move(): void {
-    const from = (this.#moves * FROM_STEP) % ACCOUNTS_COUNT;
-    const to = (this.#moves++ * TO_STEP + 1) % ACCOUNTS_COUNT;
+  #transfer(): void {
+    const from = (this.#operations * FROM_STEP) % ACCOUNTS_COUNT;
+    const to = (this.#operations++ * TO_STEP + 1) % ACCOUNTS_COUNT;
     this.#accounts.setSync(from, (this.#accounts.get(from) ?? 0) - 1);
     this.#accounts.setSync(to, (this.#accounts.get(to) ?? 0) + 1);
   }
 
-  #get(): number {
+  #timeGet(): number {
     const startMs = performance.now();
     this.#accounts.get(0);
     return performance.now() - startMs;
   }
 }
 
-async function longestUntil(endMs: number, call: () => Promise<unknown>): Promise<number> {
+async function longestCallUntil(endMs: number, call: () => Promise<unknown>): Promise<number> {
   let longestMs = 0;
   for (let lastMs = performance.now(); lastMs < endMs || longestMs === 0; ) {
     await call();
@@ -77,8 +77,8 @@ async function longestUntil(endMs: number, call: () => Promise<unknown>): Promis
   return longestMs;
 }
 
-/** The blocking variant of `longestUntil`. An await between calls would let the thread do other work. */
-function longestUntilSync(endMs: number, call: () => unknown): number {
+/** The blocking variant of `longestCallUntil`. An await between calls would let the thread do other work. */
+function longestCallUntilSync(endMs: number, call: () => unknown): number {
   let longestMs = 0;
   for (let lastMs = performance.now(); lastMs < endMs || longestMs === 0; ) {
     call();

@@ -95,10 +95,10 @@ async function reportJoining({ rounds, writingMs }: Values, report: Report): Pro
   await using writer = new BusyThread(tango);
   await writer.begin(Number.POSITIVE_INFINITY);
   await setTimeout(writingMs);
-  const all: Joined[] = [];
-  for (let round = 0; round < rounds; round++) all.push(await join(tango));
-  const add = (name: string, of: (joined: Joined) => number): void =>
-    report.add(waitResult(name, all.map(of)));
+  const joins: Joined[] = [];
+  for (let round = 0; round < rounds; round++) joins.push(await join(tango));
+  const add = (name: string, durationOf: (joined: Joined) => number): void =>
+    report.add(waitResult(name, joins.map(durationOf)));
   add('join: load the package', ({ load }) => load);
   add('join: attach', ({ attach }) => attach);
   add('join: first map', ({ map }) => map);
@@ -151,12 +151,12 @@ async function blockInRounds(tango: Tango, { rounds, blockingMs: ms }: Values): 
   return longest;
 }
 
-type Death = (tango: Tango, memory: LogMemory, busy: BusyThread) => Promise<unknown>;
+type InjectFailure = (tango: Tango, memory: LogMemory, busy: BusyThread) => Promise<unknown>;
 
 /** The failures to inject, by their name in the results. */
-const DEATHS: Readonly<Record<string, Death>> = {
+const FAILURES: Readonly<Record<string, InjectFailure>> = {
   'nobody dies': async () => {},
-  'a client dies': (_tango, _memory, busy) => busy.end(),
+  'a client dies': (_tango, _memory, busy) => busy.kill(),
   "the sequencer's thread dies": (tango) => tango.kill('sequencer'),
   "a unit's thread dies": (tango, memory) => tango.kill(unitAloneOnItsThread(memory)),
 };
@@ -172,19 +172,19 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
   const orders = handles.map((): WaitOrder => ({ by: 'transact', ms: deathMs }));
   // Warm up the code before the first kill.
   await survivors.ask(orders);
-  const gaps = new Map(Object.keys(DEATHS).map((name) => [name, [] as number[]]));
+  const gaps = new Map(Object.keys(FAILURES).map((name) => [name, [] as number[]]));
   const memory = new LogMemory(tango.handle.buffers);
   await using busy = new BusyThread(tango);
   for (let death = 0; death < deaths; death++) {
     // Interleave the kinds of failure, because the speed of the machine may drift.
-    for (const [name, die] of Object.entries(DEATHS)) {
-      const lateMs = performance.now() + RECOVERY_TIMEOUT_MS;
-      await untilRecovered(memory, () => performance.now() > lateMs);
+    for (const [name, inject] of Object.entries(FAILURES)) {
+      const deadlineMs = performance.now() + RECOVERY_TIMEOUT_MS;
+      await untilRecovered(memory, () => performance.now() > deadlineMs);
       // Trim the log, so that every recovery has the same amount to copy.
       await tango.forget(await tango.checkpoint());
       await busy.begin(deathMs);
       const longest = survivors.ask(orders);
-      await Promise.all([longest, setTimeout(deathMs / 4).then(() => die(tango, memory, busy))]);
+      await Promise.all([longest, setTimeout(deathMs / 4).then(() => inject(tango, memory, busy))]);
       gaps.get(name)?.push(Math.max(...(await longest)));
     }
   }
@@ -212,12 +212,12 @@ class BusyThread implements AsyncDisposable {
     this.#thread.run({ by: 'transact', ms }).catch(() => {});
   }
 
-  async end(): Promise<void> {
+  async kill(): Promise<void> {
     await this.#thread?.kill();
     this.#thread = undefined;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.end();
+    return this.kill();
   }
 }

@@ -14,19 +14,19 @@ function run({ buffer, ringWords, requestWords, answerWords }: RingTask, port: M
   const sender = new MailboxSender(words, mailboxBytesFor(ringWords), ringWords);
   port.postMessage('ready');
   let sum = 0;
-  for (let waiting = 0; ; ) {
+  for (let unpublished = 0; ; ) {
     const index = receiver.next();
-    if (index === NO_RECORD || waiting === PUBLISH_EVERY) {
+    if (index === NO_RECORD || unpublished === PUBLISH_EVERY) {
       if (sender.unpublished) sender.publish();
       receiver.release();
-      waiting = 0;
+      unpublished = 0;
       if (index === NO_RECORD) continue;
     }
     for (let word = 1; word < requestWords; word++) sum = (sum + words[index + word]) | 0;
     const answer = sender.claim(answerWords);
     if (answer === NO_RECORD) throw new Error('the window does not fit the ring');
     for (let word = 1; word < answerWords; word++) words[answer + word] = sum;
-    waiting++;
+    unpublished++;
   }
 }
 

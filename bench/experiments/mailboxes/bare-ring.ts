@@ -126,10 +126,10 @@ const LATENCY_STARTS = 3;
  * starts.
  */
 export async function ringLatency(trips: number, count: number): Promise<Histogram> {
-  const each = Math.ceil(count / LATENCY_STARTS);
-  let best = await latencyOfOneStart(trips, each);
+  const countPerStart = Math.ceil(count / LATENCY_STARTS);
+  let best = await latencyOfOneStart(trips, countPerStart);
   for (let start = 1; start < LATENCY_STARTS; start++) {
-    const next = await latencyOfOneStart(trips, each);
+    const next = await latencyOfOneStart(trips, countPerStart);
     if (next.percentile(50) < best.percentile(50)) best = next;
   }
   return best;

@@ -45,19 +45,19 @@ function run({ mode, buffer, ringWords }: WorkerTask, port: MessagePort): void {
 
 function sinkRecords(receiver: MailboxReceiver, sender: MailboxSender): void {
   const { words } = receiver;
-  for (let seen = 0; ; ) {
+  for (let received = 0; ; ) {
     const index = receiver.next();
     if (index === NO_RECORD) {
       receiver.release();
       continue;
     }
-    seen++;
+    received++;
     const isLast = words[index + KIND_WORD] === RecordKind.LAST;
-    if (isLast || seen % RELEASE_RECORDS === 0) receiver.release();
+    if (isLast || received % RELEASE_RECORDS === 0) receiver.release();
     if (!isLast) continue;
-    words[spinForSpace(sender) + KIND_WORD] = seen;
+    words[spinForSpace(sender) + KIND_WORD] = received;
     sender.publish();
-    seen = 0;
+    received = 0;
   }
 }
 
@@ -74,16 +74,16 @@ function echoRecords(receiver: MailboxReceiver, sender: MailboxSender): void {
 }
 
 function sinkMessages(port: MessagePort): void {
-  let seen = 0;
-  const take = (message: SmallMessage): void => {
-    seen++;
+  let received = 0;
+  const receive = (message: SmallMessage): void => {
+    received++;
     if (message.kind !== RecordKind.LAST) return;
-    port.postMessage(seen);
-    seen = 0;
+    port.postMessage(received);
+    received = 0;
   };
   port.on('message', (message: SmallMessage | readonly SmallMessage[]) => {
-    if (Array.isArray(message)) message.forEach(take);
-    else take(message as SmallMessage);
+    if (Array.isArray(message)) message.forEach(receive);
+    else receive(message as SmallMessage);
   });
 }
 

@@ -53,8 +53,8 @@ export const experiment: Experiment<typeof parameters> = {
 };
 
 async function mailboxRate(values: Values, batch: number): Promise<Rate> {
-  await using peer = await startWorker('mailbox sink', values.ringWords);
-  return await measureRate(() => sendRecords(peer, values.records, batch), values);
+  await using sink = await startWorker('mailbox sink', values.ringWords);
+  return await measureRate(() => sendRecords(sink, values.records, batch), values);
 }
 
 /** Sends `count` records and spins until the worker has received all of them. */
@@ -75,14 +75,14 @@ function sendRecords(
     if (number % batch === 0) sender.publish();
   }
   sender.publish();
-  const seen = words[spinForRecord(receiver) + KIND_WORD];
+  const received = words[spinForRecord(receiver) + KIND_WORD];
   receiver.release();
-  return checked(seen, count);
+  return checkCount(received, count);
 }
 
 async function messageRate(values: Values, batch: number): Promise<Rate> {
-  await using peer = await startWorker('message sink', values.ringWords);
-  return await measureRate(() => postMessages(peer, values.messages, batch), values);
+  await using sink = await startWorker('message sink', values.ringWords);
+  return await measureRate(() => postMessages(sink, values.messages, batch), values);
 }
 
 async function postMessages(
@@ -91,20 +91,20 @@ async function postMessages(
   batch: number,
 ): Promise<number> {
   const answer = once(worker, 'message');
-  let waiting: SmallMessage[] = [];
+  let pending: SmallMessage[] = [];
   for (let number = 1; number <= count; number++) {
     const message = messageOf(number, number === count);
     if (batch === 1) {
       worker.postMessage(message);
       continue;
     }
-    waiting.push(message);
-    if (waiting.length < batch && number < count) continue;
-    worker.postMessage(waiting);
-    waiting = [];
+    pending.push(message);
+    if (pending.length < batch && number < count) continue;
+    worker.postMessage(pending);
+    pending = [];
   }
-  const [seen] = (await answer) as [number];
-  return checked(seen, count);
+  const [received] = (await answer) as [number];
+  return checkCount(received, count);
 }
 
 function messageOf(number: number, isLast: boolean): SmallMessage {
@@ -112,7 +112,7 @@ function messageOf(number: number, isLast: boolean): SmallMessage {
   return { kind, position: number, epoch: 1, stream: 2, length: 64, first: number, second: number };
 }
 
-function checked(seen: number, count: number): number {
-  if (seen !== count) throw new Error(`records were lost: sent=${count}, received=${seen}`);
+function checkCount(received: number, count: number): number {
+  if (received !== count) throw new Error(`records were lost: sent=${count}, received=${received}`);
   return count;
 }

@@ -43,10 +43,12 @@ export const experiment: Experiment<typeof parameters> = {
       name: string,
       mode: WorkerMode,
       roundTrips: number,
-      body: (peer: BenchWorker, histogram: Histogram, count: number) => void | Promise<void>,
+      ping: (echo: BenchWorker, histogram: Histogram, count: number) => void | Promise<void>,
     ): Promise<void> => {
-      await using peer = await startWorker(mode, ringWords);
-      const histogram = await recordWarm(roundTrips, (one, count) => body(peer, one, count));
+      await using echo = await startWorker(mode, ringWords);
+      const histogram = await recordWarm(roundTrips, (samples, count) =>
+        ping(echo, samples, count),
+      );
       report.add(latencyResult(name, histogram, { roundTrips }));
     };
     await measure('mailboxes, spinning', 'mailbox echo', mailboxRoundTrips, pingMailbox);

@@ -50,25 +50,28 @@ export const experiment: Experiment<typeof parameters> = {
     const { backpointers } = bench.client.memory.sizes;
     for (const streams of values.streams) {
       const ids = Array.from({ length: streams }, (_, stream) => stream + 1);
-      const rate = await measureRate(() => takeTokens(bench, tokens, window, ids), values);
+      const rate = await measureRate(() => requestTokens(bench, tokens, window, ids), values);
       const records = {
         requestWords: MESSAGE_HEADER_WORDS + streams,
         answerWords: MESSAGE_HEADER_WORDS + streams * streamHeaderWords(backpointers),
       };
       const limit = await ringRate(records, { window, perRound: tokens }, values);
-      const byMailbox = { streams, window, link: 'mailbox' };
-      report.add({ ...rateResult('tokens', 'tokens/s', rate, byMailbox), limit });
-      const here = await measureRate(() => takeTokensDirectly(bench, tokens, ids), values);
-      report.add({ ...rateResult('tokens', 'tokens/s', here, { streams, link: 'direct' }), limit });
+      const mailboxLabels = { streams, window, link: 'mailbox' };
+      report.add({ ...rateResult('tokens', 'tokens/s', rate, mailboxLabels), limit });
+      const directRate = await measureRate(() => requestTokensDirectly(bench, tokens, ids), values);
+      report.add({
+        ...rateResult('tokens', 'tokens/s', directRate, { streams, link: 'direct' }),
+        limit,
+      });
     }
     report.note('The limit is round trips of records of the same sizes through bare mailboxes.');
   },
 };
 
-function takeTokens(bench: BenchLog, count: number, window: number, streams: number[]): number {
+function requestTokens(bench: BenchLog, count: number, window: number, streams: number[]): number {
   const tokens = new TokenWindow(bench.client, count, streams);
   tokens.begin(window);
-  bench.link.drive(() => tokens.isOver);
+  bench.link.drive(() => tokens.isFinished);
   if (tokens.rejection !== SlotOutcome.OK) {
     throw new Error(`the sequencer rejected a token request: outcome=${tokens.rejection}`);
   }
@@ -80,7 +83,7 @@ function takeTokens(bench: BenchLog, count: number, window: number, streams: num
  * Requests each token in a separate flight, so that a client that seals the sequencer waits for at most
  * one.
  */
-function takeTokensDirectly(bench: BenchLog, count: number, streams: readonly number[]): number {
+function requestTokensDirectly(bench: BenchLog, count: number, streams: readonly number[]): number {
   const { client } = bench;
   const { sequencer } = client.oneSided;
   const request = new Message();
@@ -125,25 +128,26 @@ class TokenWindow implements RequestHandler {
     this.#streams = streams;
   }
 
-  get isOver(): boolean {
+  get isFinished(): boolean {
     return this.#answered === this.#requested;
   }
 
   begin(window: number): void {
-    while (this.#requested < Math.min(window, this.#count)) this.#ask();
+    while (this.#requested < Math.min(window, this.#count)) this.#requestToken();
   }
 
   onReply(message: Message): void {
     if (message.outcome === SEQUENCER_BUSY) {
       this.#requested--;
-      return this.#ask();
+      return this.#requestToken();
     }
     this.#answered++;
     if (message.outcome !== SlotOutcome.OK) this.rejection = message.outcome;
-    else if (this.#requested < this.#count && this.rejection === SlotOutcome.OK) this.#ask();
+    else if (this.#requested < this.#count && this.rejection === SlotOutcome.OK)
+      this.#requestToken();
   }
 
-  #ask(): void {
+  #requestToken(): void {
     this.#requested++;
     this.#client.request(fillRequest(this.#request, this.#client, this.#streams), this);
   }

@@ -61,7 +61,7 @@ async function browse(port: number, browser: number, requests: number): Promise<
  * Attributes a profile node. Returns undefined if the node counts for its caller. Time in Express and in
  * the HTTP stack counts as `other`, even if a middleware called it.
  */
-function ownerOf({
+function categoryOf({
   callFrame: { url, functionName },
 }: Profiler.ProfileNode): keyof Samples | undefined {
   if (functionName === '(garbage collector)') return 'collector';
@@ -75,9 +75,9 @@ function samplesOf({ nodes }: Profiler.Profile): Samples {
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const samples = { adapter: 0, package: 0, collector: 0, other: 0 };
   const add = (node: Profiler.ProfileNode, caller: keyof Samples): void => {
-    const owner = ownerOf(node) ?? caller;
-    samples[owner] += node.hitCount ?? 0;
-    for (const id of node.children ?? []) add(byId.get(id)!, owner);
+    const category = categoryOf(node) ?? caller;
+    samples[category] += node.hitCount ?? 0;
+    for (const id of node.children ?? []) add(byId.get(id)!, category);
   };
   add(nodes[0], 'other');
   return samples;

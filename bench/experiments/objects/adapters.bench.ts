@@ -32,10 +32,10 @@ export const experiment: Experiment<typeof parameters> = {
       "The adapter's time includes the log, and the playback of each change in every thread.",
     );
     for (const use of uses) {
-      for (const [phase, all] of (await profiles(use, threads, requests)).entries()) {
-        const total = all.flatMap(Object.values).reduce((sum, one) => sum + one, 0);
-        const percent = (owner: keyof Samples): number =>
-          (100 * all.reduce((sum, one) => sum + one[owner], 0)) / total;
+      for (const [phase, byThread] of (await profiles(use, threads, requests)).entries()) {
+        const total = byThread.flatMap(Object.values).reduce((sum, count) => sum + count, 0);
+        const percent = (category: keyof Samples): number =>
+          (100 * byThread.reduce((sum, samples) => sum + samples[category], 0)) / total;
         report.add({
           name: use,
           unit: '%',
@@ -59,12 +59,12 @@ async function profiles(
   const workerData = { handle: tango.handle, use };
   const workers = Array.from({ length: threads }, () => new Worker(WORKER, { workerData }));
   try {
-    const all: Samples[][] = [];
+    const byPhase: Samples[][] = [];
     for (const requests of phases) {
       for (const worker of workers) worker.postMessage(requests);
-      all.push((await Promise.all(workers.map((worker) => once(worker, 'message')))).flat());
+      byPhase.push((await Promise.all(workers.map((worker) => once(worker, 'message')))).flat());
     }
-    return all;
+    return byPhase;
   } finally {
     await Promise.all(workers.map((worker) => worker.terminate()));
   }

@@ -44,21 +44,21 @@ export const experiment: Experiment<typeof parameters> = {
     for (let pair = 0; pair < values.pairs; pair++) {
       // Alternate which kind of round comes first.
       for (const isWatched of pair % 2 === 0 ? [false, true] : [true, false]) {
-        const shown = isWatched ? viewer.ask([{ url, ms: values.ms }]) : [0];
+        const received = isWatched ? viewer.ask([{ url, ms: values.ms }]) : [0];
         (isWatched ? watched : unwatched).push(await transact());
-        updates += (await shown)[0];
+        updates += (await received)[0];
       }
     }
     const rate = { ...spreadOf(watched), rounds: watched };
     const peers = { 'nobody looks': spreadOf(unwatched).median };
     report.add({ ...rateResult('transactions', 'transactions/s', rate, {}), peers });
     report.note(`The viewer received ${updates} updates in ${values.pairs} rounds.`);
-    report.note(costOf(unwatched, watched));
+    report.note(describeCost(unwatched, watched));
   },
 };
 
 /** Compares adjacent rounds, so that slow drift of the machine cancels out. */
-function costOf(unwatched: readonly number[], watched: readonly number[]): string {
+function describeCost(unwatched: readonly number[], watched: readonly number[]): string {
   const shares = watched.map((rate, pair) => rate / unwatched[pair]);
   const { ratio, interval } = ratioOf(
     shares.map(() => 1),
@@ -77,17 +77,17 @@ async function transactions(
   { ms, underWay, keys }: Values,
 ): Promise<() => Promise<number>> {
   const map = await tango.map<number, number>('map');
-  let made = 0;
-  const one = async (endMs: number): Promise<void> => {
+  let started = 0;
+  const transactUntil = async (endMs: number): Promise<void> => {
     do {
-      const key = made++ % keys;
+      const key = started++ % keys;
       await tango.transact(() => void map.set(key, (map.get(key) ?? 0) + 1));
     } while (performance.now() < endMs);
   };
   return async () => {
-    const before = made;
+    const before = started;
     const startMs = performance.now();
-    await Promise.all(Array.from({ length: underWay }, () => one(startMs + ms)));
-    return ((made - before) * 1000) / (performance.now() - startMs);
+    await Promise.all(Array.from({ length: underWay }, () => transactUntil(startMs + ms)));
+    return ((started - before) * 1000) / (performance.now() - startMs);
   };
 }

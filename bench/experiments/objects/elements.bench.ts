@@ -85,13 +85,13 @@ function reportResults(
 ): void {
   const labels = { kind, elements };
   for (const what of ['load', 'checkpoint', 'open'] as const) {
-    const times = measured.map((one) => one[what]);
+    const times = measured.map((round) => round[what]);
     const rates = times.map(({ ms }) => (elements * 1000) / ms);
     const rate = { ...spreadOf(rates), rounds: rates };
     report.add(rateResult(what, 'elements/s', rate, labels));
     const pauses = times.map(({ pauseMs }) => pauseMs);
     report.add(latencySpread(`${what}, pause`, pauses, labels));
   }
-  const bytes = spreadOf(measured.map((one) => one.bytes)).median;
+  const bytes = spreadOf(measured.map((round) => round.bytes)).median;
   report.add({ name: 'size of the checkpoint', unit: 'bytes', value: bytes, parameters: labels });
 }

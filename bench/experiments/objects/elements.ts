@@ -41,7 +41,7 @@ function elementOf(number: number): string {
 }
 
 /** Returns an `Add` that starts one change per element and awaits them together. */
-function each(change: (number: number) => Promise<unknown>): Add {
+function addEach(change: (number: number) => Promise<unknown>): Add {
   return (from, to) => Promise.all(numbers(from, to).map(change));
 }
 
@@ -49,7 +49,7 @@ async function adderOf(tango: Tango, kind: Kind): Promise<Add> {
   switch (kind) {
     case 'set': {
       const set = await tango.set<string>(NAME);
-      return each((n) => set.add(elementOf(n)));
+      return addEach((n) => set.add(elementOf(n)));
     }
     case 'list': {
       const list = await tango.list<string>(NAME);
@@ -61,20 +61,20 @@ async function adderOf(tango: Tango, kind: Kind): Promise<Add> {
     }
     case 'nodes': {
       const namespace = await tango.namespace<number>(NAME);
-      return each((n) => namespace.create(`/${elementOf(n)}`, n));
+      return addEach((n) => namespace.create(`/${elementOf(n)}`, n));
     }
     case 'ledgers': {
       const ledgers = await tango.ledgers(NAME);
-      return each(() => ledgers.create());
+      return addEach(() => ledgers.create());
     }
     case 'ledger entries': {
       const ledgers = await tango.ledgers(NAME);
       const ledger = await ledgers.create();
-      return each(() => ledgers.append(ledger, ENTRY));
+      return addEach(() => ledgers.append(ledger, ENTRY));
     }
     default: {
       const map = await mapOf(tango, kind);
-      return each((n) => map.set(elementOf(n), n));
+      return addEach((n) => map.set(elementOf(n), n));
     }
   }
 }

@@ -35,13 +35,13 @@ export const experiment: Experiment<typeof parameters> = {
     for (const kind of kinds) {
       for (const expires of kind === 'jobs' ? [true] : [false, true]) {
         await using tango = await open({ logBytes: logMib * MIB, link: 'direct' });
-        const one = { kind, entries, expires };
+        const labels = { kind, entries, expires };
         if (kind === 'jobs')
-          await measureJobs(await tango.jobs('m'), Math.min(jobsDone, entries), one, report);
+          await measureJobs(await tango.jobs('m'), Math.min(jobsDone, entries), labels, report);
         else
           await measureMap(
             await (kind === 'map' ? tango.map('m') : tango.sortedMap('m')),
-            one,
+            labels,
             report,
           );
         // Drop the object now, or it might be collected while the next one's memory is measured.
@@ -51,53 +51,56 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-async function measureMap(map: AnyMap, one: Case, report: Report): Promise<void> {
-  const options = one.expires ? { ttlMs: TTL_MS } : undefined;
-  await load((key, value) => map.set(key, value, options), one, report);
-  if (!one.expires) return;
-  await whenDue(async () => {
+async function measureMap(map: AnyMap, labels: Case, report: Report): Promise<void> {
+  const options = labels.expires ? { ttlMs: TTL_MS } : undefined;
+  await load((key, value) => map.set(key, value, options), labels, report);
+  if (!labels.expires) return;
+  await withClockAdvanced(async () => {
     const startMs = performance.now();
     if (!map.keys().next().done) throw new Error('a read returned an expired entry');
-    report.add(latencySpread('first read of a backlog', [performance.now() - startMs], one));
-    const ms = await withPauses('sweep', one, report, async () => {
+    report.add(latencySpread('first read of a backlog', [performance.now() - startMs], labels));
+    const ms = await timeAndReportPauses('sweep', labels, report, async () => {
       while (map.size > 0) await setTimeout(POLL_MS);
     });
-    const rounds = [(one.entries * 1000) / ms];
-    report.add(rateResult('sweep', 'entries/s', { ...spreadOf(rounds), rounds }, one));
+    const rounds = [(labels.entries * 1000) / ms];
+    report.add(rateResult('sweep', 'entries/s', { ...spreadOf(rounds), rounds }, labels));
   });
 }
 
 async function measureJobs(
   jobs: TangoJobs,
   count: number,
-  one: Case,
+  labels: Case,
   report: Report,
 ): Promise<void> {
-  await load((key, value) => jobs.add(value, { key, delayMs: TTL_MS }), one, report);
+  await load((key, value) => jobs.add(value, { key, delayMs: TTL_MS }), labels, report);
   const stop = new AbortController();
   let done = 0;
   const work = () => jobs.work(() => ++done >= count && stop.abort(), { signal: stop.signal });
-  const rounds = [(count * 1000) / (await whenDue(() => withPauses('work', one, report, work)))];
-  report.add(rateResult('work', 'ops/s', { ...spreadOf(rounds), rounds }, one));
+  const rounds = [
+    (count * 1000) /
+      (await withClockAdvanced(() => timeAndReportPauses('work', labels, report, work))),
+  ];
+  report.add(rateResult('work', 'ops/s', { ...spreadOf(rounds), rounds }, labels));
 }
 
 async function load(
   add: (key: string, value: number) => Promise<unknown>,
-  one: Case,
+  labels: Case,
   report: Report,
 ): Promise<void> {
   const before = heapBytes();
-  await withPauses('load', one, report, async () => {
-    for (let from = 0; from < one.entries; from += BATCH_SIZE) {
-      const length = Math.min(BATCH_SIZE, one.entries - from);
+  await timeAndReportPauses('load', labels, report, async () => {
+    for (let from = 0; from < labels.entries; from += BATCH_SIZE) {
+      const length = Math.min(BATCH_SIZE, labels.entries - from);
       await Promise.all(Array.from({ length }, (_, i) => add(`entry-${from + i}`, i)));
       await setImmediate();
     }
   });
-  report.add({ name: 'memory', unit: 'bytes', value: heapBytes() - before, parameters: one });
+  report.add({ name: 'memory', unit: 'bytes', value: heapBytes() - before, parameters: labels });
 }
 
-async function whenDue<T>(work: () => Promise<T>): Promise<T> {
+async function withClockAdvanced<T>(work: () => Promise<T>): Promise<T> {
   const { now } = Date;
   Date.now = () => now() + TTL_MS;
   try {
@@ -112,9 +115,9 @@ async function whenDue<T>(work: () => Promise<T>): Promise<T> {
  * ms timer, the garbage collection time within that interval, and the longest interval excluding garbage
  * collection.
  */
-async function withPauses(
+async function timeAndReportPauses(
   name: string,
-  one: Case,
+  labels: Case,
   report: Report,
   work: () => Promise<void>,
 ): Promise<number> {
@@ -134,11 +137,11 @@ async function withPauses(
       );
       return { ms: end - ticks[i], gcMs: within.reduce((sum, { duration }) => sum + duration, 0) };
     });
-    const longest = pauses.reduce((most, pause) => (pause.ms > most.ms ? pause : most));
-    const ownMs = pauses.reduce((most, { ms, gcMs }) => Math.max(most, ms - gcMs), 0);
-    report.add(latencySpread(`${name}, pause`, [longest.ms], one));
-    report.add(latencySpread(`${name}, collector in that pause`, [longest.gcMs], one));
-    report.add(latencySpread(`${name}, pause without collector`, [ownMs], one));
+    const longest = pauses.reduce((max, pause) => (pause.ms > max.ms ? pause : max));
+    const withoutGcMs = pauses.reduce((max, { ms, gcMs }) => Math.max(max, ms - gcMs), 0);
+    report.add(latencySpread(`${name}, pause`, [longest.ms], labels));
+    report.add(latencySpread(`${name}, collector in that pause`, [longest.gcMs], labels));
+    report.add(latencySpread(`${name}, pause without collector`, [withoutGcMs], labels));
     return workMs;
   } finally {
     clearInterval(timer);

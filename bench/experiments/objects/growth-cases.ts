@@ -6,14 +6,14 @@ import { attach, type OpenOptions, type Tango } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
 
 /** Runs the operation one or more times, and returns the milliseconds per operation. */
-export type Timed = () => number | Promise<number>;
+export type TimedOperation = () => number | Promise<number>;
 
 export interface GrowthCase {
   readonly name: string;
   /** The dimension that grows. It names the parameter that holds the small size. */
   readonly dimension: GrowthSize;
   readonly options?: (size: number) => OpenOptions;
-  readonly prepare: (tango: Tango, size: number) => Promise<Timed>;
+  readonly prepare: (tango: Tango, size: number) => Promise<TimedOperation>;
 }
 
 export type GrowthSize =
@@ -26,13 +26,13 @@ export type GrowthSize =
   | 'entryKib';
 
 /** Operations that are cheaper than reading the clock are timed in groups of this many. */
-const CALLS = 20;
+const CALLS_PER_ROUND = 20;
 /** The number of distinct keys in the large map, whose writes fill the log with entries. */
 const LARGE_MAP_KEYS = 1000;
 const VALUE = 'x'.repeat(50);
 const STREAM = 7;
 /** The object that a thread opens first when the case times its second object. */
-const OTHER = 'other';
+const FIRST_OPENED = 'other';
 
 export const CASES: readonly GrowthCase[] = [
   {
@@ -81,8 +81,12 @@ export const LOG_OPTIONS: OpenOptions = { logBytes: 512 * MIB, compaction: false
 /** Attaches, and resolves to the milliseconds that it takes to open the first object or a later one. */
 type Open = (tango: Tango, name: string) => Promise<number>;
 
-async function prepareManyObjects(tango: Tango, count: number, openOne: Open): Promise<Timed> {
-  const other = await tango.map<number, number>(OTHER);
+async function prepareManyObjects(
+  tango: Tango,
+  count: number,
+  timeOpening: Open,
+): Promise<TimedOperation> {
+  const other = await tango.map<number, number>(FIRST_OPENED);
   await other.set(0, 0);
   for (let i = 1; i < count; i++) {
     const map = await tango.map<number, number>(`map ${i}`);
@@ -90,21 +94,25 @@ async function prepareManyObjects(tango: Tango, count: number, openOne: Open): P
   }
   await tango.checkpoint();
   let round = 0;
-  return () => openOne(tango, `map ${1 + (round++ % (count - 1))}`);
+  return () => timeOpening(tango, `map ${1 + (round++ % (count - 1))}`);
 }
 
-async function prepareManyCheckpoints(tango: Tango, count: number, openOne: Open): Promise<Timed> {
-  const other = await tango.map<number, number>(OTHER);
+async function prepareManyCheckpoints(
+  tango: Tango,
+  count: number,
+  timeOpening: Open,
+): Promise<TimedOperation> {
+  const other = await tango.map<number, number>(FIRST_OPENED);
   const map = await tango.map<number, number>('map');
   await other.set(0, 0);
   for (let i = 0; i < count; i++) {
     await map.set(0, i);
     await tango.checkpoint();
   }
-  return () => openOne(tango, 'map');
+  return () => timeOpening(tango, 'map');
 }
 
-async function prepareManyEntries(tango: Tango, count: number): Promise<Timed> {
+async function prepareManyEntries(tango: Tango, count: number): Promise<TimedOperation> {
   const large = await tango.map<number, number>('large');
   const tiny = await tango.map<number, number>('tiny');
   for (let i = 0; i < count; i++) large.setSync(i % LARGE_MAP_KEYS, i);
@@ -121,7 +129,7 @@ async function openFirst({ handle }: Tango, name: string): Promise<number> {
 
 async function openNext({ handle }: Tango, name: string): Promise<number> {
   await using attached = await attach(handle);
-  await attached.map(OTHER);
+  await attached.map(FIRST_OPENED);
   return await timeOpen(attached, name);
 }
 
@@ -134,7 +142,7 @@ async function timeOpen(tango: Tango, name: string): Promise<number> {
   return ms;
 }
 
-async function getFromLog(tango: Tango, count: number): Promise<Timed> {
+async function getFromLog(tango: Tango, count: number): Promise<TimedOperation> {
   const map = await tango.map<number, string>('map', { values: 'log' });
   tango.transactSync(() => {
     for (let key = 0; key < count; key++) map.setSync(key, VALUE);
@@ -143,17 +151,17 @@ async function getFromLog(tango: Tango, count: number): Promise<Timed> {
   return () => {
     const startMs = performance.now();
     // Use a large stride, because real lookups are scattered.
-    for (let i = 0; i < CALLS; i++) map.get((key = (key + 7919) % count));
-    return (performance.now() - startMs) / CALLS;
+    for (let i = 0; i < CALLS_PER_ROUND; i++) map.get((key = (key + 7919) % count));
+    return (performance.now() - startMs) / CALLS_PER_ROUND;
   };
 }
 
-async function updateConcurrently(tango: Tango, count: number): Promise<Timed> {
+async function updateConcurrently(tango: Tango, count: number): Promise<TimedOperation> {
   const map = await tango.map<number, number>('map');
   return () => timeAll(count, (key) => map.update(key, (value = 0) => value + 1));
 }
 
-async function transactConcurrently(tango: Tango, count: number): Promise<Timed> {
+async function transactConcurrently(tango: Tango, count: number): Promise<TimedOperation> {
   const map = await tango.map<number, number>('map');
   return () => timeAll(count, (key) => tango.transact(() => map.setSync(key, key)));
 }
@@ -164,18 +172,18 @@ async function timeAll(count: number, call: (i: number) => Promise<unknown>): Pr
   return (performance.now() - startMs) / count;
 }
 
-async function playSmall({ log }: Tango): Promise<Timed> {
+async function playSmall({ log }: Tango): Promise<TimedOperation> {
   const stream = log.stream(STREAM);
   const payload = new Uint8Array(1);
   return () => {
     let ms = 0;
-    for (let i = 0; i < CALLS; i++) {
+    for (let i = 0; i < CALLS_PER_ROUND; i++) {
       log.appendSync(payload, { streams: [STREAM] });
       const startMs = performance.now();
       stream.syncSync();
       stream.playSync(() => {});
       ms += performance.now() - startMs;
     }
-    return ms / CALLS;
+    return ms / CALLS_PER_ROUND;
   };
 }

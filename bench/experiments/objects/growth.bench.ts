@@ -10,7 +10,7 @@ import type { Experiment, Result } from '../../harness/experiment.ts';
 import { type Rounds, spreadOf } from '../../harness/measure.ts';
 import { CASES, type GrowthCase, LOG_OPTIONS } from './growth-cases.ts';
 
-const TIMES = 10;
+const SIZE_FACTOR = 10;
 const NANOSECONDS_PER_MS = 1e6;
 
 /** Each size is N, the size of the smaller log. */
@@ -32,14 +32,15 @@ export const experiment: Experiment<typeof parameters> = {
   description: 'How much slower an operation gets when an unrelated size grows tenfold.',
   parameters,
   async run(values, report) {
-    for (const one of CASES) report.add(await measure(one, values[one.dimension], values));
+    for (const growthCase of CASES)
+      report.add(await measure(growthCase, values[growthCase.dimension], values));
   },
 };
 
 /** Alternates between the two sizes, so that drift of the machine and code warm-up affect both equally. */
-async function measure(one: GrowthCase, size: number, rounds: Rounds): Promise<Result> {
-  const { name, dimension, options = () => ({}), prepare } = one;
-  const sizes = [size, size * TIMES];
+async function measure(growthCase: GrowthCase, size: number, rounds: Rounds): Promise<Result> {
+  const { name, dimension, options = () => ({}), prepare } = growthCase;
+  const sizes = [size, size * SIZE_FACTOR];
   await using small = await open({ ...LOG_OPTIONS, ...options(sizes[0]) });
   await using large = await open({ ...LOG_OPTIONS, ...options(sizes[1]) });
   const timed = [await prepare(small, sizes[0]), await prepare(large, sizes[1])];
@@ -50,12 +51,12 @@ async function measure(one: GrowthCase, size: number, rounds: Rounds): Promise<R
       if (round >= rounds.warmUp) costs[i].push(ms * NANOSECONDS_PER_MS);
     }
   }
-  const [before, after] = costs.map((all) => spreadOf(all).median);
+  const [smallCost, largeCost] = costs.map((samples) => spreadOf(samples).median);
   return {
     name,
     unit: '×',
-    value: after / before,
-    details: { N: before, '10 N': after },
+    value: largeCost / smallCost,
+    details: { N: smallCost, '10 N': largeCost },
     detailsUnit: 'ns',
     parameters: { [dimension]: size },
   };

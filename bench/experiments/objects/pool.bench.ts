@@ -52,13 +52,13 @@ export const experiment: Experiment<typeof parameters> = {
       for (const window of values.windows) {
         const labels = { threads, window };
         const empty = await measureTasks(values, window, () => pool.run('empty'));
-        const alone = await measureTasks(values, window, () =>
+        const bare = await measureTasks(values, window, () =>
           piscina.run(undefined, { name: 'empty' }),
         );
-        const peers = { piscina: alone.median };
+        const peers = { piscina: bare.median };
         report.add({ ...rateResult('empty task', 'tasks/s', empty, labels), peers });
-        const changed = await measureTasks(values, window, (n) => pool.run('increment', n));
-        report.add(rateResult('task with a transaction', 'tasks/s', changed, labels));
+        const withTransaction = await measureTasks(values, window, (n) => pool.run('increment', n));
+        report.add(rateResult('task with a transaction', 'tasks/s', withTransaction, labels));
       }
       await piscina.close();
     }

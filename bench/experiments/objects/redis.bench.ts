@@ -25,7 +25,7 @@ const parameters = {
 } as const;
 
 /** The calls of one store. `job` adds a job and resolves when it runs. A worker runs one job at a time. */
-type Side = Record<(typeof CALLS)[number], (n: number) => unknown> & AsyncDisposable;
+type StoreCalls = Record<(typeof CALLS)[number], (n: number) => unknown> & AsyncDisposable;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'redis',
@@ -38,17 +38,17 @@ export const experiment: Experiment<typeof parameters> = {
     for (const disk of [false, true]) {
       for (const window of windows) {
         using folder = new TrialFolder(tmpdir());
-        await using own = await inTangolog(disk ? folder.path : undefined, window);
+        await using tangolog = await openTangolog(disk ? folder.path : undefined, window);
         await using server =
           'program' in found ? await RedisServer.start(found.program, disk) : undefined;
-        await using peer = server && inRedis(server.socket, window);
-        for (const side of [own, peer])
-          await Promise.all(Array.from({ length: KEYS }, (_, n) => side?.set(n)));
+        await using peer = server && openRedis(server.socket, window);
+        for (const store of [tangolog, peer])
+          await Promise.all(Array.from({ length: KEYS }, (_, n) => store?.set(n)));
         for (const name of CALLS) {
           if (disk && name === 'get') continue;
-          const rateOf = (side: Side) =>
-            measureRate(() => callFor({ ms, window }, side[name]), rounds);
-          const result = rateResult(name, 'operations/s', await rateOf(own), { disk, window });
+          const rateOf = (store: StoreCalls) =>
+            measureRate(() => callFor({ ms, window }, store[name]), rounds);
+          const result = rateResult(name, 'operations/s', await rateOf(tangolog), { disk, window });
           report.add({ ...result, peers: peer ? { Redis: (await rateOf(peer)).median } : {} });
         }
       }
@@ -60,7 +60,7 @@ export const experiment: Experiment<typeof parameters> = {
 };
 
 /** Connects the caller that adds a job to the handler that runs it, so that the caller can await the run. */
-function jobsBy(add: (n: number) => Promise<unknown>) {
+function awaitableJobs(add: (n: number) => Promise<unknown>) {
   const waiting = new Map<number, () => void>();
   return {
     job: (n: number) => Promise.all([new Promise<void>((ran) => waiting.set(n, ran)), add(n)]),
@@ -71,12 +71,15 @@ function jobsBy(add: (n: number) => Promise<unknown>) {
   };
 }
 
-async function inTangolog(directory: string | undefined, concurrency: number): Promise<Side> {
+async function openTangolog(
+  directory: string | undefined,
+  concurrency: number,
+): Promise<StoreCalls> {
   const tango = await open({ directory });
   const values = await tango.map<string, string>('values');
   const counts = await tango.map<string, number>('counts');
   const jobs = await tango.jobs<number>('jobs');
-  const { job, run } = jobsBy((n) => jobs.add(n));
+  const { job, run } = awaitableJobs((n) => jobs.add(n));
   const work = jobs.work(run, { concurrency });
   return {
     set: (n) => values.set(`v${n % KEYS}`, VALUE),
@@ -92,10 +95,10 @@ async function inTangolog(directory: string | undefined, concurrency: number): P
 
 /** A minimal type for a class from an untyped package. */
 type ClassWith<Method extends string> = new (
-  ...all: unknown[]
-) => Record<Method, (...all: unknown[]) => Promise<unknown>>;
+  ...args: unknown[]
+) => Record<Method, (...args: unknown[]) => Promise<unknown>>;
 
-function inRedis(socket: string, concurrency: number): Side {
+function openRedis(socket: string, concurrency: number): StoreCalls {
   const { Redis } = loadPeer('ioredis') as { Redis: ClassWith<'get' | 'set' | 'incr' | 'quit'> };
   const { Queue, Worker } = loadPeer('bullmq') as {
     Queue: ClassWith<'add'>;
@@ -104,7 +107,7 @@ function inRedis(socket: string, concurrency: number): Side {
   const redis = new Redis(socket, { enableAutoPipelining: concurrency > 1 });
   const connection = new Redis(socket, { maxRetriesPerRequest: null });
   const queue = new Queue('jobs', { connection });
-  const { job, run } = jobsBy((n) => queue.add('job', n, { removeOnComplete: true }));
+  const { job, run } = awaitableJobs((n) => queue.add('job', n, { removeOnComplete: true }));
   const worker = new Worker('jobs', run, { connection, concurrency });
   return {
     set: (n) => redis.set(`v${n % KEYS}`, VALUE),

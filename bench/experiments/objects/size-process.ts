@@ -45,12 +45,12 @@ const LOOP_KEYS = 1000;
 const BATCH = 1000;
 
 /** Loads the package and returns a function that opens the store, so that load time is not measured. */
-async function openerOf(store: SizeStore, syncs: boolean): Promise<() => Promise<OpenStore>> {
+async function openerOf(store: SizeStore, flushes: boolean): Promise<() => Promise<OpenStore>> {
   const { build, ...options } = store;
   if (build === undefined) {
     const lmdb = loadPeer('lmdb') as { open(options: object): LmdbDatabase };
     const path = options.directory;
-    return async () => overLmdb(lmdb.open({ path, noSync: !syncs, overlappingSync: false }));
+    return async () => wrapLmdb(lmdb.open({ path, noSync: !flushes, overlappingSync: false }));
   }
   const { open } = (await import(build)) as typeof import('../../../index.ts');
   return async () => {
@@ -66,20 +66,20 @@ async function openerOf(store: SizeStore, syncs: boolean): Promise<() => Promise
   };
 }
 
-function overLmdb(database: LmdbDatabase): OpenStore {
-  let isInBody = false;
+function wrapLmdb(database: LmdbDatabase): OpenStore {
+  let isInTransaction = false;
   return {
     get(key) {
       // Make each read see the latest commit, as tangolog's reads do.
-      if (!isInBody) database.resetReadTxn();
+      if (!isInTransaction) database.resetReadTxn();
       return database.get(key);
     },
     set: (key, value) => database.put(key, value),
     setSync: (key, value) => database.putSync(key, value),
     transact(body) {
-      isInBody = true;
+      isInTransaction = true;
       database.transactionSync(body);
-      isInBody = false;
+      isInTransaction = false;
     },
     close: () => database.close(),
   };
@@ -109,10 +109,10 @@ async function change(store: OpenStore, changes: number): Promise<SizeMetrics> {
 /** Stops early if the store is full. Prints the figures after each batch, since the process may be killed. */
 async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<SizeMetrics> {
   const startMs = performance.now();
-  let [records, ms, firstMsPerRecord, refused] = [0, 0, 0, 0];
-  const figures = (): SizeMetrics => ({
+  let [records, ms, firstMsPerRecord, wasFull] = [0, 0, 0, 0];
+  const metrics = (): SizeMetrics => ({
     records,
-    refused,
+    wasFull,
     rate: (1000 * records) / ms,
     slowdown: ms / records / firstMsPerRecord,
   });
@@ -122,17 +122,17 @@ async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promis
       await setRecords(store, records, end, task.records);
       [records, ms] = [end, performance.now() - startMs];
       if (records <= task.first) firstMsPerRecord = ms / records;
-      print(figures());
+      print(metrics());
     }
   } catch (error) {
     if ((error as { code?: string }).code !== 'ERR_LOG_FULL') throw error;
-    refused = 1;
+    wasFull = 1;
   }
-  return figures();
+  return metrics();
 }
 
-function print(figures: SizeMetrics): void {
-  writeSync(1, `${JSON.stringify(figures)}\n`);
+function print(metrics: SizeMetrics): void {
+  writeSync(1, `${JSON.stringify(metrics)}\n`);
 }
 
 async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promise<SizeMetrics> {
@@ -159,8 +159,8 @@ async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promis
   return { rate: await rate() };
 }
 
-async function measure(place: SizeStore, task: SizeTask): Promise<SizeMetrics> {
-  const open = await openerOf(place, task.kind !== 'loop');
+async function measure(storeOptions: SizeStore, task: SizeTask): Promise<SizeMetrics> {
+  const open = await openerOf(storeOptions, task.kind !== 'loop');
   const startMs = performance.now();
   const store = await open();
   try {
@@ -174,5 +174,5 @@ async function measure(place: SizeStore, task: SizeTask): Promise<SizeMetrics> {
   }
 }
 
-const [place, task] = JSON.parse(process.argv[2]);
-void measure(place, task).then(print);
+const [storeOptions, task] = JSON.parse(process.argv[2]);
+void measure(storeOptions, task).then(print);

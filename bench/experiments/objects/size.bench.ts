@@ -48,14 +48,14 @@ interface Contender {
 class Samples {
   readonly #rounds = new Map<string, SizeMetrics[]>();
 
-  add({ name }: Contender, figures: SizeMetrics): void {
-    this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), figures]);
+  add({ name }: Contender, metrics: SizeMetrics): void {
+    this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), metrics]);
   }
 
-  medians(figure: string): Pick<Result, 'value' | 'peers'> {
+  medians(metric: string): Pick<Result, 'value' | 'peers'> {
     const medians = [...this.#rounds].map(([name, rounds]) => [
       name,
-      spreadOf(rounds.map((one) => one[figure])).median,
+      spreadOf(rounds.map((round) => round[metric])).median,
     ]);
     const { [TANGOLOG.name]: value, ...peers } = Object.fromEntries(medians);
     return { value, peers };
@@ -105,27 +105,31 @@ async function inProcess(store: SizeStore, task: SizeTask, timeout = 0): Promise
   return JSON.parse(stdout.trimEnd().split('\n').at(-1)!);
 }
 
-async function measureHistory(all: Contender[], sizes: Sizes, report: Report): Promise<void> {
+async function measureHistory(
+  contenders: Contender[],
+  sizes: Sizes,
+  report: Report,
+): Promise<void> {
   const [onDisk, inMemory, reopened] = [new Samples(), new Samples(), new Samples()];
   const change = { kind: 'change', changes: sizes.changes } as const;
-  for (const one of all) {
+  for (const contender of contenders) {
     using folder = new TrialFolder(tmpdir());
-    const { build } = one;
+    const { build } = contender;
     const [used, fresh] = ['used', 'fresh'].map((name) => ({
       build,
       directory: join(folder.path, name),
     }));
-    onDisk.add(one, await inProcess(used, change));
+    onDisk.add(contender, await inProcess(used, change));
     await inProcess(fresh, { kind: 'change', changes: FEWEST_CHANGES });
     for (let round = 0; round < sizes.rounds; round++) {
       const { ns } = await inProcess(used, { kind: 'reopen' });
       const { ns: freshNs } = await inProcess(fresh, { kind: 'reopen' });
-      reopened.add(one, { ns, ratio: ns / freshNs });
+      reopened.add(contender, { ns, ratio: ns / freshNs });
     }
     if (build === undefined) continue;
     // An earlier build may not support this option.
-    const historyBytes = one === TANGOLOG ? 0 : undefined;
-    inMemory.add(one, await inProcess({ build, historyBytes }, change));
+    const historyBytes = contender === TANGOLOG ? 0 : undefined;
+    inMemory.add(contender, await inProcess({ build, historyBytes }, change));
   }
   const memory = { name: 'RSS', unit: 'MiB' };
   report.add({ ...memory, parameters: { place: 'disk' }, ...onDisk.medians('rssMiB') });
@@ -135,23 +139,27 @@ async function measureHistory(all: Contender[], sizes: Sizes, report: Report): P
 }
 
 async function measureLoad(
-  all: Contender[],
+  contenders: Contender[],
   place: 'disk' | 'memory',
   sizes: Sizes,
   report: Report,
 ): Promise<void> {
   const samples = new Samples();
   const records = place === 'disk' ? sizes.recordsOnDisk : sizes.recordsInMemory;
-  for (const one of all.filter(({ build }) => place === 'disk' || build !== undefined)) {
+  for (const contender of contenders.filter(
+    ({ build }) => place === 'disk' || build !== undefined,
+  )) {
     using folder = new TrialFolder(tmpdir());
     const directory = place === 'disk' ? join(folder.path, 'store') : undefined;
-    const timeout = one === TANGOLOG ? 0 : sizes.peerLoadMs;
+    const timeout = contender === TANGOLOG ? 0 : sizes.peerLoadMs;
     const task = { kind: 'load', records, first: sizes.firstRecords } as const;
-    const figures = await inProcess({ build: one.build, directory }, task, timeout);
-    samples.add(one, figures);
-    if (figures.records === records) continue;
-    const cause = figures.refused ? 'ERR_LOG_FULL' : 'the time limit';
-    report.note(`${one.name}, ${place}: ${cause} stopped loading at ${figures.records} records.`);
+    const metrics = await inProcess({ build: contender.build, directory }, task, timeout);
+    samples.add(contender, metrics);
+    if (metrics.records === records) continue;
+    const cause = metrics.wasFull ? 'ERR_LOG_FULL' : 'the time limit';
+    report.note(
+      `${contender.name}, ${place}: ${cause} stopped loading at ${metrics.records} records.`,
+    );
   }
   const parameters = { place };
   report.add({ name: 'loaded', unit: '', parameters, ...samples.medians('records') });
@@ -159,7 +167,7 @@ async function measureLoad(
   report.add({ name: 'load, slowdown', unit: '×', parameters, ...samples.medians('slowdown') });
 }
 
-async function measureLoops(all: Contender[], sizes: Sizes, report: Report): Promise<void> {
+async function measureLoops(contenders: Contender[], sizes: Sizes, report: Report): Promise<void> {
   const loops = [
     { name: 'setSync', loop: 'setSync', ms: sizes.loopMs },
     { name: 'transaction', loop: 'transaction', ms: sizes.loopMs },
@@ -170,11 +178,11 @@ async function measureLoops(all: Contender[], sizes: Sizes, report: Report): Pro
   for (const { name, loop, ms } of loops) {
     const samples = new Samples();
     for (let round = 0; round < sizes.rounds; round++) {
-      for (const one of all) {
+      for (const contender of contenders) {
         using folder = new TrialFolder(memoryFolder());
-        const directory = one.build === undefined ? join(folder.path, 'store') : undefined;
+        const directory = contender.build === undefined ? join(folder.path, 'store') : undefined;
         const task = { kind: 'loop', loop, ms } as const;
-        samples.add(one, await inProcess({ build: one.build, directory }, task));
+        samples.add(contender, await inProcess({ build: contender.build, directory }, task));
       }
     }
     report.add({ name, unit: 'ops/s', parameters: {}, ...samples.medians('rate') });

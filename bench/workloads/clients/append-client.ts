@@ -19,7 +19,7 @@ export interface AppendTask {
   readonly call: Call | 'callback';
   readonly window: number;
   /** The number of most recent entries that trimming retains. Defaults to 0. */
-  readonly kept?: number;
+  readonly retainedEntries?: number;
 }
 
 /** The number of appends between two checks for entries to trim. */
@@ -52,7 +52,7 @@ export async function openAppendClient(task: AppendTask): Promise<LoadClient> {
         ? undefined
         : () => {
             while (!trimmer.tryAppend(() => log.appendSync(payload, options))) trimmer.trimSync();
-            if (trimmer.isDue()) trimmer.trimSync();
+            if (trimmer.countAppendAndCheckDue()) trimmer.trimSync();
           },
     call: async () => {
       for (;;) {
@@ -60,12 +60,12 @@ export async function openAppendClient(task: AppendTask): Promise<LoadClient> {
           await log.append(payload, options);
           break;
         } catch (error) {
-          trimmer.checkFull(error);
+          trimmer.countFullOrRethrow(error);
           await trimmer.trim();
           await setImmediate();
         }
       }
-      if (trimmer.isDue()) await trimmer.trim();
+      if (trimmer.countAppendAndCheckDue()) await trimmer.trim();
     },
     takeCounts: () => trimmer.takeCounts(),
     async [Symbol.asyncDispose]() {
@@ -85,14 +85,14 @@ class Trimmer {
   readonly #retained: number;
   #appended = 0;
   #trimming = false;
-  #full = 0;
+  #fullErrors = 0;
 
   constructor(log: SharedLog, bench: AttachedLink, task: AppendTask) {
-    const { entryBytes, streams, kept = 0 } = task;
+    const { entryBytes, streams, retainedEntries = 0 } = task;
     this.#log = log;
     this.#bench = bench;
-    this.#retained = kept;
-    this.#trimEvery = kept + entriesPerTrim(bench.client, entryBytes, streams);
+    this.#retained = retainedEntries;
+    this.#trimEvery = retainedEntries + entriesPerTrim(bench.client, entryBytes, streams);
   }
 
   /** Runs `append`, and returns false if it failed because the log was full. */
@@ -101,42 +101,42 @@ class Trimmer {
       append();
       return true;
     } catch (error) {
-      this.checkFull(error);
+      this.countFullOrRethrow(error);
       return false;
     }
   }
 
   /** Counts an ERR_LOG_FULL, and rethrows any other error. */
-  checkFull(error: unknown): void {
+  countFullOrRethrow(error: unknown): void {
     if ((error as TangoError).code !== 'ERR_LOG_FULL') throw error;
-    this.#full++;
+    this.#fullErrors++;
   }
 
-  isDue(): boolean {
+  countAppendAndCheckDue(): boolean {
     if (++this.#appended % TRIM_CHECK_EVERY !== 0 || this.#trimming) return false;
     return isTrimDue(this.#bench.client, this.#trimEvery);
   }
 
   trimSync(): void {
-    this.#log.trimPrefixSync(this.#end());
+    this.#log.trimPrefixSync(this.#trimPosition());
   }
 
   async trim(): Promise<void> {
     this.#trimming = true;
     try {
-      await this.#log.trimPrefix(this.#end());
+      await this.#log.trimPrefix(this.#trimPosition());
     } finally {
       this.#trimming = false;
     }
   }
 
   takeCounts(): Counts {
-    const full = this.#full;
-    this.#full = 0;
+    const full = this.#fullErrors;
+    this.#fullErrors = 0;
     return { full };
   }
 
-  #end(): number {
+  #trimPosition(): number {
     this.#bench.client.refreshProjection();
     return Math.max(0, decidedEnd(this.#bench.client) - this.#retained);
   }

@@ -21,13 +21,13 @@ export interface FillTask {
 }
 
 /** Holes are created in large batches, so that the load is rarely interrupted. */
-export const HOLES_AT_ONCE = 4096;
-const BUSY_MS = 0.05;
+export const HOLES_PER_BATCH = 4096;
+const BUSY_RETRY_MS = 0.05;
 
 /** The time spent creating holes is excluded from the measurement. */
 export async function openFillClient(
   { handle, link }: FillTask,
-  time: Pick<ThreadTime, 'leaveOut'>,
+  time: Pick<ThreadTime, 'runUntimed'>,
 ): Promise<LoadClient> {
   const tango = await attach(handle, { link });
   const { log } = tango;
@@ -37,7 +37,7 @@ export async function openFillClient(
   return {
     callSync: () => {
       if (next === holes.length) {
-        holes = time.leaveOut(() => bench.link.runSync(makeHoles(bench.client)));
+        holes = time.runUntimed(() => bench.link.runSync(makeHoles(bench.client)));
         next = 0;
       }
       const position = holes[next++];
@@ -57,13 +57,13 @@ export async function openFillClient(
 function* makeHoles(client: LogClient): Procedure<Position[]> {
   const holes: Position[] = [];
   yield* trimPrefix(client, decidedEnd(client));
-  while (holes.length < HOLES_AT_ONCE) {
+  while (holes.length < HOLES_PER_BATCH) {
     const { sequencer: to, epoch } = client.map;
     const token = yield* call({ to, type: MessageType.SEQUENCER_NEXT, epoch });
     if (token.outcome === SlotOutcome.OK) holes.push(token.position);
     // The log is full because another client has not filled its holes yet.
     else if (token.outcome === SlotOutcome.FULL) yield* trimPrefix(client, decidedEnd(client));
-    else if (token.outcome === SEQUENCER_BUSY) yield* pause(BUSY_MS);
+    else if (token.outcome === SEQUENCER_BUSY) yield* pause(BUSY_RETRY_MS);
     else throw new Error(`the sequencer rejected a token request: outcome=${token.outcome}`);
   }
   return holes;

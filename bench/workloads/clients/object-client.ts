@@ -34,10 +34,10 @@ export type ObjectTask = ObjectLocation & {
   readonly client: number;
 };
 
-const FILLED_AT_ONCE = 256;
+const FILL_BATCH_SIZE = 256;
 const SEEDS_PER_CLIENT = 2;
 /** The object kinds that are populated with all keys, so that reads find them. */
-const FILLED: ReadonlySet<ObjectKind> = new Set(['map', 'set', 'list', 'sorted-map']);
+const KINDS_WITH_KEYS: ReadonlySet<ObjectKind> = new Set(['map', 'set', 'list', 'sorted-map']);
 
 export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
   const { burst, client, call } = task;
@@ -45,13 +45,19 @@ export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
   if (client === 0) await fill(access, task);
   const { blocking, awaited, transact } = access;
   const operations = new Operations(task);
-  const block = blocking && operations.blocking(blocking);
+  const blockingCall = blocking && operations.blocking(blocking);
   const wantsPromise = call === 'promise';
   // If promises are requested from a store that only blocks, it runs the burst as one transaction.
-  const isGroup = wantsPromise && burst > 1 && block !== undefined && transact !== undefined;
+  const isOneTransaction =
+    wantsPromise && burst > 1 && blockingCall !== undefined && transact !== undefined;
   return {
     operationsPerCall: burst,
-    callSync: wantsPromise && awaited ? undefined : isGroup ? () => transact(block) : block,
+    callSync:
+      wantsPromise && awaited
+        ? undefined
+        : isOneTransaction
+          ? () => transact(blockingCall)
+          : blockingCall,
     call: awaited && operations.awaited(awaited),
     takeCounts: () => operations.takeCounts(),
     [Symbol.asyncDispose]: () => access[Symbol.asyncDispose](),
@@ -63,7 +69,7 @@ class Operations {
   readonly #task: ObjectTask;
   readonly #key: () => number;
   readonly #random: () => number;
-  #number = 0;
+  #writeNumber = 0;
   #found = 0;
 
   constructor(task: ObjectTask) {
@@ -77,13 +83,13 @@ class Operations {
 
   blocking(calls: ObjectCalls): () => void {
     const { burst, writeRatio } = this.#task;
-    if (burst === 1) return () => this.#count(this.#next(calls));
+    if (burst === 1) return () => this.#countIfFound(this.#readOrWrite(calls));
     const writes = Math.round(burst * writeRatio);
     const key = this.#key;
     const { read, write } = calls;
     // This loop must contain nothing but the calls, because a read can take as little as 30 ns.
     return () => {
-      for (let i = 0; i < writes; i++) write(key(), this.#number++);
+      for (let i = 0; i < writes; i++) write(key(), this.#writeNumber++);
       let found = 0;
       for (let i = writes; i < burst; i++) if (read(key()) !== undefined) found++;
       this.#found += found;
@@ -92,21 +98,23 @@ class Operations {
 
   awaited(calls: ObjectCalls): () => Promise<void> {
     const { burst, writeRatio } = this.#task;
-    if (burst === 1) return async () => this.#count(await this.#next(calls));
+    if (burst === 1) return async () => this.#countIfFound(await this.#readOrWrite(calls));
     const writes = Math.round(burst * writeRatio);
     const key = this.#key;
     return async () => {
       if (writes > 0) {
-        await Promise.all(Array.from({ length: writes }, () => calls.write(key(), this.#number++)));
+        await Promise.all(
+          Array.from({ length: writes }, () => calls.write(key(), this.#writeNumber++)),
+        );
       }
       const promises: Promise<unknown>[] = [];
       for (let i = writes; i < burst; i++) {
         const read = calls.read(key());
         // Most stores read synchronously, and awaiting such a read would cost more than the read.
         if (read instanceof Promise) promises.push(read);
-        else this.#count(read);
+        else this.#countIfFound(read);
       }
-      for (const read of await Promise.all(promises)) this.#count(read);
+      for (const read of await Promise.all(promises)) this.#countIfFound(read);
     };
   }
 
@@ -116,13 +124,13 @@ class Operations {
     return { found };
   }
 
-  #next(calls: ObjectCalls): unknown {
+  #readOrWrite(calls: ObjectCalls): unknown {
     const key = this.#key();
     const isWrite = this.#random() < this.#task.writeRatio;
-    return isWrite ? calls.write(key, this.#number++) : calls.read(key);
+    return isWrite ? calls.write(key, this.#writeNumber++) : calls.read(key);
   }
 
-  #count(read: unknown): void {
+  #countIfFound(read: unknown): void {
     if (read !== undefined) this.#found++;
   }
 }
@@ -154,14 +162,14 @@ async function fill(
   { object, keys, distribution }: ObjectTask,
 ): Promise<void> {
   const { awaited, blocking, transact } = access;
-  const count = FILLED.has(object) ? keys : 1;
+  const count = KINDS_WITH_KEYS.has(object) ? keys : 1;
   if (blocking !== undefined && transact !== undefined) {
     return transact(() => {
       for (let key = 0; key < count; key++) blocking.write(keyAt(distribution, key), 0);
     });
   }
-  for (let first = 0; first < count; first += FILLED_AT_ONCE) {
-    const length = Math.min(FILLED_AT_ONCE, count - first);
+  for (let first = 0; first < count; first += FILL_BATCH_SIZE) {
+    const length = Math.min(FILL_BATCH_SIZE, count - first);
     await Promise.all(
       Array.from({ length }, (_, i) => awaited?.write(keyAt(distribution, first + i), 0)),
     );

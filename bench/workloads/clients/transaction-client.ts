@@ -56,14 +56,14 @@ export async function openTransactionClient(task: TransactionTask): Promise<Load
   const { transact } = store;
   const maker = new TransactionMaker(task, store);
   const attempts = { made: 0, retried: 0, committed: 0 };
-  const counted = (body: () => void) => {
+  const countAttempts = (body: () => void) => {
     let runs = 0;
     return {
       body: () => {
         runs++;
         body();
       },
-      ended: () => {
+      onCommitted: () => {
         attempts.made += runs;
         attempts.committed++;
         if (runs > 1) attempts.retried++;
@@ -72,16 +72,16 @@ export async function openTransactionClient(task: TransactionTask): Promise<Load
   };
   return {
     callSync: () => {
-      const { body, ended } = counted(maker.next());
+      const { body, onCommitted } = countAttempts(maker.next());
       store.transactSync(body);
-      ended();
+      onCommitted();
     },
     call:
       transact &&
       (async () => {
-        const { body, ended } = counted(maker.next());
+        const { body, onCommitted } = countAttempts(maker.next());
         await transact(body);
-        ended();
+        onCommitted();
       }),
     takeCounts: () => {
       const { made, retried, committed } = attempts;
@@ -117,15 +117,15 @@ async function openStore(task: TransactionTask): Promise<Store> {
   const common = sharePercent > 0 ? await tango.map<number, number>(COMMON) : map;
   if (sharePercent > 0 && client === 0) await fill(common, 0, task);
   return {
-    map: numbersOf(map),
-    common: numbersOf(common),
+    map: asNumberMap(map),
+    common: asNumberMap(common),
     transactSync: (body) => tango.transactSync(body, MANY_RETRIES),
     transact: (body) => tango.transact(body, MANY_RETRIES),
     [Symbol.asyncDispose]: () => tango.close(),
   };
 }
 
-function numbersOf(map: TangoMap<number, number>): NumberMap {
+function asNumberMap(map: TangoMap<number, number>): NumberMap {
   return { get: (key) => map.get(key), set: (key, value) => map.setSync(key, value) };
 }
 
@@ -146,7 +146,7 @@ async function fill(
 class TransactionMaker {
   readonly #task: TransactionTask;
   readonly #store: Store;
-  readonly #first: number;
+  readonly #firstKey: number;
   readonly #key: () => number;
   readonly #random: () => number;
 
@@ -154,7 +154,7 @@ class TransactionMaker {
     const seed = task.client * SEEDS_PER_CLIENT;
     this.#task = task;
     this.#store = store;
-    this.#first = task.own === 'keys' ? task.client * task.keys : 0;
+    this.#firstKey = task.own === 'keys' ? task.client * task.keys : 0;
     this.#key = keysOf(task.distribution, task.keys, seed);
     this.#random = randomOf(seed + 1);
   }
@@ -180,7 +180,7 @@ class TransactionMaker {
   #choose(count: number): readonly number[] {
     const chosen: number[] = [];
     while (chosen.length < count) {
-      const key = keyAt(this.#task.distribution, this.#first + this.#key());
+      const key = keyAt(this.#task.distribution, this.#firstKey + this.#key());
       if (!chosen.includes(key)) chosen.push(key);
     }
     return chosen;

@@ -17,22 +17,22 @@ export interface ViewTask {
   readonly changes: number;
   readonly entry: (typeof ENTRIES)[number];
   /** If true, each call opens a new view, which plays the log from its start. */
-  readonly opens: boolean;
+  readonly opensNewView: boolean;
 }
 
-const CHANGES_AT_ONCE = 100;
+const CHANGES_PER_BATCH = 100;
 
 /** The time spent making the changes is excluded from the measurement. */
 export async function openViewClient(
   task: ViewTask,
-  time: Pick<ThreadTime, 'leaveOut'>,
+  time: Pick<ThreadTime, 'runUntimed'>,
 ): Promise<LoadClient> {
-  const { handle, link, client, keys, changes, opens } = task;
+  const { handle, link, client, keys, changes, opensNewView } = task;
   const name = `map-${client}`;
   const writer = await attach(handle, { link });
   const written = await writer.map<number, number>(name);
   const change = (): void => makeChanges(writer, written, task);
-  if (opens) {
+  if (opensNewView) {
     change();
     return {
       operationsPerCall: changes,
@@ -49,7 +49,7 @@ export async function openViewClient(
   return {
     operationsPerCall: changes,
     callSync: () => {
-      time.leaveOut(change);
+      time.runUntimed(change);
       view.get(0);
     },
     async [Symbol.asyncDispose]() {
@@ -64,7 +64,7 @@ function makeChanges(
   map: TangoMap<number, number>,
   { keys, changes, entry }: ViewTask,
 ): void {
-  const perEntry = entry === 'hundred-changes' ? CHANGES_AT_ONCE : 1;
+  const perEntry = entry === 'hundred-changes' ? CHANGES_PER_BATCH : 1;
   for (let first = 0; first < changes; first += perEntry) {
     if (entry === 'change') map.setSync(first % keys, first);
     else if (entry === 'transaction') {

@@ -37,7 +37,7 @@ async function runChecked(workload: Workload, trial: Trial): Promise<TinyResult>
   if (figures.count === 0) return { ...result, seconds: trial.seconds };
   assert.ok(Object.values(figures).every(Number.isFinite), JSON.stringify(figures));
   assert.is(tenths.length, Math.ceil(trial.seconds * 10));
-  const sum = tenths.reduce((all, one) => all + one, 0);
+  const sum = tenths.reduce((total, count) => total + count, 0);
   assert.ok(Math.abs(sum / trial.seconds - figures.rate_per_s) < 1e-6 * sum + 1e-6);
   const names = trial.rate === undefined ? ['latency'] : ['latency', 'service'];
   assert.equal(Object.keys(histograms).slice(0, names.length), names);
