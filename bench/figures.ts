@@ -21,7 +21,10 @@ if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.me
   process.exitCode = await measureFigures(process.argv.slice(2));
 }
 
-/** Resolves to the exit code of `tangolog bench`, or to 2 if a heading names no measurable section. */
+/**
+ * Measures the sections with the given headings, or all sections if there are no headings. Resolves to the
+ * highest exit code of `benchCommand`, or to 2 if a heading names no measurable section.
+ */
 export async function measureFigures(headings: readonly string[]): Promise<number> {
   const sections = experimentsIn(readFileSync(PAGE, 'utf8'));
   const unknown = headings.find((heading) => !sections.has(heading));
@@ -50,6 +53,7 @@ export async function measureFigures(headings: readonly string[]): Promise<numbe
   }
 }
 
+/** The part of the JSON file of `benchCommand` that this program reads: one element per experiment. */
 interface ResultsFile {
   readonly results: readonly Pick<ExperimentRun, 'results'>[];
 }

@@ -1,6 +1,7 @@
 /**
- * The `bench` command. Runs experiments in sequence and prints a table for each. Every experiment gets a
- * new process, so that it cannot warm up or disturb the next one.
+ * The part of the `bench` command that runs experiments; sweep/sweep-command.ts runs sweeps. Runs the
+ * experiments in sequence and prints a table for each. Every experiment gets a new process, so that it
+ * cannot warm up or disturb the next.
  */
 
 import { existsSync } from 'node:fs';

@@ -1,10 +1,13 @@
-/** Experiments on the two services of the Tango paper (section 6.3): TangoZK and TangoBK. */
+/**
+ * Experiments on the two services of the Tango paper (section 6.3): TangoZK, a ZooKeeper-like namespace,
+ * and TangoBK, a set of BookKeeper-like ledgers.
+ */
 import { LEDGER_ENTRIES, LEDGER_ENTRY_BYTES } from '../stores/keyed-calls.ts';
 import { NODE_CALLS } from '../stores/node-calls.ts';
 import type { Knobs } from '../workloads/workload.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
-/** Blocking calls per clock reading. A read can be nearly as cheap as reading the clock. */
+/** Blocking calls are timed in bursts, because reading the clock can cost nearly as much as a call. */
 const CALLS_PER_BURST = 16;
 /** The numbers of calls in flight. 0 selects blocking calls. */
 const windows = { quick: [0, 64], full: [0, 1, 64] };

@@ -1,4 +1,7 @@
-/** Experiments that repeatedly kill a thread under a light load and time each phase of the recovery. */
+/**
+ * Experiments that repeatedly kill a thread under load and time the recovery. The phases, such as `noticed`
+ * and `projected`, are defined at `timesOf` in workloads/failover.ts.
+ */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import { noteCoreContention } from '../harness/experiment.ts';
 import type { Knobs } from '../workloads/workload.ts';
@@ -7,8 +10,12 @@ import { pointsExperiment, type Row } from './points-experiment.ts';
 const LINKS: readonly LinkKind[] = ['mailbox', 'direct'];
 /** Appends per second: a light, steady load. */
 const RATE = 5000;
-/** One thread each for the sequencer and two storage units, and one idle thread. */
+/**
+ * The actor threads that the workload starts: one each for the sequencer and two storage units, and one
+ * that starts idle.
+ */
 const ACTOR_THREADS = 4;
+/** The outages that the Tango paper reports for the sequencer, and the CORFU paper for a storage unit. */
 const PAPER_OUTAGE_NS = { sequencer: 10e6, unit: 30e6 } as const;
 
 /** A single trial with a few hundred kills. */
@@ -106,8 +113,8 @@ export const replaceUnit = pointsExperiment({
 });
 
 /**
- * An append needs the whole chain, and a read needs one replica. Runs without kills show the machine's own
- * gaps.
+ * An append needs the whole chain, whereas a read needs only one replica. The trials without kills show the
+ * gaps that the machine itself causes.
  */
 export const unitFailure = pointsExperiment({
   name: 'unit-failure',

@@ -1,4 +1,7 @@
-/** Experiments on the log itself: appends on both links, reads and playback, each compared with a limit. */
+/**
+ * Experiments on the log itself: appends on both links, reads and playback. Most are compared with a limit.
+ * A "bare" mailbox carries records that no actor interprets (see mailboxes/bare-ring.ts).
+ */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { Histogram } from '../../shared-memory/histogram.ts';
 import { noteCoreContention } from '../harness/experiment.ts';
@@ -27,7 +30,7 @@ interface AppendLimits {
   readonly copyBytesPerSecond: number;
 }
 
-/** @param trips The round trips per round. A small number selects the rounds of a quick run. */
+/** Measures the limits of appends. `trips` is the number of mailbox round trips in each round. */
 async function measureAppendLimits(
   windows: readonly number[],
   trips: number,
@@ -43,6 +46,7 @@ async function measureAppendLimits(
 
 const LIMIT_TRIPS = { quick: 1500, full: 600_000 } as const;
 
+/** Returns the rounds in which to measure a limit. A small `count` of operations indicates a quick run. */
 function roundsOf(count: number): { readonly warmUp: number; readonly rounds: number } {
   return LIMIT_ROUNDS[count < 10_000 ? 'quick' : 'full'];
 }
@@ -131,8 +135,8 @@ export const appendThroughput = pointsExperiment({
 });
 
 /**
- * A direct append completes before its call returns, so the window only affects promises and event-loop
- * ticks.
+ * A direct append completes before its call returns, so appends never overlap. The window only changes how
+ * many promises are pending at a time, and a single window size is enough.
  */
 export const directAppendThroughput = pointsExperiment({
   name: 'direct-append-throughput',
@@ -162,7 +166,10 @@ export const directAppendThroughput = pointsExperiment({
   },
 });
 
-/** On the direct link, the client performs all three steps of an append itself. */
+/**
+ * An append has three steps: it acquires a token and writes to each of two replicas. On the mailbox link,
+ * each step is a round trip. On the direct link, the client performs the steps itself.
+ */
 export const appendLatency = pointsExperiment({
   name: 'append-latency',
   title: 'One append at a time',
@@ -241,13 +248,14 @@ export const coLocation = pointsExperiment({
   },
 });
 
-/** A read of a complete position sends no message: it only accesses shared memory. */
+/** A read of a position that every replica has stored sends no message: it only accesses shared memory. */
 export const randomRead = pointsExperiment({
   name: 'random-read',
   title: 'Reads of random positions',
   description: 'Reads of complete entries from shared memory, compared with plain copies.',
   parameters: {
     payloadBytes: { quick: [64, 4096], full: [64, 4096] },
+    /** The number of entries for each element of `payloadBytes`. */
     entries: { quick: [1000, 100], full: [1_500_000, 48_000] },
     copies: { quick: 2000, full: 500_000 },
   },

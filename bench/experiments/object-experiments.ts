@@ -1,4 +1,4 @@
-/** Experiments in which several threads read and write one object, compared with other stores. */
+/** Experiments in which one or more threads read and write an object, most compared with other stores. */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { type MeasuredPoint, pointsExperiment, type Row } from './points-experim
 
 /** A target rate that no thread reaches, so the writer runs at full speed. */
 const UNLIMITED_RATE = 1e9;
-/** Reads per clock reading. A read can be as cheap as reading the clock. */
+/** Reads are timed in bursts, because reading the clock can cost as much as a read. */
 const READS_PER_BURST = 64;
 
 const pointOn = (knobs: Knobs): MeasuredPoint => ({ workload: 'objects', knobs });
@@ -27,7 +27,7 @@ function filePeers(knobs: Knobs, sqliteKnobs: Knobs = {}): Record<string, Measur
   };
 }
 
-/** Every get is linearizable, in the peers as well. */
+/** Every get sees all writes that completed before it, in the peers as well. */
 export const objectGet = pointsExperiment({
   name: 'object-get',
   title: 'Linearizable reads of a view',
@@ -68,7 +68,10 @@ export const objectGet = pointsExperiment({
   },
 });
 
-/** The sets of one event-loop tick are awaited together. lmdb and SQLite run them as one transaction. */
+/**
+ * A blind set writes a key without reading it. The sets of one event-loop tick (`setsPerTurn`) are awaited
+ * together. lmdb and SQLite run them as one transaction.
+ */
 export const objectSet = pointsExperiment({
   name: 'object-set',
   title: 'Blind sets',
@@ -81,7 +84,7 @@ export const objectSet = pointsExperiment({
   rows({ keys, links, setsPerTurn: burstSizes }) {
     return burstSizes.flatMap((setsPerTurn) => {
       const sets = { keys, writeRatio: 1, burst: setsPerTurn, call: 'promise' };
-      // Each burst ends with one get.
+      // Each burst ends with one get, which the factor `share` excludes from the rate.
       const share = setsPerTurn / (setsPerTurn + 1);
       const thenGet = { ...sets, burst: setsPerTurn + 1, writeRatio: share };
       return links.flatMap((link): Row[] => {
@@ -102,7 +105,10 @@ export const objectSet = pointsExperiment({
 });
 
 const LOOP_KEYS = 1000;
-/** The point of each loop. Gets and sets run in bursts, so that reading the clock costs nothing. */
+/**
+ * The workload point for each loop. `turn` makes async sets and awaits them together, once per event-loop
+ * tick. Gets and sets run in bursts, so that the cost of reading the clock is negligible.
+ */
 const LOOPS = {
   get: pointOn({ writeRatio: 0, burst: LOOP_KEYS }),
   setSync: pointOn({ writeRatio: 1, burst: LOOP_KEYS }),
@@ -140,6 +146,7 @@ export const durableSet = pointsExperiment({
   description: 'Durable sets, compared with lmdb, SQLite and the raw disk.',
   parameters: {
     keys: { quick: 1000, full: 100_000 },
+    /** The numbers of sets in flight. */
     underWay: { quick: [1, 64], full: [1, 64, 1024] },
     syncs: { quick: 10, full: 1000 },
   },
@@ -158,6 +165,7 @@ export const durableSet = pointsExperiment({
           ...pointOn(knobs),
           // SQLite has only blocking calls, so its window is always 1.
           peers: filePeers(knobs, { window: 1 }),
+          // The syncs per second of the raw disk, times the sets that tangolog flushed per sync.
           limit: ({ rate_per_s, syncs_per_s, sync_bytes }) =>
             (measureSyncs(Math.ceil(sync_bytes), syncs) * rate_per_s) / syncs_per_s,
         };
@@ -246,6 +254,8 @@ export const objectViews = pointsExperiment({
       const readerKnobs = { clients: views, writeRatio: 0, writesPerSecond: UNLIMITED_RATE };
       const writer = { ...pointOn({ ...sets, ...readerKnobs }), figure: 'writes_per_s' };
       return [
+        // `rate` paces the readers: at most one burst in the trial, or one burst per reader and
+        // millisecond.
         { ...idleViews, ...writer, rate: 1 },
         { name: 'set, views read', ...base, ...writer, rate: 1000 * burst * views },
       ];
@@ -306,6 +316,11 @@ const READ_WINDOWS = [0, 64];
 const WRITES = { writeRatio: 1 };
 const READS = { writeRatio: 0 };
 
+/**
+ * The cases by result name. In 'queue: push, shift', one thread pushes and shifts in turn. In 'queue: push
+ * and take', one thread pushes while another shifts. In 'lock: handed on' and 'counter: add, both', two
+ * threads use the same object.
+ */
 const CASES: Readonly<Record<string, ObjectCase>> = {
   'set: add, delete': { object: 'set', knobs: WRITES, windows: ALL_WINDOWS },
   'set: has': { object: 'set', knobs: READS, windows: READ_WINDOWS },

@@ -1,6 +1,7 @@
 /**
  * Builds an experiment from points of workloads. Each result row is one point, optionally with peer points.
  * The points are measured as in a sweep: every trial has its own process, and the points are interleaved.
+ * The exception is a smoke test (see `MEASURED_SECONDS_MIN`).
  *
  *   rows ──▶ distinct points ──▶ trial, trial, trial … ──▶ one result per row
  */
@@ -29,11 +30,11 @@ type Metrics = TrialResult['figures'];
 
 export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, MeasuredPoint {
   /**
-   * The metric to report, by its name in results.csv. Defaults to the rate, or to latency if the unit is
-   * `ns`.
+   * The metric to report, by its name in `TrialResult.figures`. Defaults to the rate or, if the unit is
+   * `ns`, to the percentiles of `histogram`.
    */
   readonly figure?: string;
-  /** The histogram to report if the unit is `ns`. Defaults to `latency`. */
+  /** The histogram to report if the unit is `ns` and there is no `figure`. Defaults to `latency`. */
   readonly histogram?: string;
   /** The metric is multiplied by this factor. */
   readonly factor?: number;
@@ -46,7 +47,7 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Measu
   readonly peers?: Readonly<Record<string, MeasuredPoint>>;
 }
 
-/** The parameters that all these experiments have in addition to their own. */
+/** The parameters that every such experiment has. An experiment may override them and add its own. */
 const TRIALS = {
   /** The duration of a trial. */
   seconds: { quick: 0.03, full: 0.5 },
@@ -62,11 +63,12 @@ export interface RowsPlan<P extends ExperimentParameters> extends Omit<Experimen
 }
 
 /**
- * A single trial shorter than this is only a smoke test. It runs in this process, because starting a new
- * process would take longer than the trial.
+ * An experiment with one repeat and shorter trials than this is only a smoke test. Its trials run in this
+ * process, because starting a new process would take longer than a trial.
  */
 const MEASURED_SECONDS_MIN = 1;
 const QUICK_WARM_UP_MS = 5;
+/** A smoke trial without a result is repeated for longer, up to this duration. */
 const QUICK_SECONDS_MAX = 10;
 const INTERRUPTS = ['SIGINT', 'SIGTERM'] as const;
 const SEED_LIMIT = 2 ** 32;

@@ -81,7 +81,7 @@ export const objectThreads = pointsExperiment({
   parameters: { threads: { quick: [1, 2], full: [1, 2, 4, 8, 16] } },
   async rows({ threads }, report) {
     const cores = availableParallelism();
-    // Always measure two threads, because their interference shows on one core as well.
+    // Measure at least two threads, because they interfere with each other even on a single core.
     const threadCounts = threads.filter((number) => number <= Math.max(2, cores));
     const coreToCoreNs = Math.round(await measureCoreToCore());
     const latency = { name: 'from one core to another', unit: 'ns', parameters: {} };
@@ -104,7 +104,7 @@ export const objectThreads = pointsExperiment({
   },
 });
 
-/** Measures cold code, because most processes and threads exit before V8 has optimized theirs. */
+/** Measures cold code, because short-lived processes and threads exit before V8 has optimized their code. */
 export const firstCalls = pointsExperiment({
   name: 'first-calls',
   title: 'The first second',

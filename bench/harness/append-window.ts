@@ -19,7 +19,10 @@ export interface AppendPlan {
   readonly payload: Uint8Array;
   /** Append i belongs to all streams in `streams[i % streams.length]`. By default it belongs to no stream. */
   readonly streams?: readonly (readonly number[])[];
-  /** Trim the decided prefix whenever this many positions are untrimmed. By default, never trim. */
+  /**
+   * Trim the decided prefix when at least this many positions are untrimmed, or when the log is full. By
+   * default, the log is never trimmed.
+   */
   readonly trimEvery?: number;
 }
 
@@ -28,7 +31,10 @@ interface LinkedClient {
   readonly client: LogClient;
 }
 
-/** Blocks until `count` appends are on every replica. Throws the first error of an append. */
+/**
+ * Blocks until `count` appends are on every replica. Throws the first error of an append or a trim. If
+ * `trimEvery` is set, an append that finds the log full is retried instead.
+ */
 export function appendAll({ link, client }: LinkedClient, plan: AppendPlan): void {
   const appends = new AppendWindow(client, plan);
   do {
@@ -52,7 +58,10 @@ export function isTrimDue({ memory }: LogClient, trimEvery: number): boolean {
   return memory.sequencer.tail() - memory.sequencer.trimMark() >= trimEvery;
 }
 
-/** Serves as the completion of all appends, so that nothing is allocated per append. */
+/**
+ * The appends in flight. The window itself is the `Completion` callback of every append, so that no
+ * callback is allocated per append.
+ */
 class AppendWindow implements Completion<number> {
   error: unknown;
   readonly #client: LogClient;
@@ -88,7 +97,8 @@ class AppendWindow implements Completion<number> {
 
   /** Starts appends until the window is full. */
   fillWindow(): void {
-    // A direct append completes before it returns. Let the running loop continue instead of recursing.
+    // A direct append completes before it returns, so done() calls this method from within the loop below.
+    // Let that loop continue instead of recursing.
     if (this.#isStarting || this.#isWaitingForSpace) return;
     this.#isStarting = true;
     const { count, window } = this.#plan;
@@ -115,6 +125,7 @@ class AppendWindow implements Completion<number> {
 
   /** Trims and pauses, which slows the client to the rate at which the units reclaim space. */
   #waitForSpace(): void {
+    // The failed append will be started again.
     this.#started--;
     if (this.#isWaitingForSpace) return;
     this.#isWaitingForSpace = true;

@@ -7,9 +7,13 @@ import { repair } from '../../runtime/recovery/repair.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 
+/** How long disposal waits for operations that are still in flight. */
 const DRAIN_MS_MAX = 5000;
 
-/** A log client with its internals exposed. The caller can use callbacks and drive the link manually. */
+/**
+ * A log client with its internals exposed. The caller can use callbacks instead of promises, and can call
+ * `link.drive()`, which blocks and processes replies until a condition holds.
+ */
 export interface AttachedLink extends AsyncDisposable {
   readonly link: MailboxLink;
   readonly client: LogClient;

@@ -1,6 +1,6 @@
 /**
  * Opens a log for experiments, with a second client on the calling thread. That client's internals are
- * exposed, so the caller can use callbacks, send single requests and drive the link manually.
+ * exposed, so the caller can use callbacks, send single requests and block until they complete.
  *
  *   calling thread ── tango.log ─────────▶ ┐
  *        └──────────── link · client ────▶ ┴ actor thread
@@ -19,9 +19,12 @@ import { type AttachedLink, attachLink } from './attached-link.ts';
 export const MIB = 2 ** 20;
 /** The bytes per storage unit that a continuously trimmed log accumulates between two trims. */
 const TRIM_BYTES = 4 * MIB;
-/** A small log is trimmed at least this many times per capacity. */
+/** A small log is trimmed more often: at least this many times while its capacity is appended once. */
 const TRIMS_PER_LOG = 8;
-/** The fraction of a log that a read experiment fills. The rest is reserved for the log's own entries. */
+/**
+ * The largest fraction of a log that `fillLog` fills. The rest is headroom for internal entries, such as
+ * the checkpoints of the sequencer's stream state.
+ */
 const FILLED_SHARE = 0.75;
 
 export interface BenchLog extends AttachedLink {
@@ -51,8 +54,8 @@ export async function openBenchLog(options: OpenOptions): Promise<BenchLog> {
 }
 
 /**
- * Returns how many entries of this size `log.append` can put into a chain. An unlimited log counts as 256
- * MiB.
+ * Returns how many entries `log.append` can put into one chain, if each has this payload size and belongs
+ * to `streams` streams. A log without a size limit is treated as 256 MiB.
  */
 export function entriesMax(client: LogClient, payloadBytes: number, streams = 0): number {
   const { memory, space } = client;
@@ -84,9 +87,9 @@ export function roundRobin(streams: readonly number[]): number[][] {
 }
 
 /**
- * Fills an empty log to three quarters, or with `limit` entries if that is less, and returns the number n
- * of entries. Afterwards positions 0 … n - 1 are complete; some of them hold the log's own entries. Entry i
- * belongs to `streams[i % streams.length]`, or to no stream if `streams` is empty. Blocks.
+ * Appends n entries to an empty log and returns n. Blocks. n is `limit`, or three quarters of `entriesMax`
+ * if that is less. Append i belongs to `streams[i % streams.length]`, or to no stream if `streams` is
+ * empty. Internal entries may be interleaved, so append i is not always at position i.
  */
 export function fillLog(
   bench: AttachedLink,

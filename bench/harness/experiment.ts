@@ -29,7 +29,10 @@ export interface Result {
   /** For example `records/s` or `ns`. */
   readonly unit: string;
   readonly value: number;
-  /** The best value that this machine could reach (see limits.ts), in the same unit. */
+  /**
+   * A reference value in the same unit: usually the best that this machine could reach (see limits.ts),
+   * otherwise a target rate or a result from the papers.
+   */
   readonly limit?: number;
   /** `value / limit`. Filled in automatically if there is a limit. */
   readonly ratio?: number;
@@ -39,7 +42,10 @@ export interface Result {
   readonly details?: Readonly<Record<string, number>>;
   /** The unit of `details` if `value` is a ratio of them. Defaults to `unit`. */
   readonly detailsUnit?: string;
-  /** The values of other stores for the same operation in this run, by name and in the same unit. */
+  /**
+   * Values for comparison from the same run, by name and in the same unit. They come from other stores, or
+   * from a control such as the same load without a failure.
+   */
   readonly peers?: Readonly<Record<string, number>>;
 }
 
@@ -51,7 +57,7 @@ export interface Report {
 }
 
 export interface Experiment<P extends Parameters = Parameters> {
-  /** The name on the command line. For a `*.bench.ts` file, it must match the file's name. */
+  /** The name on the command line. An experiment in the file `x.bench.ts` must be named `x`. */
   readonly name: string;
   readonly title: string;
   readonly description: string;

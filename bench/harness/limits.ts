@@ -1,6 +1,6 @@
 /**
- * Measures the raw speed of this machine. Comparing a result with such a limit shows how much could be
- * gained.
+ * Measures the raw speed of this machine. These measurements serve as the `limit` of results, which shows
+ * how much an optimization could gain at most.
  */
 
 import { allocateUnit, UnitMemory, unitSizes } from '../../shared-memory/unit-memory.ts';
@@ -71,7 +71,10 @@ export interface CopyPlan {
   readonly order?: Int32Array;
 }
 
-/** Resolves to the pieces copied per second from a SharedArrayBuffer in the best round. Allocates nothing. */
+/**
+ * Copies pieces of a SharedArrayBuffer to one fixed offset, and resolves to the pieces per second in the
+ * best round. The timed loop allocates nothing.
+ */
 export async function measurePieceCopies(
   { pieceBytes, pieces, order }: CopyPlan,
   rounds: Rounds,

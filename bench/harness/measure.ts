@@ -6,7 +6,10 @@ import { type Histogram, newHistogram, recordMs } from '../../shared-memory/hist
 import type { ParameterValue, Result } from './experiment.ts';
 
 const NANOSECONDS_PER_MS = 1e6;
-/** The reported percentiles, each with the sample count that puts ten samples above it. */
+/**
+ * The reported percentiles: the name, the percent, and the minimum number of samples. That minimum leaves
+ * ten samples above the percentile.
+ */
 const PERCENTILES = [
   ['p50', 50, 20],
   ['p90', 90, 100],
@@ -98,8 +101,8 @@ export async function recordWarm(
 }
 
 /**
- * Returns the percentiles that `count` samples support, by names such as `p99.9`. Higher ones would be
- * noise.
+ * Returns the percentiles for which `count` samples are enough, by names such as `p99.9`. Higher
+ * percentiles would be noise.
  */
 export function percentilesOf(
   count: number,

@@ -1,4 +1,7 @@
-/** A controlled thread with a single method, which executes an order and returns its answer. */
+/**
+ * A worker thread that executes requests, called orders, and returns an answer for each. It is a
+ * `ControlledThread` whose only method is `run`.
+ */
 import { ControlledThread, serveControl } from '../../cli/run/controlled-thread.ts';
 
 /** The worker's side: holds what the thread has opened, and executes orders. */

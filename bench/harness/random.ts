@@ -1,12 +1,18 @@
 /** Seeded random numbers and key distributions, so that every run makes the same choices. */
 
-/** `strings` is uniform, and `keyAt` converts each key to a string. */
+/**
+ * How keys are chosen. `zipf` is skewed towards low keys. `strings` is like `uniform`, but `keyAt` converts
+ * each key to a string.
+ */
 export type Distribution = 'uniform' | 'zipf' | 'strings';
 
 const UINT32_LIMIT = 2 ** 32;
 /** Scrambles the seed: xorshift is stuck at 0, and nearby seeds would start with similar numbers. */
 const SEED_MULTIPLIER = 0x9e37_79b1;
-/** The exponent of YCSB. Among 10,000 keys, key 0 gets about a tenth of the load. */
+/**
+ * The exponent that the Yahoo! Cloud Serving Benchmark (YCSB) uses. Among 10,000 keys, key 0 gets about a
+ * tenth of the load.
+ */
 const ZIPF_EXPONENT = 0.99;
 
 /** Returns a generator of numbers in [0, 1). Give each client a different non-negative `seed`. */
@@ -31,7 +37,10 @@ export function keysOf(distribution: Distribution, keys: number, seed: number): 
 /** The string keys by index. They are cached, because building a string costs more than a read. */
 const textKeys: string[] = [];
 
-/** Returns the key that a store receives for `index`. A string key is typed as a number, like all keys. */
+/**
+ * Returns the key that a store receives for `index`. A string key is cast to `number`, so that the
+ * interfaces of the stores need only one key type.
+ */
 export function keyAt(distribution: Distribution, index: number): number {
   if (distribution !== 'strings') return index;
   textKeys[index] ??= `key${index}`;

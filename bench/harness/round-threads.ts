@@ -1,6 +1,6 @@
 /**
- * A group of threads that work in rounds. In each round, every thread executes one order, and the round is
- * over when the last thread has answered. By default, an answer is a count of operations.
+ * A group of threads that work in rounds. In each round, a thread executes at most one order, and the round
+ * ends when the last order is answered. By default, an answer is a count of operations.
  */
 import { type Rate, type Rounds, spreadOf } from './measure.ts';
 import { OrderThread } from './order-thread.ts';
@@ -28,7 +28,10 @@ export class RoundThreads<Order, Answer = number> implements AsyncDisposable {
     }
   }
 
-  /** Sends `orders[i]` to thread i and resolves to the answers. Rejects with the first error of a thread. */
+  /**
+   * Sends `orders[i]` to thread i and resolves to the answers. Threads without an order stay idle. Rejects
+   * with the first error of a thread.
+   */
   async ask(orders: readonly Order[]): Promise<Answer[]> {
     this.#isBusy = true;
     const answers = await Promise.all(orders.map((order, i) => this.#threads[i].run(order)));

@@ -3,7 +3,10 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-/** Resolves to an empty object if the code is not in a checkout. */
+/**
+ * Resolves to the HEAD of the git repository that contains this file, or to an empty object if there is no
+ * such repository or git is not installed.
+ */
 export async function commitOfSource(): Promise<{ commit?: string }> {
   const cwd = fileURLToPath(new URL('.', import.meta.url));
   try {

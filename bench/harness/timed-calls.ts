@@ -1,11 +1,13 @@
-/** Loops that call a function for a given time. Every loop makes at least one call. */
+/**
+ * Loops that call a function for a given time. Every loop makes at least one call, unless `callsMax` is 0.
+ */
 
-/** Blocking calls per clock reading. A call can be as cheap as reading the clock. */
+/** The number of blocking calls between two readings of the clock, which can cost as much as a call. */
 const CALLS_PER_CLOCK_READ = 16;
 
 export interface CallsPlan {
   readonly ms: number;
-  /** The number of calls in flight. Defaults to 1. */
+  /** The number of calls in flight. Defaults to 1. `callForSync` ignores it. */
   readonly window?: number;
   /** The maximum number of calls. By default, only the time limits them. */
   readonly callsMax?: number;

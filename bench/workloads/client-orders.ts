@@ -6,16 +6,22 @@ import type { RecordPlan } from './load-record.ts';
 /** The `workerData` of a client thread. */
 export type ClientData = ClientTask & {
   readonly plan: RecordPlan;
+  /** The buffer of the `LoadRecord` in which the client records its operations. */
   readonly record: SharedArrayBuffer;
 };
 
+/** Orders a client to run one load. */
 export interface LoadOrder {
-  /** The start of the load on the process's clock. If absent, the load starts immediately. */
+  /** The start of the load on the clock of `processMs()`. If absent, the load starts immediately. */
   readonly startMs?: number;
-  /** For a client that replaces a killed client: the time from which the scheduled calls are its own. */
+  /**
+   * For a client that replaces a killed client: the time at which its predecessor died. A paced client
+   * schedules its calls from this time on. Defaults to `startMs`.
+   */
   readonly beginMs?: number;
   /** The duration of the load, measured from `startMs`. */
   readonly ms: number;
+  /** The number of calls in flight. */
   readonly window: number;
   /** The client's share of the target rate. If absent, the client runs at full speed. */
   readonly share?: RateShare | undefined;

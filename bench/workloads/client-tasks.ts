@@ -24,7 +24,8 @@ export type ClientTask =
 /** Opens a client in the calling thread. `time` is the clock of its load. */
 export async function openClient(task: ClientTask, time: ThreadTime): Promise<LoadClient> {
   switch (task.kind) {
-    // These clients are imported lazily, because they use the log's internal modules, which load slowly.
+    // The append and fill clients are imported lazily, because they use the log's internal modules, which
+    // load slowly.
     case 'append':
       return (await import('./clients/append-client.ts')).openAppendClient(task);
     case 'read':

@@ -1,4 +1,7 @@
-/** The client threads of a trial, together with the records of their operations. */
+/**
+ * The client threads of a trial, together with the records of their operations. The initial clients form a
+ * group that runs each load together. Further clients can join, and are controlled individually.
+ */
 import { extname } from 'node:path';
 import { OrderThread } from '../harness/order-thread.ts';
 import { RoundThreads } from '../harness/round-threads.ts';

@@ -21,6 +21,7 @@ async function open(data: ClientData): Promise<OrderHandler<LoadOrder, ClientAns
     const beginMs = order.beginMs === undefined ? startMs : order.beginMs - offsetMs;
     const pace = share && paceOf(share, beginMs, client.operationsPerCall);
     record.begin(startMs);
+    // Discard the counts from before this load.
     client.takeCounts?.();
     await time.wait(startMs, false);
     await runLoad(client, { endMs: startMs + ms, window, pace }, record, time);

@@ -1,7 +1,8 @@
 /**
- * Kills threads one at a time during a load, and records the phases of each recovery:
+ * Kills threads one at a time during a load, and records when each phase of the recovery ends:
  *
- *   kill() ── noticed ──▶ next projection ── projected ──▶ chains complete again ── whole
+ *   kill() ──▶ thread has exited ──▶ next projection installed ──▶ chain rebuilt on a spare
+ *   atMs       exitedMs              installedMs                   rebuiltMs
  */
 import { setTimeout } from 'node:timers/promises';
 import type { LogMemory } from '../../actors/log-memory.ts';
@@ -20,7 +21,10 @@ import type { ClientTask } from './client-tasks.ts';
 import type { ClientThread, ClientThreads } from './client-threads.ts';
 import { numberOf, wordOf } from './knobs.ts';
 
-/** What to kill. With `handover`, a new sequencer takes over and no thread dies. */
+/**
+ * What to kill. With `handover`, a new sequencer takes over and no thread dies. With `none`, nothing
+ * happens, which serves as a control.
+ */
 export const VICTIMS = ['sequencer', 'unit', 'client', 'none', 'handover'] as const;
 export type Victim = (typeof VICTIMS)[number];
 
@@ -28,14 +32,17 @@ const REPAIR_TIMEOUT_MS = 10_000;
 /** Poll with a timer instead of spinning, to leave the cores to the threads that repair the log. */
 const POLL_MS = 1;
 
-/** The phases of one failure, in milliseconds since the start of the load. */
+/**
+ * The times of one failure, in milliseconds since the start of the load. For the victims `client` and
+ * `none`, only `atMs` is set.
+ */
 export interface Death {
   readonly atMs: number;
   /** When the thread had exited. Not set for a handover, whose phases count from `atMs`. */
   exitedMs?: number;
   /** When the next projection was installed. */
   installedMs?: number;
-  /** When a spare had completed the chain of the killed unit. */
+  /** When a spare had copied all entries of the killed unit. Set only for the victim `unit`. */
   rebuiltMs?: number;
   /** The rate at which the spare copied entries. */
   copiedPerSecond?: number;
@@ -71,11 +78,12 @@ export class Deaths {
     return this.#victim === 'none' ? undefined : `${this.#victim} killed`;
   }
 
-  /** Starts the next client to be killed. The first one starts before the load. */
+  /** If the victim is a client, starts the next client to be killed. The first starts before the load. */
   async prepare(threads: ClientThreads): Promise<void> {
     if (this.#victimTask !== undefined) this.#victimClient = await threads.join(this.#victimTask);
   }
 
+  /** Injects failures until the load ends. Before each failure, waits for the log to recover. */
   async run(threads: ClientThreads, startMs: number): Promise<void> {
     const everyMs = numberOf(this.#trial.point, 'killEveryMs');
     const endMs = startMs + this.#trial.seconds * 1000;
@@ -140,7 +148,10 @@ async function until(isReached: () => boolean): Promise<void> {
   }
 }
 
-/** Waits until the spare has the dead unit's entries, and resolves to the entries copied per second. */
+/**
+ * Waits until the spare has the dead unit's entries, and resolves to the entries copied per second, or to 0
+ * if there is nothing to copy. `epoch` is the epoch before the failure.
+ */
 async function measureRebuild(memory: LogMemory, epoch: number): Promise<number> {
   const read = () => memory.layoutStore.read(epoch + 1);
   await until(() => read() !== undefined);
@@ -149,7 +160,7 @@ async function measureRebuild(memory: LogMemory, epoch: number): Promise<number>
   if (rebuild === undefined) return 0;
   const { slots } = memory.unit(rebuild.unit);
   const from = Math.max(rebuild.from, memory.unit(rebuild.source).slots.watermark());
-  // Wait for the copy to start. The housekeeper checks for one ten times per second.
+  // Wait for the copy to start. The housekeeper checks for entries to copy ten times per second.
   await until(
     () => slots.stateOf(from) !== SlotOutcome.UNWRITTEN || describeShortChain(memory) === undefined,
   );

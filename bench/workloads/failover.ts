@@ -6,7 +6,8 @@
  *                           ·· gap ··                   ·· gap ·
  *
  * The victim is a thread that hosts only the sequencer or only one storage unit, or a client thread, which
- * is then replaced. With `none`, the same schedule runs without kills and shows the machine's own gaps.
+ * is then replaced. With `handover`, the sequencer is replaced without a kill. With `none`, the same
+ * schedule runs without failures and shows the gaps that the machine itself causes.
  */
 
 import { UsageError } from '../../cli/text/option-values.ts';
@@ -57,10 +58,11 @@ const KNOBS: readonly KnobDefinition[] = [
   },
 ];
 
-/** The resolution of the timeline. A gap is accurate to two intervals. */
+/** Completed operations are counted in intervals of this length. A gap is accurate to two intervals. */
 const INTERVAL_MS = 0.1;
+/** The length of one row of the timeline. */
 const ROW_MS = 5;
-/** Threads in addition to one per storage unit: one for the sequencer and one that is idle. */
+/** Actor threads in addition to one per storage unit: one for the sequencer and one that starts idle. */
 const EXTRA_ACTOR_THREADS = 2;
 const TRANSACTION = {
   reads: 3,
@@ -74,7 +76,7 @@ const TRANSACTION = {
 
 export const failover: Workload = {
   name: 'failover',
-  summary: 'append or transact while threads are killed',
+  summary: 'append, read or transact while threads are killed',
   knobs: KNOBS,
   check(point) {
     knob.checkKnobs(point, KNOBS);
@@ -124,6 +126,7 @@ export const failover: Workload = {
       },
       intervalMs: INTERVAL_MS,
       timeline: timelineOf(measured.ended, deaths),
+      // The copy rates are not times, so they get no histogram.
       times: { ...times, copied: [] },
       notes: [
         `A gap is the longest time in which no operation completed, accurate to ${2 * INTERVAL_MS} ms.`,
@@ -167,9 +170,14 @@ function taskOf(point: Point, { tango }: BenchLog, client: number): ClientTask {
 const OPERATIONS = { append: 'appends', read: 'reads', transaction: 'transactions' } as const;
 
 /**
- * Returns the duration of each phase for all failures, in milliseconds, and the copy rates. `noticed` ends
- * when the thread has exited, `projected` when the next projection is installed, `resumed` when the first
- * operation completes after that, and `whole` when the chain has all its replicas again.
+ * Returns these lists, with one element per failure that has the value. Times are in milliseconds.
+ *
+ *   gap         the longest time without a completed operation, up to the next failure
+ *   noticed     from the kill until the thread has exited
+ *   projected   from the exit, or the start of a handover, until the next projection is installed
+ *   resumed     from the installation until the next operation completes
+ *   whole       from the installation until the chain has all its replicas again
+ *   copied      the entries per second that the spare copied
  */
 function timesOf(completedCounts: readonly number[], deaths: readonly Death[]) {
   const phases = deaths.map((death, i) => {

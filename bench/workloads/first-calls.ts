@@ -7,7 +7,7 @@ import type { TransactionLocation } from './clients/transaction-client.ts';
 import { TENTH_OF_SECOND_MS } from './measure-load.ts';
 
 export interface FirstCallsTask {
-  /** If undefined, the thread opens its own log, as the first lines of a program would. */
+  /** The store to connect to. If undefined, the thread opens its own log, as a new program would. */
   readonly location: TransactionLocation | undefined;
   readonly operation: 'set' | 'transaction';
   readonly keys: number;

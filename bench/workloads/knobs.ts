@@ -57,13 +57,16 @@ export const link: KnobDefinition = {
 
 export const logBytes: KnobDefinition = {
   name: 'logBytes',
-  description: 'memory of a storage unit',
+  description: 'size limit of the log, per chain of storage units',
   defaultValue: 64 * MIB,
   values: { min: MIB, max: 2048 * MIB },
   isBytes: true,
 };
 
-/** With `later`, an operation completes first and is flushed to disk afterwards. */
+/**
+ * Where the data is when an operation completes. With `later`, it is in memory and is flushed to disk
+ * afterwards.
+ */
 export type Durability = 'memory' | 'disk' | 'later';
 
 export const durability: KnobDefinition = {
@@ -78,7 +81,7 @@ export type Call = (typeof CALLS)[number];
 
 export const call: KnobDefinition = {
   name: 'call',
-  description: 'the call style; usual: blocking if the window is 1, otherwise a promise',
+  description: 'the call style; usual: blocking if the window is 1 and the store can block',
   defaultValue: 'usual',
   values: CALLS,
 };

@@ -1,7 +1,10 @@
 /**
  * Records the operations of one client in shared memory, so that the data survives if its thread is killed:
  *
- *   | latency: one count per bucket | service time: the same | completed operations per interval |
+ *   | latency: one count per bucket | service time: likewise | completed operations per interval |
+ *
+ * The service time of a call runs from its actual start. In a paced load, the latency runs from its scheduled
+ * start. In an unpaced load the two are equal, and only the latency is recorded.
  *
  * The buckets match an HdrHistogram with three significant digits, so the conversion is lossless. Recording
  * costs about 5 ns, and reading the clock 40 to 100 ns (Node 20). `recordValue` of hdr-histogram-js is not

@@ -3,8 +3,8 @@
  *
  *   unpaced   `window` calls are in flight, and each completed call starts the next one.
  *   paced     Calls are scheduled at equal intervals. A call starts on schedule, or as soon as fewer than
- *             `window` calls are in flight, and is never skipped. Latency is measured from the scheduled
- *             start, so it includes the wait for earlier calls.
+ *             `window` calls are in flight. Late calls are not skipped, unless the load ends first.
+ *             Latency is measured from the scheduled start, so it includes the wait for earlier calls.
  */
 import type { LoadRecord } from './load-record.ts';
 
@@ -15,7 +15,10 @@ export interface LoadClient extends AsyncDisposable {
   readonly call?: (() => Promise<unknown>) | undefined;
   /** The number of operations that one call performs. Defaults to 1. */
   readonly operationsPerCall?: number;
-  /** Returns and resets the client's own counters, which are summed over all clients. */
+  /**
+   * Returns and resets the client's own counters, such as the attempts of transactions. The trial sums them
+   * over all clients.
+   */
   takeCounts?(): Counts;
 }
 
@@ -50,7 +53,10 @@ export interface LoadTime {
   now(): number;
   /** Yields to the event loop. */
   yieldToEventLoop(): Promise<void>;
-  /** Resolves at `untilMs` or later. If `blocks` is true, nothing is in flight and the thread may sleep. */
+  /**
+   * Resolves at `untilMs` or later. Pass true for `blocks` only if no call is in flight, because the wait
+   * may then block the event loop.
+   */
   wait(untilMs: number, blocks: boolean): Promise<void>;
 }
 

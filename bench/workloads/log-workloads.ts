@@ -31,7 +31,7 @@ const interleavedStreams: KnobDefinition = {
   values: { min: 1, max: 1024 },
 };
 
-/** Corresponds to the paper's choice of running storage units on the clients' machines or separately. */
+/** Determines whether the sequencer and the storage units share threads or have a thread each. */
 const actorThreads: KnobDefinition = {
   name: 'actorThreads',
   description: 'threads that host the sequencer and the storage units; 0 selects the default',
@@ -56,15 +56,21 @@ const APPEND_KNOBS = [
   knob.link,
   knob.logBytes,
   knob.durability,
-  { ...knob.call, values: [...CALLS, 'callback'] },
+  {
+    ...knob.call,
+    description:
+      'the call style; usual: blocking if the window is 1; callback: the internal client',
+    values: [...CALLS, 'callback'],
+  },
   actorThreads,
 ];
 
 /**
- * The clients trim the log as they go, 4 MiB per storage unit at a time, within the time of an append. On
- * two cores, the median of 200 trims is as follows. With entries of 64 B, a trim takes 0.8 ms once per
- * 37,000 appends, or 2 % of the time. With 4 KiB, it takes 0.2 ms once per 1,000 appends, or 13 % of the
- * time, which is visible in the p99.9.
+ * The clients trim the log as they go, up to 4 MiB per storage unit at a time, and a trim counts towards
+ * the latency of the append before it. Measured on two cores, as the median of 200 trims:
+ *
+ *   entries of 64 B    0.8 ms once per 37,000 appends, or 2 % of the time
+ *   entries of 4 KiB   0.2 ms once per 1,000 appends, or 13 % of the time, which shows in the p99.9
  */
 export const append: Workload = {
   name: 'append',
@@ -127,7 +133,7 @@ export const read: Workload = {
   check(point) {
     knob.checkKnobs(point, READ_KNOBS);
     checkLogOptions(point, logOptions(point));
-    logBytesFor(point, 0);
+    logBytesFor(point, 0); // Throws if the entries do not fit.
   },
   async run(trial, warmUpMs) {
     const { point } = trial;
@@ -142,7 +148,7 @@ export const read: Workload = {
 };
 
 const FILL_KNOBS = [knob.clients, knob.replicas, knob.units, knob.link];
-/** A fill delay so long that the log leaves all holes to the clients. */
+/** A `holeFillMs` so long that the housekeeper leaves all holes to the clients. */
 const NO_FILLING_MS = 3_600_000;
 
 export const fill: Workload = {
@@ -185,7 +191,7 @@ export const playback: Workload = {
   check(point) {
     knob.checkKnobs(point, PLAYBACK_KNOBS);
     checkLogOptions(point, logOptions(point));
-    logBytesFor(point, 1);
+    logBytesFor(point, 1); // Throws if the entries do not fit.
     const entries = numberOf(point, 'entries');
     const streams = numberOf(point, 'streams');
     if (entries >= streams) return;

@@ -7,13 +7,19 @@ import { ClientThreads } from './client-threads.ts';
 import { emptyTotals, type LoadTotals } from './load-record.ts';
 
 /**
+ * The default warm-up runs rounds of `roundMs` until every client has completed `operations` operations,
+ * but at most `rounds` rounds.
+ *
  * The median time of a call falls to a tenth within a thread's first 10,000 to 20,000 calls and is stable
- * afterwards, because V8 has then optimized the code (appendSync, setSync and transactSync in memory). An
- * idle machine gets there in the first round. A slow store may not get there in ten rounds, or 3 s, but its
- * speed does not depend on optimization.
+ * afterwards, because V8 has then optimized the code (measured with appendSync, setSync and transactSync in
+ * memory). On an idle machine, these calls need only one round. A slow store may not reach the count in ten
+ * rounds, but its speed hardly depends on V8's optimization.
  */
 const WARM_UP = { operations: 20_000, roundMs: 300, rounds: 10 } as const;
-/** A short paced load follows the full-speed warm-up, so that leftover background work can finish. */
+/**
+ * If the trial has a target rate, a paced load of this length follows the full-speed warm-up, so that
+ * leftover background work can finish.
+ */
 const SETTLE_MS = 100;
 /** The lead time for every thread to receive its order. */
 const START_DELAY_MS = 5;
@@ -26,7 +32,7 @@ export interface LoadSetup {
   /** The number of clients that share the target rate. Defaults to the number of tasks. */
   readonly clients?: number;
   readonly window: number;
-  /** The duration of the warm-up. By default, it lasts until the code is optimized. */
+  /** The duration of the warm-up. For the default, see `WARM_UP`. */
   readonly warmUpMs?: number | undefined;
   /** The interval in which operations are counted. Defaults to a tenth of a second. */
   readonly intervalMs?: number;

@@ -1,4 +1,7 @@
-/** A workload in which each client calls its own namespace (Tango, section 6.3), or a ZooKeeper server. */
+/**
+ * A workload in which each client operates on its own tree of nodes, in a namespace (Tango, section 6.3) or
+ * in a ZooKeeper server.
+ */
 import { MessageChannel } from 'node:worker_threads';
 import { processMs } from '../../cli/run/service-gaps.ts';
 import { UsageError } from '../../cli/text/option-values.ts';
@@ -82,6 +85,7 @@ export const namespace: Workload = {
       tasks,
       window: numberOf(point, 'window'),
       warmUpMs: givenWarmUpMs ?? (store === 'zookeeper' ? ZOOKEEPER_WARM_UP_MS : undefined),
+      // Discard the delays of the warm-up.
       prepare: async () => void watcher?.delaysMs.splice(0),
     });
     const times = { event: watcher?.delaysMs ?? [] };

@@ -57,7 +57,7 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.call,
   {
     name: 'burst',
-    description: 'operations per call, writes first; with promises they run concurrently',
+    description: 'operations per call; with promises, the writes run concurrently, then the reads',
     defaultValue: 1,
     values: { min: 1, max: 10_000 },
   },
@@ -69,7 +69,10 @@ const KNOBS: readonly KnobDefinition[] = [
   },
 ];
 
-/** Notes on what a completed operation survives. Results are comparable only if the stores agree in this. */
+/**
+ * The durabilities that each store supports, with a note on what a completed operation survives. Results
+ * are comparable only between stores that survive the same failures.
+ */
 const DURABILITY_NOTES: Readonly<Record<Store, Partial<Record<Durability, string>>>> = {
   tangolog: {
     memory: 'tangolog: two replicas in memory; survives a thread crash but not a process crash.',
@@ -99,7 +102,10 @@ const DURABILITY_NOTES: Readonly<Record<Store, Partial<Record<Durability, string
 };
 
 const BASIC_KINDS = ['map', 'set', 'counter', 'register'] as const;
-/** The object kinds that each store supports. Other stores support all, but only tangolog has ledgers. */
+/**
+ * The object kinds that these stores support. tangolog supports all kinds, and postMessage all except
+ * ledgers.
+ */
 const KINDS: Partial<Record<Store, readonly ObjectKind[]>> = {
   lmdb: [...BASIC_KINDS, 'list', 'queue', 'sorted-map'],
   sqlite: [...BASIC_KINDS, 'list', 'queue', 'sorted-map'],
@@ -108,7 +114,7 @@ const KINDS: Partial<Record<Store, readonly ObjectKind[]>> = {
   zookeeper: BASIC_KINDS,
 };
 
-/** Notes on how the object is built, for stores that offer several ways. */
+/** Notes on how the benchmark implements the object, for stores in which there are several ways. */
 const IMPLEMENTATION_NOTES: Partial<Record<Store, string>> = {
   level: "level: all threads share the files, and each thread's concurrent writes form one batch.",
   redis:

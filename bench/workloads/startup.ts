@@ -1,6 +1,6 @@
 /**
- * A workload that measures the first second. It has no warm-up, because most processes and threads exit
- * before V8 has optimized their code.
+ * A workload that measures the first calls of a new process or thread. It has no warm-up, because
+ * short-lived programs exit before V8 has optimized their code.
  */
 
 import { once } from 'node:events';

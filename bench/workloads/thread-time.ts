@@ -12,7 +12,10 @@ const THREAD_INDEX = 0;
 export class ThreadTime implements LoadTime {
   readonly #clock: () => number;
   #excludedMs = 0;
-  /** A private table that no other thread signals, so a sleep always lasts until its deadline. */
+  /**
+   * A thread table with a single thread, used only for its blocking sleep. No other thread can wake it, so
+   * a sleep always lasts until its deadline.
+   */
   readonly #table = new ThreadTable(allocateThreadTable(1));
 
   constructor(clock: () => number = () => performance.now()) {

@@ -1,4 +1,7 @@
-/** A workload with the Tango paper's transactions, on one shared map or on one map per client. */
+/**
+ * A workload with the Tango paper's transactions: on one shared map, on one map per client, or on separate
+ * keys of one map.
+ */
 
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
@@ -65,7 +68,7 @@ const KNOBS: readonly KnobDefinition[] = [
   },
 ];
 
-/** The knobs that only tangolog supports. Other stores have one map and only blocking calls. */
+/** The knobs that must have their defaults for other stores, which use one map and only blocking calls. */
 const TANGOLOG_ONLY_KNOBS = ['window', 'objects', 'sharePercent', 'link'] as const;
 
 export const transactions: Workload = {

@@ -12,10 +12,15 @@ import { type Durability, numberOf, wordOf } from './knobs.ts';
 
 /** A client may attach twice: once for its load, and once to inspect the log. */
 const THREADS_PER_CLIENT = 2;
+/** Headroom in `attachMax` for attachments that are not clients, such as the main thread's. */
 const EXTRA_THREADS = 8;
 const DEFAULT_ENTRY_BYTES_MAX = 64 * 1024;
+/** The default number of backpointers per stream in an entry's header. */
 const BACKPOINTERS = 4;
-/** The log has one slot per this many bytes, so smaller entries still count as this size. */
+/**
+ * The smallest size with which an entry is counted, because the slots of a unit also limit the number of
+ * entries.
+ */
 const BYTES_PER_ENTRY_MIN = 128;
 /** The fraction of a log that is filled. The rest is headroom and space for leased chunks. */
 const FILLED_SHARE = 0.7;
@@ -23,8 +28,9 @@ const LOG_BYTES_MIN = 16 * MIB;
 /** The bytes per key after one set, in a storage unit and in a view. Measured with a million keys. */
 const KEY_BYTES_LOG = 55;
 const KEY_BYTES_VIEW = 145;
-/** The fraction of a log that object state may occupy. */
+/** The fraction of a log that the data of the maps is sized to fill. The log rejects data beyond 45 %. */
 const OBJECT_DATA_SHARE = 0.3;
+/** The smallest log for a workload with keys. */
 const KEYS_LOG_BYTES_MIN = 256 * MIB;
 const DEFAULT_REPLICAS = 2;
 /** Removal is retried, because a killed process may still write files for a moment. */
@@ -61,7 +67,10 @@ export function checkLogOptions(point: Point, options: OpenOptions): void {
   }
 }
 
-/** Returns the `logBytes` that the point's entries need. Throws a UsageError if that exceeds the maximum. */
+/**
+ * Returns the `logBytes` that the point's entries need if each belongs to `streams` streams. Throws a
+ * UsageError if that exceeds 2 GiB.
+ */
 export function logBytesFor(point: Point, streams: number): number {
   const entries = numberOf(point, 'entries');
   const entryBytes = numberOf(point, 'entryBytes');
@@ -75,8 +84,9 @@ export function logBytesFor(point: Point, streams: number): number {
 }
 
 /**
- * Returns the `logBytes` for `maps` maps with the point's keys, of which each client opens `views`. Throws
- * a UsageError if they do not fit into memory.
+ * Returns the `logBytes` for `maps` maps that each hold the point's number of keys. Each client opens
+ * `views` of these maps. Throws a UsageError if the log would exceed 2 GiB, or if the log and the views
+ * would exceed the free memory.
  */
 export function keysLogBytes(point: Point, maps: number, views: number): number {
   const clients = numberOf(point, 'clients');

@@ -8,12 +8,13 @@ import { type Measured, TENTH_OF_SECOND_MS } from './measure-load.ts';
 
 const NANOSECONDS_PER_US = 1000;
 const NANOSECONDS_PER_MS = 1e6;
-/** A target rate counts as reached from this fraction on. */
+/** A target rate counts as reached if the measured rate is at least this fraction of it. */
 const REACHED_SHARE = 0.99;
 
 export interface ResultParts {
   /** The plural name of the operation, such as `appends`. */
   readonly operations: string;
+  /** The workload's own metrics, in addition to the rate, the latencies and the count of calls. */
   readonly figures?: Readonly<Record<string, number>>;
   readonly notes?: readonly string[];
   readonly timeline?: TrialResult['timeline'];

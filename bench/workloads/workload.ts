@@ -12,7 +12,6 @@ export interface KnobDefinition {
   readonly name: string;
   /** A short description for the help text. */
   readonly description: string;
-  /** The default value. */
   readonly defaultValue: KnobValue;
   /** Either an inclusive range, of integers unless `isFraction` is set, or a list of allowed words. */
   readonly values: { readonly min: number; readonly max: number } | readonly string[];
@@ -42,8 +41,8 @@ export interface Workload {
    */
   check(point: Point): void;
   /**
-   * Runs one trial. If it rejects, it leaves nothing running. Tests pass `warmUpMs` to shorten the warm-up,
-   * which by default lasts until the code is optimized.
+   * Runs one trial. If it rejects, it leaves nothing running. Tests and smoke runs pass `warmUpMs` to
+   * shorten the warm-up (see `WARM_UP` in measure-load.ts).
    */
   run(trial: Trial, warmUpMs?: number): Promise<TrialResult>;
 }

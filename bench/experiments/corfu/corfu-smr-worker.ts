@@ -1,4 +1,7 @@
-/** A CORFU-SMR replica. Proposes commands at a steady rate and executes the commands of all replicas. */
+/**
+ * A replica of the state machine of corfu-smr.bench.ts. Proposes commands at a steady rate, by appending
+ * them to the log, and executes the commands of all replicas.
+ */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import { attach, type StreamCursor, type Tango, type TangoHandle } from '../../../index.ts';

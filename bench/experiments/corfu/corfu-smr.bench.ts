@@ -1,13 +1,14 @@
 /**
- * Measures how many commands per second each CORFU-SMR replica executes, by the number of replicas (CORFU,
- * NSDI 2012, figure 10).
+ * Measures CORFU-SMR, the paper's replicated state machine: how many commands per second each replica
+ * executes, by the number of replicas (CORFU, NSDI 2012, figure 10). A replica is a copy of the state
+ * machine here, not a storage unit.
  *
  *   replica ── 7 commands per entry, paced ──▶ log ──▶ every replica executes all commands
  *
  * In the paper, each replica proposes 7,000 commands per second of 512 + 64 bytes. With n replicas, each
- * executes 7,000 n commands per second up to n = 10, and about 70,000 beyond that, which is what one client
- * can play. The paper's replicas have their own machines; here they are threads that compete for cores.
- * After each round, the experiment checks that all replicas have the same state.
+ * executes 7,000 × n commands per second up to n = 10, and about 70,000 beyond that, which is what one
+ * client can play. The paper's replicas have their own machines; here they are threads that compete for
+ * cores. After each round, the experiment checks that all replicas have the same state.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -26,7 +27,7 @@ const WORKER = new URL(
 const parameters = {
   logMib: { quick: 64, full: 1024 },
   replicas: { quick: [1, 2], full: [1, 2, 4, 6, 8, 10, 12, 14] },
-  // The paper's rate, and a rate high enough to reach the limit.
+  // The rate per replica: the paper's rate, and ten times that rate in order to saturate the replicas.
   commandsPerSecond: { quick: [7000], full: [7000, 70_000] },
   commandBytes: { quick: 576, full: 576 },
   commandsPerEntry: { quick: 7, full: 7 },
@@ -59,8 +60,8 @@ export const experiment: Experiment<typeof parameters> = {
     noteCoreContention(report, Math.max(...values.replicas));
     report.note(
       'Rates are per replica: the median, minimum and maximum over all replicas and rounds. ' +
-        'The limit is the total proposed rate. The paper: 7,000 n up to ten replicas, then about 70,000 ' +
-        '(CORFU, NSDI 2012, figure 10).',
+        'The limit is the total proposed rate. The paper: 7,000 per replica up to ten replicas, ' +
+        'then about 70,000 in total (CORFU, NSDI 2012, figure 10).',
     );
   },
 };

@@ -21,6 +21,7 @@ export interface CorfuStoreOrder extends CallsPlan {
   readonly keysPerCall: number;
 }
 
+/** The number of keys that are drawn in advance. The calls cycle through them. */
 const RANDOM_KEYS = 2 ** 16;
 
 async function open({ handle, keys, valueBytes, seed }: CorfuStoreData) {

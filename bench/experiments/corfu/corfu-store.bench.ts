@@ -1,5 +1,5 @@
 /**
- * Measures CORFU-Store by the number of keys per call (CORFU, NSDI 2012, figure 9).
+ * Measures the key-value store of corfu-store.ts by the number of keys per call (CORFU, NSDI 2012, figure 9).
  *
  *   multi-get of k keys: k reads of the log          multi-put of k keys: k + 1 appends
  *

@@ -1,7 +1,7 @@
 /**
- * CORFU-Store (CORFU, NSDI 2012, section 4.1), built directly on the log, with numeric keys. Each value is
- * a log entry, and a commit record lists the values of one put. Each client builds its own index by playing
- * the commit records.
+ * CORFU-Store, a key-value store (CORFU, NSDI 2012, section 4.1), built directly on the log, with numeric
+ * keys. Each value is a log entry, and a commit record lists the keys of one put with the positions of
+ * their values. Each client builds its own index by playing the commit records.
  */
 import type { Position, SharedLog, StreamCursor } from '../../../index.ts';
 
@@ -41,7 +41,7 @@ export class CorfuStore {
       record.setFloat64(i * PUT_BYTES + FIELD_BYTES, positions[i]);
     }
     await this.#log.append(new Uint8Array(record.buffer), COMMIT_OPTIONS);
-    // The outcome of a put is known only once its record has been played.
+    // A put is complete once its commit record is in this client's index.
     this.play();
   }
 

@@ -1,6 +1,6 @@
 /**
  * A thread that joins a log, reports the duration of each step, and exits. Loading the package is one of
- * the timed steps, so this file imports only types from it statically.
+ * the timed steps, so the static imports from the package are only types.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { TangoHandle } from '../../../index.ts';

@@ -19,7 +19,9 @@ import { ELEMENTS_WORKER, type OpenerData, type OpenerOrder } from '../objects/e
 
 const PAYLOAD_BYTES = 64;
 const STREAMS = 64;
-/** A checkpoint position that no log reaches. It stops the housekeeper from writing checkpoints. */
+/**
+ * The housekeeper writes no checkpoints of the stream state if the last one appears to be at this position.
+ */
 const UNREACHABLE_POSITION = 2 ** 48;
 
 const parameters = {

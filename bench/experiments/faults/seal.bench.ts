@@ -76,7 +76,10 @@ function sealAll({ client, link }: BenchLog, units: number): void {
   link.drive(() => pending === 0);
 }
 
-/** Completes the reconfiguration. It seals the sealed units again, which costs almost nothing. */
+/**
+ * Installs the next projection. `reconfigure` first seals the units again, which costs almost nothing
+ * because they are already sealed.
+ */
 function installNext({ client, link }: BenchLog): void {
   const { epoch } = client.map;
   link.runSync(reconfigure(client, () => (client.map.epoch === epoch ? {} : undefined)));

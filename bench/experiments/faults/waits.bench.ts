@@ -2,12 +2,15 @@
  * Measures the longest waits: opening a log, joining it from a thread, the first read after many writes, a
  * blocking transaction during compaction, and a transaction while a thread dies.
  *
- *   survivors    ── move · move ─ ─ ─ ─ ─ ─ ─ ─ ─ move · move ──▶ the longest gap of any survivor
- *   busy thread  ── move · move ─┤
- *   main thread              kill │
+ * In the last case, one surviving thread per core and one additional busy thread make transfers. The victim
+ * is the busy thread, as shown here, or the thread of the sequencer or of a storage unit.
  *
- * With one more busy thread than cores, the operating system deschedules threads for tens of milliseconds.
- * As a control, the experiment measures equally many periods of the same length without a kill.
+ *   survivors    ── transfers ── ─ ─ ─ gap ─ ─ ─ ── transfers ──▶ result: the longest gap of any survivor
+ *   busy thread  ── transfers ─┤
+ *   main thread           kill │
+ *
+ * With more threads than cores, the operating system deschedules threads for tens of milliseconds, which
+ * also causes gaps. As a control, the experiment measures equally many periods without a kill.
  */
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -37,15 +40,21 @@ const RECOVERY_TIMEOUT_MS = 30_000;
  * One thread each for the sequencer and two storage units, and an idle one, so that a kill hits one actor.
  */
 const ACTOR_THREADS = 4;
-/** Slots in addition to the survivors: the owner, the busy thread, and its successor during the cleanup. */
+/**
+ * Headroom in `attachMax` beyond the survivors. The owner and the busy thread need it, and so does a new
+ * busy thread while the killed thread is still registered.
+ */
 const OTHERS_ATTACHED = 8;
 
 const parameters = {
   rounds: { quick: 1, full: 4 },
   /** How long a thread writes before another thread joins or reads. */
   writingMs: { quick: 20, full: 1500 },
+  /** The size of the log for blocking transactions. It is small, so that compaction runs often. */
   smallLogKib: { quick: 512, full: 8192 },
+  /** The length of one round of blocking transactions. */
   blockingMs: { quick: 50, full: 1500 },
+  /** The number of measured periods for each kind of failure. */
   deaths: { quick: 1, full: 6 },
   /** The length of one measured period. The kill happens after a quarter of it. */
   deathMs: { quick: 60, full: 400 },
@@ -113,7 +122,7 @@ async function join({ handle }: Tango): Promise<Joined> {
   return joined;
 }
 
-/** Each kind of write gets its own log, so that it does not pay for compacting the previous one's entries. */
+/** Each kind of write gets its own log, so that it does not pay for compacting the other kind's entries. */
 async function reportFirstGets({ rounds, writingMs: ms }: Values, report: Report): Promise<void> {
   for (const by of ['setSync', 'set'] as const) {
     await using tango = await open();

@@ -1,6 +1,6 @@
 /**
- * Measures round trips through two bare mailboxes, with a window of them in flight. The worker does not
- * interpret the records, so this is the upper limit for any request to another thread.
+ * Measures round trips through two mailboxes, with a window of requests in flight. The mailboxes are "bare":
+ * the worker does not interpret the records, so the rate is an upper limit for requests to an actor.
  *
  *   this thread ── records ──▶ [ mailbox ] ──▶ worker
  *        ▲                                       │ one answer each
@@ -24,7 +24,7 @@ const WORKER = new URL(
   `./bare-ring-worker${extname(fileURLToPath(import.meta.url))}`,
   import.meta.url,
 );
-/** The ring size that the log uses. */
+/** The default size of the mailboxes of a log (`MAILBOX_WORDS`). */
 const RING_WORDS = 32 * 1024;
 /** Both sides publish after this many records, as the host threads of actors do. */
 export const PUBLISH_EVERY = 16;
@@ -102,12 +102,12 @@ export class BareRing implements AsyncDisposable {
   }
 }
 
-/** The sizes of a request and a reply that consist of a header only. */
+/** Approximately the sizes of a request and a reply that consist of a header only, which has 8 words. */
 export const PLAIN_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
 
 /**
- * Resolves to the round trips per second of the best round, with `perRound` round trips per round. Two
- * spinning threads drift in and out of step, and the limit is their rate while they are in step.
+ * Resolves to the round trips per second of the best round, with `perRound` round trips per round. The rate
+ * of two spinning threads varies with their relative timing, and a limit should be the best case.
  */
 export async function ringRate(
   records: RingRecords,
@@ -122,8 +122,8 @@ export async function ringRate(
 const LATENCY_STARTS = 3;
 
 /**
- * Records `count` latencies of `trips` consecutive round trips, and returns the best of three thread
- * starts.
+ * Measures the latency of `trips` consecutive round trips. Divides `count` samples among three newly
+ * started workers, and returns the histogram with the lowest median.
  */
 export async function ringLatency(trips: number, count: number): Promise<Histogram> {
   const countPerStart = Math.ceil(count / LATENCY_STARTS);

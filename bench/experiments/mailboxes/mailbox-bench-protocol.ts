@@ -21,7 +21,11 @@ const WORKER = new URL(
 export const TIMEOUT_MS = 10_000;
 const SPINS_PER_CLOCK_READ = 100_000;
 
-/** The transport, and whether the worker answers every record (echo) or only the last of a round (sink). */
+/**
+ * The transport, and whether the worker answers every record (echo) or only the last of a round (sink).
+ * `message` means postMessage. A baton is a shared word on which the two threads alternately sleep and wake
+ * each other.
+ */
 export type WorkerMode =
   | 'mailbox sink'
   | 'mailbox echo'
@@ -65,13 +69,13 @@ export function batonOffset(ringWords: number): number {
   return 2 * mailboxBytesFor(ringWords);
 }
 
-/** The main thread's handle to the worker. It is unrelated to the peer stores of other benchmarks. */
+/** The main thread's handle to the worker. */
 export interface BenchWorker extends AsyncDisposable {
   readonly worker: Worker;
   readonly words: Int32Array;
   readonly sender: MailboxSender;
   readonly receiver: MailboxReceiver;
-  /** The index in `words` of the baton, a shared word through which the two threads alternate. */
+  /** The index of the baton in `words`. */
   readonly baton: number;
 }
 

@@ -19,6 +19,7 @@ import {
   type WorkerTask,
 } from './mailbox-bench-protocol.ts';
 
+/** The sink frees the space of consumed records at least once per this many records. */
 const RELEASE_RECORDS = 64;
 
 function run({ mode, buffer, ringWords }: WorkerTask, port: MessagePort): void {

@@ -26,7 +26,8 @@ const UNIT = 'records/s';
 const parameters = {
   ringWords: { quick: 64 * 1024, full: 64 * 1024 },
   batches: { quick: [1, 16, 256], full: [1, 16, 256] },
-  // With fewer records, most would run in the interpreter: V8 compiles late while both cores are spinning.
+  // With fewer records, V8's interpreter would handle most of them, because its compiler threads get
+  // little CPU time while both cores of a two-core machine are spinning.
   records: { quick: 50_000, full: 4_000_000 },
   messages: { quick: 1_024, full: 204_800 },
   warmUp: { quick: 1, full: 3 },

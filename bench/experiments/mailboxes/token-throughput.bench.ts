@@ -22,7 +22,7 @@ import type { Experiment } from '../../harness/experiment.ts';
 import { measureRate, rateResult } from '../../harness/measure.ts';
 import { ringRate } from './bare-ring.ts';
 
-/** A fill delay so long that the unwritten positions stay holes. */
+/** A `holeFillMs` so long that the housekeeper does not fill the unwritten positions. */
 const NO_FILLING_MS = 3_600_000;
 
 const parameters = {
@@ -80,8 +80,8 @@ function requestTokens(bench: BenchLog, count: number, window: number, streams: 
 }
 
 /**
- * Requests each token in a separate flight, so that a client that seals the sequencer waits for at most
- * one.
+ * Requests each token in a separate flight (`enter()` to `exit()`), so that a client that seals the
+ * sequencer waits for at most one request.
  */
 function requestTokensDirectly(bench: BenchLog, count: number, streams: readonly number[]): number {
   const { client } = bench;

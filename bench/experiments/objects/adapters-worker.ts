@@ -9,7 +9,12 @@ import { store as limitStore } from '../../../adapters/express-rate-limit.ts';
 import { store as sessionStore } from '../../../adapters/express-session.ts';
 import { attach, type Tango } from '../../../index.ts';
 
+/** The middleware that the server uses. */
 export type Use = 'both' | 'sessions' | 'rate limit';
+/**
+ * The number of profile samples in each category. `adapter` is all of tangolog's code, `package` is
+ * express-session and express-rate-limit, and `collector` is the garbage collector.
+ */
 export type Samples = Record<'adapter' | 'package' | 'collector' | 'other', number>;
 
 /** Browsers per thread. Each has one request in flight. */
@@ -58,8 +63,8 @@ async function browse(port: number, browser: number, requests: number): Promise<
 }
 
 /**
- * Attributes a profile node. Returns undefined if the node counts for its caller. Time in Express and in
- * the HTTP stack counts as `other`, even if a middleware called it.
+ * Returns the category of a profile node, or undefined if the node inherits its caller's category. Time in
+ * Express and in the HTTP stack counts as `other`, even if a middleware called it.
  */
 function categoryOf({
   callFrame: { url, functionName },

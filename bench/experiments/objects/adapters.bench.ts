@@ -1,6 +1,6 @@
 /**
  * Profiles Express servers under load to compare the time spent in tangolog's adapters with the time spent
- * in the middleware that uses them. Every request is rate-limited and changes its session.
+ * in the middleware that uses them. Each request is rate-limited, changes its session, or both.
  */
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
@@ -26,7 +26,8 @@ export const experiment: Experiment<typeof parameters> = {
     "The share of a server's time spent in the Express adapters and in their middleware.",
   parameters,
   async run({ uses, threads, requests }, report) {
-    if (!PACKAGES.every(isInstalled)) return report.note(`It needs ${PACKAGES.join(', ')}.`);
+    if (!PACKAGES.every(isInstalled))
+      return report.note(`This experiment needs ${PACKAGES.join(', ')}.`);
     noteCoreContention(report, threads);
     report.note(
       "The adapter's time includes the log, and the playback of each change in every thread.",

@@ -19,6 +19,7 @@ const parameters = {
   pairs: { quick: 2, full: 40 },
   /** The duration of a round. Use whole seconds, because the dashboard updates once per second. */
   ms: { quick: 50, full: 2000 },
+  /** The number of transactions in flight. */
   underWay: { quick: 16, full: 64 },
   keys: { quick: 100, full: 10_000 },
 } as const;
@@ -60,6 +61,7 @@ export const experiment: Experiment<typeof parameters> = {
 /** Compares adjacent rounds, so that slow drift of the machine cancels out. */
 function describeCost(unwatched: readonly number[], watched: readonly number[]): string {
   const shares = watched.map((rate, pair) => rate / unwatched[pair]);
+  // Comparing the shares with a list of ones yields their geometric mean and its confidence interval.
   const { ratio, interval } = ratioOf(
     shares.map(() => 1),
     shares,

@@ -13,8 +13,8 @@ export interface OpenerData {
 export const ELEMENTS_WORKER = new URL(import.meta.url);
 
 /**
- * `open` is answered with its duration, and `pause` with its longest event-loop pause, both in
- * milliseconds.
+ * `open` opens the object and is answered with the duration. `pause` is answered with the longest
+ * event-loop pause during the last `open`. Both answers are in milliseconds.
  */
 export type OpenerOrder = 'open' | 'pause';
 

@@ -3,6 +3,10 @@ import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import type { Tango, TangoMap, TangoSortedMap } from '../../../index.ts';
 
+/**
+ * The kinds of object. 'log map' is a map with `values: 'log'`, and 'nodes' is a namespace. With 'ledgers',
+ * each element is an empty ledger. With 'ledger entries', each is an entry of a single ledger.
+ */
 export const KINDS = [
   'map',
   'indexed map',
@@ -21,6 +25,7 @@ export type Kind = (typeof KINDS)[number];
 const BATCH_SIZE = 250;
 const NAME = 'elements';
 const RESOLUTION_MS = 1;
+/** The number of the monitor's ticks to wait for before and after the work. */
 const SETTLE_TICKS = 5;
 
 /** An index in which 100 elements share each index value. */
@@ -28,7 +33,8 @@ const INDEXED = { indexes: { byHundred: (value: number): number => Math.floor(va
 const ENTRY = new Uint8Array(16);
 
 /**
- * Adds the elements [from, to). Maps and namespaces store numbers under string keys; others store strings.
+ * Adds the elements [from, to). Maps and namespaces store numbers under string keys, and sets, lists and
+ * queues store strings.
  */
 type Add = (from: number, to: number) => Promise<unknown>;
 
@@ -110,6 +116,7 @@ export async function openObject(tango: Tango, kind: Kind): Promise<number> {
     case 'nodes':
       return (await tango.namespace(NAME)).get('/').stat.numChildren;
     case 'ledgers':
+      // Ledgers are numbered from 0, so the number of a new ledger equals the count of the earlier ledgers.
       return (await tango.ledgers(NAME)).create();
     case 'ledger entries':
       return (await tango.ledgers(NAME)).last(0) + 1;

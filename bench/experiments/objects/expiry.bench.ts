@@ -20,6 +20,7 @@ const parameters = {
   logMib: { quick: 32, full: 1024 },
   kinds: { quick: ['map', 'jobs'], full: ['map', 'sorted map', 'jobs'] },
   entries: { quick: 10_000, full: 1_000_000 },
+  /** The number of due jobs that are processed. */
   jobsDone: { quick: 500, full: 100_000 },
 } as const;
 
@@ -100,6 +101,10 @@ async function load(
   report.add({ name: 'memory', unit: 'bytes', value: heapBytes() - before, parameters: labels });
 }
 
+/**
+ * Runs `work` with `Date.now` advanced in this thread, so that all entries have expired and all jobs are
+ * due.
+ */
 async function withClockAdvanced<T>(work: () => Promise<T>): Promise<T> {
   const { now } = Date;
   Date.now = () => now() + TTL_MS;
@@ -111,9 +116,9 @@ async function withClockAdvanced<T>(work: () => Promise<T>): Promise<T> {
 }
 
 /**
- * Resolves to the duration of `work` in milliseconds. Reports the longest interval between two calls of a 1
- * ms timer, the garbage collection time within that interval, and the longest interval excluding garbage
- * collection.
+ * Resolves to the duration of `work` in milliseconds. Reports the longest interval between two calls of a
+ * timer that is due every millisecond, the garbage collection time within that interval, and the longest
+ * interval excluding garbage collection.
  */
 async function timeAndReportPauses(
   name: string,
@@ -149,6 +154,7 @@ async function timeAndReportPauses(
   }
 }
 
+/** Collects garbage and returns the bytes that the heap still uses. */
 function heapBytes(): number {
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();

@@ -25,13 +25,13 @@ export type GrowthSize =
   | 'transactions'
   | 'entryKib';
 
-/** Operations that are cheaper than reading the clock are timed in groups of this many. */
+/** Very fast operations are repeated this many times per round, and their times are averaged. */
 const CALLS_PER_ROUND = 20;
 /** The number of distinct keys in the large map, whose writes fill the log with entries. */
 const LARGE_MAP_KEYS = 1000;
 const VALUE = 'x'.repeat(50);
 const STREAM = 7;
-/** The object that a thread opens first when the case times its second object. */
+/** The object that is opened first when a case times the opening of a second object. */
 const FIRST_OPENED = 'other';
 
 export const CASES: readonly GrowthCase[] = [
@@ -78,7 +78,10 @@ export const CASES: readonly GrowthCase[] = [
 /** The options of all cases. Compaction is off, so only the case itself writes checkpoints. */
 export const LOG_OPTIONS: OpenOptions = { logBytes: 512 * MIB, compaction: false };
 
-/** Attaches, and resolves to the milliseconds that it takes to open the first object or a later one. */
+/**
+ * Attaches to the log again, and resolves to the milliseconds that it takes to open the named map, either
+ * as the first object of that attachment or as the second.
+ */
 type Open = (tango: Tango, name: string) => Promise<number>;
 
 async function prepareManyObjects(

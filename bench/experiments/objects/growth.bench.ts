@@ -1,9 +1,9 @@
 /**
- * Checks that costs do not depend on unrelated sizes. Each operation is timed in two logs, one of which is
- * ten times as large in some dimension.
+ * Measures whether the cost of an operation depends on a size that should not affect it. Each operation is
+ * timed in two logs, which differ tenfold in one dimension, such as the number of objects.
  *
- *   log with N …       ── operation ──▶ cost ┐
- *   log with 10 N …    ── operation ──▶ cost ┴▶ ratio: 1 if the size does not matter
+ *   log with size N      ── operation ──▶ cost ┐
+ *   log with size 10 N   ── operation ──▶ cost ┴▶ ratio: 1 if the size does not matter
  */
 import { open } from '../../../index.ts';
 import type { Experiment, Result } from '../../harness/experiment.ts';
@@ -13,7 +13,7 @@ import { CASES, type GrowthCase, LOG_OPTIONS } from './growth-cases.ts';
 const SIZE_FACTOR = 10;
 const NANOSECONDS_PER_MS = 1e6;
 
-/** Each size is N, the size of the smaller log. */
+/** The value of each dimension is N, its size in the smaller log. */
 const parameters = {
   objects: { quick: 5, full: 500 },
   checkpoints: { quick: 2, full: 50 },

@@ -1,8 +1,8 @@
 /**
- * Compares tangolog with Redis and BullMQ, using their native commands for the calls of a typical service.
- * One thread makes the calls and processes the jobs. Redis is a separate process behind a Unix socket. This
- * differs from the store `redis` of the workloads, which uses a Redis stream as a log with a view in each
- * client.
+ * Compares tangolog with Redis and BullMQ for the calls of a typical service. One thread makes the calls
+ * and processes the jobs. Redis is a separate process behind a Unix socket, and each call is a native
+ * command. In contrast, the `objects` workload with `--store redis` uses a Redis stream as a log, with a
+ * view in each client.
  */
 import { tmpdir } from 'node:os';
 import { open } from '../../../index.ts';
@@ -24,7 +24,10 @@ const parameters = {
   rounds: { quick: 1, full: 3 },
 } as const;
 
-/** The calls of one store. `job` adds a job and resolves when it runs. A worker runs one job at a time. */
+/**
+ * The calls of one store. `job` adds a job and resolves when it runs. The job worker runs as many jobs
+ * concurrently as there are calls in flight.
+ */
 type StoreCalls = Record<(typeof CALLS)[number], (n: number) => unknown> & AsyncDisposable;
 
 export const experiment: Experiment<typeof parameters> = {

@@ -10,6 +10,14 @@ export interface SizeStore {
   readonly historyBytes?: number | undefined;
 }
 
+/**
+ * The measurement to take:
+ *
+ *   change   makes `changes` sets on 100 keys, and reports the resident memory
+ *   reopen   times opening an existing store and reading one key
+ *   load     sets `records` distinct keys, and compares the overall speed with the `first` records
+ *   loop     repeats one call for `ms`, and reports its rate
+ */
 export type SizeTask =
   | { readonly kind: 'change'; readonly changes: number }
   | { readonly kind: 'reopen' }
@@ -44,7 +52,10 @@ const LOOP_KEYS = 1000;
 /** This many sets are awaited together. */
 const BATCH = 1000;
 
-/** Loads the package and returns a function that opens the store, so that load time is not measured. */
+/**
+ * Loads the package and returns a function that opens the store, so that loading the package is not
+ * measured. `flushes` applies only to lmdb.
+ */
 async function openerOf(store: SizeStore, flushes: boolean): Promise<() => Promise<OpenStore>> {
   const { build, ...options } = store;
   if (build === undefined) {
@@ -106,7 +117,7 @@ async function change(store: OpenStore, changes: number): Promise<SizeMetrics> {
   return { rssMiB: process.memoryUsage.rss() / 2 ** 20 };
 }
 
-/** Stops early if the store is full. Prints the figures after each batch, since the process may be killed. */
+/** Stops early if the store is full. Prints the metrics after each batch, since the process may be killed. */
 async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<SizeMetrics> {
   const startMs = performance.now();
   let [records, ms, firstMsPerRecord, wasFull] = [0, 0, 0, 0];

@@ -31,7 +31,10 @@ const parameters = {
   peerLoadMs: { quick: 10_000, full: 35_000 },
   /** The duration of a loop. An equally long warm-up precedes it. */
   loopMs: { quick: 5, full: 400 },
-  /** The same for the sustained rates. By then, every build has written its first checkpoints. */
+  /**
+   * The duration of a "sustained" loop and of its warm-up. It is long enough for every build to have
+   * written its first checkpoints.
+   */
   sustainedMs: { quick: 5, full: 2000 },
   rounds: { quick: 1, full: 3 },
 } as const;
@@ -90,7 +93,10 @@ function findContenders(report: Report): Contender[] {
   return contenders;
 }
 
-/** Returns the last figures that the process has printed. Kills it after `timeout` ms, unless that is 0. */
+/**
+ * Runs the task in a new process, and resolves to the last metrics that it printed. Kills the process after
+ * `timeout` ms, unless `timeout` is 0.
+ */
 async function inProcess(store: SizeStore, task: SizeTask, timeout = 0): Promise<SizeMetrics> {
   const argument = JSON.stringify([store, task]);
   const options = { timeout, killSignal: 'SIGKILL' } as const;
@@ -105,6 +111,10 @@ async function inProcess(store: SizeStore, task: SizeTask, timeout = 0): Promise
   return JSON.parse(stdout.trimEnd().split('\n').at(-1)!);
 }
 
+/**
+ * Measures the memory after many changes to a few keys, and how much these changes slow down reopening
+ * compared with a store that has the same keys but no history.
+ */
 async function measureHistory(
   contenders: Contender[],
   sizes: Sizes,

@@ -109,8 +109,8 @@ async function visit(socket: Socket, visitor: number): Promise<void> {
 }
 
 /**
- * Sends a raw request, because Node's HTTP client is slower than the service. A response is one short
- * write.
+ * Sends a raw request, because Node's HTTP client is slower than the service, and resolves to the body of
+ * the response. Responses are short, so this assumes that each arrives in a single chunk.
  */
 async function sendRequest(socket: Socket, request: string, token = ''): Promise<string> {
   socket.write(`${request} HTTP/1.1\r\nhost: localhost\r\nauthorization: ${token}\r\n\r\n`);

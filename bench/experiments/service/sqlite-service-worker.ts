@@ -1,7 +1,10 @@
 /**
- * A better-sqlite3 version of examples/service.ts. Run it as a process: `sqlite-service-worker.js
- * DIRECTORY`. Like the original, it waits for the disk for users, sessions, new jobs and points, but not
- * for hit counts or in the job worker.
+ * A better-sqlite3 version of examples/service.ts. Run it as a process:
+ *
+ *   node sqlite-service-worker.js DIRECTORY
+ *
+ * Like the original, it waits for the disk when it writes users, sessions, new jobs and points. It does not
+ * wait for the hit counts of the rate limit, or for the writes of the job worker.
  */
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage } from 'node:http';

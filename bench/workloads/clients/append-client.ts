@@ -15,10 +15,14 @@ export interface AppendTask {
   readonly entryBytes: number;
   /** The number of streams that each entry belongs to. */
   readonly streams: number;
-  /** With `callback`, `window` appends are in flight, and each reports its completion through a callback. */
+  /**
+   * With `callback`, the client uses the internal `LogClient`, whose appends report their completion
+   * through callbacks. One call then performs `CALLBACK_BATCH` appends.
+   */
   readonly call: Call | 'callback';
+  /** The number of appends in flight. Used only with `callback`; otherwise the load sets the window. */
   readonly window: number;
-  /** The number of most recent entries that trimming retains. Defaults to 0. */
+  /** The number of most recent entries that trimming retains. Defaults to 0. Ignored with `callback`. */
   readonly retainedEntries?: number;
 }
 
@@ -76,7 +80,8 @@ export async function openAppendClient(task: AppendTask): Promise<LoadClient> {
 }
 
 /**
- * Trims the log. The first client that finds a trim due performs it, within the time of one of its appends.
+ * Trims the log for one client. Any client that finds a trim due performs it, and the time counts towards
+ * the latency of that client's append.
  */
 class Trimmer {
   readonly #log: SharedLog;
@@ -112,6 +117,7 @@ class Trimmer {
     this.#fullErrors++;
   }
 
+  /** Counts a completed append, and returns true if the caller should trim now. */
   countAppendAndCheckDue(): boolean {
     if (++this.#appended % TRIM_CHECK_EVERY !== 0 || this.#trimming) return false;
     return isTrimDue(this.#bench.client, this.#trimEvery);

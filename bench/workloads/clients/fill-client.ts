@@ -22,6 +22,7 @@ export interface FillTask {
 
 /** Holes are created in large batches, so that the load is rarely interrupted. */
 export const HOLES_PER_BATCH = 4096;
+/** The pause before a token request is repeated because the sequencer was busy. */
 const BUSY_RETRY_MS = 0.05;
 
 /** The time spent creating holes is excluded from the measurement. */
@@ -42,7 +43,7 @@ export async function openFillClient(
       }
       const position = holes[next++];
       const { kind } = log.fillSync(position);
-      // The result may also be `trimmed`, if another client trimmed the position after it was filled.
+      // The result is usually `junk`, or `trimmed` if another client has already trimmed the position.
       if (kind !== 'data') return;
       throw new Error(`the position is not a hole: position=${position}, kind=${kind}`);
     },

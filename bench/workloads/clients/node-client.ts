@@ -20,7 +20,10 @@ export type NodeTask = NodeLocation & {
   readonly burst: number;
 } & (
     | { readonly operation: NodeCall }
-    /** Sets node 0 whenever `watcher` reports a new watch, and stores the time of the set in `setMs`. */
+    /**
+     * The client sets node 0 each time that the watching thread reports a new watch through the port
+     * `watcher`. It stores the time of the set in `setMs[0]`, which is shared memory.
+     */
     | { readonly operation: 'watch'; readonly watcher: MessagePort; readonly setMs: Float64Array }
   );
 

@@ -35,8 +35,9 @@ export type ObjectTask = ObjectLocation & {
 };
 
 const FILL_BATCH_SIZE = 256;
+/** Each client uses one seed for its keys and another for choosing between a read and a write. */
 const SEEDS_PER_CLIENT = 2;
-/** The object kinds that are populated with all keys, so that reads find them. */
+/** The object kinds that are populated with all keys, so that reads find them. Other kinds get one write. */
 const KINDS_WITH_KEYS: ReadonlySet<ObjectKind> = new Set(['map', 'set', 'list', 'sorted-map']);
 
 export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
@@ -47,7 +48,8 @@ export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
   const operations = new Operations(task);
   const blockingCall = blocking && operations.blocking(blocking);
   const wantsPromise = call === 'promise';
-  // If promises are requested from a store that only blocks, it runs the burst as one transaction.
+  // A store that only blocks cannot run the operations of a burst concurrently. If promises are requested,
+  // it runs the burst as one transaction instead.
   const isOneTransaction =
     wantsPromise && burst > 1 && blockingCall !== undefined && transact !== undefined;
   return {
@@ -64,7 +66,10 @@ export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
   };
 }
 
-/** Builds the calls of a client, and counts the reads that found a value. */
+/**
+ * Builds the calls of a client, and counts the reads that return a value. If `burst` is 1, writes that
+ * return a value are counted too.
+ */
 class Operations {
   readonly #task: ObjectTask;
   readonly #key: () => number;
@@ -156,7 +161,7 @@ export async function openAccess(
   }
 }
 
-/** Populates the object. Write number 0 sets a value or, for a set, adds the key. */
+/** Populates the object. Every write has the sequence number 0, because odd numbers delete from a set. */
 async function fill(
   access: ObjectAccess,
   { object, keys, distribution }: ObjectTask,

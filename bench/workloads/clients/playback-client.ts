@@ -1,4 +1,4 @@
-/** A client that repeatedly plays a stream from its start. */
+/** A client that repeatedly plays a stream from its start or, with `scan`, iterates over the whole log. */
 import { attach, type SharedLog, type StreamCursor, type TangoHandle } from '../../../index.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { LoadClient } from '../load.ts';
@@ -8,7 +8,10 @@ export interface PlaybackTask {
   readonly handle: TangoHandle;
   readonly link: LinkKind;
   readonly stream: number;
-  /** The number of entries in the stream. The first byte of each payload is 1. */
+  /**
+   * The number of entries in the stream or, with `scan`, in the log. The first byte of each payload must be
+   * 1, because `playAll` counts the entries by adding these bytes.
+   */
   readonly entries: number;
   readonly by: PlayedBy;
 }

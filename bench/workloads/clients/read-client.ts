@@ -9,7 +9,7 @@ export interface ReadTask {
   readonly handle: TangoHandle;
   readonly link: LinkKind;
   readonly entryBytes: number;
-  /** Every position below the tail holds an entry. A few of them are the log's own entries. */
+  /** Every position below the tail holds an entry. A few are internal entries, such as checkpoints. */
   readonly tail: number;
   readonly seed: number;
 }
@@ -23,7 +23,7 @@ export async function openReadClient(task: ReadTask): Promise<LoadClient> {
     callSync: () => {
       const position = Math.floor(random() * tail);
       const entry = log.readSync(position);
-      // The log's own entries read as junk.
+      // Internal entries read as junk.
       if (entry.kind === 'junk' || (entry.kind === 'data' && entry.payload.length === entryBytes)) {
         return;
       }

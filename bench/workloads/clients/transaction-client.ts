@@ -14,7 +14,7 @@ export type TransactionLocation = TangoLocation | FileLocation;
 
 export type TransactionTask = TransactionLocation & {
   readonly kind: 'transaction';
-  /** The index of the client. Client 0 populates the shared maps. */
+  /** The index of the client. Client 0 populates what the clients share, and each client what it owns. */
   readonly client: number;
   readonly reads: number;
   readonly writes: number;
@@ -24,7 +24,10 @@ export type TransactionTask = TransactionLocation & {
   readonly distribution: Distribution;
   /** What each client has to itself: nothing, a map, or a range of keys in the shared map. */
   readonly own: 'nothing' | 'map' | 'keys';
-  /** The percentage of transactions that read and write one of their keys in the common map. */
+  /**
+   * The percentage of transactions whose last read and last write go to the common map: a second map, which
+   * all clients share whatever the value of `own`.
+   */
   readonly sharePercent: number;
 };
 
@@ -37,7 +40,7 @@ interface NumberMap {
 interface Store extends AsyncDisposable {
   /** The client's main map. All clients use the same one, unless `own` is 'map'. */
   readonly map: NumberMap;
-  /** The map for the `sharePercent` transactions. It is separate from `map`, unless `sharePercent` is 0. */
+  /** The common map (see `sharePercent`). It is the same as `map` if `sharePercent` is 0. */
   readonly common: NumberMap;
   transactSync(body: () => void): void;
   /** Absent if the store has only blocking calls. */

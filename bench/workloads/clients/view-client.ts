@@ -4,7 +4,10 @@ import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { LoadClient } from '../load.ts';
 import type { ThreadTime } from '../thread-time.ts';
 
-/** The possible contents of a log entry. */
+/**
+ * The possible contents of a log entry: one plain change, a transaction of a hundred writes, or a
+ * transaction that increments one key.
+ */
 export const ENTRIES = ['change', 'hundred-changes', 'transaction'] as const;
 
 export interface ViewTask {
@@ -50,6 +53,7 @@ export async function openViewClient(
     operationsPerCall: changes,
     callSync: () => {
       time.runUntimed(change);
+      // The read plays the new changes.
       view.get(0);
     },
     async [Symbol.asyncDispose]() {

@@ -9,7 +9,7 @@ const WARM_UP_MS = 5;
 const TRIAL_MS_MAX = 90_000;
 
 interface TinyOptions extends Partial<Pick<Trial, 'rate' | 'seconds'>> {
-  /** Metrics that must be positive, in addition to the count and the rate. */
+  /** The trial is repeated for longer until these metrics, the count and the rate are positive. */
   readonly needs?: readonly string[];
 }
 
@@ -44,7 +44,10 @@ async function runChecked(workload: Workload, trial: Trial): Promise<TinyResult>
   return { ...result, seconds: trial.seconds };
 }
 
-/** Returns the message with which the workload rejects a point. */
+/**
+ * Returns the message with which the workload rejects a point, or a text that fails any comparison with
+ * such a message if it accepts the point.
+ */
 export function rejectionOf(workload: Workload, given: Knobs): string {
   return rejectionReason(workload, given) ?? `not refused: ${JSON.stringify(given)}`;
 }
