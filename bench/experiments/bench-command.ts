@@ -1,6 +1,7 @@
 /**
- * The `bench` command. Runs experiments in sequence and prints a table for each. Every experiment gets a
- * new process, so that it cannot warm up or disturb the next one.
+ * The part of the `bench` command that runs experiments; sweep/sweep-command.ts runs sweeps. Runs the
+ * experiments in sequence and prints a table for each. Every experiment gets a new process, so that it
+ * cannot warm up or disturb the next.
  */
 
 import { existsSync } from 'node:fs';
@@ -82,8 +83,8 @@ export async function benchCommand(
     if (json !== undefined && isFile) await write(json);
   });
   // If the run was interrupted before its first result, do not overwrite older results.
-  const hasNone = exitCode === EXIT_INTERRUPTED && runs.length === 0;
-  if (json !== undefined && !(hasNone && existsSync(json))) {
+  const isInterruptedEarly = exitCode === EXIT_INTERRUPTED && runs.length === 0;
+  if (json !== undefined && !(isInterruptedEarly && existsSync(json))) {
     await write(json);
     print(`\nwritten to ${json}`);
   }
@@ -131,8 +132,8 @@ async function runAll(
   try {
     for (const task of tasks) {
       // Run one experiment at a time, so that they do not disturb each other.
-      const ended = pool.run(task) as Promise<ExperimentRun>;
-      const run = await ended.catch((error: unknown) => {
+      const running = pool.run(task) as Promise<ExperimentRun>;
+      const run = await running.catch((error: unknown) => {
         if (!isInterrupted) print(`\n${task.name} failed: ${describeError(error)}`);
       });
       if (run === undefined) exitCode = 1;

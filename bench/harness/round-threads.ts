@@ -1,6 +1,6 @@
 /**
- * A group of threads that work in rounds. In each round, every thread executes one order, and the round is
- * over when the last thread has answered. By default, an answer is a count of operations.
+ * A group of threads that work in rounds. In each round, a thread executes at most one order, and the round
+ * ends when the last order is answered. By default, an answer is a count of operations.
  */
 import { type Rate, type Rounds, spreadOf } from './measure.ts';
 import { OrderThread } from './order-thread.ts';
@@ -20,7 +20,7 @@ export class RoundThreads<Order, Answer = number> implements AsyncDisposable {
   ): Promise<RoundThreads<Order, Answer>> {
     const group = new RoundThreads<Order, Answer>();
     try {
-      for (const one of data) group.#threads.push(await OrderThread.start(file, one));
+      for (const workerData of data) group.#threads.push(await OrderThread.start(file, workerData));
       return group;
     } catch (error) {
       await group.#killAll();
@@ -28,7 +28,10 @@ export class RoundThreads<Order, Answer = number> implements AsyncDisposable {
     }
   }
 
-  /** Sends `orders[i]` to thread i and resolves to the answers. Rejects with the first error of a thread. */
+  /**
+   * Sends `orders[i]` to thread i and resolves to the answers. Threads without an order stay idle. Rejects
+   * with the first error of a thread.
+   */
   async ask(orders: readonly Order[]): Promise<Answer[]> {
     this.#isBusy = true;
     const answers = await Promise.all(orders.map((order, i) => this.#threads[i].run(order)));
@@ -60,7 +63,7 @@ export async function measureThreads<Order>(
     const counts = await threads.ask(orders);
     const elapsedMs = performance.now() - startMs;
     await afterEach();
-    const sum = counts.reduce((all, count) => all + count, 0);
+    const sum = counts.reduce((total, count) => total + count, 0);
     if (round >= warmUp) rates.push((sum * 1000) / elapsedMs);
   }
   return { ...spreadOf(rates), rounds: rates };

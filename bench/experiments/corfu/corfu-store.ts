@@ -1,13 +1,13 @@
 /**
- * CORFU-Store (CORFU, NSDI 2012, section 4.1), built directly on the log, with numeric keys. Each value is
- * a log entry, and a commit record lists the values of one put. Each client builds its own index by playing
- * the commit records.
+ * CORFU-Store, a key-value store (CORFU, NSDI 2012, section 4.1), built directly on the log, with numeric
+ * keys. Each value is a log entry, and a commit record lists the keys of one put with the positions of
+ * their values. Each client builds its own index by playing the commit records.
  */
 import type { Position, SharedLog, StreamCursor } from '../../../index.ts';
 
 /** The stream of the commit records. */
-const COMMITS = 1;
-const OF_COMMITS = { streams: [COMMITS] };
+const COMMIT_STREAM = 1;
+const COMMIT_OPTIONS = { streams: [COMMIT_STREAM] };
 /** A commit record is a sequence of two fields per key: the key, and the position of its value. */
 const FIELD_BYTES = Float64Array.BYTES_PER_ELEMENT;
 const PUT_BYTES = 2 * FIELD_BYTES;
@@ -18,12 +18,12 @@ export class CorfuStore {
   readonly #index = new Map<number, Position>();
 
   /** The tail at the last playback. If the tail is unchanged, there is nothing to play. */
-  #played: Position = 0;
+  #playedTail: Position = 0;
 
   /** @param from The first position to play. Keys that were put before it cannot be read. */
   constructor(log: SharedLog, from: Position) {
     this.#log = log;
-    this.#commits = log.stream(COMMITS, from);
+    this.#commits = log.stream(COMMIT_STREAM, from);
   }
 
   /** Reads a consistent snapshot of the keys, with one log read per key. Blocks. */
@@ -40,16 +40,16 @@ export class CorfuStore {
       record.setFloat64(i * PUT_BYTES, key);
       record.setFloat64(i * PUT_BYTES + FIELD_BYTES, positions[i]);
     }
-    await this.#log.append(new Uint8Array(record.buffer), OF_COMMITS);
-    // The outcome of a put is known only once its record has been played.
+    await this.#log.append(new Uint8Array(record.buffer), COMMIT_OPTIONS);
+    // A put is complete once its commit record is in this client's index.
     this.play();
   }
 
   /** Applies new commit records to the index. */
   play(): void {
     const tail = this.#log.tailSync();
-    if (tail === this.#played) return;
-    this.#played = tail;
+    if (tail === this.#playedTail) return;
+    this.#playedTail = tail;
     this.#commits.syncSync();
     this.#commits.playSync(({ payload }) => {
       const record = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);

@@ -2,12 +2,15 @@
  * Measures the longest waits: opening a log, joining it from a thread, the first read after many writes, a
  * blocking transaction during compaction, and a transaction while a thread dies.
  *
- *   survivors    ── move · move ─ ─ ─ ─ ─ ─ ─ ─ ─ move · move ──▶ the longest gap of any survivor
- *   busy thread  ── move · move ─┤
- *   main thread              kill │
+ * In the last case, one surviving thread per core and one additional busy thread make transfers. The victim
+ * is the busy thread, as shown here, or the thread of the sequencer or of a storage unit.
  *
- * With one more busy thread than cores, the operating system deschedules threads for tens of milliseconds.
- * As a control, the experiment measures equally many periods of the same length without a kill.
+ *   survivors    ── transfers ── ─ ─ ─ gap ─ ─ ─ ── transfers ──▶ result: the longest gap of any survivor
+ *   busy thread  ── transfers ─┤
+ *   main thread           kill │
+ *
+ * With more threads than cores, the operating system deschedules threads for tens of milliseconds, which
+ * also causes gaps. As a control, the experiment measures equally many periods without a kill.
  */
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -37,15 +40,21 @@ const RECOVERY_TIMEOUT_MS = 30_000;
  * One thread each for the sequencer and two storage units, and an idle one, so that a kill hits one actor.
  */
 const ACTOR_THREADS = 4;
-/** Slots in addition to the survivors: the owner, the busy thread, and its successor during the cleanup. */
+/**
+ * Headroom in `attachMax` beyond the survivors. The owner and the busy thread need it, and so does a new
+ * busy thread while the killed thread is still registered.
+ */
 const OTHERS_ATTACHED = 8;
 
 const parameters = {
   rounds: { quick: 1, full: 4 },
   /** How long a thread writes before another thread joins or reads. */
   writingMs: { quick: 20, full: 1500 },
+  /** The size of the log for blocking transactions. It is small, so that compaction runs often. */
   smallLogKib: { quick: 512, full: 8192 },
+  /** The length of one round of blocking transactions. */
   blockingMs: { quick: 50, full: 1500 },
+  /** The number of measured periods for each kind of failure. */
   deaths: { quick: 1, full: 6 },
   /** The length of one measured period. The kill happens after a quarter of it. */
   deathMs: { quick: 60, full: 400 },
@@ -95,10 +104,10 @@ async function reportJoining({ rounds, writingMs }: Values, report: Report): Pro
   await using writer = new BusyThread(tango);
   await writer.begin(Number.POSITIVE_INFINITY);
   await setTimeout(writingMs);
-  const all: Joined[] = [];
-  for (let round = 0; round < rounds; round++) all.push(await join(tango));
-  const add = (name: string, of: (joined: Joined) => number): void =>
-    report.add(waitResult(name, all.map(of)));
+  const joins: Joined[] = [];
+  for (let round = 0; round < rounds; round++) joins.push(await join(tango));
+  const add = (name: string, durationOf: (joined: Joined) => number): void =>
+    report.add(waitResult(name, joins.map(durationOf)));
   add('join: load the package', ({ load }) => load);
   add('join: attach', ({ attach }) => attach);
   add('join: first map', ({ map }) => map);
@@ -113,7 +122,7 @@ async function join({ handle }: Tango): Promise<Joined> {
   return joined;
 }
 
-/** Each kind of write gets its own log, so that it does not pay for compacting the previous one's entries. */
+/** Each kind of write gets its own log, so that it does not pay for compacting the other kind's entries. */
 async function reportFirstGets({ rounds, writingMs: ms }: Values, report: Report): Promise<void> {
   for (const by of ['setSync', 'set'] as const) {
     await using tango = await open();
@@ -151,12 +160,12 @@ async function blockInRounds(tango: Tango, { rounds, blockingMs: ms }: Values): 
   return longest;
 }
 
-type Death = (tango: Tango, memory: LogMemory, busy: BusyThread) => Promise<unknown>;
+type InjectFailure = (tango: Tango, memory: LogMemory, busy: BusyThread) => Promise<unknown>;
 
 /** The failures to inject, by their name in the results. */
-const DEATHS: Readonly<Record<string, Death>> = {
+const FAILURES: Readonly<Record<string, InjectFailure>> = {
   'nobody dies': async () => {},
-  'a client dies': (_tango, _memory, busy) => busy.end(),
+  'a client dies': (_tango, _memory, busy) => busy.kill(),
   "the sequencer's thread dies": (tango) => tango.kill('sequencer'),
   "a unit's thread dies": (tango, memory) => tango.kill(unitAloneOnItsThread(memory)),
 };
@@ -172,19 +181,19 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
   const orders = handles.map((): WaitOrder => ({ by: 'transact', ms: deathMs }));
   // Warm up the code before the first kill.
   await survivors.ask(orders);
-  const gaps = new Map(Object.keys(DEATHS).map((name) => [name, [] as number[]]));
+  const gaps = new Map(Object.keys(FAILURES).map((name) => [name, [] as number[]]));
   const memory = new LogMemory(tango.handle.buffers);
   await using busy = new BusyThread(tango);
   for (let death = 0; death < deaths; death++) {
     // Interleave the kinds of failure, because the speed of the machine may drift.
-    for (const [name, die] of Object.entries(DEATHS)) {
-      const lateMs = performance.now() + RECOVERY_TIMEOUT_MS;
-      await untilRecovered(memory, () => performance.now() > lateMs);
+    for (const [name, inject] of Object.entries(FAILURES)) {
+      const deadlineMs = performance.now() + RECOVERY_TIMEOUT_MS;
+      await untilRecovered(memory, () => performance.now() > deadlineMs);
       // Trim the log, so that every recovery has the same amount to copy.
       await tango.forget(await tango.checkpoint());
       await busy.begin(deathMs);
       const longest = survivors.ask(orders);
-      await Promise.all([longest, setTimeout(deathMs / 4).then(() => die(tango, memory, busy))]);
+      await Promise.all([longest, setTimeout(deathMs / 4).then(() => inject(tango, memory, busy))]);
       gaps.get(name)?.push(Math.max(...(await longest)));
     }
   }
@@ -212,12 +221,12 @@ class BusyThread implements AsyncDisposable {
     this.#thread.run({ by: 'transact', ms }).catch(() => {});
   }
 
-  async end(): Promise<void> {
+  async kill(): Promise<void> {
     await this.#thread?.kill();
     this.#thread = undefined;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.end();
+    return this.kill();
   }
 }
