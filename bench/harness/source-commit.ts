@@ -1,5 +1,6 @@
 /** Finds the git commit of the running code. */
 import { execFile } from 'node:child_process';
+import { sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
@@ -9,6 +10,8 @@ import { promisify } from 'node:util';
  */
 export async function commitOfSource(): Promise<{ commit?: string }> {
   const cwd = fileURLToPath(new URL('.', import.meta.url));
+  // An installed package is inside the repository of the application, whose commit says nothing about it.
+  if (cwd.split(sep).includes('node_modules')) return {};
   try {
     const { stdout } = await promisify(execFile)('git', ['rev-parse', 'HEAD'], { cwd });
     return { commit: stdout.trim() };

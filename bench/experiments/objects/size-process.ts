@@ -166,8 +166,8 @@ async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promis
     return (1000 * count) / (performance.now() - startMs);
   };
   for (const key of keys) calls.setSync(key);
-  await rate();
-  return { rate: await rate() };
+  const [warmUp, measured] = [await rate(), await rate()];
+  return { rate: measured, overall: (warmUp + measured) / 2 };
 }
 
 async function measure(storeOptions: SizeStore, task: SizeTask): Promise<SizeMetrics> {

@@ -196,5 +196,8 @@ async function measureLoops(contenders: Contender[], sizes: Sizes, report: Repor
       }
     }
     report.add({ name, unit: 'ops/s', parameters: {}, ...samples.medians('rate') });
+    if (!name.endsWith('sustained')) continue;
+    const overall = samples.medians('overall');
+    report.add({ name: `${loop}, overall`, unit: 'ops/s', parameters: {}, ...overall });
   }
 }

@@ -88,7 +88,13 @@ class Operations {
 
   blocking(calls: ObjectCalls): () => void {
     const { burst, writeRatio } = this.#task;
-    if (burst === 1) return () => this.#countIfFound(this.#readOrWrite(calls));
+    if (burst === 1) {
+      return () => {
+        const key = this.#key();
+        if (this.#isWrite()) calls.write(key, this.#writeNumber++);
+        else this.#countIfFound(calls.read(key));
+      };
+    }
     const writes = Math.round(burst * writeRatio);
     const key = this.#key;
     const { read, write } = calls;
@@ -103,7 +109,13 @@ class Operations {
 
   awaited(calls: ObjectCalls): () => Promise<void> {
     const { burst, writeRatio } = this.#task;
-    if (burst === 1) return async () => this.#countIfFound(await this.#readOrWrite(calls));
+    if (burst === 1) {
+      return async () => {
+        const key = this.#key();
+        if (this.#isWrite()) await calls.write(key, this.#writeNumber++);
+        else this.#countIfFound(await calls.read(key));
+      };
+    }
     const writes = Math.round(burst * writeRatio);
     const key = this.#key;
     return async () => {
@@ -129,10 +141,8 @@ class Operations {
     return { found };
   }
 
-  #readOrWrite(calls: ObjectCalls): unknown {
-    const key = this.#key();
-    const isWrite = this.#random() < this.#task.writeRatio;
-    return isWrite ? calls.write(key, this.#writeNumber++) : calls.read(key);
+  #isWrite(): boolean {
+    return this.#random() < this.#task.writeRatio;
   }
 
   #countIfFound(read: unknown): void {
