@@ -21,7 +21,10 @@ if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.me
   process.exitCode = await measureFigures(process.argv.slice(2));
 }
 
-/** Resolves to the exit code of `tangolog bench`, or to 2 if a heading names no measurable section. */
+/**
+ * Measures the sections with the given headings, or all sections if there are no headings. Resolves to the
+ * highest exit code of `benchCommand`, or to 2 if a heading names no measurable section.
+ */
 export async function measureFigures(headings: readonly string[]): Promise<number> {
   const sections = experimentsIn(readFileSync(PAGE, 'utf8'));
   const unknown = headings.find((heading) => !sections.has(heading));
@@ -33,23 +36,24 @@ export async function measureFigures(headings: readonly string[]): Promise<numbe
   const folder = mkdtempSync(join(tmpdir(), 'tangolog-figures-'));
   const json = join(folder, 'results.json');
   try {
-    let worst = 0;
+    let worstExitCode = 0;
     for (const [heading, experiments] of sections) {
       if (headings.length > 0 && !headings.includes(heading)) continue;
       const exitCode = await benchCommand(experiments, { json });
       // The run was interrupted, or the results file is not writable.
       if (exitCode > 1) return exitCode;
-      worst = Math.max(worst, exitCode);
-      const run = JSON.parse(readFileSync(json, 'utf8')) as Measured;
-      const results = run.results.flatMap((one) => one.results);
+      worstExitCode = Math.max(worstExitCode, exitCode);
+      const run = JSON.parse(readFileSync(json, 'utf8')) as ResultsFile;
+      const results = run.results.flatMap((experiment) => experiment.results);
       writeFileSync(PAGE, writeFigures(readFileSync(PAGE, 'utf8'), heading, results));
     }
-    return worst;
+    return worstExitCode;
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-interface Measured {
+/** The part of the JSON file of `benchCommand` that this program reads: one element per experiment. */
+interface ResultsFile {
   readonly results: readonly Pick<ExperimentRun, 'results'>[];
 }

@@ -1,6 +1,7 @@
 /**
- * HTTP servers in worker threads that share a counter and a rate limit. Each client gets exactly LIMIT
- * requests per time window, whichever threads serve them.
+ * HTTP servers in worker threads that share a counter and a rate limit. In each time window, a client's first
+ * LIMIT requests are allowed and the rest are rejected, whichever threads serve them. The counts of past
+ * windows are never deleted; service.ts uses `ttlMs` for that.
  */
 import { once } from 'node:events';
 import { createServer, get, type IncomingMessage } from 'node:http';
@@ -57,9 +58,9 @@ async function main(): Promise<void> {
   const allowed = statuses.filter((status) => status === 200).length;
   console.log(`${hits.value} requests to ${SERVERS} servers, counted together`);
   console.log(`${allowed} let through: 4 clients with a limit of ${LIMIT}`);
-  const ends = workers.map((worker) => once(worker, 'exit'));
+  const exits = workers.map((worker) => once(worker, 'exit'));
   for (const worker of workers) worker.postMessage('close');
-  await Promise.all(ends);
+  await Promise.all(exits);
 }
 
 async function statusOf(port: number, client: string): Promise<number | undefined> {

@@ -1,6 +1,7 @@
 /**
  * A job queue whose workers may die. A worker finishes a job in the transaction that stores its result, so
- * each result is stored exactly once. Other workers retry the jobs of a dead worker.
+ * each result is stored exactly once. Other workers retry the jobs of a dead worker, so the computation
+ * itself may run more than once.
  *
  * If you pass a directory, you can also kill the whole program. It resumes when you start it again.
  */
@@ -46,13 +47,13 @@ async function main(): Promise<void> {
   await workers[0].terminate();
 
   await tango.until(() => results.size === JOBS || undefined);
-  const right = [...results].filter(([n, sum]) => sum === sumOfDivisors(n)).length;
+  const correct = [...results].filter(([n, sum]) => sum === sumOfDivisors(n)).length;
   const { waiting, running } = sums.stats();
-  console.log(`${right} of ${JOBS} jobs done once each, ${waiting + running} left`);
+  console.log(`${correct} of ${JOBS} jobs done once each, ${waiting + running} left`);
 
-  const ends = workers.slice(1).map((worker) => once(worker, 'exit'));
+  const exits = workers.slice(1).map((worker) => once(worker, 'exit'));
   await tango.close();
-  await Promise.all(ends);
+  await Promise.all(exits);
 }
 
 function start(handle: TangoHandle): Worker {

@@ -1,4 +1,4 @@
-/** Experiments in which several threads read and write one object, compared with other stores. */
+/** Experiments in which one or more threads read and write an object, most compared with other stores. */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,21 +13,21 @@ import { type MeasuredPoint, pointsExperiment, type Row } from './points-experim
 
 /** A target rate that no thread reaches, so the writer runs at full speed. */
 const UNLIMITED_RATE = 1e9;
-/** Reads per clock reading. A read can be as cheap as reading the clock. */
-const READS_AT_ONCE = 64;
+/** Reads are timed in bursts, because reading the clock can cost as much as a read. */
+const READS_PER_BURST = 64;
 
 const pointOn = (knobs: Knobs): MeasuredPoint => ({ workload: 'objects', knobs });
 
 /** Returns the equivalent points for lmdb and SQLite, whose files the threads share. */
-function filePeers(knobs: Knobs, ofSqlite: Knobs = {}): Record<string, MeasuredPoint> {
-  const { link: _ofTangolog, ...shared } = knobs;
+function filePeers(knobs: Knobs, sqliteKnobs: Knobs = {}): Record<string, MeasuredPoint> {
+  const { link: _link, ...shared } = knobs;
   return {
     lmdb: pointOn({ ...shared, store: 'lmdb' }),
-    'better-sqlite3': pointOn({ ...shared, ...ofSqlite, store: 'sqlite' }),
+    'better-sqlite3': pointOn({ ...shared, ...sqliteKnobs, store: 'sqlite' }),
   };
 }
 
-/** Every get is linearizable, in the peers as well. */
+/** Every get sees all writes that completed before it, in the peers as well. */
 export const objectGet = pointsExperiment({
   name: 'object-get',
   title: 'Linearizable reads of a view',
@@ -38,28 +38,28 @@ export const objectGet = pointsExperiment({
     writesPerSecond: { quick: 100_000, full: 100_000 },
     writesAtOnce: { quick: 100, full: 100 },
   },
-  async rows({ keys: all, gets, writesPerSecond, writesAtOnce }, report) {
+  async rows({ keys: keyCounts, gets, writesPerSecond, writesAtOnce }, report) {
     report.note('The limit is Map.get with the same keys, preceded by two atomic loads.');
     const rows: Row[] = [];
-    for (const keys of all) {
+    for (const keys of keyCounts) {
       const limit = await measureCheckedGets(randomNumbers(gets, keys), keys);
       const parameters = { keys };
-      const quiet = { keys, writeRatio: 0, burst: READS_AT_ONCE };
-      const written = { ...quiet, writesPerSecond, burst: writesAtOnce, call: 'promise' };
+      const readOnly = { keys, writeRatio: 0, burst: READS_PER_BURST };
+      const withWriter = { ...readOnly, writesPerSecond, burst: writesAtOnce, call: 'promise' };
       const read = { unit: 'gets/s', parameters, limit };
       rows.push(
-        { name: 'get', ...read, ...pointOn(quiet), peers: filePeers(quiet) },
+        { name: 'get', ...read, ...pointOn(readOnly), peers: filePeers(readOnly) },
         {
           name: 'get, while another sets',
           ...read,
-          ...pointOn(written),
-          peers: filePeers(written),
+          ...pointOn(withWriter),
+          peers: filePeers(withWriter),
         },
         {
           name: 'set, meanwhile',
           unit: 'sets/s',
           parameters,
-          ...pointOn(written),
+          ...pointOn(withWriter),
           figure: 'writes_per_s',
         },
       );
@@ -68,7 +68,10 @@ export const objectGet = pointsExperiment({
   },
 });
 
-/** The sets of one event-loop tick are awaited together. lmdb and SQLite run them as one transaction. */
+/**
+ * A blind set writes a key without reading it. The sets of one event-loop tick (`setsPerTurn`) are awaited
+ * together. lmdb and SQLite run them as one transaction.
+ */
 export const objectSet = pointsExperiment({
   name: 'object-set',
   title: 'Blind sets',
@@ -78,19 +81,19 @@ export const objectSet = pointsExperiment({
     links: { quick: ['direct', 'mailbox'], full: ['direct', 'mailbox'] },
     setsPerTurn: { quick: [100], full: [1, 100, 1000] },
   },
-  rows({ keys, links, setsPerTurn: all }) {
-    return all.flatMap((setsPerTurn) => {
+  rows({ keys, links, setsPerTurn: burstSizes }) {
+    return burstSizes.flatMap((setsPerTurn) => {
       const sets = { keys, writeRatio: 1, burst: setsPerTurn, call: 'promise' };
-      // Each burst ends with one get.
+      // Each burst ends with one get, which the factor `share` excludes from the rate.
       const share = setsPerTurn / (setsPerTurn + 1);
       const thenGet = { ...sets, burst: setsPerTurn + 1, writeRatio: share };
       return links.flatMap((link): Row[] => {
-        const one = { unit: 'sets/s', parameters: { setsPerTurn, link } };
+        const base = { unit: 'sets/s', parameters: { setsPerTurn, link } };
         return [
-          { name: 'set', ...one, ...pointOn({ ...sets, link }), peers: filePeers(sets) },
+          { name: 'set', ...base, ...pointOn({ ...sets, link }), peers: filePeers(sets) },
           {
             name: 'set, then get',
-            ...one,
+            ...base,
             ...pointOn({ ...thenGet, link }),
             factor: share,
             peers: filePeers(thenGet),
@@ -102,7 +105,10 @@ export const objectSet = pointsExperiment({
 });
 
 const LOOP_KEYS = 1000;
-/** The point of each loop. Gets and sets run in bursts, so that reading the clock costs nothing. */
+/**
+ * The workload point for each loop. `turn` makes async sets and awaits them together, once per event-loop
+ * tick. Gets and sets run in bursts, so that the cost of reading the clock is negligible.
+ */
 const LOOPS = {
   get: pointOn({ writeRatio: 0, burst: LOOP_KEYS }),
   setSync: pointOn({ writeRatio: 1, burst: LOOP_KEYS }),
@@ -140,15 +146,16 @@ export const durableSet = pointsExperiment({
   description: 'Durable sets, compared with lmdb, SQLite and the raw disk.',
   parameters: {
     keys: { quick: 1000, full: 100_000 },
+    /** The numbers of sets in flight. */
     underWay: { quick: [1, 64], full: [1, 64, 1024] },
     syncs: { quick: 10, full: 1000 },
   },
-  rows({ keys, underWay: all, syncs }, report) {
+  rows({ keys, underWay: windowSizes, syncs }, report) {
     report.note(
       'The limit is the raw disk: a file that gets the same bytes and the same number of syncs.',
     );
     const onDisk = { keys, writeRatio: 1, durability: 'disk' };
-    const rows = all.flatMap((underWay) =>
+    const rows = windowSizes.flatMap((underWay) =>
       (underWay === 1 ? [true, false] : [false]).map((blocks): Row => {
         const knobs = { ...onDisk, window: underWay, call: blocks ? 'usual' : 'promise' };
         return {
@@ -158,18 +165,19 @@ export const durableSet = pointsExperiment({
           ...pointOn(knobs),
           // SQLite has only blocking calls, so its window is always 1.
           peers: filePeers(knobs, { window: 1 }),
+          // The syncs per second of the raw disk, times the sets that tangolog flushed per sync.
           limit: ({ rate_per_s, syncs_per_s, sync_bytes }) =>
             (measureSyncs(Math.ceil(sync_bytes), syncs) * rate_per_s) / syncs_per_s,
         };
       }),
     );
-    const inMemory = { keys, writeRatio: 1, window: Math.max(...all) };
+    const inMemory = { keys, writeRatio: 1, window: Math.max(...windowSizes) };
     return [
       ...rows,
       {
         name: 'set that does not wait',
         unit: 'sets/s',
-        parameters: { underWay: Math.max(...all) },
+        parameters: { underWay: Math.max(...windowSizes) },
         ...pointOn({ ...inMemory, durability: 'later' }),
         peers: { 'in memory': pointOn(inMemory) },
       },
@@ -236,18 +244,20 @@ export const objectViews = pointsExperiment({
     setsPerTurn: { quick: 100, full: 100 },
     views: { quick: [0, 1], full: [0, 1, 2, 4] },
   },
-  rows({ keys, setsPerTurn: burst, views: all }, report) {
-    noteCoreContention(report, 1 + Math.max(...all));
+  rows({ keys, setsPerTurn: burst, views: viewCounts }, report) {
+    noteCoreContention(report, 1 + Math.max(...viewCounts));
     const sets = { keys, burst, call: 'promise' };
-    return all.flatMap((views): Row[] => {
-      const one = { unit: 'sets/s', parameters: { views } };
-      const idleViews = { name: 'set, views at rest', ...one };
+    return viewCounts.flatMap((views): Row[] => {
+      const base = { unit: 'sets/s', parameters: { views } };
+      const idleViews = { name: 'set, views at rest', ...base };
       if (views === 0) return [{ ...idleViews, ...pointOn({ ...sets, writeRatio: 1 }) }];
-      const beside = { clients: views, writeRatio: 0, writesPerSecond: UNLIMITED_RATE };
-      const writer = { ...pointOn({ ...sets, ...beside }), figure: 'writes_per_s' };
+      const readerKnobs = { clients: views, writeRatio: 0, writesPerSecond: UNLIMITED_RATE };
+      const writer = { ...pointOn({ ...sets, ...readerKnobs }), figure: 'writes_per_s' };
       return [
+        // `rate` paces the readers: at most one burst in the trial, or one burst per reader and
+        // millisecond.
         { ...idleViews, ...writer, rate: 1 },
-        { name: 'set, views read', ...one, ...writer, rate: 1000 * burst * views },
+        { name: 'set, views read', ...base, ...writer, rate: 1000 * burst * views },
       ];
     });
   },
@@ -264,20 +274,20 @@ export const registerViews = pointsExperiment({
     writesPerSecond: { quick: [0, 10_000], full: [0, 1_000, 5_000, 10_000, 20_000, 40_000] },
     readers: { quick: [1], full: [1, 2, 4, 8] },
   },
-  rows({ writesPerSecond: all, readers: numbers }, report) {
-    noteCoreContention(report, 1 + Math.max(...numbers));
+  rows({ writesPerSecond: writeRates, readers: readerCounts }, report) {
+    noteCoreContention(report, 1 + Math.max(...readerCounts));
     const reads = { object: 'register', writeRatio: 0 };
-    const asFast = all.flatMap((writesPerSecond): Row[] => {
-      const one = {
+    const unpaced = writeRates.flatMap((writesPerSecond): Row[] => {
+      const base = {
         parameters: { writesPerSecond },
         ...pointOn({ ...reads, burst: 16, writesPerSecond }),
       };
-      const read = { name: 'read', unit: 'reads/s', ...one };
+      const read = { name: 'read', unit: 'reads/s', ...base };
       if (writesPerSecond === 0) return [read];
       const written = { name: 'write, meanwhile', unit: 'writes/s', figure: 'writes_per_s' };
-      return [read, { ...written, ...one, limit: writesPerSecond }];
+      return [read, { ...written, ...base, limit: writesPerSecond }];
     });
-    const paced = numbers.map(
+    const paced = readerCounts.map(
       (readers): Row => ({
         name: 'read by the clock',
         unit: 'reads/s',
@@ -288,7 +298,7 @@ export const registerViews = pointsExperiment({
         limit: readers * PACED_RATE,
       }),
     );
-    return [...asFast, ...paced];
+    return [...unpaced, ...paced];
   },
 });
 
@@ -300,37 +310,46 @@ interface ObjectCase {
   readonly row?: Pick<Row, 'factor' | 'figure'>;
 }
 
-const ALL = [0, 1, 64];
+const ALL_WINDOWS = [0, 1, 64];
 /** Reads skip a window of 1, which would only add the cost of an await to each read. */
 const READ_WINDOWS = [0, 64];
 const WRITES = { writeRatio: 1 };
 const READS = { writeRatio: 0 };
 
+/**
+ * The cases by result name. In 'queue: push, shift', one thread pushes and shifts in turn. In 'queue: push
+ * and take', one thread pushes while another shifts. In 'lock: handed on' and 'counter: add, both', two
+ * threads use the same object.
+ */
 const CASES: Readonly<Record<string, ObjectCase>> = {
-  'set: add, delete': { object: 'set', knobs: WRITES, windows: ALL },
+  'set: add, delete': { object: 'set', knobs: WRITES, windows: ALL_WINDOWS },
   'set: has': { object: 'set', knobs: READS, windows: READ_WINDOWS },
-  'list: append': { object: 'list', knobs: WRITES, windows: ALL },
+  'list: append': { object: 'list', knobs: WRITES, windows: ALL_WINDOWS },
   'list: at': { object: 'list', knobs: READS, windows: READ_WINDOWS },
   'queue: push, shift': {
     object: 'queue',
     knobs: { writeRatio: 0.5, burst: 2 },
-    windows: ALL,
+    windows: ALL_WINDOWS,
     row: { factor: 0.5 },
   },
   'queue: push and take': {
     object: 'queue',
     knobs: { ...READS, writesPerSecond: UNLIMITED_RATE },
-    windows: ALL,
+    windows: ALL_WINDOWS,
     row: { figure: 'taken_per_s' },
   },
-  'sorted map: set': { object: 'sorted-map', knobs: WRITES, windows: ALL },
+  'sorted map: set': { object: 'sorted-map', knobs: WRITES, windows: ALL_WINDOWS },
   'sorted map: range': { object: 'sorted-map', knobs: READS, windows: READ_WINDOWS },
   'lock: acquire, release': { object: 'lock', knobs: WRITES, windows: [0, 1] },
   // The two threads wait for each other. With a larger window, a thread would also wait for itself.
   'lock: handed on': { object: 'lock', knobs: { ...WRITES, clients: 2 }, windows: [1] },
-  'counter: add': { object: 'counter', knobs: WRITES, windows: ALL },
-  'counter: add, both': { object: 'counter', knobs: { ...WRITES, clients: 2 }, windows: ALL },
-  'register: set': { object: 'register', knobs: WRITES, windows: ALL },
+  'counter: add': { object: 'counter', knobs: WRITES, windows: ALL_WINDOWS },
+  'counter: add, both': {
+    object: 'counter',
+    knobs: { ...WRITES, clients: 2 },
+    windows: ALL_WINDOWS,
+  },
+  'register: set': { object: 'register', knobs: WRITES, windows: ALL_WINDOWS },
   'register: get': { object: 'register', knobs: READS, windows: READ_WINDOWS },
 };
 
@@ -341,7 +360,7 @@ export const objects = pointsExperiment({
   parameters: {
     keys: { quick: 100, full: 10_000 },
     /** 0 selects blocking calls. A case that supports none of these windows uses its own first window. */
-    windows: { quick: [0], full: ALL },
+    windows: { quick: [0], full: ALL_WINDOWS },
     seconds: { quick: 0.01, full: 0.2 },
     repeats: { quick: 1, full: 2 },
   },
@@ -350,23 +369,29 @@ export const objects = pointsExperiment({
       'A range has ten entries. A queue element counts once, when it is taken. ' +
         'Where other stores have 64 operations in flight, SQLite runs 64 in one transaction.',
     );
-    return Object.entries(CASES).flatMap(([name, { object, knobs, windows: own, row }]) => {
-      const chosen = own.filter((window) => windows.some((one) => one === window));
-      return (chosen.length > 0 ? chosen : own.slice(0, 1)).map((one): Row => {
-        const window = Math.max(1, one);
+    return Object.entries(CASES).flatMap(([name, { object, knobs, windows: supported, row }]) => {
+      const chosen = supported.filter((window) => windows.some((wanted) => wanted === window));
+      return (chosen.length > 0 ? chosen : supported.slice(0, 1)).map((inFlight): Row => {
+        const window = Math.max(1, inFlight);
         const { clients = 1, writesPerSecond } = knobs;
         const threads = writesPerSecond === undefined ? clients : 2;
-        const all = { keys, object, ...knobs, window, call: one === 0 ? 'usual' : 'promise' };
-        const ofSqlite = window === 1 ? {} : { window: 1, burst: window };
+        const allKnobs = {
+          keys,
+          object,
+          ...knobs,
+          window,
+          call: inFlight === 0 ? 'usual' : 'promise',
+        };
+        const sqliteKnobs = window === 1 ? {} : { window: 1, burst: window };
         const peers = {
-          ...filePeers(all, ofSqlite),
-          postMessage: pointOn({ ...all, store: 'postMessage' }),
+          ...filePeers(allKnobs, sqliteKnobs),
+          postMessage: pointOn({ ...allKnobs, store: 'postMessage' }),
         };
         return {
           name,
           unit: 'operations/s',
-          parameters: { threads, call: one === 0 ? 'blocking' : 'awaited', window },
-          ...pointOn(all),
+          parameters: { threads, call: inFlight === 0 ? 'blocking' : 'awaited', window },
+          ...pointOn(allKnobs),
           ...row,
           peers,
         };

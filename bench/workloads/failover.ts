@@ -6,7 +6,8 @@
  *                           ·· gap ··                   ·· gap ·
  *
  * The victim is a thread that hosts only the sequencer or only one storage unit, or a client thread, which
- * is then replaced. With `none`, the same schedule runs without kills and shows the machine's own gaps.
+ * is then replaced. With `handover`, the sequencer is replaced without a kill. With `none`, the same
+ * schedule runs without failures and shows the gaps that the machine itself causes.
  */
 
 import { UsageError } from '../../cli/text/option-values.ts';
@@ -57,10 +58,11 @@ const KNOBS: readonly KnobDefinition[] = [
   },
 ];
 
-/** The resolution of the timeline. A gap is accurate to two intervals. */
+/** Completed operations are counted in intervals of this length. A gap is accurate to two intervals. */
 const INTERVAL_MS = 0.1;
+/** The length of one row of the timeline. */
 const ROW_MS = 5;
-/** Threads in addition to one per storage unit: one for the sequencer and one that is idle. */
+/** Actor threads in addition to one per storage unit: one for the sequencer and one that starts idle. */
 const EXTRA_ACTOR_THREADS = 2;
 const TRANSACTION = {
   reads: 3,
@@ -74,7 +76,7 @@ const TRANSACTION = {
 
 export const failover: Workload = {
   name: 'failover',
-  summary: 'append or transact while threads are killed',
+  summary: 'append, read or transact while threads are killed',
   knobs: KNOBS,
   check(point) {
     knob.checkKnobs(point, KNOBS);
@@ -124,6 +126,7 @@ export const failover: Workload = {
       },
       intervalMs: INTERVAL_MS,
       timeline: timelineOf(measured.ended, deaths),
+      // The copy rates are not times, so they get no histogram.
       times: { ...times, copied: [] },
       notes: [
         `A gap is the longest time in which no operation completed, accurate to ${2 * INTERVAL_MS} ms.`,
@@ -148,7 +151,7 @@ function taskOf(point: Point, { tango }: BenchLog, client: number): ClientTask {
     const entryBytes = numberOf(point, 'entryBytes');
     const retainedEntries = numberOf(point, 'entries');
     const defaults = { streams: 1, call: 'usual', window: 1 } as const;
-    return { kind: 'append', handle, link, entryBytes, ...defaults, kept: retainedEntries };
+    return { kind: 'append', handle, link, entryBytes, ...defaults, retainedEntries };
   }
   if (wordOf(point, 'operation') === 'read') {
     const tail = tango.log.tailSync();
@@ -167,28 +170,33 @@ function taskOf(point: Point, { tango }: BenchLog, client: number): ClientTask {
 const OPERATIONS = { append: 'appends', read: 'reads', transaction: 'transactions' } as const;
 
 /**
- * Returns the duration of each phase for all failures, in milliseconds, and the copy rates. `noticed` ends
- * when the thread has exited, `projected` when the next projection is installed, `resumed` when the first
- * operation completes after that, and `whole` when the chain has all its replicas again.
+ * Returns these lists, with one element per failure that has the value. Times are in milliseconds.
+ *
+ *   gap         the longest time without a completed operation, up to the next failure
+ *   noticed     from the kill until the thread has exited
+ *   projected   from the exit, or the start of a handover, until the next projection is installed
+ *   resumed     from the installation until the next operation completes
+ *   whole       from the installation until the chain has all its replicas again
+ *   copied      the entries per second that the spare copied
  */
 function timesOf(completedCounts: readonly number[], deaths: readonly Death[]) {
   const phases = deaths.map((death, i) => {
-    const { atMs, noticedMs, projectedMs, wholeMs, copiedPerSecond } = death;
+    const { atMs, exitedMs, installedMs, rebuiltMs, copiedPerSecond } = death;
     const resumed =
-      projectedMs === undefined
+      installedMs === undefined
         ? undefined
-        : completedCounts.findIndex((count, at) => count > 0 && at * INTERVAL_MS >= projectedMs);
+        : completedCounts.findIndex((count, at) => count > 0 && at * INTERVAL_MS >= installedMs);
     return {
       gap: gapAfter(completedCounts, atMs, deaths[i + 1]?.atMs),
-      noticed: noticedMs && noticedMs - atMs,
-      projected: projectedMs && Math.max(0, projectedMs - (noticedMs ?? atMs)),
-      resumed: resumed && projectedMs && resumed * INTERVAL_MS - projectedMs,
-      whole: wholeMs && projectedMs && wholeMs - projectedMs,
+      noticed: exitedMs && exitedMs - atMs,
+      projected: installedMs && Math.max(0, installedMs - (exitedMs ?? atMs)),
+      resumed: resumed && installedMs && resumed * INTERVAL_MS - installedMs,
+      whole: rebuiltMs && installedMs && rebuiltMs - installedMs,
       copied: copiedPerSecond,
     };
   });
   const valuesOf = (name: keyof (typeof phases)[number]): number[] =>
-    phases.flatMap((part) => part[name] ?? []);
+    phases.flatMap((durations) => durations[name] ?? []);
   return {
     gap: valuesOf('gap'),
     noticed: valuesOf('noticed'),
@@ -206,22 +214,22 @@ function gapAfter(
   toMs = completedCounts.length * INTERVAL_MS,
 ): number {
   let longest = 0;
-  let run = 0;
+  let emptyIntervals = 0;
   for (let i = Math.floor(fromMs / INTERVAL_MS); i < Math.floor(toMs / INTERVAL_MS); i++) {
-    run = completedCounts[i] === 0 ? run + 1 : 0;
-    longest = Math.max(longest, run);
+    emptyIntervals = completedCounts[i] === 0 ? emptyIntervals + 1 : 0;
+    longest = Math.max(longest, emptyIntervals);
   }
   return longest * INTERVAL_MS;
 }
 
 function timelineOf(completedCounts: readonly number[], { all, event }: Deaths): TimelineRow[] {
-  const perRow = ROW_MS / INTERVAL_MS;
+  const intervalsPerRow = ROW_MS / INTERVAL_MS;
   const rows: TimelineRow[] = [];
-  for (let first = 0; first < completedCounts.length; first += perRow) {
+  for (let first = 0; first < completedCounts.length; first += intervalsPerRow) {
     const operations = completedCounts
-      .slice(first, first + perRow)
-      .reduce((sum, one) => sum + one, 0);
-    const ms = (first / perRow + 1) * ROW_MS;
+      .slice(first, first + intervalsPerRow)
+      .reduce((sum, count) => sum + count, 0);
+    const ms = (first / intervalsPerRow + 1) * ROW_MS;
     const hasEvent =
       event !== undefined && all.some(({ atMs }) => atMs >= ms - ROW_MS && atMs < ms);
     rows.push({ ms, operations, ...(hasEvent ? { event } : {}) });

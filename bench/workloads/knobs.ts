@@ -57,13 +57,16 @@ export const link: KnobDefinition = {
 
 export const logBytes: KnobDefinition = {
   name: 'logBytes',
-  description: 'memory of a storage unit',
+  description: 'size limit of the log, per chain of storage units',
   defaultValue: 64 * MIB,
   values: { min: MIB, max: 2048 * MIB },
   isBytes: true,
 };
 
-/** With `later`, an operation completes first and is flushed to disk afterwards. */
+/**
+ * Where the data is when an operation completes. With `later`, it is in memory and is flushed to disk
+ * afterwards.
+ */
 export type Durability = 'memory' | 'disk' | 'later';
 
 export const durability: KnobDefinition = {
@@ -78,7 +81,7 @@ export type Call = (typeof CALLS)[number];
 
 export const call: KnobDefinition = {
   name: 'call',
-  description: 'the call style; usual: blocking if the window is 1, otherwise a promise',
+  description: 'the call style; usual: blocking if the window is 1 and the store can block',
   defaultValue: 'usual',
   values: CALLS,
 };
@@ -114,7 +117,7 @@ export function wordOf<W extends string>({ knobs }: Point, name: string): W {
 export function checkKnobs(point: Point, definitions: readonly KnobDefinition[]): void {
   for (const definition of definitions) checkValue(definition, point.knobs[definition.name]);
   for (const name of Object.keys(point.knobs)) {
-    if (definitions.some((one) => one.name === name)) continue;
+    if (definitions.some((definition) => definition.name === name)) continue;
     throw new UsageError(`${point.workload} has no knob ${name}`);
   }
 }
@@ -127,6 +130,6 @@ function checkValue({ name, values, isFraction }: KnobDefinition, value?: KnobVa
     const kind = isFraction ? 'a number' : 'an integer';
     throw new UsageError(`${name} must be ${kind} from ${min} to ${max}: ${name}=${value}`);
   }
-  if (values.some((one) => one === value)) return;
+  if (values.some((allowed) => allowed === value)) return;
   throw new UsageError(`${name} must be ${values.join(' or ')}: ${name}=${value}`);
 }

@@ -8,7 +8,7 @@ import { type BenchLog, roundRobin } from '../harness/bench-log.ts';
 import type { Point } from '../sweep/trial.ts';
 import type { ClientTask } from './client-tasks.ts';
 import { type AppendTask, CALLBACK_BATCH } from './clients/append-client.ts';
-import { HOLES_AT_ONCE } from './clients/fill-client.ts';
+import { HOLES_PER_BATCH } from './clients/fill-client.ts';
 import { PLAYED_BY, type PlayedBy } from './clients/playback-client.ts';
 import * as knob from './knobs.ts';
 import { CALLS, type Durability, numberOf, wordOf } from './knobs.ts';
@@ -31,7 +31,7 @@ const interleavedStreams: KnobDefinition = {
   values: { min: 1, max: 1024 },
 };
 
-/** Corresponds to the paper's choice of running storage units on the clients' machines or separately. */
+/** Determines whether the sequencer and the storage units share threads or have a thread each. */
 const actorThreads: KnobDefinition = {
   name: 'actorThreads',
   description: 'threads that host the sequencer and the storage units; 0 selects the default',
@@ -56,15 +56,21 @@ const APPEND_KNOBS = [
   knob.link,
   knob.logBytes,
   knob.durability,
-  { ...knob.call, values: [...CALLS, 'callback'] },
+  {
+    ...knob.call,
+    description:
+      'the call style; usual: blocking if the window is 1; callback: the internal client',
+    values: [...CALLS, 'callback'],
+  },
   actorThreads,
 ];
 
 /**
- * The clients trim the log as they go, 4 MiB per storage unit at a time, within the time of an append. On
- * two cores, the median of 200 trims is as follows. With entries of 64 B, a trim takes 0.8 ms once per
- * 37,000 appends, or 2 % of the time. With 4 KiB, it takes 0.2 ms once per 1,000 appends, or 13 % of the
- * time, which is visible in the p99.9.
+ * The clients trim the log as they go, up to 4 MiB per storage unit at a time, and a trim counts towards
+ * the latency of the append before it. Measured on two cores, as the median of 200 trims:
+ *
+ *   entries of 64 B    0.8 ms once per 37,000 appends, or 2 % of the time
+ *   entries of 4 KiB   0.2 ms once per 1,000 appends, or 13 % of the time, which shows in the p99.9
  */
 export const append: Workload = {
   name: 'append',
@@ -81,7 +87,7 @@ export const append: Workload = {
     await using bench = await openTrialLog(appendOptions(point), durability);
     const window = numberOf(point, 'window');
     const call = wordOf<AppendTask['call']>(point, 'call');
-    const callsBack = call === 'callback';
+    const usesCallbacks = call === 'callback';
     const tasks = tasksOf(point, bench, () => ({
       kind: 'append',
       entryBytes: numberOf(point, 'entryBytes'),
@@ -89,10 +95,15 @@ export const append: Workload = {
       call,
       window,
     }));
-    const measured = await measureLoad({ trial, tasks, window: callsBack ? 1 : window, warmUpMs });
+    const measured = await measureLoad({
+      trial,
+      tasks,
+      window: usesCallbacks ? 1 : window,
+      warmUpMs,
+    });
     const { full = 0 } = measured.counts;
     const notes = [measured.blocked ? 'Measured: appendSync, which blocks.' : 'Measured: append.'];
-    if (callsBack) {
+    if (usesCallbacks) {
       const count = CALLBACK_BATCH.toLocaleString('en-US');
       notes[0] = `Measured: appends with callbacks. The latency is for a batch of ${count} appends.`;
     }
@@ -122,7 +133,7 @@ export const read: Workload = {
   check(point) {
     knob.checkKnobs(point, READ_KNOBS);
     checkLogOptions(point, logOptions(point));
-    logBytesFor(point, 0);
+    logBytesFor(point, 0); // Throws if the entries do not fit.
   },
   async run(trial, warmUpMs) {
     const { point } = trial;
@@ -137,7 +148,7 @@ export const read: Workload = {
 };
 
 const FILL_KNOBS = [knob.clients, knob.replicas, knob.units, knob.link];
-/** A fill delay so long that the log leaves all holes to the clients. */
+/** A `holeFillMs` so long that the housekeeper leaves all holes to the clients. */
 const NO_FILLING_MS = 3_600_000;
 
 export const fill: Workload = {
@@ -154,7 +165,7 @@ export const fill: Workload = {
     await using bench = await openTrialLog(logOptions(point, { holeFillMs: NO_FILLING_MS }));
     const tasks = tasksOf(point, bench, () => ({ kind: 'fill' }));
     const measured = await measureLoad({ trial, tasks, window: 1, warmUpMs });
-    const holes = HOLES_AT_ONCE.toLocaleString('en-US');
+    const holes = HOLES_PER_BATCH.toLocaleString('en-US');
     const notes = [
       `Measured: fillSync. A client creates ${holes} holes at a time, which is not included in the times.`,
     ];
@@ -180,7 +191,7 @@ export const playback: Workload = {
   check(point) {
     knob.checkKnobs(point, PLAYBACK_KNOBS);
     checkLogOptions(point, logOptions(point));
-    logBytesFor(point, 1);
+    logBytesFor(point, 1); // Throws if the entries do not fit.
     const entries = numberOf(point, 'entries');
     const streams = numberOf(point, 'streams');
     if (entries >= streams) return;
@@ -195,10 +206,10 @@ export const playback: Workload = {
     const ids = Array.from({ length: streams }, (_, stream) => stream + 1);
     appendEntries(bench, point, ids);
     const by = wordOf<PlayedBy>(point, 'by');
-    const all = numberOf(point, 'entries');
+    const totalEntries = numberOf(point, 'entries');
     const tasks = tasksOf(point, bench, (client) => {
       const stream = client % streams;
-      const entries = by === 'scan' ? all : Math.ceil((all - stream) / streams);
+      const entries = by === 'scan' ? totalEntries : Math.ceil((totalEntries - stream) / streams);
       return { kind: 'playback', stream: ids[stream], entries, by };
     });
     const measured = await measureLoad({ trial, tasks, window: 1, warmUpMs });

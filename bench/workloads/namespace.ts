@@ -1,4 +1,7 @@
-/** A workload in which each client calls its own namespace (Tango, section 6.3), or a ZooKeeper server. */
+/**
+ * A workload in which each client operates on its own tree of nodes, in a namespace (Tango, section 6.3) or
+ * in a ZooKeeper server.
+ */
 import { MessageChannel } from 'node:worker_threads';
 import { processMs } from '../../cli/run/service-gaps.ts';
 import { UsageError } from '../../cli/text/option-values.ts';
@@ -53,7 +56,7 @@ export const namespace: Workload = {
         `move needs tangolog and a window of 1: store=${store}, window=${window}`,
       );
     }
-    if (operation === 'watch' && [clients, window, burst].some((one) => one !== 1)) {
+    if (operation === 'watch' && [clients, window, burst].some((value) => value !== 1)) {
       const given = `clients=${clients}, window=${window}, burst=${burst}`;
       throw new UsageError(`watch needs one client that makes one set at a time: ${given}`);
     }
@@ -62,8 +65,8 @@ export const namespace: Workload = {
     const { point } = trial;
     namespace.check(point);
     const store = wordOf<NodeLocation['store']>(point, 'store');
-    await using places = await openLocations(store, point, logOptions(point));
-    const location = places.next() as NodeLocation;
+    await using locations = await openLocations(store, point, logOptions(point));
+    const location = locations.next() as NodeLocation;
     const operation = wordOf<NodeCall | 'watch'>(point, 'operation');
     await using watcher = operation === 'watch' ? await Watcher.open(location) : undefined;
     const tasks = Array.from(
@@ -82,6 +85,7 @@ export const namespace: Workload = {
       tasks,
       window: numberOf(point, 'window'),
       warmUpMs: givenWarmUpMs ?? (store === 'zookeeper' ? ZOOKEEPER_WARM_UP_MS : undefined),
+      // Discard the delays of the warm-up.
       prepare: async () => void watcher?.delaysMs.splice(0),
     });
     const times = { event: watcher?.delaysMs ?? [] };

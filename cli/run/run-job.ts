@@ -3,7 +3,7 @@
  *
  *   load ──▶ pause ──▶ recover ──▶ verify ──▶ discard the verified data ──▶ load …
  *
- * faults.ts kills log threads during the load. Verification starts only when every chain is fully
+ * faults.ts kills actor threads during the load. Verification starts only when every chain is fully
  * replicated again. Data is discarded only after it is verified, so a run of any length is verified
  * completely.
  */
@@ -68,8 +68,8 @@ export function openRunLog(options: RunOptions, entryBytesMax: number): Promise<
     replicas,
     logBytes,
     entryBytesMax,
-    // One extra slot for the main thread, and one for a replacement that starts before the killed thread's
-    // exit is noticed.
+    // Besides the load threads, allow for the main thread, and for a replacement that starts before the
+    // killed thread's exit is noticed.
     attachMax: threads + 2,
     ...(actorThreads === undefined ? {} : { actorThreads }),
   });
@@ -78,6 +78,7 @@ export function openRunLog(options: RunOptions, entryBytesMax: number): Promise<
 /** The workload's own parts of the progress line. */
 export interface ProgressParts {
   readonly rates: readonly string[];
+  /** The parts that come last, where a narrow terminal truncates the line. */
   readonly others: readonly string[];
 }
 
@@ -117,8 +118,9 @@ export abstract class RunJob<
   /** Verifies the round while all load threads are paused. */
   protected abstract verify(): Promise<void>;
   /** Discards the verified data to free space for the next round. */
-  protected abstract forget(): Promise<void>;
-  protected abstract figures(full: string): ProgressParts;
+  protected abstract discardVerified(): Promise<void>;
+  /** Returns the workload's parts of the progress line, which should include the text `logSize`. */
+  protected abstract progressParts(logSize: string): ProgressParts;
 
   /**
    * Runs until the time is up or `stop` is aborted. Rejects if a check or a thread fails. All load threads
@@ -135,10 +137,10 @@ export abstract class RunJob<
         await this.verify();
         this.#rounds++;
         if (this.time.isOver) break;
-        await this.forget();
+        await this.discardVerified();
         this.#phase = 'load';
       }
-      await this.threads.leave();
+      await this.threads.close();
     } finally {
       progress.stop();
       await this.threads.terminate();
@@ -171,8 +173,8 @@ export abstract class RunJob<
   }
 
   /**
-   * Describes the log's size. On disk, the units hold only a window of the log, so their fill level would
-   * be misleading.
+   * Describes the log's size. On disk, the units hold only the most recent entries, so their fill level
+   * would be misleading.
    */
   #describeSize(): string {
     const { memory } = this;
@@ -181,7 +183,7 @@ export abstract class RunJob<
   }
 
   #describe(): string {
-    const { rates, others } = this.figures(this.#describeSize());
+    const { rates, others } = this.progressParts(this.#describeSize());
     const { status } = this.faults;
     return [
       `${(this.time.elapsedMs / 1000).toFixed(1).padStart(5)} s`,

@@ -15,6 +15,7 @@ export interface StoreReport {
   readonly directory: string;
   readonly format: number;
   readonly fileBytes: number;
+  /** The options that are recorded in the store, such as `entryBytesMax` and `replicas`. */
   readonly shape: StoreShape;
   /** The stored `logBytes`, or null if the store has no limit. */
   readonly limit: number | null;
@@ -29,9 +30,11 @@ export interface LogReport {
   readonly first: number;
   /** The next position to be written. */
   readonly tail: number;
+  /** True if the last process closed the store before it exited. */
   readonly closed: boolean;
+  /** The last complete batch of entries in the file, and the file offset at which it ends. */
   readonly lastBatch: { readonly number: number; readonly offset: number | null };
-  /** The size of a batch that was being written when the process exited. It was never acknowledged. */
+  /** The size of an incomplete last batch, or 0. After a crash, it was never acknowledged as durable. */
   readonly cutBytes: number;
 }
 
@@ -45,8 +48,8 @@ export interface ObjectReport {
 }
 
 /**
- * Inspects a store. Rejects like withReadOnlyStore, except that an open store yields a report without
- * contents.
+ * Inspects a store. Rejects like withReadOnlyStore, except that a store that another process has open
+ * yields a report without `log` and `objects`.
  */
 export async function inspectStore(
   directory: string,
@@ -70,20 +73,21 @@ function contentsOf(
 ): Promise<Pick<StoreReport, 'log' | 'objects'>> {
   return withReadOnlyStore(
     directory,
-    async (at, _tango, store) => {
+    async (snapshot, _tango, store) => {
       const { end, window, cutBytes } = store.contents;
       const log: LogReport = {
         first: end.trimMark,
         tail: end.mark,
+        // close() writes a last batch whose grant window is 0.
         closed: window === 0,
         lastBatch: { number: end.number, offset: store.endOffsetOf(end) ?? null },
         cutBytes,
       };
       const objects: ObjectReport[] = [];
-      for (const object of at.named()) {
+      for (const object of snapshot.named()) {
         if (isLockTable(object)) continue;
         const { name, type } = object;
-        const { count, bytes } = await classOfObject(object).inspect(at, object);
+        const { count, bytes } = await classOfObject(object).inspect(snapshot, object);
         objects.push({ name, class: type, elements: count ?? null, bytes: bytes ?? null });
       }
       return { log, objects };
@@ -130,8 +134,8 @@ function objectTable(objects: readonly ObjectReport[]): string {
   if (objects.length === 0) return 'no objects';
   const formatCount = (value: number | null): string => (value === null ? '-' : grouped(value));
   const rows = objects.map(({ name, class: type, elements, bytes }) => {
-    const own = isKnownClass(type) ? type : `${type} (the application's)`;
-    return [printable(name), own, formatCount(elements), formatCount(bytes)];
+    const label = isKnownClass(type) ? type : `${type} (the application's)`;
+    return [printable(name), label, formatCount(elements), formatCount(bytes)];
   });
   return textTable(['object', 'class', 'elements', 'bytes'], rows);
 }
@@ -141,7 +145,7 @@ function printable(name: string): string {
   if (/^[^\p{C}\p{Z}"]+$/u.test(name)) return name;
   // JSON.stringify leaves some control characters unescaped, such as bidirectional overrides and C1
   // controls.
-  const escaped = (one: string): string => `\\u{${one.codePointAt(0)?.toString(16)}}`;
+  const escaped = (character: string): string => `\\u{${character.codePointAt(0)?.toString(16)}}`;
   return JSON.stringify(name).replace(/\p{C}/gu, escaped);
 }
 

@@ -1,7 +1,7 @@
 /**
  * Splits a byte stream into lines of text. It accepts UTF-8, and the UTF-16 that some editors and
  * spreadsheets write, with or without a byte-order mark and with any line endings. Only one line is in
- * memory at a time.
+ * memory at a time, unless the lines end in a carriage return without a line feed.
  */
 import { TextDecoder } from 'node:util';
 import { LineError } from '../../tango-objects/export/class-lines.ts';
@@ -15,6 +15,7 @@ export interface TextLine {
 }
 
 const LINE_FEED = 0x0a;
+/** The most bytes that are decoded in one call. */
 const SLICE_BYTES = 16 * 1024 * 1024;
 
 /** Yields the non-empty lines. `makeError` creates the error for a line that cannot be decoded. */
@@ -48,9 +49,9 @@ const DECODER_OPTIONS = { fatal: true, ignoreBOM: true };
  */
 async function* toUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const { first, all } = await peek(source, 2);
-  const [one, other] = first;
-  const isLittleEndian = (one === 0xff && other === 0xfe) || (one !== 0 && other === 0);
-  const isBigEndian = (one === 0xfe && other === 0xff) || (one === 0 && other !== 0);
+  const [byte0, byte1] = first;
+  const isLittleEndian = (byte0 === 0xff && byte1 === 0xfe) || (byte0 !== 0 && byte1 === 0);
+  const isBigEndian = (byte0 === 0xfe && byte1 === 0xff) || (byte0 === 0 && byte1 !== 0);
   if (!isLittleEndian && !isBigEndian) return yield* all;
   const decoder = new TextDecoder(isLittleEndian ? 'utf-16le' : 'utf-16be', DECODER_OPTIONS);
   for await (const piece of all) yield Buffer.from(decode(decoder, piece, true));

@@ -1,6 +1,6 @@
 /**
  * Profiles Express servers under load to compare the time spent in tangolog's adapters with the time spent
- * in the middleware that uses them. Every request is rate-limited and changes its session.
+ * in the middleware that uses them. Each request is rate-limited, changes its session, or both.
  */
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
@@ -26,16 +26,17 @@ export const experiment: Experiment<typeof parameters> = {
     "The share of a server's time spent in the Express adapters and in their middleware.",
   parameters,
   async run({ uses, threads, requests }, report) {
-    if (!PACKAGES.every(isInstalled)) return report.note(`It needs ${PACKAGES.join(', ')}.`);
+    if (!PACKAGES.every(isInstalled))
+      return report.note(`This experiment needs ${PACKAGES.join(', ')}.`);
     noteCoreContention(report, threads);
     report.note(
       "The adapter's time includes the log, and the playback of each change in every thread.",
     );
     for (const use of uses) {
-      for (const [phase, all] of (await profiles(use, threads, requests)).entries()) {
-        const total = all.flatMap(Object.values).reduce((sum, one) => sum + one, 0);
-        const percent = (owner: keyof Samples): number =>
-          (100 * all.reduce((sum, one) => sum + one[owner], 0)) / total;
+      for (const [phase, byThread] of (await profiles(use, threads, requests)).entries()) {
+        const total = byThread.flatMap(Object.values).reduce((sum, count) => sum + count, 0);
+        const percent = (category: keyof Samples): number =>
+          (100 * byThread.reduce((sum, samples) => sum + samples[category], 0)) / total;
         report.add({
           name: use,
           unit: '%',
@@ -59,12 +60,12 @@ async function profiles(
   const workerData = { handle: tango.handle, use };
   const workers = Array.from({ length: threads }, () => new Worker(WORKER, { workerData }));
   try {
-    const all: Samples[][] = [];
+    const byPhase: Samples[][] = [];
     for (const requests of phases) {
       for (const worker of workers) worker.postMessage(requests);
-      all.push((await Promise.all(workers.map((worker) => once(worker, 'message')))).flat());
+      byPhase.push((await Promise.all(workers.map((worker) => once(worker, 'message')))).flat());
     }
-    return all;
+    return byPhase;
   } finally {
     await Promise.all(workers.map((worker) => worker.terminate()));
   }

@@ -34,10 +34,11 @@ export type ObjectTask = ObjectLocation & {
   readonly client: number;
 };
 
-const FILLED_AT_ONCE = 256;
+const FILL_BATCH_SIZE = 256;
+/** Each client uses one seed for its keys and another for choosing between a read and a write. */
 const SEEDS_PER_CLIENT = 2;
-/** The object kinds that are populated with all keys, so that reads find them. */
-const FILLED: ReadonlySet<ObjectKind> = new Set(['map', 'set', 'list', 'sorted-map']);
+/** The object kinds that are populated with all keys, so that reads find them. Other kinds get one write. */
+const KINDS_WITH_KEYS: ReadonlySet<ObjectKind> = new Set(['map', 'set', 'list', 'sorted-map']);
 
 export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
   const { burst, client, call } = task;
@@ -45,25 +46,35 @@ export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
   if (client === 0) await fill(access, task);
   const { blocking, awaited, transact } = access;
   const operations = new Operations(task);
-  const block = blocking && operations.blocking(blocking);
+  const blockingCall = blocking && operations.blocking(blocking);
   const wantsPromise = call === 'promise';
-  // If promises are requested from a store that only blocks, it runs the burst as one transaction.
-  const isGroup = wantsPromise && burst > 1 && block !== undefined && transact !== undefined;
+  // A store that only blocks cannot run the operations of a burst concurrently. If promises are requested,
+  // it runs the burst as one transaction instead.
+  const isOneTransaction =
+    wantsPromise && burst > 1 && blockingCall !== undefined && transact !== undefined;
   return {
     operationsPerCall: burst,
-    callSync: wantsPromise && awaited ? undefined : isGroup ? () => transact(block) : block,
+    callSync:
+      wantsPromise && awaited
+        ? undefined
+        : isOneTransaction
+          ? () => transact(blockingCall)
+          : blockingCall,
     call: awaited && operations.awaited(awaited),
     takeCounts: () => operations.takeCounts(),
     [Symbol.asyncDispose]: () => access[Symbol.asyncDispose](),
   };
 }
 
-/** Builds the calls of a client, and counts the reads that found a value. */
+/**
+ * Builds the calls of a client, and counts the reads that return a value. If `burst` is 1, writes that
+ * return a value are counted too.
+ */
 class Operations {
   readonly #task: ObjectTask;
   readonly #key: () => number;
   readonly #random: () => number;
-  #number = 0;
+  #writeNumber = 0;
   #found = 0;
 
   constructor(task: ObjectTask) {
@@ -77,13 +88,19 @@ class Operations {
 
   blocking(calls: ObjectCalls): () => void {
     const { burst, writeRatio } = this.#task;
-    if (burst === 1) return () => this.#count(this.#next(calls));
+    if (burst === 1) {
+      return () => {
+        const key = this.#key();
+        if (this.#isWrite()) calls.write(key, this.#writeNumber++);
+        else this.#countIfFound(calls.read(key));
+      };
+    }
     const writes = Math.round(burst * writeRatio);
     const key = this.#key;
     const { read, write } = calls;
     // This loop must contain nothing but the calls, because a read can take as little as 30 ns.
     return () => {
-      for (let i = 0; i < writes; i++) write(key(), this.#number++);
+      for (let i = 0; i < writes; i++) write(key(), this.#writeNumber++);
       let found = 0;
       for (let i = writes; i < burst; i++) if (read(key()) !== undefined) found++;
       this.#found += found;
@@ -92,21 +109,29 @@ class Operations {
 
   awaited(calls: ObjectCalls): () => Promise<void> {
     const { burst, writeRatio } = this.#task;
-    if (burst === 1) return async () => this.#count(await this.#next(calls));
+    if (burst === 1) {
+      return async () => {
+        const key = this.#key();
+        if (this.#isWrite()) await calls.write(key, this.#writeNumber++);
+        else this.#countIfFound(await calls.read(key));
+      };
+    }
     const writes = Math.round(burst * writeRatio);
     const key = this.#key;
     return async () => {
       if (writes > 0) {
-        await Promise.all(Array.from({ length: writes }, () => calls.write(key(), this.#number++)));
+        await Promise.all(
+          Array.from({ length: writes }, () => calls.write(key(), this.#writeNumber++)),
+        );
       }
       const promises: Promise<unknown>[] = [];
       for (let i = writes; i < burst; i++) {
         const read = calls.read(key());
         // Most stores read synchronously, and awaiting such a read would cost more than the read.
         if (read instanceof Promise) promises.push(read);
-        else this.#count(read);
+        else this.#countIfFound(read);
       }
-      for (const read of await Promise.all(promises)) this.#count(read);
+      for (const read of await Promise.all(promises)) this.#countIfFound(read);
     };
   }
 
@@ -116,13 +141,11 @@ class Operations {
     return { found };
   }
 
-  #next(calls: ObjectCalls): unknown {
-    const key = this.#key();
-    const isWrite = this.#random() < this.#task.writeRatio;
-    return isWrite ? calls.write(key, this.#number++) : calls.read(key);
+  #isWrite(): boolean {
+    return this.#random() < this.#task.writeRatio;
   }
 
-  #count(read: unknown): void {
+  #countIfFound(read: unknown): void {
     if (read !== undefined) this.#found++;
   }
 }
@@ -148,20 +171,20 @@ export async function openAccess(
   }
 }
 
-/** Populates the object. Write number 0 sets a value or, for a set, adds the key. */
+/** Populates the object. Every write has the sequence number 0, because odd numbers delete from a set. */
 async function fill(
   access: ObjectAccess,
   { object, keys, distribution }: ObjectTask,
 ): Promise<void> {
   const { awaited, blocking, transact } = access;
-  const count = FILLED.has(object) ? keys : 1;
+  const count = KINDS_WITH_KEYS.has(object) ? keys : 1;
   if (blocking !== undefined && transact !== undefined) {
     return transact(() => {
       for (let key = 0; key < count; key++) blocking.write(keyAt(distribution, key), 0);
     });
   }
-  for (let first = 0; first < count; first += FILLED_AT_ONCE) {
-    const length = Math.min(FILLED_AT_ONCE, count - first);
+  for (let first = 0; first < count; first += FILL_BATCH_SIZE) {
+    const length = Math.min(FILL_BATCH_SIZE, count - first);
     await Promise.all(
       Array.from({ length }, (_, i) => awaited?.write(keyAt(distribution, first + i), 0)),
     );

@@ -9,7 +9,7 @@ const WARM_UP_MS = 5;
 const TRIAL_MS_MAX = 90_000;
 
 interface TinyOptions extends Partial<Pick<Trial, 'rate' | 'seconds'>> {
-  /** Metrics that must be positive, in addition to the count and the rate. */
+  /** The trial is repeated for longer until these metrics, the count and the rate are positive. */
   readonly needs?: readonly string[];
 }
 
@@ -37,14 +37,17 @@ async function runChecked(workload: Workload, trial: Trial): Promise<TinyResult>
   if (figures.count === 0) return { ...result, seconds: trial.seconds };
   assert.ok(Object.values(figures).every(Number.isFinite), JSON.stringify(figures));
   assert.is(tenths.length, Math.ceil(trial.seconds * 10));
-  const sum = tenths.reduce((all, one) => all + one, 0);
+  const sum = tenths.reduce((total, count) => total + count, 0);
   assert.ok(Math.abs(sum / trial.seconds - figures.rate_per_s) < 1e-6 * sum + 1e-6);
   const names = trial.rate === undefined ? ['latency'] : ['latency', 'service'];
   assert.equal(Object.keys(histograms).slice(0, names.length), names);
   return { ...result, seconds: trial.seconds };
 }
 
-/** Returns the message with which the workload rejects a point. */
+/**
+ * Returns the message with which the workload rejects a point, or a text that fails any comparison with
+ * such a message if it accepts the point.
+ */
 export function rejectionOf(workload: Workload, given: Knobs): string {
   return rejectionReason(workload, given) ?? `not refused: ${JSON.stringify(given)}`;
 }

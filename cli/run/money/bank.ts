@@ -1,7 +1,8 @@
 /**
  * One thread's view of the objects of the `money` workload: a map of accounts, a map of completed
  * transfers, a counter per teller, and a queue of receipts. A teller is a loop that makes one transfer at a
- * time. When a teller audits the books, it also dequeues and counts receipts.
+ * time. Each transfer queues a receipt, and tellers periodically file receipts: they dequeue them and add
+ * their number to another counter. To audit is to read the `Books` and check them (check-money.ts).
  */
 import type { Tango, TangoCounter, TangoMap, TangoSnapshot } from '../../../index.ts';
 
@@ -20,17 +21,18 @@ export interface Transfer {
   readonly amount: number;
 }
 
-/** A summary of one snapshot of the objects. */
+/** A summary of the objects at one position of the log. */
 export interface Books {
   /** The sum of all accounts. */
   readonly sum: number;
   readonly accounts: number;
   /** The lowest balance. */
   readonly lowest: number;
+  /** The number of transfers since the last closeBooks(). */
   readonly transfers: number;
   /** The number of queued receipts plus the number already filed. */
   readonly receipts: number;
-  /** The sum of the teller counters that this thread has open. */
+  /** The sum of the teller counters that this Bank has opened. closeBooks() does not reset them. */
   readonly counted: number;
   /** A digest of the balances, in account order. */
   readonly digest: number;
@@ -38,12 +40,12 @@ export interface Books {
 
 export const OPENING_BALANCE = 1000;
 /** Matches the names of all objects of a bank. */
-export const OBJECTS =
+export const OBJECT_NAMES =
   /^(accounts|transfers|receipts|receipts filed|transfers of teller \d+ of thread \d+)$/;
-/** How many accounts one transaction opens. */
-const OPENED_AT_ONCE = 200;
+/** How many accounts one transaction creates. */
+const ACCOUNTS_PER_TRANSACTION = 200;
 /** How many receipts one transaction dequeues. */
-const FILED_AT_ONCE = 128;
+const RECEIPTS_PER_TRANSACTION = 128;
 
 /** Opens the bank's objects in a log or a snapshot, including the teller counters of `threads`. */
 async function objectsOf(
@@ -77,16 +79,21 @@ export class Bank {
     this.#objects = objects;
   }
 
-  static async of(...which: Parameters<typeof objectsOf>): Promise<Bank> {
-    return new Bank(await objectsOf(...which));
+  /** Opens the objects. See objectsOf for the arguments. */
+  static async of(...args: Parameters<typeof objectsOf>): Promise<Bank> {
+    return new Bank(await objectsOf(...args));
   }
 
   /** Creates any of the first `count` accounts that do not exist yet. Called once, by one thread. */
-  async open(tango: Tango, count: number): Promise<void> {
+  async createAccounts(tango: Tango, count: number): Promise<void> {
     const { accounts } = this.#objects;
-    for (let first = 0; first < count; first += OPENED_AT_ONCE) {
+    for (let first = 0; first < count; first += ACCOUNTS_PER_TRANSACTION) {
       await tango.transact(() => {
-        for (let account = first; account < Math.min(first + OPENED_AT_ONCE, count); account++) {
+        for (
+          let account = first;
+          account < Math.min(first + ACCOUNTS_PER_TRANSACTION, count);
+          account++
+        ) {
           if (!accounts.has(account)) accounts.setSync(account, OPENING_BALANCE);
         }
       });
@@ -95,7 +102,7 @@ export class Bank {
 
   /**
    * Makes a transfer. Returns false and changes nothing if the balance is too low. Call it in a
-   * transaction.
+   * transaction. `teller` is an index into the counters that this Bank has opened.
    */
   move({ id, from, to, amount }: Transfer, teller: number): boolean {
     const { accounts, transfers, counters, receipts } = this.#objects;
@@ -110,10 +117,10 @@ export class Bank {
   }
 
   /** Dequeues and counts receipts. Throws if a receipt has no matching transfer. Call it in a transaction. */
-  file(): void {
+  fileReceipts(): void {
     const { receipts, transfers, filed } = this.#objects;
     let count = 0;
-    for (; count < FILED_AT_ONCE; count++) {
+    for (; count < RECEIPTS_PER_TRANSACTION; count++) {
       const id = receipts.shiftSync();
       if (id === undefined) break;
       if (!transfers.has(id)) throw new Error(`a receipt without a transfer: id=${id}`);
@@ -129,7 +136,7 @@ export class Bank {
     filed.addSync(-filed.value);
   }
 
-  /** Summarizes the objects. Call it in a read-only transaction. */
+  /** Summarizes the objects. Call it in a read-only transaction, unless they belong to a snapshot. */
   read(): Books {
     let [sum, accounts, lowest, digest] = [0, 0, Number.POSITIVE_INFINITY, 0];
     for (const [account, balance] of this.accounts) {

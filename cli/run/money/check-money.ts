@@ -2,7 +2,8 @@
  * The invariants of the `money` workload. Every check throws at the first difference.
  *
  *   checkBooks       in any snapshot of any thread, no money is created or lost
- *   checkSame        two threads have the same final state
+ *   checkCounted     the tellers' counters agree with the number of recorded transfers
+ *   checkSameState   two threads have the same final state
  *   checkTransfers   at the end of a round, the recorded transfers match the acknowledged outcomes
  *   checkBalances    at any point in a round, the balances match the recorded transfers
  */
@@ -31,7 +32,7 @@ export function checkCounted(books: Books, countedBefore: number, where: string)
   throw mismatchError(where, `${books.transfers} transfers counted`, counted);
 }
 
-export function checkSame(books: Books, others: Books, where: string): void {
+export function checkSameState(books: Books, others: Books, where: string): void {
   const show = ({ transfers, digest }: Books): string => `${transfers} transfers, digest ${digest}`;
   if (show(books) !== show(others)) throw mismatchError(where, show(others), show(books));
 }
@@ -39,9 +40,10 @@ export function checkSame(books: Books, others: Books, where: string): void {
 export interface CheckedTransfers {
   /** The number of acknowledged transfers that were found. */
   readonly moved: number;
-  /** The number of transfers with an unknown outcome. `landed` is how many of them took effect. */
+  /** The number of transfers with an unknown outcome. */
   readonly unknown: number;
-  readonly landed: number;
+  /** The number of transfers with an unknown outcome that were found. */
+  readonly tookEffect: number;
 }
 
 /** The state at the end of a round, or at a position within it. */
@@ -53,14 +55,14 @@ export interface RoundState {
 }
 
 /**
- * Checks that every acknowledged transfer exists. Transfers with an unknown outcome may exist, and no
- * others.
+ * Checks that every acknowledged transfer exists. A transfer with an unknown outcome may or may not exist,
+ * and no other transfer may exist.
  */
 export function checkTransfers(
   known: Iterable<KnownTransfer>,
   { transfers }: Pick<RoundState, 'transfers'>,
 ): CheckedTransfers {
-  let [moved, unknown, landed] = [0, 0, 0];
+  let [moved, unknown, tookEffect] = [0, 0, 0];
   for (const { id, amount, state } of known) {
     const recorded = transfers.get(id);
     const isUnknown = state === TransferState.BEGUN || state === TransferState.UNKNOWN;
@@ -70,7 +72,7 @@ export function checkTransfers(
       throw mismatchError(`transfer ${id}`, 'an acknowledged transfer', 'none');
     }
     if (state === TransferState.MOVED) moved++;
-    else if (isUnknown) landed++;
+    else if (isUnknown) tookEffect++;
     else
       throw mismatchError(
         `transfer ${id}`,
@@ -80,14 +82,14 @@ export function checkTransfers(
     if (recorded !== amount)
       throw mismatchError(`transfer ${id}`, `an amount of ${amount}`, recorded);
   }
-  if (transfers.size !== moved + landed) {
+  if (transfers.size !== moved + tookEffect) {
     throw mismatchError(
       'transfers',
-      `${moved + landed} (the transfers that were started)`,
+      `${moved + tookEffect} (the transfers that were started)`,
       transfers.size,
     );
   }
-  return { moved, unknown, landed };
+  return { moved, unknown, tookEffect };
 }
 
 /** Checks that applying each recorded transfer once to the initial balances yields the current balances. */
