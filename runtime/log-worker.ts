@@ -12,7 +12,7 @@ import { MonitorConnection, monitorLocation, watchThreads } from '../actors/watc
 import type { Flight } from '../shared-memory/flight.ts';
 import { NO_THREAD } from '../shared-memory/thread-table.ts';
 import type { BackendThreadData } from './backends/backend.ts';
-import { loadBackendActor, loadBackendTask } from './backends/backend-thread.ts';
+import { loadBackendActor, startBackendWatch } from './backends/backend-thread.ts';
 import type { ClientTimes } from './log/client-options.ts';
 
 export interface LogThreadData extends ActorThreadData {
@@ -44,7 +44,7 @@ async function start(): Promise<void> {
   registered.catch(() => {});
   // Only the thread that needs a module loads it: loading modules is a third of a thread's startup time.
   const housekeeping = isHousekeeper ? await import('./recovery/housekeeper.ts') : undefined;
-  const backendTask = isHousekeeper ? await loadBackendTask(data.backend) : undefined;
+  if (isHousekeeper) await startBackendWatch(data.backend, memory, data.times);
   const backendActor =
     isBackendThread && data.backend ? await loadBackendActor(data.backend, data) : undefined;
   const hasClient = isHousekeeper || isBackendThread;
@@ -52,8 +52,7 @@ async function start(): Promise<void> {
     hasClient && memory.sizes.hasWindow ? await import('./journal/file-reader.ts') : undefined;
   runActorThread(data, (memory, flight) => {
     fileReader?.readFromStore(memory);
-    const hosted =
-      backendActor?.(memory, flight) ?? actorsOn(memory, flight, housekeeping, backendTask);
+    const hosted = backendActor?.(memory, flight) ?? actorsOn(memory, flight, housekeeping);
     return { ...hosted, watched: registered.then(() => hosted.watched) };
   });
 }
@@ -66,12 +65,13 @@ function actorsOn(
   memory: LogMemory,
   flight: Flight,
   housekeeping: typeof import('./recovery/housekeeper.ts') | undefined,
-  backendTask: Awaited<ReturnType<typeof loadBackendTask>>,
 ): HostedActors {
   const { thread, times } = data;
   const adopt = (id: ActorId): Actor | undefined =>
     clientThreadOf(id) === NO_THREAD ? adoptedActor(memory, id, thread) : undefined;
-  const housekeeper = housekeeping?.housekeeperOn(thread, memory, flight, times, backendTask);
+  const housekeeper = housekeeping?.housekeeperOn(thread, memory, flight, times);
   if (housekeeper === undefined) return { specs: [], adopt };
-  return { specs: [{ id: clientActor(thread), actor: housekeeper }], adopt };
+  // With a shared store, the event loop must stay free for the watch over the other processes.
+  const servesIo = memory.sizes.isShared === true;
+  return { specs: [{ id: clientActor(thread), actor: housekeeper }], adopt, servesIo };
 }

@@ -10,8 +10,6 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes } from '../log/client-options.ts';
-import type { LogClient } from '../log/log-client.ts';
-import type { PeriodicTask } from '../recovery/housekeeper.ts';
 import type { BackendThreadData } from './backend.ts';
 
 /** Loads the code of the backend's actor, and returns the function that creates the actor. */
@@ -38,11 +36,13 @@ export async function loadBackendActor(
   }
 }
 
-/** Loads the code of the periodic task that the backend adds to the housekeeper, if it has one. */
-export async function loadBackendTask(
+/** Starts what the backend runs on the event loop of the housekeeper's thread, if anything. */
+export async function startBackendWatch(
   backend: BackendThreadData | undefined,
-): Promise<((client: LogClient) => PeriodicTask) | undefined> {
-  if (backend?.kind !== 'shared') return undefined;
-  const { watchTask } = await import('../processes/process-watch.ts');
-  return (client) => watchTask(client, backend.store);
+  memory: LogMemory,
+  times: ClientTimes,
+): Promise<void> {
+  if (backend?.kind !== 'shared') return;
+  const { watchProcesses } = await import('../processes/process-watch.ts');
+  watchProcesses({ memory, times }, backend.store);
 }

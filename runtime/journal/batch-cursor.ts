@@ -34,6 +34,7 @@ const ADVANCE_BYTES_MAX = 512 * 1024;
 /** How many times to read the next batch before reporting damage. A read can overlap with a write. */
 const READS_MAX = 4;
 
+/** Lists the fields in the same order as BatchReader does, so that V8 sees one shape. */
 const NO_BATCH: FoundBatch = {
   checksum: 0,
   bytes: 0,
@@ -45,6 +46,9 @@ const NO_BATCH: FoundBatch = {
   threads: 0,
   segments: 0,
   window: 0,
+  hasNoTrims: false,
+  unsynced: 0,
+  isTrimForced: false,
 };
 
 export interface BatchVisitor {

@@ -9,13 +9,11 @@
 
 import { assert } from '../../shared-memory/assert.ts';
 import type { LivenessReport, ProcessTable } from '../../shared-memory/process-table.ts';
-import { monotonicMs } from '../../shared-memory/real-time.ts';
+import { monotonicMs, setInterval } from '../../shared-memory/real-time.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import { isFull } from '../journal/journal-folder.ts';
 import { HEARTBEAT_MS_MAX, ProcessFile, type ProcessRecord } from '../journal/process-files.ts';
 import type { LogAccess } from '../log/log-access.ts';
-import type { Procedure } from '../log/procedure.ts';
-import type { PeriodicTask } from '../recovery/housekeeper.ts';
 import { SessionSurvey } from '../recovery/session-survey.ts';
 import type { SharedStoreLocation } from './store-access.ts';
 
@@ -37,18 +35,22 @@ export function heartbeatMsOf(sessionTimeoutMs: number): number {
   return Math.min(HEARTBEAT_MS_MAX, sessionTimeoutMs / HEARTBEATS_PER_SESSION);
 }
 
-/** Returns the housekeeper's task that runs a ProcessWatch. */
-export function watchTask(client: LogAccess, location: SharedStoreLocation): PeriodicTask {
+/** Runs a ProcessWatch on this thread's event loop, until the thread exits. */
+export function watchProcesses(
+  client: Pick<LogAccess, 'memory' | 'times'>,
+  location: SharedStoreLocation,
+): void {
   const watch = new ProcessWatch(client, location);
-  function* round(): Procedure<void> {
+  const round = (): void => {
     try {
-      client.outsideFlight(() => watch.round());
+      watch.round();
     } catch (error) {
       // The next round tries again. If the failure lasts, this process's lease expires.
       if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     }
-  }
-  return { everyMs: WATCH_MS, round };
+  };
+  round();
+  setInterval(round, WATCH_MS).unref();
 }
 
 export class ProcessWatch {
@@ -58,6 +60,8 @@ export class ProcessWatch {
   readonly #progress: StoreProgress;
   readonly #survey: SessionSurvey;
   readonly #files: Watched[] = [];
+  /** The newest process when the files were last opened. Only a process that joins adds a file. */
+  #openedFor = -1;
   #own: ProcessRecord | undefined;
   #writtenMs = Number.NEGATIVE_INFINITY;
   #nextSurveyMs = 0;
@@ -82,10 +86,10 @@ export class ProcessWatch {
     // Read both BEFORE the files. A process that joins after that has a higher number, and a higher mark.
     const newest = this.#table.newest();
     const trimMark = this.#client.memory.sequencer.trimMark();
-    for (;;) {
+    while (newest !== this.#openedFor) {
       const file = ProcessFile.open(directory, this.#files.length);
-      if (file === undefined) break;
-      this.#files.push({ file, record: undefined, seenMs: 0, isDead: false });
+      if (file === undefined) this.#openedFor = newest;
+      else this.#files.push({ file, record: undefined, seenMs: 0, isDead: false });
     }
     this.#publishOwn(trimMark);
     const alive = new Map<number, LivenessReport | undefined>();

@@ -108,6 +108,8 @@ export class StoreKeeper implements Actor {
     this.#applyTrims();
     gateway.tryWrite();
     client.space.flush();
+    // There are no holes, so spare the housekeeper the search for them.
+    sequencer.raiseDecidedMark(gateway.cursor.mark);
     evict(client);
     // Without an end mark, every read has to list the segments.
     if (gateway.cursor.reservedMs === undefined && gateway.cursor.bytesLeft > 0)

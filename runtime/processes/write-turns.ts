@@ -16,8 +16,15 @@ import type { LogClient } from '../log/log-client.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { StoreAccess } from './store-access.ts';
 
-/** The pause between two attempts of tryLockBriefly(), and the most pauses in one call. */
-const [NAP_MS, NAPS_MAX] = [0.1, 12];
+/**
+ * The pause between two attempts of tryLockBriefly(). It is longer under contention, so that each process
+ * writes many batches in a row, and the other processes apply them in bulk.
+ */
+const [NAP_MS, CONTENDED_NAP_MS] = [0.1, 0.4];
+/** The lock is contended if this thread has found it taken within this time. */
+const CONTENDED_MS = 3;
+/** tryLockBriefly() pauses for at most about this long. */
+const BLOCK_MS_MAX = 2;
 /** How often a read that waits for a change checks whether a frozen process holds the lock. */
 const FROZEN_POLL_MS = 50;
 
@@ -40,6 +47,7 @@ export class WriteTurns {
   #waitingAt = -1;
   #waitingSinceMs = 0;
   #checkedMs = 0;
+  #napEndedMs = Number.NEGATIVE_INFINITY;
 
   constructor(client: LogClient, access: StoreAccess, gateway: Gateway) {
     this.#client = client;
@@ -75,8 +83,11 @@ export class WriteTurns {
     // Do not delay a reconfiguration, and do not wait again for a lock that is taken for long.
     if (this.#client.flight.depth > 0 || this.#waitingAt === this.#gateway.cursor.last.number)
       return false;
-    for (let naps = 0; naps < NAPS_MAX; naps++) {
-      this.#access.nap(NAP_MS);
+    const nowMs = this.#client.context.now();
+    const napMs = nowMs - this.#napEndedMs < CONTENDED_MS ? CONTENDED_NAP_MS : NAP_MS;
+    for (let blockedMs = 0; blockedMs < BLOCK_MS_MAX; blockedMs += napMs) {
+      this.#access.nap(napMs);
+      this.#napEndedMs = this.#client.context.now();
       // Follow the file now, so that less is left to do with the lock.
       if (this.#gateway.trySync() && !this.#isReservedByOther() && this.tryLock()) return true;
     }

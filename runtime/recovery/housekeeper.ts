@@ -39,7 +39,7 @@ const CHECKPOINT_MS = 100;
 const WARM_MS = 50;
 
 /** A periodic task: round() runs, and runs again `everyMs` after it has completed. */
-export interface PeriodicTask {
+interface PeriodicTask {
   readonly everyMs: number;
   readonly round: () => Procedure<void>;
   isRunning?: boolean;
@@ -53,14 +53,13 @@ export function housekeeperOn(
   memory: LogMemory,
   flight: Flight,
   times: ClientTimes,
-  backendTask?: (client: LogClient) => PeriodicTask,
 ): Housekeeper {
   const client = clientOn({ memory, flight, thread, times, repair });
   const onStalled = (stalled: number, incarnation: number): void => {
     const message: StalledMessage = { stalled, incarnation };
     parentPort?.postMessage(message);
   };
-  return new Housekeeper(client, new Monitor({ client, thread, onStalled }), backendTask?.(client));
+  return new Housekeeper(client, new Monitor({ client, thread, onStalled }));
 }
 
 export class Housekeeper implements Actor {
@@ -69,7 +68,7 @@ export class Housekeeper implements Actor {
   readonly #tasks: readonly PeriodicTask[];
   #isScanWarm = false;
 
-  constructor(client: LogClient, monitor: Monitor, backendTask?: PeriodicTask) {
+  constructor(client: LogClient, monitor: Monitor) {
     this.#client = client;
     const filler = new HoleFiller(client);
     const warmer = new ChunkWarmer(client);
@@ -77,9 +76,13 @@ export class Housekeeper implements Actor {
       { everyMs: MONITOR_MS, round: () => monitor.round() },
       { everyMs: RESTORE_MS, round: () => restore(client) },
       { everyMs: client.times.holeFillMs, round: () => filler.round() },
-      { everyMs: CHECKPOINT_MS, round: () => this.#checkpoint() },
-      { everyMs: WARM_MS, round: () => warmer.round() },
-      ...(backendTask === undefined ? [] : [backendTask]),
+      // The keeper of a shared store writes the checkpoints, and its memory is too small to need warming.
+      ...(client.memory.sizes.isShared
+        ? []
+        : [
+            { everyMs: CHECKPOINT_MS, round: () => this.#checkpoint() },
+            { everyMs: WARM_MS, round: () => warmer.round() },
+          ]),
     ];
   }
 

@@ -13,7 +13,7 @@
 import type { Holds } from '../playback/holds.ts';
 import { Deferred, type Position } from '../records/log.ts';
 import { type Commit, recordBytes } from '../records/record.ts';
-import type { ChangeCompletion, Outcome } from './change-queue.ts';
+import type { Change, ChangeCompletion, Outcome } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
 
 export type AttemptStatus = 'pending' | 'succeeded' | 'failed' | 'conflicted' | 'trimmed';
@@ -50,12 +50,17 @@ export class Attempt<T> implements ChangeCompletion {
    * if nothing was appended, usually because another entry has that position.
    */
   tryCommitAtSnapshot(outbox: Outbox, generation: number): boolean {
-    if (this.record === undefined) return false;
+    const change = this.changeAtSnapshot(generation);
+    return change !== undefined && outbox.trySend(change, this.#snapshot);
+  }
+
+  /** Returns the change that commits this attempt at the position of the snapshot, if there is a record. */
+  changeAtSnapshot(generation: number): Change | undefined {
+    if (this.record === undefined) return undefined;
     const { kind, snapshot, updates } = this.record;
     const record = updates.length === 1 ? updates[0] : { kind, snapshot, reads: [], updates };
     const bytes = recordBytes(record);
-    const change = { record, bytes, asksOutcome: false, completion: this, index: 0, generation };
-    return outbox.trySend(change, snapshot);
+    return { record, bytes, asksOutcome: false, completion: this, index: 0, generation };
   }
 
   /** Submits the commit record, if there is one, with its reads. The outbox then ends the attempt. */
@@ -86,6 +91,11 @@ export class Attempt<T> implements ChangeCompletion {
 
   trimmed(): void {
     this.#end('trimmed');
+  }
+
+  /** Ends an attempt that will not be committed. The transaction runs again. */
+  abandon(): void {
+    this.#end('conflicted');
   }
 
   #end(status: AttemptStatus): void {

@@ -50,6 +50,12 @@ export class CallQueue extends Queue<Item> {
     this.#resume();
   }
 
+  /** Like call(), but an idle queue starts the call only at the end of this event-loop tick. */
+  callAtTickEnd<T>(steps: CallSteps<T>, caller: Completion<T>): void {
+    this.add({ steps, caller });
+    this.#link.atTickEnd(() => this.#resume());
+  }
+
   /**
    * Blocks until all earlier calls have taken effect. Does nothing if the caller could not wait for them:
    * within a call that this queue is running, or in object code that runs during a flight, such as

@@ -129,6 +129,11 @@ export class Outbox {
     return this.#tryFastPath(this.#queue.batchOf(change), onlyAt);
   }
 
+  /** Like trySend(), for several changes. */
+  trySendBatch(batch: ChangeBatch, onlyAt: Position): boolean {
+    return this.#tryFastPath(batch, onlyAt);
+  }
+
   /** Sends the queued changes, after the entry in flight if there is one. Does not block. */
   send(): void {
     // On the direct link the slow path often finishes at once and calls send() again. Loop, do not recurse.

@@ -1,7 +1,9 @@
 /** The options of `transact`, and the validation of its arguments. */
+
 import { types } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
 import {
+  abortedError,
   checkDurability,
   checkInteger,
   checkKeys,
@@ -78,6 +80,24 @@ export function checkTransact(body: unknown, options?: TransactOptions): Checked
   checkInteger('retries', retries, 0, 1_000_000);
   const durability = checkDurability(options.durability);
   return { retries, readOnly, stale, signal: checkSignal(options.signal), durability };
+}
+
+/**
+ * Throws ERR_ABORTED if the signal is aborted, and ERR_CONFLICT if the retries are used up.
+ * @param trimmed How many of the `attempts` so far ended because of a trim rather than a conflict.
+ */
+export function checkMayAttempt(
+  { retries, signal }: CheckedTransact,
+  attempts: number,
+  trimmed: number,
+): void {
+  if (signal?.aborted) throw abortedError(signal);
+  if (attempts <= retries) return;
+  const text =
+    trimmed === 0
+      ? `other transactions committed first each time: attempts=${attempts}`
+      : `values were trimmed while the transaction read them: attempts=${attempts}, trimmed=${trimmed}`;
+  throw new TangoError('ERR_CONFLICT', text);
 }
 
 /** Throws if `result` is a promise: a transaction function that continued later would have no snapshot. */

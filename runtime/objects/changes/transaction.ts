@@ -80,6 +80,15 @@ export class Transaction {
   }
 
   /** Whether a nested transaction is in progress. */
+  /** The reads and the changes so far, including changes that have no effect. */
+  get reads(): readonly Read[] {
+    return this.#reads;
+  }
+
+  get changes(): readonly Update[] {
+    return this.#changes;
+  }
+
   get isInPart(): boolean {
     return this.#savepoints.length > 0;
   }

@@ -21,7 +21,6 @@ import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.t
 import { ANY_STREAM } from '../playback/priority.ts';
 import { running } from '../playback/running.ts';
 import {
-  abortedError,
   type Completion,
   Deferred,
   type Durability,
@@ -36,17 +35,20 @@ import { Attempt } from './attempt.ts';
 import type { ChangeContext, PlainChange } from './plain-changes.ts';
 import {
   type CheckedTransact,
+  checkMayAttempt,
   checkResult,
   checkTransact,
   type TransactOptions,
 } from './transact-options.ts';
 import { Transaction } from './transaction.ts';
+import { type GroupedCall, TransactionGroups } from './transaction-groups.ts';
 
 /** The shortest time for which a transaction that has had a conflict asks other processes to wait. */
 const RESERVE_MS_MIN = 20;
 
 export class Transactions {
   readonly #context: ChangeContext;
+  readonly #groups: TransactionGroups | undefined;
   /** The transaction whose function is running. */
   current: Transaction | undefined;
   isReadOnly = false;
@@ -58,10 +60,12 @@ export class Transactions {
    * Delays the result of the last attempt until it is durable; undefined if that result does not wait for the
    * disk. It is read before the next transaction starts.
    */
-  #durableResults: DurableResults | undefined;
+  durableResults: DurableResults | undefined;
 
   constructor(context: ChangeContext) {
+    const { sharedStore } = context.client;
     this.#context = context;
+    this.#groups = sharedStore && new TransactionGroups(context, this, sharedStore);
   }
 
   /** Whether a transaction function of this client, or of another log, is running. */
@@ -83,8 +87,18 @@ export class Transactions {
     const result = new Promise<T>((done) => {
       openState.check();
       const checked = checkTransact(body, options);
+      if (this.#groups?.accepts(checked)) {
+        this.#checkCall();
+        this.#groups.add({
+          body,
+          checked,
+          generation,
+          caller: { done, failed: (error) => done(openState.failed(error)) },
+        });
+        return afterChange(false);
+      }
       const first = this.#tryFastPath(body, checked, generation);
-      if (first?.status === 'succeeded' && this.#durableResults === undefined)
+      if (first?.status === 'succeeded' && this.durableResults === undefined)
         return done(first.result);
       const caller = this.#whenDurable<T>({
         done,
@@ -110,7 +124,7 @@ export class Transactions {
     const generation = this.#context.session.term;
     const first = this.#tryFastPath(body, checked, generation);
     if (first?.status !== 'succeeded') return this.#slowPathSync(body, checked, first, generation);
-    if (this.#durableResults !== undefined)
+    if (this.durableResults !== undefined)
       this.#context.openState.runSync(this.#context.link.blockUntilDurable);
     return first.result;
   }
@@ -174,7 +188,7 @@ export class Transactions {
       if (!playback.tryPlayTo(client.tail())) return undefined;
     }
     if (calls.isPending || client.flight.isOnStack || !fastPath.tryOpen()) return undefined;
-    const attempt = this.#runBody(body, checked, false);
+    const attempt = this.runBody(body, checked, false);
     if (attempt.record === undefined) return attempt;
     const isAtTail = client.memory.sequencer.isTail(attempt.record.snapshot);
     if (isAtTail && attempt.tryCommitAtSnapshot(outbox, generation)) return attempt;
@@ -239,6 +253,11 @@ export class Transactions {
     }
   }
 
+  /** Runs a transaction of a group on the slow path. */
+  runAlone({ body, checked, generation }: GroupedCall): CallSteps<unknown> {
+    return this.#slowPath(body, checked, undefined, generation);
+  }
+
   /** Blocks until the slow path has ended. Returns the transaction's result or throws its error. */
   #slowPathSync<T>(
     body: () => T,
@@ -252,7 +271,7 @@ export class Transactions {
     calls.drain();
     calls.call(this.#slowPath(body, checked, first, generation), deferred);
     if (!deferred.isSettled()) calls.drain();
-    const durableResults = this.#durableResults;
+    const durableResults = this.durableResults;
     afterChange(true);
     return openState.runSync(() => link.takeWhenDurable(deferred, durableResults));
   }
@@ -281,9 +300,9 @@ export class Transactions {
     while (isBehind && playback.position < client.memory.sequencer.trimMark()) {
       yield* caughtUp(client, playback);
     }
-    const attempt = this.#runBody(body, checked, wasTrimmed);
+    const attempt = this.runBody(body, checked, wasTrimmed);
     if (client.memory.capabilities.isRemote && (yield* this.#isOutdated(attempt, checked))) {
-      return this.#runBody(body, checked, wasTrimmed);
+      return this.runBody(body, checked, wasTrimmed);
     }
     return attempt;
   }
@@ -311,7 +330,7 @@ export class Transactions {
    * changes something, the attempt is still pending and the caller must commit it.
    * @param wasTrimmed Whether the previous attempt read a value that was trimmed.
    */
-  #runBody<T>(body: () => T, checked: CheckedTransact, wasTrimmed: boolean): Attempt<T> {
+  runBody<T>(body: () => T, checked: CheckedTransact, wasTrimmed = false): Attempt<T> {
     const { readOnly, stale, durability } = checked;
     const { client, holds, outbox, playback } = this.#context;
     const snapshot = playback.position;
@@ -345,7 +364,7 @@ export class Transactions {
       if (lowest !== undefined) holds.release(lowest);
     }
     if (client.memory.capabilities.hasDurableMark) {
-      this.#durableResults = this.#context.link.durableResultsFor(
+      this.durableResults = this.#context.link.durableResultsFor(
         transaction.durability(durability, attempt.record !== undefined),
       );
     }
@@ -375,7 +394,7 @@ export class Transactions {
 
   /** Wraps `caller` so that it is completed only when the last attempt is as durable as it has to be. */
   #whenDurable<T>(caller: Completion<T>): Completion<T> {
-    const delayed = (): Completion<T> => this.#durableResults?.wrap(caller) ?? caller;
+    const delayed = (): Completion<T> => this.durableResults?.wrap(caller) ?? caller;
     return { done: (value) => delayed().done(value), failed: (error) => delayed().failed(error) };
   }
 
@@ -409,24 +428,6 @@ export class Transactions {
     }
     return lowest;
   }
-}
-
-/**
- * Throws ERR_ABORTED if the signal is aborted, and ERR_CONFLICT if the retries are used up.
- * @param trimmed How many of the `attempts` so far ended because of a trim rather than a conflict.
- */
-function checkMayAttempt(
-  { retries, signal }: CheckedTransact,
-  attempts: number,
-  trimmed: number,
-): void {
-  if (signal?.aborted) throw abortedError(signal);
-  if (attempts <= retries) return;
-  const text =
-    trimmed === 0
-      ? `other transactions committed first each time: attempts=${attempts}`
-      : `values were trimmed while the transaction read them: attempts=${attempts}, trimmed=${trimmed}`;
-  throw new TangoError('ERR_CONFLICT', text);
 }
 
 /** Returns the stream that caused a conflict, or ANY_STREAM if the commit read from several streams. */
