@@ -10,7 +10,7 @@ import type { LogClient } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
-import { allocateOrAdvise } from '../options/log-allocation.ts';
+import { allocateLogBuffers } from '../options/log-allocation.ts';
 import { checkOpenOptions, type LogOptions, type OpenOptions } from '../options/open-options.ts';
 import type { TangoStats } from '../stats/tango-stats.ts';
 import type { Backend, BackendClient, SharedBackend } from './backend.ts';
@@ -27,7 +27,7 @@ export class MemoryBackend implements Backend {
   constructor(
     given: OpenOptions,
     options = checkOpenOptions(given),
-    buffers = allocateOrAdvise(options),
+    buffers = allocateLogBuffers(options),
   ) {
     this.#given = given;
     this.options = options;

@@ -4,7 +4,7 @@ import type { LogBuffers } from '../../actors/log-memory.ts';
 import { invalid } from '../../common/arguments.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { firstIncarnation, processAfter } from '../../shared-memory/process-table.ts';
-import { allocateOrAdvise } from '../options/log-allocation.ts';
+import { allocateLogBuffers } from '../options/log-allocation.ts';
 import { checkOpenOptions, type LogOptions, type OpenOptions } from '../options/open-options.ts';
 import { type ClusterOptions, joinCluster } from './etcd/etcd-log.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd/etcd-options.ts';
@@ -61,7 +61,7 @@ export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
     const checked = checkOpenOptions({ ...options, ...sizes, signal });
     // This callback runs again if the log changes. The memory is reused if the sizes are the same.
     if (!isDeepStrictEqual(prepared?.sizes, sizes)) {
-      prepared = { sizes, buffers: allocateOrAdvise(checked) };
+      prepared = { sizes, buffers: allocateLogBuffers(checked) };
     }
     if (willChange) signal = undefined;
   };

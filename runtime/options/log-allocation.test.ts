@@ -1,7 +1,7 @@
 /** Tests the advice in the error for a log that cannot be allocated. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { allocateOrAdvise } from './log-allocation.ts';
+import { allocateLogBuffers } from './log-allocation.ts';
 import { checkOpenOptions, type OpenOptions } from './open-options.ts';
 
 const allocation = suite('log-allocation');
@@ -32,7 +32,7 @@ for (const [where, backend] of Object.entries(BACKENDS)) {
   allocation(`names the actorThreads that the caller passed, for a log ${where}`, () => {
     const sizes = { logBytes: 2 ** 20, entryBytesMax: 4096, attachMax: 1024, actorThreads: 3 };
     const checked = checkOpenOptions({ ...backend, ...sizes });
-    assert.throws(() => allocateOrAdvise(checked), /lower attachMax=1024 or actorThreads=3$/);
+    assert.throws(() => allocateLogBuffers(checked), /lower attachMax=1024 or actorThreads=3$/);
   });
 }
 

@@ -19,7 +19,7 @@ const SMALL_UNIT_BYTES = 384 * MIB;
  * Allocates the log's buffers, and retries with smaller units if address space is limited. Throws
  * ERR_OUT_OF_MEMORY if that fails too.
  */
-export function allocateOrAdvise(sizes: LogSizes): LogBuffers {
+export function allocateLogBuffers(sizes: LogSizes): LogBuffers {
   try {
     return allocateLog(sizes);
   } catch {

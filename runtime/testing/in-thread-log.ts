@@ -34,7 +34,7 @@ import { type ClientTimes, DEFAULT_TIMES, type LinkKind } from '../log/client-op
 import { MailboxLink } from '../log/mailbox-link.ts';
 import { clientOn } from '../log/thread-client.ts';
 import { openAs } from '../open.ts';
-import { allocateOrAdvise } from '../options/log-allocation.ts';
+import { allocateLogBuffers } from '../options/log-allocation.ts';
 import { checkOpenOptions, type OpenOptions } from '../options/open-options.ts';
 import { type Housekeeper, housekeeperOn } from '../recovery/housekeeper.ts';
 import { repair } from '../recovery/repair.ts';
@@ -72,7 +72,7 @@ export async function openInThread<T extends Tango>(
     actorThreads: given.actorThreads + (isClustered ? 1 : 0),
   };
   const { storageUnits, replicas, actorThreads, holeFillMs, sessionTimeoutMs, compactAt } = checked;
-  const buffers = allocateOrAdvise(checked);
+  const buffers = allocateLogBuffers(checked);
   const memory = new LogMemory(buffers);
   memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencerActor(0)));
   if (cluster === undefined) memory.sequencer.setBuilt(1);

@@ -1,9 +1,12 @@
-/** Tests that isSame() agrees with util.isDeepStrictEqual, and does not compare shared objects repeatedly. */
+/**
+ * Tests that isDeepEqual() agrees with util.isDeepStrictEqual, and does not compare shared objects
+ * repeatedly.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isSame, roundTrip } from './same-value.ts';
+import { isDeepEqual, roundTrip } from './same-value.ts';
 
 const same = suite('same-value');
 
@@ -75,8 +78,8 @@ same('agrees with util.isDeepStrictEqual, also for values with shared objects', 
       const expected = deepEqual([one], [compared]);
       fc.pre(expected !== undefined);
       if (expected) equal++;
-      assert.is(isSame([one], [compared]), expected);
-      assert.is(isSame([one, [one]], [compared, [compared]]), expected);
+      assert.is(isDeepEqual([one], [compared]), expected);
+      assert.is(isDeepEqual([one, [one]], [compared, [compared]]), expected);
     }),
     { numRuns: 1000 },
   );
@@ -132,7 +135,7 @@ same('treats cyclic values as equal if their structures are indistinguishable', 
       for (const [i, one] of objects.entries()) {
         for (const [j, other] of objects.entries()) {
           if (i !== j && expected[i][j]) equal++;
-          assert.is(isSame(one, other), expected[i][j], `${i} and ${j}`);
+          assert.is(isDeepEqual(one, other), expected[i][j], `${i} and ${j}`);
         }
       }
     }),
@@ -168,8 +171,8 @@ function nestedSharedValue(count: number, innermost: unknown, visits: { count: n
 
 same('compares a shared object once, however often it occurs', () => {
   const visits = { count: 0 };
-  assert.ok(isSame(nestedSharedValue(90, 1, visits), nestedSharedValue(90, 1, visits)));
-  assert.not(isSame(nestedSharedValue(90, [1], visits), nestedSharedValue(90, [2], visits)));
+  assert.ok(isDeepEqual(nestedSharedValue(90, 1, visits), nestedSharedValue(90, 1, visits)));
+  assert.not(isDeepEqual(nestedSharedValue(90, [1], visits), nestedSharedValue(90, [2], visits)));
 });
 
 same.run();

@@ -6,11 +6,11 @@ import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';
 
 /** Compares two values like util.isDeepStrictEqual, except that 0 equals -0 at the top level. */
-export function isSame(actual: unknown, expected: unknown): boolean {
+export function isDeepEqual(actual: unknown, expected: unknown): boolean {
   return matcherFor(expected)(actual);
 }
 
-/** Returns a function that compares its argument with `expected`. Faster than repeated isSame() calls. */
+/** Returns a function that compares its argument with `expected`, faster than repeated isDeepEqual(). */
 export function matcherFor(expected: unknown): (actual: unknown) => boolean {
   const repeated = repeatedIn(expected);
   return (actual) => {

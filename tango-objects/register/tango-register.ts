@@ -5,7 +5,7 @@ import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.t
 import { GROWTH_OF, overwriteGrowth } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { RegisterChange } from '../base/change-types.ts';
-import { isSame } from '../base/same-value.ts';
+import { isDeepEqual } from '../base/same-value.ts';
 import { contentOf, forReader, type Stored, toStored } from '../base/stored-value.ts';
 
 /** The new value and, for compareAndSet(), the expected current value. */
@@ -76,7 +76,7 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   }
 
   protected override hasEffect(operation: Operation<T>): boolean {
-    return operation.length === 1 || isSame(contentOf(this.#value), operation[1]);
+    return operation.length === 1 || isDeepEqual(contentOf(this.#value), operation[1]);
   }
 
   protected apply(operation: Operation<T>): boolean {

@@ -46,7 +46,7 @@ class PendingEntry {
   reads: ReadSet | undefined;
   next: Position = 0;
   /** Whether a conflict with that record has been found. */
-  isTouched = false;
+  hasConflict = false;
 
   constructor(position: Position, records: Records) {
     this.position = position;
@@ -169,7 +169,7 @@ export class Judge {
     const commit = records[index] as Commit;
     if (this.#isOutOfBounds(commit, position)) return false;
     const reads = new ReadSet(commit.reads);
-    if (isTouched(reads, records, index, aborted)) return false;
+    if (conflictsWithAny(reads, records, index, aborted)) return false;
     for (let at = commit.snapshot; at < position; at++) {
       const entry = this.recent.get(at);
       if (entry === undefined) {
@@ -177,7 +177,8 @@ export class Judge {
         const next = sequencer.nextCandidate(reads, at, position);
         if (next === at) return verdicts.get(position, index);
         at = next - 1;
-      } else if (isTouched(reads, entry.records, entry.records.length, entry.aborted)) return false;
+      } else if (conflictsWithAny(reads, entry.records, entry.records.length, entry.aborted))
+        return false;
     }
     return true;
   }
@@ -186,34 +187,43 @@ export class Judge {
    * Continues judging an entry. Returns an earlier entry that has to be judged first, or undefined if done.
    */
   *#proceed(
-    one: PendingEntry,
+    pending: PendingEntry,
     found: Map<Position, JudgedEntry>,
   ): Procedure<PendingEntry | undefined> {
-    const { position, records, aborted } = one;
-    for (; one.index < records.length; one.index++) {
-      const record = records[one.index];
-      if (record.kind === RecordKind.LARGE) aborted.add(one.index);
+    const { position, records, aborted } = pending;
+    for (; pending.index < records.length; pending.index++) {
+      const record = records[pending.index];
+      if (record.kind === RecordKind.LARGE) aborted.add(pending.index);
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
-      if (one.reads === undefined) {
-        const known = this.#knownVerdict(position, one.index);
+      if (pending.reads === undefined) {
+        const known = this.#knownVerdict(position, pending.index);
         const isDecided = known !== undefined || this.#isOutOfBounds(record, position);
-        if (isDecided && !known) aborted.add(one.index);
+        if (isDecided && !known) aborted.add(pending.index);
         if (isDecided) continue;
-        one.reads = new ReadSet(record.reads);
-        one.next = record.snapshot;
-        one.isTouched = isTouched(one.reads, records, one.index, aborted);
+        pending.reads = new ReadSet(record.reads);
+        pending.next = record.snapshot;
+        pending.hasConflict = conflictsWithAny(pending.reads, records, pending.index, aborted);
       }
-      for (; !one.isTouched && one.next < position; one.next++) {
-        one.next = this.#client.memory.sequencer.nextCandidate(one.reads, one.next, position);
-        if (one.next === position) break;
-        const entry = yield* this.#entryAt(one.next, found);
-        const conflicts = isTouched(one.reads, entry.records, entry.records.length, entry.aborted);
+      for (; !pending.hasConflict && pending.next < position; pending.next++) {
+        pending.next = this.#client.memory.sequencer.nextCandidate(
+          pending.reads,
+          pending.next,
+          position,
+        );
+        if (pending.next === position) break;
+        const entry = yield* this.#entryAt(pending.next, found);
+        const conflicts = conflictsWithAny(
+          pending.reads,
+          entry.records,
+          entry.records.length,
+          entry.aborted,
+        );
         // An earlier entry needs a verdict only if its changes would conflict.
         if (conflicts && entry instanceof PendingEntry) return entry;
-        one.isTouched = conflicts;
+        pending.hasConflict = conflicts;
       }
-      if (one.isTouched) aborted.add(one.index);
-      one.reads = undefined;
+      if (pending.hasConflict) aborted.add(pending.index);
+      pending.reads = undefined;
     }
     return undefined;
   }
@@ -246,7 +256,12 @@ export class Judge {
 }
 
 /** Whether any of the first `end` records, other than the aborted ones, changes something in `reads`. */
-function isTouched(reads: ReadSet, records: Records, end: number, aborted: Aborted): boolean {
+function conflictsWithAny(
+  reads: ReadSet,
+  records: Records,
+  end: number,
+  aborted: Aborted,
+): boolean {
   for (let i = 0; i < end; i++) {
     if (reads.conflictsWith(records[i]) && !aborted.has(i)) return true;
   }
@@ -258,7 +273,7 @@ function isOfOneObject(records: Records): boolean {
   const [record] = records;
   if (records.length > 1 || record.kind !== RecordKind.COMMIT) return false;
   const { object } = record.reads[0];
-  const isSameObject = (one: { object: number }): boolean => one.object === object;
+  const isSameObject = (access: { object: number }): boolean => access.object === object;
   return record.reads.every(isSameObject) && record.updates.every(isSameObject);
 }
 

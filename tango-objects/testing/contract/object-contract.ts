@@ -8,7 +8,7 @@ import { serialize } from 'node:v8';
 import fc from 'fast-check';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ObjectType } from '../../../runtime/objects/base/object-type.ts';
-import { isSame } from '../../base/same-value.ts';
+import { isDeepEqual } from '../../base/same-value.ts';
 import type { Tango } from '../../tango.ts';
 import type { Model } from '../checkers/operation.ts';
 
@@ -188,7 +188,7 @@ export class ModelCaller {
   }
 
   hasSameState(other: ModelCaller): boolean {
-    return isSame({ ...this.#model }, { ...other.#model });
+    return isDeepEqual({ ...this.#model }, { ...other.#model });
   }
 
   copy(): ModelCaller {
@@ -218,7 +218,7 @@ export function formatCall([method, ...args]: Call): string {
 
 /** Throws unless the two values are deeply equal. */
 export function expectSame(actual: unknown, expected: unknown, what: string): void {
-  if (isSame(actual, expected)) return;
+  if (isDeepEqual(actual, expected)) return;
   const [is, was] = [actual, expected].map((one) => {
     return inspect(one, { depth: 8, maxArrayLength: 50, maxStringLength: 200 });
   });

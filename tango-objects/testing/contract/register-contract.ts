@@ -1,6 +1,6 @@
 /** The register's contract. Every call reads or writes the whole register. */
 import fc from 'fast-check';
-import { isSame } from '../../base/same-value.ts';
+import { isDeepEqual } from '../../base/same-value.ts';
 import { TangoRegister } from '../../register/tango-register.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
@@ -16,7 +16,7 @@ class RegisterModel {
   }
 
   compareAndSet(expected: unknown, value: unknown): boolean {
-    const isExpected = isSame(this.value, expected);
+    const isExpected = isDeepEqual(this.value, expected);
     if (isExpected) this.value = value;
     return isExpected;
   }

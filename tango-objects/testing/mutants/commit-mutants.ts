@@ -80,7 +80,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'the fast decision ignores earlier records in the same entry',
     file: JUDGE,
-    edits: [['if (isTouched(reads, records, index, aborted))', 'if (false)']],
+    edits: [['if (conflictsWithAny(reads, records, index, aborted))', 'if (false)']],
     seenBy: [COMMITS, 'an entry and its own one'],
   },
   {
@@ -94,8 +94,8 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
     file: JUDGE,
     edits: [
       [
-        'one.isTouched = isTouched(one.reads, records, one.index, aborted);',
-        'one.isTouched = false;',
+        'pending.hasConflict = conflictsWithAny(pending.reads, records, pending.index, aborted);',
+        'pending.hasConflict = false;',
       ],
     ],
     seenBy: [COMMITS, 'decided together with one'],
@@ -128,7 +128,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'the slow decision skips the entry at the snapshot',
     file: JUDGE,
-    edits: [['one.next = record.snapshot;', 'one.next = record.snapshot + 1;']],
+    edits: [['pending.next = record.snapshot;', 'pending.next = record.snapshot + 1;']],
     seenBy: [COMMITS, 'a key that was read is changed'],
   },
   {
