@@ -11,6 +11,7 @@ import {
 } from './base/object-binding.ts';
 import { checkName, containerName, type ObjectType } from './base/object-type.ts';
 import type { PlaybackListener } from './base/playback-listener.ts';
+import { running } from './base/running.ts';
 import { CallQueue } from './changes/call-queue.ts';
 import { FastPath } from './changes/fast-path.ts';
 import { Outbox } from './changes/outbox.ts';
@@ -26,7 +27,6 @@ import { HostedObjects, type ObjectEntry } from './hosting/hosted-objects.ts';
 import { Holds } from './playback/holds.ts';
 import { Playback } from './playback/playback.ts';
 import { Priority } from './playback/priority.ts';
-import { running } from './playback/running.ts';
 import type { ViewsLink } from './playback/thread-context.ts';
 import { untilFound } from './playback/until-found.ts';
 import { isTrimmedError } from './records/entry-loader.ts';

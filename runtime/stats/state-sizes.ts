@@ -7,9 +7,9 @@
 import { clearInterval, setInterval, type Timer } from '../../shared-memory/real-time.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
+import { running } from '../objects/base/running.ts';
 import { dataBytesOf } from '../objects/base/state-growth.ts';
 import { newestCheckpoint } from '../objects/playback/checkpoints-in-log.ts';
-import { running } from '../objects/playback/running.ts';
 import type { ObjectId } from '../objects/records/record.ts';
 import type { Views } from '../objects/views.ts';
 import { lastSections } from './object-stats.ts';

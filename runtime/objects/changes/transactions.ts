@@ -17,9 +17,9 @@
 import { AsyncResource } from 'node:async_hooks';
 import { Counter } from '../../../actors/thread-counters.ts';
 import { TangoError } from '../../../common/tango-error.ts';
+import { running } from '../base/running.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import { ANY_STREAM } from '../playback/priority.ts';
-import { running } from '../playback/running.ts';
 import {
   abortedError,
   type Completion,

@@ -16,9 +16,9 @@
  * GRACE_MS, or as soon as the appends stop.
  */
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
+import { running } from '../base/running.ts';
 import { type LogClient, type Procedure, pause, type StreamId } from '../records/log.ts';
 import type { Playback } from './playback.ts';
-import { running } from './running.ts';
 
 /** The conflicts after which a transaction gets priority for one object, and priority over all threads. */
 const CONFLICTS_MAX = 2;
