@@ -3,6 +3,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { LogReference } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import { type NewObject, newObject, type ObjectType } from './object-type.ts';
+import { running } from './running.ts';
 
 /**
  * Creates an object in its initial state. Its changes fail with ERR_UNSUPPORTED. Throws
@@ -20,6 +21,10 @@ export function detachedObject<O>(
     const text = `this view is read-only: object=${name}`;
     throw new TangoError('ERR_UNSUPPORTED', text, { object: name });
   };
+  const isInBody = (): boolean => running.length > 0;
+  // In a transaction, throw synchronously: a rejected promise would not prevent the commit.
+  const rejectReadOnly = (): Promise<never> =>
+    isInBody() ? throwReadOnly() : new Promise<never>(throwReadOnly);
   return newObject(type, (bind) => ({
     id,
     name,
@@ -28,13 +33,13 @@ export function detachedObject<O>(
     time: undefined,
     bind,
     read: () => {},
-    isInBody: () => false,
+    isInBody,
     learnDrops: () => {},
-    change: async () => throwReadOnly(),
+    change: rejectReadOnly,
     changeSync: throwReadOnly,
-    transact: async () => throwReadOnly(),
+    transact: rejectReadOnly,
     transactSync: throwReadOnly,
-    until: async () => throwReadOnly(),
+    until: rejectReadOnly,
     writer: 0,
     updateAt,
     told: undefined,

@@ -8,7 +8,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
-import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { asyncCalls, type Calls } from './async-calls.ts';
 
 const CALLS_MAX = 20_000;
@@ -116,6 +116,52 @@ for (const readOnly of [false, true]) {
     assert.ok(thrown > 0);
   });
 }
+
+calls('an async change to a snapshot fails a transaction, and rejects outside it', async () => {
+  const tango = await logs.open();
+  const live = await tango.counter('live');
+  const past = await tango.at(await tango.sync());
+  const map = await past.map<string, number>('map');
+  const set = await past.set('set');
+  const register = await past.register('register');
+  const counter = await past.counter('counter');
+  const list = await past.list('list');
+  const queue = await past.queue('queue');
+  const nodes = await past.namespace('namespace');
+  const ledgers = await past.ledgers('ledgers');
+  const jobs = await past.jobs('jobs');
+  const lock = await past.lock('lock');
+  const changes: (() => Promise<unknown>)[] = [
+    () => map.set('a', 1),
+    () => map.delete('a'),
+    () => map.update('a', () => 1),
+    () => map.clear(),
+    () => set.add(1),
+    () => register.set(1),
+    () => register.compareAndSet(undefined, 1),
+    () => counter.add(),
+    () => list.insert(0, 1),
+    () => queue.push(1),
+    () => queue.take(),
+    () => nodes.create('/a'),
+    () => nodes.move('/a', nodes, '/b'),
+    () => ledgers.create(),
+    () => jobs.add(1),
+    () => jobs.delete('a'),
+    () => lock.tryAcquire(),
+    () => lock.acquire(),
+  ];
+  for (const change of changes) {
+    const transaction = tango.transact(() => {
+      live.addSync(1);
+      change().catch(() => {});
+    });
+    assert.is(await codeOf(() => transaction), 'ERR_UNSUPPORTED', String(change));
+    const outside = change();
+    assert.is(await codeOf(() => outside), 'ERR_UNSUPPORTED', String(change));
+  }
+  assert.is(live.value, 0);
+});
 
 calls('every public async method is covered', async () => {
   const all = await asyncCalls(await logs.open());
