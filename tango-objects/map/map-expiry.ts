@@ -168,13 +168,27 @@ export class MapExpiry<K> implements Sweepable {
    */
   #delete(due: readonly DueEntry<K>[], changesWholeMap: boolean): void {
     if (this.time.isReadOnly) return;
-    const { entries, ready, writeSync } = this.#map;
-    for (const [i, [key, deadline]] of due.entries()) {
-      ready(key);
-      if (entries.deadline(key) !== deadline) continue;
-      const keys = changesWholeMap && i === due.length - 1 ? [] : [key];
-      this.time.body?.unasked(() => writeSync([EXPIRE, key, deadline], keys));
+    let isRecorded = false;
+    for (const [i, entry] of due.entries()) {
+      isRecorded = this.#deleteIfUnchanged(entry, changesWholeMap && i === due.length - 1);
     }
+    if (!changesWholeMap || isRecorded) return;
+    // The last entry has changed since the read, so expire another entry instead. If no entry is due, every
+    // entry that the read skipped has already been changed or deleted.
+    const { entries } = this.#map;
+    for (const key of entries.due(this.time.now(), 1)) {
+      this.#deleteIfUnchanged([key, entries.deadline(key)], true);
+    }
+  }
+
+  /** Expires an entry in the application's transaction. Returns false instead if its deadline has changed. */
+  #deleteIfUnchanged([key, deadline]: DueEntry<K>, changesWholeMap: boolean): boolean {
+    const { entries, ready, writeSync } = this.#map;
+    ready(key);
+    if (entries.deadline(key) !== deadline) return false;
+    const keys = changesWholeMap ? [] : [key];
+    this.time.body?.unasked(() => writeSync([EXPIRE, key, deadline], keys));
+    return true;
   }
 
   /**

@@ -181,10 +181,15 @@ inEachMap(
   'a transaction that saw an entry and one that saw it expired do not both commit',
   (fixture) => {
     const { tango, other, map, same } = fixture;
+    const firstKeyInNestedRead = () =>
+      other.transactSync(() => same.keys().next(), { readOnly: true });
     const cases: [count: number, read: () => unknown][] = [
       [1, () => same.get(0)],
       [3, () => [...same]],
       [1100, () => same.keys().next()],
+      // A read records 1,024 due entries. The transaction replaces the last of them, and then all of them.
+      [1100, () => [firstKeyInNestedRead(), same.setSync(1023, 0)]],
+      [1100, () => [firstKeyInNestedRead(), fill(other, same, 1024)]],
     ];
     for (const [count, read] of cases) {
       fill(tango, map, count);
