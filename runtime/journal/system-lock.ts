@@ -3,6 +3,7 @@
  * threads of the same process, and is not inherited by child processes.
  */
 import { type FileHandle, open } from 'node:fs/promises';
+import { endianness } from 'node:os';
 import { requirePackage } from '../../actors/start-thread.ts';
 import { throwIfDeno } from '../../common/other-runtimes.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -64,8 +65,16 @@ export async function isLocked(path: string): Promise<boolean> {
   }
 }
 
-/** Loads the addon directly, because its package searches another path on Alpine. Throws ERR_UNSUPPORTED. */
-export function loadLocks(): SystemLocks {
+/**
+ * Loads the addon directly, because its package searches another path on Alpine. Throws ERR_UNSUPPORTED if
+ * the addon cannot be loaded, or if the machine is big-endian.
+ */
+export function loadLocks(byteOrder: 'BE' | 'LE' = endianness()): SystemLocks {
+  // Stores are written in the machine's byte order, and their format is little-endian.
+  if (byteOrder !== 'LE') {
+    const text = `a log in a directory needs a little-endian machine: arch=${process.arch}`;
+    throw new TangoError('ERR_UNSUPPORTED', text);
+  }
   // Deno loads the addon, but crashes at the first call: `undefined symbol: uv_get_osfhandle`.
   throwIfDeno('a log in a directory', 'Deno cannot run the addon that locks it');
   const { platform, arch } = process;
