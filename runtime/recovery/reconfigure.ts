@@ -248,7 +248,11 @@ function unchanged(current: Projection): { projection: Projection; taken: readon
   return { projection: cloned(current), taken: [] };
 }
 
-/** Sets the projection's sequencer. A new sequencer gets a different id from its predecessor. */
+/**
+ * Sets the projection's sequencer. Its id is derived from the epoch modulo SEQUENCERS_MAX, so it may equal
+ * its predecessor's id. That is harmless, because the id only routes messages: the state is in shared memory,
+ * requests are checked by epoch, and `sequencerSince` distinguishes one sequencer from the next.
+ */
 function withSequencerOf(projection: Projection, change: Change): Projection {
   if (change.sequencer === undefined) return projection;
   const isNone = change.sequencer === 'none';
