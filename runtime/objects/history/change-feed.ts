@@ -85,8 +85,9 @@ export interface ObjectChange<O = unknown> {
    * {@link ListChange}, {@link QueueChange}, {@link RegisterChange}, {@link JobChange} and
    * {@link LedgerChange}. A counter reports the number added. A namespace reports
    * `{ create, data, ephemeralOwner?, sequential? }`, `{ set, data, version? }`, `{ delete, version? }`,
-   * `{ multi }` or `{ endSession }`. Your own class reports what `apply()` received, unless it defines
-   * {@link ObjectType.describe}.
+   * `{ multi }` or `{ endSession }`. The `multi` of a move may contain `{ advance, created }`, which
+   * increases the counter for sequential children of the node `advance` to at least `created`. Your own class
+   * reports what `apply()` received, unless it defines {@link ObjectType.describe}.
    *
    * A change without effect, such as the deletion of an absent key, is normally not appended and so not
    * reported. It can be reported if it shares an entry with other changes, or if it lost its effect because
