@@ -33,7 +33,7 @@ interface LinkedClient {
 
 /**
  * Blocks until `count` appends are on every replica. Throws the first error of an append or a trim. If
- * `trimEvery` is set, an append that finds the log full is retried instead.
+ * `trimEvery` is set, an append that finds the log full is retried after a trim.
  */
 export function appendAll({ link, client }: LinkedClient, plan: AppendPlan): void {
   const appends = new AppendWindow(client, plan);

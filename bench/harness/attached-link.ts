@@ -1,3 +1,4 @@
+/** Attaches to a log below the public API, for benchmarks of its internal client. */
 import { LogMemory } from '../../actors/log-memory.ts';
 import { Attachment } from '../../actors/registrar.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';

@@ -19,7 +19,7 @@ import { type AttachedLink, attachLink } from './attached-link.ts';
 export const MIB = 2 ** 20;
 /** The bytes per storage unit that a continuously trimmed log accumulates between two trims. */
 const TRIM_BYTES = 4 * MIB;
-/** A small log is trimmed more often: at least this many times while its capacity is appended once. */
+/** A small log is trimmed more often: whenever 1/TRIMS_PER_LOG of its capacity has been appended. */
 const TRIMS_PER_LOG = 8;
 /**
  * The largest fraction of a log that `fillLog` fills. The rest is headroom for internal entries, such as
@@ -87,9 +87,9 @@ export function roundRobin(streams: readonly number[]): number[][] {
 }
 
 /**
- * Appends n entries to an empty log and returns n. Blocks. n is `limit`, or three quarters of `entriesMax`
- * if that is less. Append i belongs to `streams[i % streams.length]`, or to no stream if `streams` is
- * empty. Internal entries may be interleaved, so append i is not always at position i.
+ * Appends `limit` entries to an empty log, but at most three quarters of `entriesMax`, and returns their
+ * number. Blocks. Append i belongs to `streams[i % streams.length]`, or to no stream if `streams` is empty.
+ * Internal entries may be interleaved, so append i is not always at position i.
  */
 export function fillLog(
   bench: AttachedLink,

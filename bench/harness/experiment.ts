@@ -40,7 +40,7 @@ export interface Result {
   readonly parameters: Readonly<Record<string, ParameterValue>>;
   /** Additional values, such as min and max, or p50 and p99. */
   readonly details?: Readonly<Record<string, number>>;
-  /** The unit of `details` if `value` is a ratio of them. Defaults to `unit`. */
+  /** The unit of `details`, if it is not `unit`: for example, if `value` is the ratio of two details. */
   readonly detailsUnit?: string;
   /**
    * Values for comparison from the same run, by name and in the same unit. They come from other stores, or

@@ -1,6 +1,6 @@
 /**
- * Measures the raw speed of this machine. These measurements serve as the `limit` of results, which shows
- * how much an optimization could gain at most.
+ * Measures the raw speed of this machine. Experiments report these speeds as `Result.limit`, to show how
+ * much an optimization could gain at most.
  */
 
 import { allocateUnit, UnitMemory, unitSizes } from '../../shared-memory/unit-memory.ts';

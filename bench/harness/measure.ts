@@ -24,7 +24,7 @@ export interface Rounds {
   readonly rounds: number;
 }
 
-/** Operations per second. */
+/** Operations per second: the rate of each measured round, and their median, minimum and maximum. */
 export interface Rate {
   readonly median: number;
   readonly min: number;
@@ -101,8 +101,8 @@ export async function recordWarm(
 }
 
 /**
- * Returns the percentiles for which `count` samples are enough, by names such as `p99.9`. Higher
- * percentiles would be noise.
+ * Returns the percentiles by name, such as `p99.9`. Omits any percentile for which `count` samples are too
+ * few (see `PERCENTILES`).
  */
 export function percentilesOf(
   count: number,
@@ -113,8 +113,8 @@ export function percentilesOf(
 }
 
 /**
- * Builds a latency result with exact percentiles from a list of up to a few hundred times. A time of zero,
- * which occurs when one poll observes two events, is reported as 1 ns.
+ * Builds the same result as `latencyResult` from a list of durations, with exact percentiles. A duration of
+ * zero, which occurs when one poll observes two events, is reported as 1 ns.
  */
 export function latencySpread(
   name: string,
@@ -129,7 +129,7 @@ export function latencySpread(
 
 type Labels = Readonly<Record<string, ParameterValue>>;
 
-/** Builds a result with the median as its value, and min and max as details. `unit` is like `records/s`. */
+/** Builds a result with the median as its value, and min and max as details. `unit` ends in `/s`. */
 export function rateResult(name: string, unit: string, rate: Rate, parameters: Labels): Result {
   const { median, min, max } = rate;
   return { name, unit, value: median, parameters, details: { min, max } };

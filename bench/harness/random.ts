@@ -54,7 +54,8 @@ export function randomNumbers(count: number, limit: number, seed = 0): Int32Arra
 }
 
 /**
- * Returns a function that maps [0, 1) to zipf-distributed keys, 0 the likeliest (Gray et al., SIGMOD 1994).
+ * Returns a function that maps a uniform number in [0, 1) to a Zipf-distributed key in [0, keys). Key 0 is
+ * the most likely (Gray et al., SIGMOD 1994).
  */
 export function zipfOf(keys: number): (number: number) => number {
   const weight = (key: number): number => (key + 1) ** -ZIPF_EXPONENT;

@@ -27,7 +27,7 @@ function listDetails({ details = {}, unit, detailsUnit = unit }: Result): string
     .join(', ');
 }
 
-/** Lists each peer's value and the ratio of the result to it. */
+/** Lists each peer's value, followed by the result's value divided by the peer's value. */
 function listPeers({ peers = {}, value, unit }: Result): string {
   return Object.entries(peers)
     .map(

@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
  */
 export async function commitOfSource(): Promise<{ commit?: string }> {
   const cwd = fileURLToPath(new URL('.', import.meta.url));
-  // An installed package is inside the repository of the application, whose commit says nothing about it.
+  // For an installed package, git would find the application's commit instead of tangolog's.
   if (cwd.split(sep).includes('node_modules')) return {};
   try {
     const { stdout } = await promisify(execFile)('git', ['rev-parse', 'HEAD'], { cwd });

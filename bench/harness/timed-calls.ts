@@ -2,7 +2,7 @@
  * Loops that call a function for a given time. Every loop makes at least one call, unless `callsMax` is 0.
  */
 
-/** The number of blocking calls between two readings of the clock, which can cost as much as a call. */
+/** The number of blocking calls per clock reading. Reading the clock can cost as much as a call. */
 const CALLS_PER_CLOCK_READ = 16;
 
 export interface CallsPlan {

@@ -17,20 +17,20 @@ const WORKER = new URL(`./core-to-core-worker${extname(import.meta.url)}`, impor
 /** The thread that holds the baton. */
 export const Turn = { MAIN: 0, WORKER: 1 } as const;
 
-/** The measurement continues until both threads had their own core in this many rounds. */
+/** The number of valid rounds to measure. A round is valid if the threads ran on separate cores. */
 const ROUNDS = 5;
 /**
  * Two spinning threads that start on the same core tend to stay there. Each round is therefore short and
  * starts a new worker, which may get its own core.
  */
 const ROUND_MS_MAX = 100;
-/** No round starts after this time, even if fewer than ROUNDS have succeeded. */
+/** No round starts after this time, even if fewer than ROUNDS were valid. */
 const TOTAL_MS_MAX = 5000;
 /** The samples per round. They are many and short, so that most are undisturbed even on a busy machine. */
 const SAMPLES = 4000;
 /** The round trips per sample. */
 const ROUND_TRIPS = 10;
-/** A sample above this limit means that both threads shared a core. */
+/** A latency of at least this value means that the threads shared a core. */
 const SHARED_CORE_NS = 10_000;
 const SPINS_PER_CLOCK_READ = 100_000;
 const REPLY_MS_MAX = 10_000;
@@ -38,7 +38,7 @@ const REPLY_MS_MAX = 10_000;
 /**
  * Resolves to the latency in nanoseconds. Uses the lowest of several rounds, because other load can only
  * increase it. Blocks the thread for a few tenths of a second, or longer on a busy machine. If the threads
- * always shared a core, the result fails `isCoreToCore`.
+ * always shared a core, the result is meaningless, and `isCoreToCore` returns false for it.
  */
 export async function measureCoreToCore(): Promise<number> {
   const deadlineMs = performance.now() + TOTAL_MS_MAX;
@@ -74,11 +74,12 @@ async function measureRound(): Promise<number> {
   }
 }
 
-/** Returns false if the value is so high that both threads must have shared one core. */
+/** Returns true if `ns` is a valid latency, and false if it is so high that the threads shared a core. */
 export function isCoreToCore(ns: number): boolean {
   return ns < SHARED_CORE_NS;
 }
 
+/** Returns the mean one-way latency of ROUND_TRIPS round trips, in nanoseconds. */
 function measureSample(baton: Baton): number {
   const startMs = performance.now();
   for (let trip = 0; trip < ROUND_TRIPS; trip++) {

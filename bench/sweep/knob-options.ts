@@ -24,7 +24,7 @@ export function addKnobs(command: Command, knobs: readonly KnobDefinition[]): vo
   for (const knob of knobs) {
     const option = new Option(
       `${flagOf(knob.name)} <list>`,
-      `${knob.description}, ${rangeOf(knob)}`,
+      `${knob.description} [${rangeOf(knob)}]`,
     );
     option
       .argParser((text) => parseKnob(knob, text))

@@ -4,13 +4,13 @@ import type { Workload } from '../workloads/workloads.ts';
 import type { KnobLists } from './knob-options.ts';
 import type { Point } from './trial.ts';
 
-/** This many points take more than half a day with five trials of one second each. */
+/** The limit catches mistakes: with the default trials, this many points run for more than half a day. */
 export const POINTS_MAX = 10_000;
 
 export interface Combinations {
   /** Never empty. The last knob varies fastest. */
   readonly points: readonly Point[];
-  /** The reasons why combinations were omitted, one sentence per reason. */
+  /** The distinct error messages of the combinations that were omitted as invalid. */
   readonly leftOut: readonly string[];
 }
 

@@ -7,7 +7,7 @@ import type { Point } from './trial.ts';
 
 type Cell = string | number | undefined;
 
-/** The metric cells of a failed trial are empty. */
+/** Returns the text of results.csv. The metric cells of a failed trial are empty. */
 export function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): string {
   const knobs = namesOf(points.map((point) => point.knobs));
   const metrics = namesOf(trials.map((trial) => trial.figures));
@@ -24,7 +24,7 @@ export function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'
   ]);
 }
 
-/** Returns undefined if no trial has a timeline. */
+/** Returns the text of timeline.csv, or undefined if no trial has a timeline. */
 export function timelineCsv(trials: readonly RunTrial[]): string | undefined {
   const rows = trials.flatMap(({ point, repeat, timeline = [] }) =>
     timeline.map(({ ms, operations, event }) => [point, repeat, ms, operations, event]),
@@ -34,7 +34,8 @@ export function timelineCsv(trials: readonly RunTrial[]): string | undefined {
 }
 
 /**
- * Merges the keys of all records into one order. A new key is inserted after its predecessor in its record.
+ * Returns the distinct keys of all records. Each key is inserted after the key that precedes it in the first
+ * record that has it.
  */
 export function namesOf(records: readonly object[]): string[] {
   const names: string[] = [];

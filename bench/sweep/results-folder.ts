@@ -19,7 +19,7 @@ import type { RunFile } from './run-file.ts';
 import type { PlannedTrial } from './trial-order.ts';
 
 const HISTOGRAMS = 'histograms';
-/** The resolution that the HdrHistogram tools use. */
+/** The rows of an .hgrm file for each halving of the distance to 100 %, as in the HdrHistogram tools. */
 const TICKS_PER_HALF_DISTANCE = 5;
 const NS_PER_US = 1000;
 
@@ -38,7 +38,7 @@ export class ResultsFolder {
       await access(path, constants.W_OK);
       isEmpty = (await readdir(path)).length === 0;
     } catch (error) {
-      throw new UsageError(`--out must be a folder that is writable: ${(error as Error).message}`);
+      throw new UsageError(`--out must be a writable folder: ${(error as Error).message}`);
     }
     if (!isEmpty) throw new UsageError(`--out must be a new or an empty folder: --out=${path}`);
     return new ResultsFolder(path);

@@ -1,6 +1,6 @@
 /**
  * Temporary folders for a trial, one in memory and one on disk. The parent process removes them, because a
- * killed trial cannot clean up, and its stores would fill the memory.
+ * killed trial cannot clean up, and the files that it left would fill the memory or the disk.
  */
 import { tmpdir } from 'node:os';
 import { MEMORY_FOLDER_VARIABLE, memoryFolder } from '../stores/memory-folder.ts';

@@ -42,7 +42,7 @@ for (const [args, message] of [
   ['--seconds 0', '--seconds must be a number from 0.01 to 3600: --seconds=0'],
   ['--repeat x', '--repeat must be an integer from 1 to 1000: --repeat=x'],
   ['--rate -5', '--rate must be a number from 1 to 1000000000: --rate=-5'],
-  ['--json x', '--json is for experiments: a sweep writes run.json into the folder of --out'],
+  ['--json x', 'a sweep does not accept --json: use --out, which writes run.json'],
   ['--out /', '--out must be a new or an empty folder: --out=/'],
 ] as const) {
   command(`rejects ${args} before anything runs`, async () => {
@@ -62,9 +62,9 @@ for (const [args, message] of [
 command('lists the knobs with their defaults and ranges', async () => {
   const bench = await sweepCommand(['tiny', '--help'], () => {}, place);
   const words = bench?.helpInformation().replace(/\s+/g, ' ') ?? '';
-  assert.match(words, /--units <list> units, from 1 to 64 \(default: 2\)/);
-  assert.match(words, /--entry-bytes <list> payload, from 1 to 1MiB \(default: 64\)/);
-  assert.match(words, /--fate <list> how it ends, well or fail or .* \(default: well\)/);
+  assert.match(words, /--units <list> units \[from 1 to 64\] \(default: 2\)/);
+  assert.match(words, /--entry-bytes <list> payload \[from 1 to 1MiB\] \(default: 64\)/);
+  assert.match(words, /--fate <list> how it ends \[well or fail or .*\] \(default: well\)/);
 });
 
 command("offers the same options for the papers' experiments", async () => {

@@ -34,7 +34,7 @@ const HELP: ReadonlySet<string> = new Set(['--help', '-h']);
 const SWITCHES: ReadonlySet<string> = new Set(['--list', '--quick', ...HELP]);
 /**
  * The options of experiments. If a name belongs to both a workload and an experiment, the experiment runs
- * unless some other option is given.
+ * unless an option outside this set is given.
  */
 const EXPERIMENT_FLAGS: ReadonlySet<string> = new Set(['--list', '--quick', '--json']);
 
@@ -42,7 +42,7 @@ type OnExit = (code: number) => void;
 
 /**
  * Builds the `bench` command for a workload or a paper's experiment. `args` are the arguments after
- * `bench`. Resolves to undefined if they select ordinary experiments or `--list` instead.
+ * `bench`. Resolves to undefined if they select anything else, such as another experiment or `--list`.
  */
 export async function sweepCommand(
   args: readonly string[],
@@ -87,7 +87,7 @@ export async function listSweeps(): Promise<string> {
   const workloads = await loadWorkloads();
   const rows = workloads.map(({ name, summary }) => [name, summary]);
   return [
-    textTable(['workload', 'description (add --help to a name to list its knobs)'], rows),
+    textTable(['workload', 'description (`bench NAME --help` lists the knobs)'], rows),
     '',
     'C1 to C10 and T1 to T14 are the experiments of the CORFU and Tango papers.',
   ].join('\n');
@@ -169,9 +169,7 @@ function workloadCommand(
 }
 
 function rejectJson(): never {
-  throw new UsageError(
-    '--json is for experiments: a sweep writes run.json into the folder of --out',
-  );
+  throw new UsageError('a sweep does not accept --json: use --out, which writes run.json');
 }
 
 function paperCommand(name: string, args: readonly string[], onExit: OnExit): Command {

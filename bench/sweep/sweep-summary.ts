@@ -16,13 +16,13 @@ export function introduceSweep(run: RunFile, seed: number): string {
   const workloads = [...new Set(points.map(({ workload }) => workload))].join(', ');
   const varying = varyingKnobs(points);
   const fixed = Object.entries(points[0].knobs).filter(([name]) => !varying.includes(name));
-  const load = rate === undefined ? 'at full speed' : `${rate} operations/s`;
+  const load = rate === undefined ? 'at full speed' : `at ${rate} operations/s`;
   const trials = points.length * repeats;
   const lines = [
     describeMachine(machine),
     isCoreToCore(coreToCoreNs)
       ? `The core-to-core latency is ${coreToCoreNs} ns.`
-      : 'The machine is too busy to measure the core-to-core latency.',
+      : 'The core-to-core latency is unknown, because the threads that measure it shared a core.',
     '',
     `${workloads}: ${count(points.length, 'point')} × ${count(repeats, 'repeat')} = ` +
       `${count(trials, 'trial')} of ${seconds} s, ${load}; --seed ${seed} reproduces their order`,
@@ -42,7 +42,7 @@ export function concludeSweep(run: RunFile, width: number): string {
   if (trials.length === 0) return '\nInterrupted before the first trial finished.';
   const lines = ['', sweepTable(points, trials, width), ''];
   if (trials.some(({ repeat }) => repeat > 1)) {
-    lines.push('Values are medians of the repeats, with their range in brackets.');
+    lines.push('Values are medians of the repeats, with their range in parentheses.');
   }
   if (trials.length < planned) {
     lines.push(`Interrupted: ${trials.length} of ${planned} trials were run.`);

@@ -52,6 +52,7 @@ export function metricName(metric: string): string {
   return metric.slice(0, metric.length - unitOf(metric)[0].length).replaceAll('_', ' ');
 }
 
+/** Formats a value in the unit that the metric's name ends with. */
 export function showMetric(value: number, metric: string): string {
   const [, unit, factor] = unitOf(metric);
   return humanise(value * factor, unit);

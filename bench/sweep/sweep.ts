@@ -26,9 +26,9 @@ const SEED_END = 2 ** 32;
 const DEFAULT_COLUMNS = 120;
 
 export interface Sweep extends RunPlan {
-  /** The folder for all results. */
+  /** The folder for all results. Without it, the results are only printed. */
   readonly folder?: ResultsFolder;
-  /** Writes report.html at the end. Defaults to a report of the sweep alone. */
+  /** Writes report.html at the end. Defaults to `writeReport`. */
   readonly report?: typeof writeReport;
   /** The seed for the order of the trials. */
   readonly seed?: number;
@@ -38,7 +38,7 @@ export interface Sweep extends RunPlan {
 export interface SweepContext {
   /** The module that exports `workloads`. */
   readonly workloads?: URL;
-  /** The time after which a trial is killed. */
+  /** The duration after which a trial is killed. */
   readonly deadlineMs?: number;
   /** Measures the core-to-core latency in nanoseconds. */
   readonly measureCoreToCoreNs?: () => Promise<number>;

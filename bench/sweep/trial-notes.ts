@@ -5,7 +5,7 @@ const NUMBERS = /\d+(?:[.,]\d+)*/g;
 
 /**
  * Returns each note once. Notes that differ only in their numbers are merged, with a range for each number.
- * If several trials have a note, but not all, their count is appended.
+ * A note that occurs in several trials, but not in all, is followed by the number of those trials.
  */
 export function mergeNotes(trials: readonly Pick<RunTrial, 'notes'>[]): string[] {
   const kinds = new Map<string, string[]>();

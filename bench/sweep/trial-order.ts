@@ -11,7 +11,7 @@ export interface PlannedTrial {
   readonly repeat: number;
 }
 
-/** The order is deterministic for a given `seed`, which must be a non-negative safe integer. */
+/** Returns all trials in the order in which they run. `seed`, a non-negative safe integer, determines it. */
 export function orderTrials(points: number, repeats: number, seed: number): PlannedTrial[] {
   const random = new Random(seed);
   const order: PlannedTrial[] = [];

@@ -1,5 +1,5 @@
 /**
- * Runs one trial in its own process, and removes its processes and files however it ends:
+ * Runs one trial in its own process, and removes its processes and files even if it fails:
  *
  *   this process ── request ──▶ trial-process ── starts ──▶ threads, servers
  *                ◀── reply ───  └──────────── one process group ───────────┘
@@ -41,11 +41,11 @@ export interface TrialOptions {
   readonly stop: AbortSignal;
   /** The module that exports the workloads. Defaults to the built-in workloads. */
   readonly workloads?: URL | undefined;
-  /** The time after which the trial is killed. Defaults to two minutes plus ten times its duration. */
+  /** How long the trial may run before it is killed. Defaults to two minutes plus ten times its duration. */
   readonly deadlineMs?: number | undefined;
 }
 
-/** Resolves after the trial's process has exited, and its children have exited or been killed. */
+/** Runs a trial. Resolves after its process has exited, and its children have exited or been killed. */
 export async function runTrial(trial: Trial, options: TrialOptions): Promise<TrialOutcome> {
   const { stop, deadlineMs = PREPARATION_MS_MAX + SLOWDOWN_MAX * trial.seconds * 1000 } = options;
   if (stop.aborted) return 'interrupted';

@@ -11,7 +11,7 @@ export type KnobValue = number | string;
 export interface Point {
   /** The name of a workload in workloads.ts, such as `append`. */
   readonly workload: string;
-  /** All knobs of the workload in its order, by their camel-case names, such as `entryBytes`. */
+  /** The value of every knob, by camel-case name (`entryBytes`), in the order of `Workload.knobs`. */
   readonly knobs: Readonly<Record<string, KnobValue>>;
 }
 

@@ -10,7 +10,7 @@ export type ClientData = ClientTask & {
   readonly record: SharedArrayBuffer;
 };
 
-/** Orders a client to run one load. */
+/** A request that a client run one load. */
 export interface LoadOrder {
   /** The start of the load on the clock of `processMs()`. If absent, the load starts immediately. */
   readonly startMs?: number;
@@ -27,8 +27,9 @@ export interface LoadOrder {
   readonly share?: RateShare | undefined;
 }
 
-/** The answer to an order. */
+/** The reply that a client sends when its load has ended. */
 export interface ClientAnswer {
+  /** The number of completed operations, including any that completed after the end of the load. */
   readonly operations: number;
   readonly counts: Counts;
   /** True if the client made blocking calls. */

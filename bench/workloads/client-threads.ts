@@ -1,6 +1,6 @@
 /**
  * The client threads of a trial, together with the records of their operations. The initial clients form a
- * group that runs each load together. Further clients can join, and are controlled individually.
+ * group that runs each load together. Clients that join later are controlled individually.
  */
 import { extname } from 'node:path';
 import { OrderThread } from '../harness/order-thread.ts';
@@ -61,7 +61,7 @@ export class ClientThreads implements AsyncDisposable {
     return thread;
   }
 
-  /** Adds what each client recorded during its last order, including clients that were killed. */
+  /** Adds the record of each client's last load to `totals`, even if the client was killed. */
   addTo(totals: LoadTotals): void {
     for (const record of this.#records) record.addTo(totals);
   }

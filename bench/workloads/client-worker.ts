@@ -15,7 +15,7 @@ async function open(data: ClientData): Promise<OrderHandler<LoadOrder, ClientAns
 
   async function run(order: LoadOrder): Promise<ClientAnswer> {
     const { ms, window, share } = order;
-    // An order uses the process's clock, and the load uses this thread's clock.
+    // Convert the order's times from the process's clock to this thread's clock.
     const offsetMs = processMs() - time.now();
     const startMs = order.startMs === undefined ? time.now() : order.startMs - offsetMs;
     const beginMs = order.beginMs === undefined ? startMs : order.beginMs - offsetMs;

@@ -42,12 +42,13 @@ export interface Death {
   exitedMs?: number;
   /** When the next projection was installed. */
   installedMs?: number;
-  /** When a spare had copied all entries of the killed unit. Set only for the victim `unit`. */
+  /** When the spare had a copy of every entry of the killed unit. Set only for the victim `unit`. */
   rebuiltMs?: number;
-  /** The rate at which the spare copied entries. */
+  /** The entries per second that were copied to the spare. */
   copiedPerSecond?: number;
 }
 
+/** Injects the failures of one trial, and records their times. */
 export class Deaths {
   /** All failures. With the victim `none`, these are the times at which a thread would have been killed. */
   readonly all: Death[] = [];
@@ -78,7 +79,7 @@ export class Deaths {
     return this.#victim === 'none' ? undefined : `${this.#victim} killed`;
   }
 
-  /** If the victim is a client, starts the next client to be killed. The first starts before the load. */
+  /** If the victim is a client, starts the next client to be killed. Call it once BEFORE `run()`. */
   async prepare(threads: ClientThreads): Promise<void> {
     if (this.#victimTask !== undefined) this.#victimClient = await threads.join(this.#victimTask);
   }

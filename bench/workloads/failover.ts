@@ -29,14 +29,14 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.window,
   {
     name: 'operation',
-    description:
-      'what the clients do: append, read, or transactions of three reads and three writes',
+    description: 'the call to make; transaction: three reads and three writes',
     defaultValue: 'append',
     values: ['append', 'transaction', 'read'],
   },
   {
     name: 'kill',
-    description: 'the thread to kill repeatedly; handover replaces the sequencer without a kill',
+    description:
+      'the thread to kill; none: no failures; handover: replace the sequencer without a kill',
     defaultValue: 'sequencer',
     values: VICTIMS,
   },
@@ -52,7 +52,7 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.link,
   {
     ...knob.entries,
-    description: 'minimum number of entries that the log retains',
+    description: 'entries in the log before the load starts; appending clients retain as many',
     defaultValue: 0,
     values: { min: 0, max: 10_000_000 },
   },
@@ -177,7 +177,7 @@ const OPERATIONS = { append: 'appends', read: 'reads', transaction: 'transaction
  *   projected   from the exit, or the start of a handover, until the next projection is installed
  *   resumed     from the installation until the next operation completes
  *   whole       from the installation until the chain has all its replicas again
- *   copied      the entries per second that the spare copied
+ *   copied      the entries per second that were copied to the spare
  */
 function timesOf(completedCounts: readonly number[], deaths: readonly Death[]) {
   const phases = deaths.map((death, i) => {

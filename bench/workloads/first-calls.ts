@@ -17,7 +17,7 @@ export interface FirstCallsTask {
 }
 
 export interface FirstCalls {
-  /** The completion time of each of the first `calls` calls, measured from the start of the first. */
+  /** When each of the first `calls` calls completed, in milliseconds since the first call started. */
   readonly endedMs: Float64Array;
   /** The number of calls that completed in each tenth of a second. */
   readonly tenths: number[];

@@ -14,7 +14,7 @@ export const clients: KnobDefinition = {
 
 export const window: KnobDefinition = {
   name: 'window',
-  description: 'operations in flight per client',
+  description: 'calls in flight per client',
   defaultValue: 1,
   values: { min: 1, max: 4096 },
 };
@@ -43,7 +43,7 @@ export const replicas: KnobDefinition = {
 
 export const units: KnobDefinition = {
   name: 'units',
-  description: 'storage units, a multiple of the replicas',
+  description: 'storage units; must be a multiple of --replicas',
   defaultValue: 2,
   values: { min: 1, max: 64 },
 };
@@ -71,17 +71,19 @@ export type Durability = 'memory' | 'disk' | 'later';
 
 export const durability: KnobDefinition = {
   name: 'durability',
-  description: 'where an operation is stored when it completes',
+  description: 'where the data is when a write completes',
   defaultValue: 'memory',
   values: ['memory', 'disk'],
 };
 
+/** `usual` makes blocking calls where possible, and `promise` makes async calls where possible. */
 export const CALLS = ['usual', 'promise'] as const;
 export type Call = (typeof CALLS)[number];
 
 export const call: KnobDefinition = {
   name: 'call',
-  description: 'the call style; usual: blocking if the window is 1 and the store can block',
+  description:
+    'usual: blocking calls if the window is 1 and the store has them; promise: async calls',
   defaultValue: 'usual',
   values: CALLS,
 };
@@ -95,8 +97,7 @@ export const keys: KnobDefinition = {
 
 export const distribution: KnobDefinition = {
   name: 'distribution',
-  description:
-    "how keys are chosen; zipf is YCSB's skewed distribution; strings is uniform with string keys",
+  description: 'how keys are chosen; zipf: skewed, as in YCSB; strings: uniform, with string keys',
   defaultValue: 'uniform',
   values: ['uniform', 'zipf', 'strings'],
 };

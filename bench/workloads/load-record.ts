@@ -1,7 +1,7 @@
 /**
  * Records the operations of one client in shared memory, so that the data survives if its thread is killed:
  *
- *   | latency: one count per bucket | service time: likewise | completed operations per interval |
+ *   | calls per latency bucket | calls per service-time bucket | completed operations per interval |
  *
  * The service time of a call runs from its actual start. In a paced load, the latency runs from its scheduled
  * start. In an unpaced load the two are equal, and only the latency is recorded.
@@ -30,7 +30,7 @@ const NANOSECONDS_PER_MS = 1e6;
 export interface RecordPlan {
   /** The duration of the load. */
   readonly ms: number;
-  /** The duration of an interval in which completed operations are counted. */
+  /** Completed operations are counted in intervals of this length. */
   readonly intervalMs: number;
 }
 
@@ -92,8 +92,8 @@ export class LoadRecord {
   }
 
   /**
-   * Spreads the operations of one call evenly over its duration, so that a call that overruns counts in
-   * part.
+   * Spreads the operations of one call evenly over its duration. If the call ends after the load, only the
+   * operations that fall within the load are counted.
    */
   #spread(beganMs: number, endedMs: number, operations: number): void {
     const fromMs = beganMs - this.#startMs;
@@ -142,6 +142,7 @@ function emptyHistogram(): Histogram {
   });
 }
 
+/** Returns the index of the histogram bucket that counts a duration. */
 function bucketOf(nanoseconds: number): number {
   if (nanoseconds < INTEGER_LIMIT) {
     const value = Math.max(0, nanoseconds | 0);

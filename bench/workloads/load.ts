@@ -3,7 +3,7 @@
  *
  *   unpaced   `window` calls are in flight, and each completed call starts the next one.
  *   paced     Calls are scheduled at equal intervals. A call starts on schedule, or as soon as fewer than
- *             `window` calls are in flight. Late calls are not skipped, unless the load ends first.
+ *             `window` calls are in flight. A call that has not started when the load ends is dropped.
  *             Latency is measured from the scheduled start, so it includes the wait for earlier calls.
  */
 import type { LoadRecord } from './load-record.ts';
@@ -39,7 +39,7 @@ export interface Pace {
   readonly everyMs: number;
 }
 
-/** One client's share of a target rate, whose operations are evenly spaced over all clients. */
+/** One client's share of a target rate. The clients have equal shares, and their calls are interleaved. */
 export interface RateShare {
   /** The target rate of all clients together. */
   readonly perSecond: number;
@@ -51,11 +51,10 @@ export interface RateShare {
 /** The clock of a load, and ways to wait on it. */
 export interface LoadTime {
   now(): number;
-  /** Yields to the event loop. */
   yieldToEventLoop(): Promise<void>;
   /**
-   * Resolves at `untilMs` or later. Pass true for `blocks` only if no call is in flight, because the wait
-   * may then block the event loop.
+   * Resolves at `untilMs` or later. If `blocks` is true, the wait may block the event loop, so pass true
+   * only if no call is in flight.
    */
   wait(untilMs: number, blocks: boolean): Promise<void>;
 }
@@ -98,6 +97,7 @@ export function paceOf(share: RateShare, beginMs: number, operationsPerCall = 1)
 interface Load {
   readonly record: LoadRecord;
   readonly time: LoadTime;
+  /** The number of operations per call. */
   readonly operations: number;
 }
 

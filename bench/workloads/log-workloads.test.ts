@@ -113,13 +113,13 @@ workloads('rejects invalid log options with a one-line message', () => {
   assert.match(rejectionOf(append, { keys: 1 }), /^append has no knob keys$/);
   assert.match(
     rejectionOf(append, { entryBytes: 2 ** 20, logBytes: 2 ** 20 }),
-    /^append cannot open such a log/,
+    /^append has invalid log options/,
   );
   assert.match(
     rejectionOf(read, { entries: 1e7, entryBytes: 4096 }),
-    /^the entries must fit a log/,
+    /^the entries need more than 2 GiB/,
   );
-  assert.match(rejectionOf(playback, { entries: 3 }), /^there must be an entry for each stream/);
+  assert.match(rejectionOf(playback, { entries: 3 }), /^entries must be at least streams/);
 });
 
 workloads.run();

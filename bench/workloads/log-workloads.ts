@@ -34,14 +34,14 @@ const interleavedStreams: KnobDefinition = {
 /** Determines whether the sequencer and the storage units share threads or have a thread each. */
 const actorThreads: KnobDefinition = {
   name: 'actorThreads',
-  description: 'threads that host the sequencer and the storage units; 0 selects the default',
+  description: 'threads that host the sequencer and the storage units; 0: the default of open()',
   defaultValue: 0,
   values: { min: 0, max: 64 },
 };
 
 const playedBy: KnobDefinition = {
   name: 'by',
-  description: 'the call that plays the stream; scan reads all entries of the log in order',
+  description: 'the call that plays the stream; scan: iterate over the whole log instead',
   defaultValue: 'playSync',
   values: PLAYED_BY,
 };
@@ -59,7 +59,7 @@ const APPEND_KNOBS = [
   {
     ...knob.call,
     description:
-      'the call style; usual: blocking if the window is 1; callback: the internal client',
+      'usual: appendSync if the window is 1; promise: append; callback: the internal LogClient',
     values: [...CALLS, 'callback'],
   },
   actorThreads,
@@ -107,7 +107,7 @@ export const append: Workload = {
       const count = CALLBACK_BATCH.toLocaleString('en-US');
       notes[0] = `Measured: appends with callbacks. The latency is for a batch of ${count} appends.`;
     }
-    if (full > 0) notes.push(`The log was full ${full} times, and appends waited for the trim.`);
+    if (full > 0) notes.push(`${full} appends found the log full and were retried after a trim.`);
     return resultOf(trial, measured, { operations: 'appends', notes });
   },
 };
@@ -167,7 +167,7 @@ export const fill: Workload = {
     const measured = await measureLoad({ trial, tasks, window: 1, warmUpMs });
     const holes = HOLES_PER_BATCH.toLocaleString('en-US');
     const notes = [
-      `Measured: fillSync. A client creates ${holes} holes at a time, which is not included in the times.`,
+      `Measured: fillSync. Clients create ${holes} holes at a time, and that work is not timed.`,
     ];
     return resultOf(trial, measured, { operations: 'fills', notes });
   },
@@ -196,7 +196,7 @@ export const playback: Workload = {
     const streams = numberOf(point, 'streams');
     if (entries >= streams) return;
     const given = `entries=${entries}, streams=${streams}`;
-    throw new UsageError(`there must be an entry for each stream: ${given}`);
+    throw new UsageError(`entries must be at least streams: ${given}`);
   },
   async run(trial, warmUpMs) {
     const { point } = trial;
@@ -216,7 +216,7 @@ export const playback: Workload = {
     const calls = by === 'scan' ? 'entries()' : `syncSync and ${by}`;
     const notes = [
       `The rate counts entries, and the latency is for a whole ${by === 'scan' ? 'log' : 'stream'}. ` +
-        `Measured: ${calls}. A playback that overruns the trial counts in part.`,
+        `Measured: ${calls}. The last playback counts only up to the end of the trial.`,
     ];
     return resultOf(trial, measured, { operations: 'entries', notes });
   },
@@ -225,6 +225,7 @@ export const playback: Workload = {
 /** Like `Omit`, but applied to each member of a union. */
 type Without<T, K extends PropertyKey> = T extends unknown ? Omit<T, K> : never;
 
+/** Returns one task per client, and adds the log's handle and the point's link to each task. */
 function tasksOf(
   point: Point,
   { tango }: BenchLog,

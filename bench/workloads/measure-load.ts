@@ -21,7 +21,7 @@ const WARM_UP = { operations: 20_000, roundMs: 300, rounds: 10 } as const;
  * leftover background work can finish.
  */
 const SETTLE_MS = 100;
-/** The lead time for every thread to receive its order. */
+/** The load starts this long after it is requested, so that all clients can start together. */
 const START_DELAY_MS = 5;
 export const TENTH_OF_SECOND_MS = 100;
 
@@ -29,12 +29,12 @@ export interface LoadSetup {
   readonly trial: Trial;
   /** One task per client. Each client is ready before the next one starts. */
   readonly tasks: readonly ClientTask[];
-  /** The number of clients that share the target rate. Defaults to the number of tasks. */
+  /** How many clients share the target rate, including any that join. Defaults to `tasks.length`. */
   readonly clients?: number;
   readonly window: number;
   /** The duration of the warm-up. For the default, see `WARM_UP`. */
   readonly warmUpMs?: number | undefined;
-  /** The interval in which operations are counted. Defaults to a tenth of a second. */
+  /** The length of the intervals in which operations are counted. Defaults to a tenth of a second. */
   readonly intervalMs?: number;
   /** Runs between the warm-up and the load. */
   readonly prepare?: (threads: ClientThreads) => Promise<void>;
@@ -42,6 +42,7 @@ export interface LoadSetup {
   readonly meanwhile?: (threads: ClientThreads, startMs: number) => Promise<void>;
 }
 
+/** The combined measurements of all clients. */
 export interface Measured extends LoadTotals {
   /** The counters of the clients, summed by name. */
   readonly counts: Readonly<Record<string, number>>;

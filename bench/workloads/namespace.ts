@@ -23,7 +23,8 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.window,
   {
     name: 'operation',
-    description: 'multi sets two nodes; watch sets a node that another thread watches',
+    description:
+      'the call to make; multi: set two nodes; watch: set a node that another thread watches',
     defaultValue: 'set',
     values: [...NODE_CALLS, 'watch'],
   },
@@ -58,7 +59,7 @@ export const namespace: Workload = {
     }
     if (operation === 'watch' && [clients, window, burst].some((value) => value !== 1)) {
       const given = `clients=${clients}, window=${window}, burst=${burst}`;
-      throw new UsageError(`watch needs one client that makes one set at a time: ${given}`);
+      throw new UsageError(`watch needs clients, window and burst to be 1: ${given}`);
     }
   },
   async run(trial, givenWarmUpMs) {
@@ -97,7 +98,7 @@ export const namespace: Workload = {
 class Watcher implements AsyncDisposable {
   readonly delaysMs: number[] = [];
   readonly #channel = new MessageChannel();
-  /** The fields that the client's task needs. */
+  /** The fields to add to the client's `NodeTask`. */
   readonly task = {
     operation: 'watch',
     watcher: this.#channel.port2,

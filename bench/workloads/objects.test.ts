@@ -61,9 +61,12 @@ workload('rejects points that a store does not support', () => {
     'redis cannot be started: TANGOLOG_REDIS=/no-such-program is not a redis-server',
   );
   const disk = { store: 'postMessage', durability: 'disk' };
-  assert.is(rejectionOf(objects, disk), 'postMessage is measured in memory only: durability=disk');
+  assert.is(
+    rejectionOf(objects, disk),
+    'durability must be memory for postMessage: durability=disk',
+  );
   const mailbox = { store: 'postMessage', link: 'mailbox' };
-  assert.match(rejectionOf(objects, mailbox), /^only tangolog has a choice of links: /);
+  assert.match(rejectionOf(objects, mailbox), /^link applies only to tangolog: /);
   assert.match(
     rejectionOf(objects, { writeRatio: 1.5 }),
     /^writeRatio must be a number from 0 to 1/,

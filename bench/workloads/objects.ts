@@ -51,19 +51,19 @@ const KNOBS: readonly KnobDefinition[] = [
   },
   {
     ...knob.durability,
-    description: `${knob.durability.description}; later: flushed to disk afterwards`,
+    description: `${knob.durability.description}; later: in memory, and flushed afterwards`,
     values: DURABILITIES,
   },
   knob.call,
   {
     name: 'burst',
-    description: 'operations per call; with promises, the writes run concurrently, then the reads',
+    description: 'operations per call, writes first; async calls run the writes concurrently',
     defaultValue: 1,
     values: { min: 1, max: 10_000 },
   },
   {
     name: 'writesPerSecond',
-    description: 'target rate of an additional client that only writes; 0 disables it',
+    description: 'target rate of an additional client that only writes; 0: no such client',
     defaultValue: 0,
     values: { min: 0, max: 1e9 },
   },
@@ -91,7 +91,7 @@ const DURABILITY_NOTES: Readonly<Record<Store, Partial<Record<Durability, string
     memory: 'level: unsynced files in memory; survives a process crash but not a reboot.',
     disk: 'level: durable before an operation completes (sync).',
   },
-  postMessage: { memory: 'postMessage: a Map in one thread; survives no crash.' },
+  postMessage: { memory: 'postMessage: a Map in one thread; does not survive a crash.' },
   redis: {
     memory: "redis: one server's memory; survives a client crash but not a server crash.",
     disk: 'redis: durable before an operation completes (appendfsync=always).',
@@ -103,8 +103,8 @@ const DURABILITY_NOTES: Readonly<Record<Store, Partial<Record<Durability, string
 
 const BASIC_KINDS = ['map', 'set', 'counter', 'register'] as const;
 /**
- * The object kinds that these stores support. tangolog supports all kinds, and postMessage all except
- * ledgers.
+ * The object kinds that each store supports. Two stores are not listed: tangolog supports all kinds, and
+ * postMessage supports all except `ledgers`.
  */
 const KINDS: Partial<Record<Store, readonly ObjectKind[]>> = {
   lmdb: [...BASIC_KINDS, 'list', 'queue', 'sorted-map'],
@@ -213,7 +213,7 @@ class Writer implements AsyncDisposable {
     this.#thread = undefined;
   }
 
-  /** Kills the thread if its load has failed. */
+  /** Kills the thread unless `run()` has already closed it. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#thread?.kill();
   }
@@ -223,7 +223,7 @@ class Writer implements AsyncDisposable {
   }
 }
 
-/** Throws a UsageError if the keys do not fit into memory. */
+/** Returns the options of `open()`. Throws a UsageError if the keys do not fit in memory. */
 function objectLogOptions(point: Point): OpenOptions {
   return logOptions(point, { logBytes: keysLogBytes(point, 1, 1) });
 }
@@ -233,8 +233,8 @@ function checkSupported(store: Store, point: Point): void {
   const durability = wordOf<Durability>(point, 'durability');
   const survives = DURABILITY_NOTES[store];
   if (survives[durability] === undefined) {
-    const only = survives.disk === undefined ? 'in memory only' : 'in memory or on disk';
-    throw new UsageError(`${store} is measured ${only}: durability=${durability}`);
+    const supported = Object.keys(survives).join(' or ');
+    throw new UsageError(`durability must be ${supported} for ${store}: durability=${durability}`);
   }
   const window = numberOf(point, 'window');
   if (store === 'sqlite' && window > 1) {
@@ -257,7 +257,7 @@ function checkSupported(store: Store, point: Point): void {
     throw new UsageError(`string keys need a map in tangolog, lmdb or sqlite: ${given}`);
   }
   if (store !== 'tangolog' && wordOf(point, 'link') !== knob.link.defaultValue) {
-    throw new UsageError(`only tangolog has a choice of links: store=${store}, link=mailbox`);
+    throw new UsageError(`link applies only to tangolog: store=${store}, link=mailbox`);
   }
 }
 

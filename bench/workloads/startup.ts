@@ -42,14 +42,14 @@ const KNOBS: readonly KnobDefinition[] = [
   },
   {
     name: 'calls',
-    description: 'number of timed calls; more follow if these finish within --seconds',
+    description: 'calls whose latency is recorded; the rate counts all calls within --seconds',
     defaultValue: 100_000,
     values: { min: 1000, max: 1_000_000 },
   },
   { ...knob.keys, defaultValue: 1000 },
 ];
 
-/** The total time of the first n calls is a metric of its own for each n in this list. */
+/** For each n in this list, the metric `first_<n>_ms` is the total time of the first n calls. */
 const REPORTED_COUNTS = [1000, 10_000, 100_000, 1_000_000];
 
 export const startup: Workload = {

@@ -1,11 +1,11 @@
-/** The real clock of a client thread. Its waits are precise, and sleep instead of spinning where possible. */
+/** The clock of a client thread. A wait sleeps for most of its duration, and then spins to end on time. */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { allocateThreadTable, ThreadTable } from '../../shared-memory/thread-table.ts';
 import type { LoadTime } from './load.ts';
 
-/** The maximum expected delay of an event-loop timer. */
+/** How late an event-loop timer is expected to fire, at most. */
 const TIMER_LATE_MS = 1.5;
-/** The maximum expected delay of a wake-up. The thread spins for this last part of a wait. */
+/** How late a sleep is expected to end, at most. The thread spins for this last part of a wait. */
 const WAKE_LATE_MS = 0.15;
 const THREAD_INDEX = 0;
 

@@ -39,7 +39,7 @@ for (const [store, name] of [['lmdb', 'lmdb'] as const, ['sqlite', 'better-sqlit
     assert.match(notes[0], /never aborts one/);
     assert.match(
       rejectionOf(transactions, { store, window: 2 }),
-      /^only tangolog has a choice of wi/,
+      /^window applies only to tangolog/,
     );
   });
 }
@@ -55,10 +55,13 @@ workload('rejects empty transactions, too few keys and too many keys', () => {
   );
   assert.match(
     rejectionOf(transactions, { keys: 5 }),
-    /^keys must be at least the 6 keys .*: keys=5$/,
+    /^keys must be at least .*, which is 6: keys=5$/,
   );
   const many = { keys: 10_000_000, clients: 64, objects: 'own' };
-  assert.match(rejectionOf(transactions, many), /^the trial needs \d+ MiB, .*: keys=10000000/);
+  assert.match(
+    rejectionOf(transactions, many),
+    /^the keys need a log of more than 2 GiB: keys=10000000/,
+  );
 });
 
 workload.run();

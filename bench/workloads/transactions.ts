@@ -42,13 +42,15 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.distribution,
   {
     name: 'objects',
-    description: 'one map for all clients, one map per client, or separate keys in one map',
+    description:
+      'shared: one map; own: one map per client; own-keys: one map, with --keys separate keys per client',
     defaultValue: 'shared',
     values: ['shared', 'own', 'own-keys'],
   },
   {
     name: 'sharePercent',
-    description: 'percentage of transactions that read and write one key of a common map',
+    description:
+      'percentage of transactions whose last read and last write go to a second map, shared by all clients',
     defaultValue: 0,
     values: { min: 0, max: 100 },
   },
@@ -82,10 +84,10 @@ export const transactions: Workload = {
       .reduce((sum, count) => sum + count, 0);
     const keys = numberOf(point, 'keys');
     if (keysPerTransaction === 0)
-      throw new UsageError('a transaction must read or write: reads=0, writes=0');
+      throw new UsageError('a transaction must read or write: reads=0, writes=0, updates=0');
     if (keysPerTransaction > keys) {
       throw new UsageError(
-        `keys must be at least the ${keysPerTransaction} keys of a transaction: keys=${keys}`,
+        `keys must be at least reads + writes + updates, which is ${keysPerTransaction}: keys=${keys}`,
       );
     }
     const store = wordOf<keyof typeof NOTES>(point, 'store');
@@ -94,9 +96,7 @@ export const transactions: Workload = {
     for (const name of TANGOLOG_ONLY_KNOBS) {
       const value = point.knobs[name];
       if (value === KNOBS.find((definition) => definition.name === name)?.defaultValue) continue;
-      throw new UsageError(
-        `only tangolog has a choice of ${name}: store=${store}, ${name}=${value}`,
-      );
+      throw new UsageError(`${name} applies only to tangolog: store=${store}, ${name}=${value}`);
     }
   },
   async run(trial, warmUpMs) {
@@ -110,7 +110,8 @@ export const transactions: Workload = {
     );
     const window = numberOf(point, 'window');
     const measured = await measureLoad({ trial, tasks, window, warmUpMs });
-    const call = measured.blocked ? 'transactSync, which blocks' : 'transact';
+    const tangologCall = measured.blocked ? 'transactSync, which blocks' : 'transact';
+    const call = store === 'tangolog' ? tangologCall : 'blocking transactions';
     return resultOf(trial, measured, {
       operations: 'transactions',
       figures: attemptMetrics(measured, trial.seconds),
@@ -137,7 +138,7 @@ function taskOf(point: Point, location: TransactionLocation, client: number): Tr
 /** Maps the knob `objects` to `TransactionTask.own`. */
 const OWN_BY_KNOB = { shared: 'nothing', own: 'map', 'own-keys': 'keys' } as const;
 
-/** Computes the abort metrics. Each attempt either commits, or aborts and is retried. */
+/** Computes the abort metrics. `aborted` counts attempts, and `retried` counts committed transactions. */
 export function attemptMetrics({ counts }: Measured, seconds: number): Record<string, number> {
   const { attempts, committed, retried } = counts;
   const aborted = attempts - committed;
@@ -151,7 +152,7 @@ export function attemptMetrics({ counts }: Measured, seconds: number): Record<st
   };
 }
 
-/** Throws a UsageError if the keys do not fit into memory. */
+/** Returns the options of `open()`. Throws a UsageError if the keys do not fit in memory. */
 function optionsOf(point: Point): OpenOptions {
   const common = numberOf(point, 'sharePercent') > 0 ? 1 : 0;
   const maps = wordOf(point, 'objects') === 'shared' ? 1 : numberOf(point, 'clients');

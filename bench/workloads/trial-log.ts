@@ -17,18 +17,15 @@ const EXTRA_THREADS = 8;
 const DEFAULT_ENTRY_BYTES_MAX = 64 * 1024;
 /** The default number of backpointers per stream in an entry's header. */
 const BACKPOINTERS = 4;
-/**
- * The smallest size with which an entry is counted, because the slots of a unit also limit the number of
- * entries.
- */
+/** Smaller entries count as this size, because each entry also needs one of a unit's slots. */
 const BYTES_PER_ENTRY_MIN = 128;
-/** The fraction of a log that is filled. The rest is headroom and space for leased chunks. */
+/** The fraction of the log that the initial entries may fill. The rest is headroom and leased chunks. */
 const FILLED_SHARE = 0.7;
 const LOG_BYTES_MIN = 16 * MIB;
-/** The bytes per key after one set, in a storage unit and in a view. Measured with a million keys. */
+/** The bytes that one map entry uses in a storage unit and in a view. Measured with a million keys. */
 const KEY_BYTES_LOG = 55;
 const KEY_BYTES_VIEW = 145;
-/** The fraction of a log that the data of the maps is sized to fill. The log rejects data beyond 45 %. */
+/** The log is sized so that the maps fill this fraction of it. It rejects writes once they fill 45 %. */
 const OBJECT_DATA_SHARE = 0.3;
 /** The smallest log for a workload with keys. */
 const KEYS_LOG_BYTES_MIN = 256 * MIB;
@@ -63,7 +60,7 @@ export function checkLogOptions(point: Point, options: OpenOptions): void {
   try {
     checkOpenOptions(options);
   } catch (error) {
-    throw new UsageError(`${point.workload} cannot open such a log: ${(error as Error).message}`);
+    throw new UsageError(`${point.workload} has invalid log options: ${(error as Error).message}`);
   }
 }
 
@@ -80,7 +77,7 @@ export function logBytesFor(point: Point, streams: number): number {
   const logBytes = Math.ceil(LOG_BYTES_MIN + bytes / FILLED_SHARE);
   if (logBytes <= LOG_BYTES_MAX) return logBytes;
   const given = `entries=${entries}, entryBytes=${entryBytes}`;
-  throw new UsageError(`the entries must fit a log of 2 GiB per storage unit: ${given}`);
+  throw new UsageError(`the entries need more than 2 GiB per chain of storage units: ${given}`);
 }
 
 /**
@@ -97,9 +94,11 @@ export function keysLogBytes(point: Point, maps: number, views: number): number 
   const allBytes = viewBytes + DEFAULT_REPLICAS * neededBytes;
   if (logBytes <= LOG_BYTES_MAX && allBytes <= freemem()) return logBytes;
   const given = `keys=${keys}, clients=${clients}`;
-  throw new UsageError(
-    `the trial needs ${Math.round(allBytes / MIB)} MiB, which is too much memory: ${given}`,
-  );
+  const problem =
+    logBytes > LOG_BYTES_MAX
+      ? 'the keys need a log of more than 2 GiB'
+      : `the trial needs ${Math.round(allBytes / MIB)} MiB of memory, which is more than is free`;
+  throw new UsageError(`${problem}: ${given}`);
 }
 
 /** Opens the log. An on-disk log gets a temporary folder, which is removed when the log is disposed of. */

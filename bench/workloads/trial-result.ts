@@ -20,7 +20,7 @@ export interface ResultParts {
   readonly timeline?: TrialResult['timeline'];
   /** Additional times in milliseconds, by histogram name. Empty lists are omitted. */
   readonly times?: Readonly<Record<string, readonly number[]>>;
-  /** The interval of the counts in `measured`. Defaults to a tenth of a second. */
+  /** The length of each interval of `measured.ended`. Defaults to a tenth of a second. */
   readonly intervalMs?: number;
 }
 
@@ -67,7 +67,7 @@ function missedRateNote(perSecond: number, rate: number, { operations }: ResultP
   const show = (value: number): string => Math.round(value).toLocaleString('en-US');
   return (
     `The target was ${show(rate)} ${operations} per second, but only ${show(perSecond)} completed. ` +
-    'Latency is measured from the scheduled start, so it grows for as long as the trial runs.'
+    'Latency is measured from the scheduled start, so it grows as the clients fall behind.'
   );
 }
 
@@ -85,6 +85,7 @@ function latencyMetrics(name: string, histogram: Histogram): Record<string, numb
   return figures;
 }
 
+/** Sums the operations per interval into operations per tenth of a second. */
 function tenthsOf(ended: readonly number[], intervalMs: number): number[] {
   const perTenth = TENTH_OF_SECOND_MS / intervalMs;
   const tenths: number[] = [];

@@ -16,7 +16,7 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.keys,
   {
     name: 'changes',
-    description: 'changes per playback, a multiple of 100',
+    description: 'changes per playback; must be a multiple of 100',
     defaultValue: 10_000,
     values: { min: 100, max: 1_000_000 },
   },
@@ -29,7 +29,7 @@ const KNOBS: readonly KnobDefinition[] = [
   {
     name: 'view',
     description:
-      'the view that plays: an existing one, or a new one that starts at the beginning of the log',
+      'old: an open view plays new changes; new: a new view plays the log from its start',
     defaultValue: 'old',
     values: ['old', 'new'],
   },
@@ -73,7 +73,7 @@ export const views: Workload = {
   },
 };
 
-/** Disables compaction for new views, so that no checkpoint shortens their playback. */
+/** Returns the options of `open()`. New views get no compaction, so that no checkpoint shortens playback. */
 function optionsOf(point: Point): OpenOptions {
   return logOptions(point, { compaction: wordOf(point, 'view') === 'old' });
 }

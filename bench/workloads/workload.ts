@@ -1,5 +1,5 @@
 /**
- * The interface of a workload. A sweep calls `run` in a process that does nothing else:
+ * The interface of a workload. A sweep calls `run` in a new process for each trial:
  *
  *   open a log ──▶ start clients ──▶ warm up ──▶ measure for `trial.seconds` ──▶ close everything
  */
@@ -41,8 +41,8 @@ export interface Workload {
    */
   check(point: Point): void;
   /**
-   * Runs one trial. If it rejects, it leaves nothing running. Tests and smoke runs pass `warmUpMs` to
-   * shorten the warm-up (see `WARM_UP` in measure-load.ts).
+   * Runs one trial. Closes everything that it started, even if it rejects.
+   * Tests and smoke runs pass `warmUpMs` to shorten the warm-up (see `WARM_UP` in measure-load.ts).
    */
   run(trial: Trial, warmUpMs?: number): Promise<TrialResult>;
 }

@@ -80,8 +80,8 @@ export async function openAppendClient(task: AppendTask): Promise<LoadClient> {
 }
 
 /**
- * Trims the log for one client. Any client that finds a trim due performs it, and the time counts towards
- * the latency of that client's append.
+ * Trims the log on behalf of one client. Every client trims when it finds that a trim is due, and the time
+ * counts towards the latency of its append.
  */
 class Trimmer {
   readonly #log: SharedLog;

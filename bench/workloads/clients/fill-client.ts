@@ -25,7 +25,7 @@ export const HOLES_PER_BATCH = 4096;
 /** The pause before a token request is repeated because the sequencer was busy. */
 const BUSY_RETRY_MS = 0.05;
 
-/** The time spent creating holes is excluded from the measurement. */
+/** Opens the client. Only the fills are timed, and not the creation of the holes. */
 export async function openFillClient(
   { handle, link }: FillTask,
   time: Pick<ThreadTime, 'runUntimed'>,

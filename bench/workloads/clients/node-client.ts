@@ -21,8 +21,8 @@ export type NodeTask = NodeLocation & {
 } & (
     | { readonly operation: NodeCall }
     /**
-     * The client sets node 0 each time that the watching thread reports a new watch through the port
-     * `watcher`. It stores the time of the set in `setMs[0]`, which is shared memory.
+     * The watching thread sends a message to the port `watcher` whenever it has registered a watch. The
+     * client then stores the current time in `setMs[0]`, which is shared memory, and sets node 0.
      */
     | { readonly operation: 'watch'; readonly watcher: MessagePort; readonly setMs: Float64Array }
   );

@@ -66,10 +66,7 @@ export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
   };
 }
 
-/**
- * Builds the calls of a client, and counts the reads that return a value. If `burst` is 1, writes that
- * return a value are counted too.
- */
+/** Builds the calls of a client, and counts the reads that return a value. */
 class Operations {
   readonly #task: ObjectTask;
   readonly #key: () => number;
@@ -171,7 +168,7 @@ export async function openAccess(
   }
 }
 
-/** Populates the object. Every write has the sequence number 0, because odd numbers delete from a set. */
+/** Populates the object. Every write passes the number 0, because an odd number deletes from a set. */
 async function fill(
   access: ObjectAccess,
   { object, keys, distribution }: ObjectTask,

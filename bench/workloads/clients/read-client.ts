@@ -27,7 +27,9 @@ export async function openReadClient(task: ReadTask): Promise<LoadClient> {
       if (entry.kind === 'junk' || (entry.kind === 'data' && entry.payload.length === entryBytes)) {
         return;
       }
-      throw new Error(`the position lacks its entry: position=${position}, kind=${entry.kind}`);
+      throw new Error(
+        `a read returned an unexpected entry: position=${position}, kind=${entry.kind}`,
+      );
     },
     [Symbol.asyncDispose]: () => tango.close(),
   };

@@ -14,7 +14,7 @@ export type TransactionLocation = TangoLocation | FileLocation;
 
 export type TransactionTask = TransactionLocation & {
   readonly kind: 'transaction';
-  /** The index of the client. Client 0 populates what the clients share, and each client what it owns. */
+  /** The index of the client. Client 0 populates the shared keys, and each client its own keys. */
   readonly client: number;
   readonly reads: number;
   readonly writes: number;
@@ -51,7 +51,7 @@ const FILL_BATCH_SIZE = 1000;
 /** Values are reduced modulo this limit, so that sums remain 31-bit integers. */
 const VALUE_LIMIT = 1_000_000;
 const COMMON = 'common';
-/** Each client uses one seed for its keys and another for choosing the common map. */
+/** Each client uses one seed for its keys and another to decide whether to use the common map. */
 const SEEDS_PER_CLIENT = 2;
 
 export async function openTransactionClient(task: TransactionTask): Promise<LoadClient> {
@@ -167,7 +167,7 @@ class TransactionMaker {
     const { reads, writes, updates, sharePercent } = this.#task;
     const chosen = this.#choose(reads + writes + updates);
     const { map, common } = this.#store;
-    // The map that holds the last key read and the last key written.
+    // The last read and the last write go to this map.
     const last = this.#random() * 100 < sharePercent ? common : map;
     const end = reads + writes;
     return () => {

@@ -25,7 +25,7 @@ export interface ViewTask {
 
 const CHANGES_PER_BATCH = 100;
 
-/** The time spent making the changes is excluded from the measurement. */
+/** Opens the client. Only the playback is timed, and not the writing of the changes. */
 export async function openViewClient(
   task: ViewTask,
   time: Pick<ThreadTime, 'runUntimed'>,
@@ -42,7 +42,8 @@ export async function openViewClient(
       call: async () => {
         await using tango = await attach(handle, { link });
         const { size } = await tango.map(name);
-        if (size !== Math.min(keys, changes)) throw new Error(`a key is missing: size=${size}`);
+        if (size !== Math.min(keys, changes))
+          throw new Error(`the map has the wrong size: size=${size}`);
       },
       [Symbol.asyncDispose]: () => writer.close(),
     };
