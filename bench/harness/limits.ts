@@ -51,11 +51,11 @@ export async function measureCheckedGets(
     }
     return order.length;
   };
-  return keepAlive((await measureRate(getMany, rounds)).median, sum);
+  return preventElimination((await measureRate(getMany, rounds)).median, sum);
 }
 
 /** Returns `value`. Uses `sum`, so that the compiler cannot eliminate the work that computed it. */
-function keepAlive(value: number, sum: number): number {
+function preventElimination(value: number, sum: number): number {
   return Number.isNaN(sum) ? Number.NaN : value;
 }
 

@@ -8,7 +8,7 @@ import { parseKnob } from './knob-options.ts';
 import { combineKnobs, labelOf, POINTS_MAX, varyingKnobs } from './points.ts';
 import { sweepCommand } from './sweep-command.ts';
 import { SweepProgress } from './sweep-progress.ts';
-import { introduceSweep } from './sweep-summary.ts';
+import { formatSweepPlan } from './sweep-summary.ts';
 import { workloads } from './testing/tiny-workloads.ts';
 import { mergeNotes } from './trial-notes.ts';
 import { orderTrials } from './trial-order.ts';
@@ -76,9 +76,9 @@ command("offers the same options for the papers' experiments", async () => {
 
 command('notes when there are more clients than cores', () => {
   const { file } = syntheticRun({ workload: 'append', knobs: { clients: [1, 4] }, repeats: 1 });
-  assert.match(introduceSweep(file, 1), /^Up to 4 clients compete for 2 cores\.$/m);
+  assert.match(formatSweepPlan(file, 1), /^Up to 4 clients compete for 2 cores\.$/m);
   const few = file.points.slice(0, 1);
-  assert.not.match(introduceSweep({ ...file, points: few }, 1), 'compete for');
+  assert.not.match(formatSweepPlan({ ...file, points: few }, 1), 'compete for');
 });
 
 for (const args of [

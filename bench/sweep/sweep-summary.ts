@@ -11,7 +11,7 @@ import { sweepTable } from './sweep-table.ts';
 import { mergeNotes } from './trial-notes.ts';
 
 /** Describes the machine, the size of the sweep, and the knobs that all points share. */
-export function introduceSweep(run: RunFile, seed: number): string {
+export function formatSweepPlan(run: RunFile, seed: number): string {
   const { points, repeats, seconds, rate, coreToCoreNs, machine } = run;
   const workloads = [...new Set(points.map(({ workload }) => workload))].join(', ');
   const varying = varyingKnobs(points);
@@ -36,7 +36,7 @@ export function introduceSweep(run: RunFile, seed: number): string {
 }
 
 /** Returns the table of all points, followed by warnings and notes. */
-export function concludeSweep(run: RunFile, width: number): string {
+export function formatSweepResults(run: RunFile, width: number): string {
   const { points, trials, repeats } = run;
   const planned = points.length * repeats;
   if (trials.length === 0) return '\nInterrupted before the first trial finished.';

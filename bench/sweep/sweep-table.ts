@@ -44,7 +44,7 @@ export function sweepTable(
   const fixed = workloads.size > 1 || knobs.length === 0 ? [names, ...knobs] : knobs;
   const metrics = namesOf(trials.map((trial) => trial.figures));
   const columns = metrics.map((name) => metricColumn(name, points, trials));
-  return blocksOf(fixed, columns, width).join('\n\n');
+  return splitIntoTables(fixed, columns, width).join('\n\n');
 }
 
 /** Formats a metric's name without its unit: `latency_p99_us` becomes `latency p99`. */
@@ -77,19 +77,23 @@ function metricColumn(name: string, points: readonly Point[], trials: readonly R
 }
 
 /** Splits the columns into tables. Each table has the fixed columns and at least one other column. */
-function blocksOf(fixed: readonly Column[], columns: readonly Column[], width: number): string[] {
-  const blocks: string[] = [];
-  let inBlock: Column[] = [];
+function splitIntoTables(
+  fixed: readonly Column[],
+  columns: readonly Column[],
+  width: number,
+): string[] {
+  const tables: string[] = [];
+  let pending: Column[] = [];
   for (const column of columns) {
-    const lines = tableOf([...fixed, ...inBlock, column]).split('\n');
+    const lines = tableOf([...fixed, ...pending, column]).split('\n');
     const isTooWide = lines.some(({ length }) => length > width);
-    if (isTooWide && inBlock.length > 0) {
-      blocks.push(tableOf([...fixed, ...inBlock]));
-      inBlock = [];
+    if (isTooWide && pending.length > 0) {
+      tables.push(tableOf([...fixed, ...pending]));
+      pending = [];
     }
-    inBlock.push(column);
+    pending.push(column);
   }
-  return [...blocks, tableOf([...fixed, ...inBlock])];
+  return [...tables, tableOf([...fixed, ...pending])];
 }
 
 function tableOf(columns: readonly Column[]): string {

@@ -12,7 +12,7 @@ import { labelOf, varyingKnobs } from './points.ts';
 import type { ResultsFolder } from './results-folder.ts';
 import type { RunFile, RunTrial } from './run-file.ts';
 import { SweepProgress } from './sweep-progress.ts';
-import { concludeSweep, introduceSweep } from './sweep-summary.ts';
+import { formatSweepPlan, formatSweepResults } from './sweep-summary.ts';
 import { orderTrials, type PlannedTrial } from './trial-order.ts';
 import { runTrial, type TrialOutcome } from './trial-runner.ts';
 
@@ -59,13 +59,13 @@ export async function runSweep(sweep: Sweep, context: SweepContext = {}): Promis
     const { command: given } = sweep;
     const command = sweep.seed === undefined ? [...given, '--seed', String(seed)] : given;
     const run = await beginRun({ ...sweep, command }, context.measureCoreToCoreNs);
-    print(introduceSweep(run, seed));
+    print(formatSweepPlan(run, seed));
     await folder?.write(run);
     const order = orderTrials(sweep.points.length, sweep.repeats, seed);
     using progress = new SweepProgress(stream, order.length);
     const failures = await runTrials({ run, order, folder, progress, context, stop });
     progress[Symbol.dispose]();
-    print(concludeSweep(run, process.stdout.columns || DEFAULT_COLUMNS));
+    print(formatSweepResults(run, process.stdout.columns || DEFAULT_COLUMNS));
     const isReported = folder === undefined || (await report(sweep, folder, run, progress));
     if (folder !== undefined) print(`\nwritten to ${folder.path}`);
     if (stop.aborted) return EXIT_INTERRUPTED;

@@ -86,7 +86,7 @@ export async function runTrial(trial: Trial, options: TrialOptions): Promise<Tri
   const exitReason = await exited;
   clearTimeout(timer);
   stop.removeEventListener('abort', kill);
-  await endGroup(child.pid);
+  await waitForGroupOrKill(child.pid);
   if (stop.aborted) return 'interrupted';
   if (hasTimedOut)
     return { failure: `timed out after ${deadlineMs / 1000} s and was killed`, otherLoad };
@@ -122,7 +122,7 @@ function lastError(text: string): string {
 }
 
 /** Waits for the rest of the trial's process group to exit, and kills it if that takes too long. */
-async function endGroup(leader: number | undefined): Promise<void> {
+async function waitForGroupOrKill(leader: number | undefined): Promise<void> {
   if (leader === undefined) return;
   const startMs = performance.now();
   let isKilled = false;

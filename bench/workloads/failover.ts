@@ -109,7 +109,7 @@ export const failover: Workload = {
       warmUpMs,
       intervalMs: INTERVAL_MS,
       prepare: (threads) => deaths.prepare(threads),
-      meanwhile: (threads, startMs) => deaths.run(threads, startMs),
+      duringLoad: (threads, startMs) => deaths.run(threads, startMs),
     });
     const times = timesOf(measured.ended, deaths.all);
     const { gap, copied } = times;

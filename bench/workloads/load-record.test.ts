@@ -56,7 +56,7 @@ record('spreads the operations of a long call over its intervals', () => {
   const ours = new LoadRecord({ ms: 300, intervalMs: 100 });
   ours.begin(1000);
   ours.add(1050, 1200, 15);
-  ours.addPlanned(1100, 1200, 1700, 1000);
+  ours.addPaced(1100, 1200, 1700, 1000);
   const totals = emptyTotals();
   ours.addTo(totals);
   assert.equal(totals.ended, [5, 10, 200]);
@@ -66,7 +66,7 @@ record('spreads the operations of a long call over its intervals', () => {
 record('discards the warm-up', () => {
   const ours = new LoadRecord({ ms: 300, intervalMs: 100 });
   ours.begin(0);
-  ours.addPlanned(0, 1, 2, 1);
+  ours.addPaced(0, 1, 2, 1);
   ours.begin(100);
   const totals = emptyTotals();
   ours.addTo(totals);

@@ -74,10 +74,10 @@ export class LoadRecord {
     this.#count(beganMs, endedMs, operations);
   }
 
-  /** Records a paced call that was scheduled for `plannedMs`. */
-  addPlanned(plannedMs: number, beganMs: number, endedMs: number, operations: number): void {
+  /** Records a paced call that was scheduled for `scheduledMs`. */
+  addPaced(scheduledMs: number, beganMs: number, endedMs: number, operations: number): void {
     this.#service[bucketOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
-    this.#latency[bucketOf((endedMs - plannedMs) * NANOSECONDS_PER_MS)]++;
+    this.#latency[bucketOf((endedMs - scheduledMs) * NANOSECONDS_PER_MS)]++;
     this.#count(beganMs, endedMs, operations);
   }
 

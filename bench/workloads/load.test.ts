@@ -31,7 +31,7 @@ function recorder(): { rows: Row[]; record: LoadRecord } {
   const rows: Row[] = [];
   const record = {
     add: (beganMs: number, endedMs: number) => rows.push([beganMs, beganMs, endedMs]),
-    addPlanned: (...row: Row) => rows.push([row[0], row[1], row[2]]),
+    addPaced: (...row: Row) => rows.push([row[0], row[1], row[2]]),
   };
   return { rows, record: record as unknown as LoadRecord };
 }

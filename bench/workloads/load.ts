@@ -144,14 +144,14 @@ async function runBlockingPaced(
 ): Promise<void> {
   let yieldAtMs = time.now() + YIELD_EVERY_MS;
   for (let number = 0; ; number++) {
-    const plannedMs = firstMs + number * everyMs;
-    if (plannedMs >= endMs) return;
-    if (time.now() < plannedMs) await time.wait(plannedMs, true);
+    const scheduledMs = firstMs + number * everyMs;
+    if (scheduledMs >= endMs) return;
+    if (time.now() < scheduledMs) await time.wait(scheduledMs, true);
     const beganMs = time.now();
     if (beganMs >= endMs) return;
     callSync();
     const endedMs = time.now();
-    record.addPlanned(plannedMs, beganMs, endedMs, operations);
+    record.addPaced(scheduledMs, beganMs, endedMs, operations);
     if (endedMs < yieldAtMs) continue;
     await time.yieldToEventLoop();
     yieldAtMs = endedMs + YIELD_EVERY_MS;
@@ -165,18 +165,18 @@ async function runAsyncPaced(
   { record, time, operations }: Load,
 ): Promise<void> {
   const inFlight = new CallsInFlight();
-  const callOnce = async (plannedMs: number): Promise<void> => {
+  const callOnce = async (scheduledMs: number): Promise<void> => {
     const beganMs = time.now();
     await call();
-    record.addPlanned(plannedMs, beganMs, time.now(), operations);
+    record.addPaced(scheduledMs, beganMs, time.now(), operations);
   };
   for (let number = 0; ; number++) {
-    const plannedMs = firstMs + number * everyMs;
-    if (plannedMs >= endMs) break;
-    if (time.now() < plannedMs) await time.wait(plannedMs, false);
+    const scheduledMs = firstMs + number * everyMs;
+    if (scheduledMs >= endMs) break;
+    if (time.now() < scheduledMs) await time.wait(scheduledMs, false);
     await inFlight.untilFewerThan(window);
     if (time.now() >= endMs) break;
-    inFlight.add(callOnce(plannedMs));
+    inFlight.add(callOnce(scheduledMs));
   }
   await inFlight.untilFewerThan(1);
 }

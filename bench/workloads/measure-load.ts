@@ -39,7 +39,7 @@ export interface LoadSetup {
   /** Runs between the warm-up and the load. */
   readonly prepare?: (threads: ClientThreads) => Promise<void>;
   /** Runs concurrently with the load, which starts at `startMs` on the process's clock. */
-  readonly meanwhile?: (threads: ClientThreads, startMs: number) => Promise<void>;
+  readonly duringLoad?: (threads: ClientThreads, startMs: number) => Promise<void>;
 }
 
 /** The combined measurements of all clients. */
@@ -66,7 +66,7 @@ export async function measureLoad(setup: LoadSetup): Promise<Measured> {
   const startMs = processMs() + START_DELAY_MS;
   const [answers] = await Promise.all([
     threads.run(orderOf({ startMs, ms })),
-    setup.meanwhile?.(threads, startMs),
+    setup.duringLoad?.(threads, startMs),
   ]);
   const totals = emptyTotals();
   threads.addTo(totals);

@@ -158,7 +158,7 @@ export const objects: Workload = {
         await writer.start(warmUpMs);
         Object.assign(before, locations.written?.());
       },
-      meanwhile: (_threads, startMs) => writer.run(startMs),
+      duringLoad: (_threads, startMs) => writer.run(startMs),
     });
     const { bytes, syncs } = locations.written?.() ?? before;
     const survives = DURABILITY_NOTES[store][wordOf<Durability>(point, 'durability')];
