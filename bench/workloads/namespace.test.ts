@@ -21,7 +21,10 @@ workload('measures the time from a set to its watch event', async () => {
 
 workload('rejects concurrent moves and concurrent sets of the watched node', () => {
   assert.match(rejectionOf(namespace, { operation: 'move', window: 2 }), /^move needs .*window=2$/);
-  assert.match(rejectionOf(namespace, { operation: 'watch', clients: 2 }), /^watch needs one/);
+  assert.match(
+    rejectionOf(namespace, { operation: 'watch', clients: 2 }),
+    /^watch needs clients, window and burst/,
+  );
 });
 
 workload.run();
