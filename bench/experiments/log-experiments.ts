@@ -9,7 +9,7 @@ import { measureCopy, measurePieceCopies } from '../harness/limits.ts';
 import { latencyResult, recordWarm } from '../harness/measure.ts';
 import { randomNumbers } from '../harness/random.ts';
 import { PLAYED_BY } from '../workloads/clients/playback-client.ts';
-import { PLAIN_RECORDS, ringLatency, ringRate } from './mailboxes/bare-ring.ts';
+import { HEADER_RECORDS, ringLatency, ringRate } from './mailboxes/bare-ring.ts';
 import { pingMessages, startWorker } from './mailboxes/mailbox-bench-protocol.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
@@ -38,7 +38,7 @@ async function measureAppendLimits(
   const rounds = roundsOf(trips);
   const byWindow = new Map<number, number>();
   for (const window of windows) {
-    const rate = await ringRate(PLAIN_RECORDS, { window, perRound: trips }, rounds);
+    const rate = await ringRate(HEADER_RECORDS, { window, perRound: trips }, rounds);
     byWindow.set(window, rate / ROUND_TRIPS);
   }
   return { byWindow, copyBytesPerSecond: await measureCopy(rounds) };
@@ -51,7 +51,7 @@ function roundsOf(count: number): { readonly warmUp: number; readonly rounds: nu
   return LIMIT_ROUNDS[count < 10_000 ? 'quick' : 'full'];
 }
 
-interface Appends {
+interface AppendLoad {
   readonly link: LinkKind;
   readonly entryBytes: number;
   readonly window: number;
@@ -65,7 +65,7 @@ interface Appends {
 function appendRows(
   name: string,
   call: string,
-  { link, entryBytes, window, clients }: Appends,
+  { link, entryBytes, window, clients }: AppendLoad,
   { byWindow, copyBytesPerSecond }: AppendLimits,
 ): Row[] {
   const parameters = { payloadBytes: entryBytes, window, clients, link };
@@ -278,7 +278,7 @@ export const randomRead = pointsExperiment({
 });
 
 /** The result names of `playback`, by the knob `by`. */
-const PLAYED_NAMES = {
+const PLAYBACK_NAMES = {
   readnextSync: 'sync, readnextSync',
   playSync: 'sync, playSync',
   scan: 'entries()',
@@ -303,7 +303,7 @@ export const playback = pointsExperiment({
     return [1, interleaved].flatMap((streams) =>
       PLAYED_BY.map(
         (by): Row => ({
-          name: PLAYED_NAMES[by],
+          name: PLAYBACK_NAMES[by],
           unit: 'entries/s',
           parameters: { streams, entries },
           workload: 'playback',

@@ -9,17 +9,17 @@ import type { ObjectKind } from '../stores/keyed-calls.ts';
 import { ENTRIES } from '../workloads/clients/view-client.ts';
 import { TrialFolder } from '../workloads/trial-log.ts';
 import type { Knobs } from '../workloads/workload.ts';
-import { type MeasuredPoint, pointsExperiment, type Row } from './points-experiment.ts';
+import { type PointSpec, pointsExperiment, type Row } from './points-experiment.ts';
 
 /** A target rate that no thread reaches, so the writer runs at full speed. */
 const UNLIMITED_RATE = 1e9;
 /** Reads are timed in bursts, because reading the clock can cost as much as a read. */
 const READS_PER_BURST = 64;
 
-const pointOn = (knobs: Knobs): MeasuredPoint => ({ workload: 'objects', knobs });
+const pointOn = (knobs: Knobs): PointSpec => ({ workload: 'objects', knobs });
 
 /** Returns the equivalent points for lmdb and SQLite, whose files the threads share. */
-function filePeers(knobs: Knobs, sqliteKnobs: Knobs = {}): Record<string, MeasuredPoint> {
+function filePeers(knobs: Knobs, sqliteKnobs: Knobs = {}): Record<string, PointSpec> {
   const { link: _link, ...shared } = knobs;
   return {
     lmdb: pointOn({ ...shared, store: 'lmdb' }),
@@ -84,9 +84,9 @@ export const objectSet = pointsExperiment({
   rows({ keys, links, setsPerTurn: burstSizes }) {
     return burstSizes.flatMap((setsPerTurn) => {
       const sets = { keys, writeRatio: 1, burst: setsPerTurn, call: 'promise' };
-      // Each burst ends with one get, which the factor `share` excludes from the rate.
-      const share = setsPerTurn / (setsPerTurn + 1);
-      const thenGet = { ...sets, burst: setsPerTurn + 1, writeRatio: share };
+      // Each burst ends with one get, which the factor `setFraction` excludes from the rate.
+      const setFraction = setsPerTurn / (setsPerTurn + 1);
+      const thenGet = { ...sets, burst: setsPerTurn + 1, writeRatio: setFraction };
       return links.flatMap((link): Row[] => {
         const base = { unit: 'sets/s', parameters: { setsPerTurn, link } };
         return [
@@ -95,7 +95,7 @@ export const objectSet = pointsExperiment({
             name: 'set, then get',
             ...base,
             ...pointOn({ ...thenGet, link }),
-            factor: share,
+            factor: setFraction,
             peers: filePeers(thenGet),
           },
         ];
@@ -130,7 +130,7 @@ export const plainLoops = pointsExperiment({
       kinds.map((keys): Row => {
         const { workload, knobs } = LOOPS[name];
         const distribution = keys === 'strings' ? keys : 'uniform';
-        const pointIn = (store: string): MeasuredPoint => ({
+        const pointIn = (store: string): PointSpec => ({
           workload,
           knobs: { ...knobs, keys: LOOP_KEYS, distribution, store },
         });
@@ -167,7 +167,7 @@ export const durableSet = pointsExperiment({
           peers: filePeers(knobs, { window: 1 }),
           // The syncs per second of the raw disk, times the sets that tangolog flushed per sync.
           limit: ({ rate_per_s, syncs_per_s, sync_bytes }) =>
-            (measureSyncs(Math.ceil(sync_bytes), syncs) * rate_per_s) / syncs_per_s,
+            (measureSyncRate(Math.ceil(sync_bytes), syncs) * rate_per_s) / syncs_per_s,
         };
       }),
     );
@@ -186,7 +186,7 @@ export const durableSet = pointsExperiment({
 });
 
 /** Returns how many writes of `bytes` per second the disk completes if each is synced. Blocks. */
-function measureSyncs(bytes: number, syncs: number): number {
+function measureSyncRate(bytes: number, syncs: number): number {
   using folder = new TrialFolder(tmpdir());
   const batch = new Uint8Array(bytes).fill(1);
   const file = openSync(join(folder.path, 'raw'), 'w+');
@@ -206,7 +206,7 @@ function measureSyncs(bytes: number, syncs: number): number {
 }
 
 /** The result names, by the content of a log entry. */
-const PLAYED_NAMES = {
+const ENTRY_NAMES = {
   change: 'one change an entry',
   'hundred-changes': 'a hundred changes an entry',
   transaction: 'one transaction an entry',
@@ -224,7 +224,7 @@ export const objectPlayback = pointsExperiment({
     ENTRIES.flatMap((entry) =>
       Object.entries({ played: 'old', opened: 'new' }).map(
         ([name, view]): Row => ({
-          name: `${name}, ${PLAYED_NAMES[entry]}`,
+          name: `${name}, ${ENTRY_NAMES[entry]}`,
           unit: 'changes/s',
           parameters: { keys, changes },
           workload: 'views',

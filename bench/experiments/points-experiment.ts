@@ -1,7 +1,7 @@
 /**
  * Builds an experiment from points of workloads. Each result row is one point, optionally with peer points.
  * The points are measured as in a sweep: every trial has its own process, and the points are interleaved.
- * The exception is a smoke test (see `MEASURED_SECONDS_MIN`).
+ * The exception is a smoke test (see `SMOKE_SECONDS_LIMIT`).
  *
  *   rows ──▶ distinct points ──▶ trial, trial, trial … ──▶ one result per row
  */
@@ -17,7 +17,7 @@ import { runTrial } from '../sweep/trial-runner.ts';
 import { type Knobs, pointOf, type Workload } from '../workloads/workload.ts';
 import { workloads } from '../workloads/workloads.ts';
 
-export interface MeasuredPoint {
+export interface PointSpec {
   readonly workload: string;
   /** The knobs that differ from their defaults. */
   readonly knobs: Knobs;
@@ -28,7 +28,7 @@ export interface MeasuredPoint {
 /** The metrics of a trial, by name. */
 type Metrics = TrialResult['figures'];
 
-export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, MeasuredPoint {
+export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, PointSpec {
   /**
    * The metric to report, by its name in `TrialResult.figures`. Defaults to the rate or, if the unit is
    * `ns`, to the percentiles of `histogram`.
@@ -42,9 +42,9 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Measu
    * The limit: a value in the row's unit, a point that yields the value, or a function that computes the
    * value from the median metrics.
    */
-  readonly limit?: number | MeasuredPoint | ((figures: Metrics) => number | Promise<number>);
+  readonly limit?: number | PointSpec | ((figures: Metrics) => number | Promise<number>);
   /** Points whose value is reported for comparison. A peer that cannot run on this machine is omitted. */
-  readonly peers?: Readonly<Record<string, MeasuredPoint>>;
+  readonly peers?: Readonly<Record<string, PointSpec>>;
 }
 
 /** The parameters that every such experiment has. An experiment may override them and add its own. */
@@ -66,10 +66,10 @@ export interface RowsPlan<P extends ExperimentParameters> extends Omit<Experimen
  * An experiment with one repeat and shorter trials than this is only a smoke test. Its trials run in this
  * process, because starting a new process would take longer than a trial.
  */
-const MEASURED_SECONDS_MIN = 1;
-const QUICK_WARM_UP_MS = 5;
+const SMOKE_SECONDS_LIMIT = 1;
+const SMOKE_WARM_UP_MS = 5;
 /** A smoke trial without a result is repeated for longer, up to this duration. */
-const QUICK_SECONDS_MAX = 10;
+const SMOKE_RETRY_SECONDS_MAX = 10;
 const INTERRUPTS = ['SIGINT', 'SIGTERM'] as const;
 const SEED_LIMIT = 2 ** 32;
 
@@ -91,7 +91,7 @@ export function pointsExperiment<P extends ExperimentParameters>(
         if (typeof limit === 'object') points.add(limit);
         for (const peer of Object.values(peers)) points.add(peer);
       }
-      if (repeats === 1 && seconds < MEASURED_SECONDS_MIN)
+      if (repeats === 1 && seconds < SMOKE_SECONDS_LIMIT)
         await points.runSmokeTrials(seconds, measured);
       else await points.measure(seconds, repeats);
       for (const row of measured) {
@@ -122,13 +122,12 @@ class Points {
   /**
    * Adds a point. If the point cannot run on this machine, reports the reason in a note and returns false.
    */
-  add(measuredPoint: MeasuredPoint): boolean {
-    const key = keyOf(measuredPoint);
+  add(spec: PointSpec): boolean {
+    const key = keyOf(spec);
     if (this.#points.has(key)) return true;
-    const workload = workloads.find(({ name }) => name === measuredPoint.workload);
-    if (workload === undefined)
-      throw new Error(`unknown workload: workload=${measuredPoint.workload}`);
-    const point = pointOf(workload, measuredPoint.knobs);
+    const workload = workloads.find(({ name }) => name === spec.workload);
+    if (workload === undefined) throw new Error(`unknown workload: workload=${spec.workload}`);
+    const point = pointOf(workload, spec.knobs);
     try {
       workload.check(point);
     } catch (error) {
@@ -138,7 +137,7 @@ class Points {
       this.#rejected.add(message);
       return false;
     }
-    const { rate } = measuredPoint;
+    const { rate } = spec;
     this.#points.set(key, { workload, trial: { point, ...(rate === undefined ? {} : { rate }) } });
     return true;
   }
@@ -149,21 +148,25 @@ class Points {
   }
 
   /** Returns undefined if the point was omitted or all its trials failed. */
-  trialsOf(measuredPoint: MeasuredPoint): readonly TrialResult[] | undefined {
-    return this.#trials.get(keyOf(measuredPoint));
+  trialsOf(spec: PointSpec): readonly TrialResult[] | undefined {
+    return this.#trials.get(keyOf(spec));
   }
 
   async runSmokeTrials(seconds: number, rows: readonly Row[]): Promise<void> {
     for (const [key, { workload, trial }] of this.#points) {
       const run = (trialSeconds: number): Promise<TrialResult> =>
-        workload.run({ ...trial, repeat: 1, seconds: trialSeconds }, QUICK_WARM_UP_MS);
+        workload.run({ ...trial, repeat: 1, seconds: trialSeconds }, SMOKE_WARM_UP_MS);
       let result = await run(seconds);
       // On a busy machine, such a short trial may complete no operation. Retry with longer trials.
       const isEmpty = (): boolean =>
         result.figures.count === 0 ||
         result.figures.rate_per_s === 0 ||
         rows.some((row) => usesPoint(row, key) && !hasValue(row, result));
-      for (let trialSeconds = 0.1; isEmpty() && trialSeconds < QUICK_SECONDS_MAX; trialSeconds *= 4)
+      for (
+        let trialSeconds = 0.1;
+        isEmpty() && trialSeconds < SMOKE_RETRY_SECONDS_MAX;
+        trialSeconds *= 4
+      )
         result = await run(trialSeconds);
       this.#trials.set(key, [result]);
     }
@@ -199,7 +202,7 @@ class Points {
   }
 }
 
-function keyOf({ workload, knobs, rate }: MeasuredPoint): string {
+function keyOf({ workload, knobs, rate }: PointSpec): string {
   return JSON.stringify([workload, knobs, rate]);
 }
 
@@ -215,7 +218,7 @@ function hasValue({ unit, figure, histogram = 'latency' }: Row, trial: TrialResu
 
 async function resultOf(row: Row, trials: readonly TrialResult[], points: Points): Promise<Result> {
   const { name, unit, parameters, limit, peers = {} } = row;
-  const measuredValue = (point: MeasuredPoint): number | undefined => {
+  const measuredValue = (point: PointSpec): number | undefined => {
     const measured = points.trialsOf(point);
     return measured && summarize(row, measured).value;
   };

@@ -15,11 +15,11 @@ export interface ReplicaData {
   readonly commandsPerEntry: number;
 }
 
-export type ReplicaOrder =
+export type ReplicaRequest =
   /** Replicates for `ms`. The answer is the commands executed per second, including the final catch-up. */
-  | { readonly what: 'replicate'; readonly ms: number; readonly commandsPerSecond: number }
+  | { readonly operation: 'replicate'; readonly ms: number; readonly commandsPerSecond: number }
   /** Executes all remaining commands. The answer is a digest of the state. */
-  | { readonly what: 'catch up' };
+  | { readonly operation: 'catch up' };
 
 const COMMAND_STREAM = 1;
 const APPEND_OPTIONS = { streams: [COMMAND_STREAM] };
@@ -47,8 +47,9 @@ class Replica {
     this.#entry = new DataView(new ArrayBuffer(data.commandBytes * data.commandsPerEntry));
   }
 
-  run(order: ReplicaOrder): number | Promise<number> {
-    if (order.what === 'replicate') return this.#replicate(order.ms, order.commandsPerSecond);
+  run(request: ReplicaRequest): number | Promise<number> {
+    if (request.operation === 'replicate')
+      return this.#replicate(request.ms, request.commandsPerSecond);
     this.#execute();
     return this.#state.reduce((digest, value) => (Math.imul(digest, 31) + value) | 0, 0);
   }
@@ -110,6 +111,6 @@ class Replica {
 }
 
 const data = workerData as ReplicaData;
-void serveOrders<ReplicaOrder>(
+void serveOrders<ReplicaRequest>(
   async () => new Replica(await attach(data.handle, { link: 'direct' }), data),
 );

@@ -17,7 +17,7 @@ import { MIB } from '../../harness/bench-log.ts';
 import { type Experiment, noteCoreContention } from '../../harness/experiment.ts';
 import { type Rate, type Rounds, rateResult, spreadOf } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
-import type { ReplicaData, ReplicaOrder } from './corfu-smr-worker.ts';
+import type { ReplicaData, ReplicaRequest } from './corfu-smr-worker.ts';
 
 const WORKER = new URL(
   `./corfu-smr-worker${extname(fileURLToPath(import.meta.url))}`,
@@ -78,13 +78,13 @@ async function measureReplicas(
     return { handle, seed: 1 + i, commandBytes, commandsPerEntry };
   };
   const data = Array.from({ length: replicas }, dataOf);
-  await using threads = await RoundThreads.start<ReplicaOrder>(WORKER, data);
+  await using threads = await RoundThreads.start<ReplicaRequest>(WORKER, data);
   const rates: number[] = [];
   for (let round = 0; round < warmUp + rounds; round++) {
     const executed = await threads.ask(
-      data.map(() => ({ what: 'replicate', ms, commandsPerSecond }) as const),
+      data.map(() => ({ operation: 'replicate', ms, commandsPerSecond }) as const),
     );
-    const digests = await threads.ask(data.map(() => ({ what: 'catch up' }) as const));
+    const digests = await threads.ask(data.map(() => ({ operation: 'catch up' }) as const));
     if (new Set(digests).size > 1) throw new Error('the states of the replicas differ');
     await log.trimPrefix(log.tailSync());
     if (round >= warmUp) rates.push(...executed);

@@ -15,39 +15,41 @@ export interface CorfuStoreData {
 }
 
 /** The answer is the number of calls that were made. */
-export interface CorfuStoreOrder extends CallsPlan {
+export interface CorfuStoreRequest extends CallsPlan {
   /** `preload` puts each key once. `play` catches up with the puts of other threads. */
-  readonly what: 'preload' | 'play' | 'multi-get' | 'multi-put';
+  readonly operation: 'preload' | 'play' | 'multi-get' | 'multi-put';
   readonly keysPerCall: number;
 }
 
 /** The number of keys that are drawn in advance. The calls cycle through them. */
-const RANDOM_KEYS = 2 ** 16;
+const RANDOM_KEY_COUNT = 2 ** 16;
 
 async function open({ handle, keys, valueBytes, seed }: CorfuStoreData) {
   const tango = await attach(handle, { link: 'direct' });
   const store = new CorfuStore(tango.log, tango.log.tailSync());
-  const randomKeys = [...randomNumbers(RANDOM_KEYS, keys, seed)];
+  const randomKeys = [...randomNumbers(RANDOM_KEY_COUNT, keys, seed)];
   const value = new Uint8Array(valueBytes).fill(1);
-  const keysOf = (number: number, count: number): number[] => {
-    const from = (number * count) % (RANDOM_KEYS - count);
+  const keysOf = (callIndex: number, count: number): number[] => {
+    const from = (callIndex * count) % (RANDOM_KEY_COUNT - count);
     return randomKeys.slice(from, from + count);
   };
-  const run = (order: CorfuStoreOrder): number | Promise<number> => {
-    const { what, keysPerCall } = order;
-    switch (what) {
+  const run = (request: CorfuStoreRequest): number | Promise<number> => {
+    const { operation, keysPerCall } = request;
+    switch (operation) {
       case 'preload':
-        return callFor({ ...order, callsMax: keys }, (key) => store.multiPut([key], value));
+        return callFor({ ...request, callsMax: keys }, (key) => store.multiPut([key], value));
       case 'play':
         store.play();
         return 0;
       case 'multi-get':
-        return callForSync(order, (number) => store.multiGet(keysOf(number, keysPerCall)));
+        return callForSync(request, (callIndex) => store.multiGet(keysOf(callIndex, keysPerCall)));
       default:
-        return callFor(order, (number) => store.multiPut(keysOf(number, keysPerCall), value));
+        return callFor(request, (callIndex) =>
+          store.multiPut(keysOf(callIndex, keysPerCall), value),
+        );
     }
   };
   return { run, [Symbol.asyncDispose]: () => tango.close() };
 }
 
-void serveOrders<CorfuStoreOrder>(() => open(workerData as CorfuStoreData));
+void serveOrders<CorfuStoreRequest>(() => open(workerData as CorfuStoreData));

@@ -15,14 +15,14 @@ import { MIB } from '../../harness/bench-log.ts';
 import type { Experiment, Report } from '../../harness/experiment.ts';
 import { type Rounds, rateResult } from '../../harness/measure.ts';
 import { measureThreads, RoundThreads } from '../../harness/round-threads.ts';
-import type { CorfuStoreData, CorfuStoreOrder } from './corfu-store-worker.ts';
+import type { CorfuStoreData, CorfuStoreRequest } from './corfu-store-worker.ts';
 
 const WORKER = new URL(
   `./corfu-store-worker${extname(fileURLToPath(import.meta.url))}`,
   import.meta.url,
 );
 /** The fraction of the log that the puts of one round may fill. */
-const ROUND_SHARE = 1 / 4;
+const LOG_FRACTION_PER_ROUND = 1 / 4;
 
 const parameters = {
   logMib: { quick: 32, full: 512 },
@@ -58,13 +58,13 @@ export const experiment: Experiment<typeof parameters> = {
       return { handle, keys, valueBytes, seed: 1 + i };
     };
     const data = Array.from({ length: Math.max(...values.threads) }, dataOf);
-    await using threads = await RoundThreads.start<CorfuStoreOrder>(WORKER, data);
-    const preload = { what: 'preload', keysPerCall: 1, ms: Number.POSITIVE_INFINITY } as const;
+    await using threads = await RoundThreads.start<CorfuStoreRequest>(WORKER, data);
+    const preload = { operation: 'preload', keysPerCall: 1, ms: Number.POSITIVE_INFINITY } as const;
     await threads.ask([preload]);
     await reportGets(threads, values, report);
     await reportPuts(threads, values, report, async () => {
       // Every thread must play the entries BEFORE they are trimmed.
-      await threads.ask(data.map(() => ({ what: 'play', keysPerCall: 0, ms: 0 }) as const));
+      await threads.ask(data.map(() => ({ operation: 'play', keysPerCall: 0, ms: 0 }) as const));
       await log.trimPrefix(log.tailSync());
     });
     report.note(
@@ -76,14 +76,14 @@ export const experiment: Experiment<typeof parameters> = {
 };
 
 async function reportGets(
-  threads: RoundThreads<CorfuStoreOrder>,
+  threads: RoundThreads<CorfuStoreRequest>,
   plan: Plan,
   report: Report,
 ): Promise<void> {
   for (const count of plan.threads) {
     for (const keysPerCall of plan.keysPerCall) {
-      const order: CorfuStoreOrder = { what: 'multi-get', keysPerCall, ms: plan.roundMs };
-      const rate = await measureThreads(threads, Array(count).fill(order), plan);
+      const request: CorfuStoreRequest = { operation: 'multi-get', keysPerCall, ms: plan.roundMs };
+      const rate = await measureThreads(threads, Array(count).fill(request), plan);
       const labels = { threads: count, keysPerCall };
       report.add(rateResult('multi-get', 'gets/s', rate, labels));
       const value = rate.median * keysPerCall;
@@ -93,7 +93,7 @@ async function reportGets(
 }
 
 async function reportPuts(
-  threads: RoundThreads<CorfuStoreOrder>,
+  threads: RoundThreads<CorfuStoreRequest>,
   plan: Plan,
   report: Report,
   afterEach: () => Promise<void>,
@@ -102,9 +102,15 @@ async function reportPuts(
   for (const count of plan.threads) {
     for (const keysPerCall of plan.keysPerCall) {
       const putBytes = count * keysPerCall * valueBytes;
-      const callsMax = Math.floor((logMib * MIB * ROUND_SHARE) / putBytes);
-      const order: CorfuStoreOrder = { what: 'multi-put', keysPerCall, ms, window, callsMax };
-      const rate = await measureThreads(threads, Array(count).fill(order), plan, afterEach);
+      const callsMax = Math.floor((logMib * MIB * LOG_FRACTION_PER_ROUND) / putBytes);
+      const request: CorfuStoreRequest = {
+        operation: 'multi-put',
+        keysPerCall,
+        ms,
+        window,
+        callsMax,
+      };
+      const rate = await measureThreads(threads, Array(count).fill(request), plan, afterEach);
       const labels = { threads: count, keysPerCall };
       report.add(rateResult('multi-put', 'puts/s', rate, labels));
       const value = rate.median * (keysPerCall + 1);

@@ -10,7 +10,7 @@ const COMMIT_STREAM = 1;
 const COMMIT_OPTIONS = { streams: [COMMIT_STREAM] };
 /** A commit record is a sequence of two fields per key: the key, and the position of its value. */
 const FIELD_BYTES = Float64Array.BYTES_PER_ELEMENT;
-const PUT_BYTES = 2 * FIELD_BYTES;
+const BYTES_PER_KEY = 2 * FIELD_BYTES;
 
 export class CorfuStore {
   readonly #log: SharedLog;
@@ -35,10 +35,10 @@ export class CorfuStore {
   /** Sets all keys atomically, with one append per key and one for the commit record. */
   async multiPut(keys: readonly number[], value: Uint8Array): Promise<void> {
     const positions = await Promise.all(keys.map(() => this.#log.append(value)));
-    const record = new DataView(new ArrayBuffer(keys.length * PUT_BYTES));
+    const record = new DataView(new ArrayBuffer(keys.length * BYTES_PER_KEY));
     for (const [i, key] of keys.entries()) {
-      record.setFloat64(i * PUT_BYTES, key);
-      record.setFloat64(i * PUT_BYTES + FIELD_BYTES, positions[i]);
+      record.setFloat64(i * BYTES_PER_KEY, key);
+      record.setFloat64(i * BYTES_PER_KEY + FIELD_BYTES, positions[i]);
     }
     await this.#log.append(new Uint8Array(record.buffer), COMMIT_OPTIONS);
     // A put is complete once its commit record is in this client's index.
@@ -53,7 +53,7 @@ export class CorfuStore {
     this.#commits.syncSync();
     this.#commits.playSync(({ payload }) => {
       const record = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
-      for (let at = 0; at < record.byteLength; at += PUT_BYTES) {
+      for (let at = 0; at < record.byteLength; at += BYTES_PER_KEY) {
         this.#index.set(record.getFloat64(at), record.getFloat64(at + FIELD_BYTES));
       }
     });

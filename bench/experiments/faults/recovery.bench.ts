@@ -15,7 +15,11 @@ import { latencySpread } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
 import { load, openObject } from '../objects/elements.ts';
-import { ELEMENTS_WORKER, type OpenerData, type OpenerOrder } from '../objects/elements-worker.ts';
+import {
+  ELEMENTS_WORKER,
+  type OpenerData,
+  type OpenerRequest,
+} from '../objects/elements-worker.ts';
 
 const PAYLOAD_BYTES = 64;
 const STREAMS = 64;
@@ -40,7 +44,7 @@ export const experiment: Experiment<typeof parameters> = {
     const logBytes = logMib * MIB;
     for (const count of entries) {
       for (const hasCheckpoints of [false, true]) {
-        const times = await replaceSequencer(logBytes, count, hasCheckpoints, rounds);
+        const times = await timeSequencerReplacements(logBytes, count, hasCheckpoints, rounds);
         const labels = { entries: count, checkpoints: hasCheckpoints ? 'as usual' : 'none' };
         report.add(latencySpread('sequencer', times, labels));
       }
@@ -49,8 +53,8 @@ export const experiment: Experiment<typeof parameters> = {
       const fromCheckpoint: number[] = [];
       const fromDisk: number[] = [];
       for (let round = 0; round < rounds; round++) {
-        fromCheckpoint.push(await openFromCheckpoint(logBytes, count));
-        fromDisk.push(await openFromDisk(logBytes, count));
+        fromCheckpoint.push(await timeOpenFromCheckpoint(logBytes, count));
+        fromDisk.push(await timeOpenFromDisk(logBytes, count));
       }
       report.add(latencySpread('map from a checkpoint', fromCheckpoint, { keys: count }));
       report.add(latencySpread('store from disk', fromDisk, { keys: count }));
@@ -62,7 +66,7 @@ export const experiment: Experiment<typeof parameters> = {
 /**
  * Times each replacement until the new sequencer serves. No thread dies, so the rebuild dominates the time.
  */
-async function replaceSequencer(
+async function timeSequencerReplacements(
   logBytes: number,
   entries: number,
   hasCheckpoints: boolean,
@@ -82,17 +86,17 @@ async function replaceSequencer(
   return times;
 }
 
-async function openFromCheckpoint(logBytes: number, elements: number): Promise<number> {
+async function timeOpenFromCheckpoint(logBytes: number, elements: number): Promise<number> {
   await using tango = await open({ logBytes, link: 'direct', compaction: false });
   await load(tango, 'map', elements);
   await tango.checkpoint();
   const data: OpenerData = { handle: tango.handle, kind: 'map', elements };
-  await using threads = await RoundThreads.start<OpenerOrder>(ELEMENTS_WORKER, [data]);
+  await using threads = await RoundThreads.start<OpenerRequest>(ELEMENTS_WORKER, [data]);
   const [ms] = await threads.ask(['open']);
   return ms;
 }
 
-async function openFromDisk(logBytes: number, elements: number): Promise<number> {
+async function timeOpenFromDisk(logBytes: number, elements: number): Promise<number> {
   using folder = new TrialFolder(tmpdir());
   const options: OpenOptions = { directory: folder.path, logBytes, durability: 'later' };
   const before = await open(options);

@@ -6,7 +6,7 @@ import { serveOrders } from '../../harness/order-thread.ts';
 /**
  * `ms` and the answer are in milliseconds. An order with an infinite `ms` runs until the thread is killed.
  */
-export interface WaitOrder {
+export interface WaitRequest {
   /**
    * `transact` and `transactSync` make transfers between accounts; the answer is the longest time between
    * two commits. `setSync` and `set` only write; the answer is the duration of the first `get` afterwards.
@@ -21,7 +21,7 @@ const ACCOUNTS_COUNT = 1000;
 /** Prime strides, so that the threads do not visit the accounts in lockstep. */
 const [FROM_STEP, TO_STEP] = [7, 13];
 
-class Waiter {
+class WaitTimer {
   readonly #tango: Tango;
   readonly #accounts: TangoMap<number, number>;
   #operations = 0;
@@ -31,7 +31,7 @@ class Waiter {
     this.#accounts = accounts;
   }
 
-  async run({ by, ms }: WaitOrder): Promise<number> {
+  async run({ by, ms }: WaitRequest): Promise<number> {
     const endMs = performance.now() + ms;
     const transfer = (): void => this.#transfer();
     switch (by) {
@@ -89,11 +89,11 @@ function longestCallUntilSync(endMs: number, call: () => unknown): number {
   return longestMs;
 }
 
-void serveOrders<WaitOrder>(async () => {
+void serveOrders<WaitRequest>(async () => {
   const tango = await attach(workerData as TangoHandle);
-  const waiter = new Waiter(tango, await tango.map(ACCOUNTS));
+  const timer = new WaitTimer(tango, await tango.map(ACCOUNTS));
   return {
-    run: (order) => waiter.run(order),
+    run: (request) => timer.run(request),
     [Symbol.asyncDispose]: () => tango.close(),
   };
 });

@@ -28,11 +28,11 @@ import {
 import { spreadOf } from '../../harness/measure.ts';
 import { OrderThread } from '../../harness/order-thread.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
-import type { Joined, JoiningData } from './joining-worker.ts';
-import { ACCOUNTS, type WaitOrder } from './waits-worker.ts';
+import type { AttachingData, StepDurations } from './attaching-worker.ts';
+import { ACCOUNTS, type WaitRequest } from './waits-worker.ts';
 
 const WORKER = new URL('./waits-worker.js', import.meta.url);
-const JOINING_WORKER = new URL('./joining-worker.js', import.meta.url);
+const ATTACHING_WORKER = new URL('./attaching-worker.js', import.meta.url);
 const NANOSECONDS_PER_MS = 1e6;
 /** A generous deadline for recovery. If it expires, something hangs. */
 const RECOVERY_TIMEOUT_MS = 30_000;
@@ -44,7 +44,7 @@ const ACTOR_THREADS = 4;
  * Headroom in `attachMax` beyond the survivors. The owner and the busy thread need it, and so does a new
  * busy thread while the killed thread is still registered.
  */
-const OTHERS_ATTACHED = 8;
+const ATTACH_HEADROOM = 8;
 
 const parameters = {
   rounds: { quick: 1, full: 4 },
@@ -69,7 +69,7 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run(values, report) {
     await reportOpening(values, report);
-    await reportJoining(values, report);
+    await reportAttaching(values, report);
     await reportFirstGets(values, report);
     await reportBlocking(values, report);
     await reportDeaths(values, report);
@@ -99,15 +99,15 @@ async function reportOpening({ rounds }: Values, report: Report): Promise<void> 
   report.add(waitResult('open(), first object, first change', changed));
 }
 
-async function reportJoining({ rounds, writingMs }: Values, report: Report): Promise<void> {
+async function reportAttaching({ rounds, writingMs }: Values, report: Report): Promise<void> {
   await using tango = await open();
   await using writer = new BusyThread(tango);
   await writer.begin(Number.POSITIVE_INFINITY);
   await setTimeout(writingMs);
-  const joins: Joined[] = [];
-  for (let round = 0; round < rounds; round++) joins.push(await join(tango));
-  const add = (name: string, durationOf: (joined: Joined) => number): void =>
-    report.add(waitResult(name, joins.map(durationOf)));
+  const samples: StepDurations[] = [];
+  for (let round = 0; round < rounds; round++) samples.push(await timeAttaching(tango));
+  const add = (name: string, durationOf: (durations: StepDurations) => number): void =>
+    report.add(waitResult(name, samples.map(durationOf)));
   add('join: load the package', ({ load }) => load);
   add('join: attach', ({ attach }) => attach);
   add('join: first map', ({ map }) => map);
@@ -115,18 +115,18 @@ async function reportJoining({ rounds, writingMs }: Values, report: Report): Pro
   add('join: all of it', ({ load, attach, map, get }) => load + attach + map + get);
 }
 
-async function join({ handle }: Tango): Promise<Joined> {
-  const workerData: JoiningData = { handle, map: ACCOUNTS };
-  const worker = new Worker(JOINING_WORKER, { workerData });
-  const [[joined]] = await Promise.all([once(worker, 'message'), once(worker, 'exit')]);
-  return joined;
+async function timeAttaching({ handle }: Tango): Promise<StepDurations> {
+  const workerData: AttachingData = { handle, map: ACCOUNTS };
+  const worker = new Worker(ATTACHING_WORKER, { workerData });
+  const [[durations]] = await Promise.all([once(worker, 'message'), once(worker, 'exit')]);
+  return durations;
 }
 
 /** Each kind of write gets its own log, so that it does not pay for compacting the other kind's entries. */
 async function reportFirstGets({ rounds, writingMs: ms }: Values, report: Report): Promise<void> {
   for (const by of ['setSync', 'set'] as const) {
     await using tango = await open();
-    await using writer = await RoundThreads.start<WaitOrder>(WORKER, [tango.handle]);
+    await using writer = await RoundThreads.start<WaitRequest>(WORKER, [tango.handle]);
     const idle = await tango.map<number, number>(ACCOUNTS);
     const own: number[] = [];
     const others: number[] = [];
@@ -144,15 +144,18 @@ async function reportFirstGets({ rounds, writingMs: ms }: Values, report: Report
 async function reportBlocking(values: Values, report: Report): Promise<void> {
   const { smallLogKib } = values;
   await using tango = await open({ logBytes: smallLogKib * 1024 });
-  const longest = await blockInRounds(tango, values);
+  const longest = await longestBlockingCalls(tango, values);
   report.add(waitResult('transactSync in a small log', longest, { logKib: smallLogKib }));
   // Read AFTER the thread has closed, because its counts may not be published earlier.
   const { checkpoints } = tango.stats().all;
   report.note(`Checkpoints written in the small log: ${checkpoints}.`);
 }
 
-async function blockInRounds(tango: Tango, { rounds, blockingMs: ms }: Values): Promise<number[]> {
-  await using thread = await RoundThreads.start<WaitOrder>(WORKER, [tango.handle]);
+async function longestBlockingCalls(
+  tango: Tango,
+  { rounds, blockingMs: ms }: Values,
+): Promise<number[]> {
+  await using thread = await RoundThreads.start<WaitRequest>(WORKER, [tango.handle]);
   const longest: number[] = [];
   for (let round = 0; round < rounds; round++) {
     longest.push(...(await thread.ask([{ by: 'transactSync', ms }])));
@@ -174,13 +177,13 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
   const cores = availableParallelism();
   await using tango = await open({
     actorThreads: ACTOR_THREADS,
-    attachMax: Math.max(32, cores + OTHERS_ATTACHED),
+    attachMax: Math.max(32, cores + ATTACH_HEADROOM),
   });
   const handles = Array.from({ length: cores }, () => tango.handle);
-  await using survivors = await RoundThreads.start<WaitOrder>(WORKER, handles);
-  const orders = handles.map((): WaitOrder => ({ by: 'transact', ms: deathMs }));
+  await using survivors = await RoundThreads.start<WaitRequest>(WORKER, handles);
+  const requests = handles.map((): WaitRequest => ({ by: 'transact', ms: deathMs }));
   // Warm up the code before the first kill.
-  await survivors.ask(orders);
+  await survivors.ask(requests);
   const gaps = new Map(Object.keys(FAILURES).map((name) => [name, [] as number[]]));
   const memory = new LogMemory(tango.handle.buffers);
   await using busy = new BusyThread(tango);
@@ -192,7 +195,7 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
       // Trim the log, so that every recovery has the same amount to copy.
       await tango.forget(await tango.checkpoint());
       await busy.begin(deathMs);
-      const longest = survivors.ask(orders);
+      const longest = survivors.ask(requests);
       await Promise.all([longest, setTimeout(deathMs / 4).then(() => inject(tango, memory, busy))]);
       gaps.get(name)?.push(Math.max(...(await longest)));
     }
@@ -208,7 +211,7 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
 /** A thread that makes transfers and can be killed at any point. */
 class BusyThread implements AsyncDisposable {
   readonly #tango: Tango;
-  #thread: OrderThread<WaitOrder, number> | undefined;
+  #thread: OrderThread<WaitRequest, number> | undefined;
 
   constructor(tango: Tango) {
     this.#tango = tango;

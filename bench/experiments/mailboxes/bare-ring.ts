@@ -103,7 +103,7 @@ export class BareRing implements AsyncDisposable {
 }
 
 /** Approximately the sizes of a request and a reply that consist of a header only, which has 8 words. */
-export const PLAIN_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
+export const HEADER_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
 
 /**
  * Resolves to the round trips per second of the best round, with `perRound` round trips per round. The rate
@@ -119,24 +119,24 @@ export async function ringRate(
 }
 
 /** The latency between two threads can differ fourfold from one thread start to the next. */
-const LATENCY_STARTS = 3;
+const LATENCY_WORKERS = 3;
 
 /**
  * Measures the latency of `trips` consecutive round trips. Divides `count` samples among three newly
  * started workers, and returns the histogram with the lowest median.
  */
 export async function ringLatency(trips: number, count: number): Promise<Histogram> {
-  const countPerStart = Math.ceil(count / LATENCY_STARTS);
-  let best = await latencyOfOneStart(trips, countPerStart);
-  for (let start = 1; start < LATENCY_STARTS; start++) {
-    const next = await latencyOfOneStart(trips, countPerStart);
+  const countPerWorker = Math.ceil(count / LATENCY_WORKERS);
+  let best = await latencyWithNewWorker(trips, countPerWorker);
+  for (let i = 1; i < LATENCY_WORKERS; i++) {
+    const next = await latencyWithNewWorker(trips, countPerWorker);
     if (next.percentile(50) < best.percentile(50)) best = next;
   }
   return best;
 }
 
-async function latencyOfOneStart(trips: number, count: number): Promise<Histogram> {
-  await using ring = await BareRing.start(PLAIN_RECORDS);
+async function latencyWithNewWorker(trips: number, count: number): Promise<Histogram> {
+  await using ring = await BareRing.start(HEADER_RECORDS);
   return await recordWarm(count, (histogram, times) => {
     recordLatencies(histogram, times, () => {
       for (let trip = 0; trip < trips; trip++) ring.roundTrips(1, 1);

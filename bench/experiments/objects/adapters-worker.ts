@@ -10,7 +10,7 @@ import { store as sessionStore } from '../../../adapters/express-session.ts';
 import { attach, type Tango } from '../../../index.ts';
 
 /** The middleware that the server uses. */
-export type Use = 'both' | 'sessions' | 'rate limit';
+export type Middleware = 'both' | 'sessions' | 'rate limit';
 /**
  * The number of profile samples in each category. `adapter` is all of tangolog's code, `package` is
  * express-session and express-rate-limit, and `collector` is the garbage collector.
@@ -29,7 +29,7 @@ const { rateLimit }: typeof import('express-rate-limit') = require('express-rate
 const session: typeof import('express-session') = require('express-session');
 
 /** Starts the server and resolves to its port. */
-async function serve(tango: Tango, use: Use): Promise<number> {
+async function serve(tango: Tango, use: Middleware): Promise<number> {
   const app = express().set('trust proxy', 1);
   if (use !== 'sessions')
     app.use(rateLimit({ limit: 1e9, store: limitStore(await tango.map('hits')) }));

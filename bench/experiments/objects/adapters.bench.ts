@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { open } from '../../../index.ts';
 import { type Experiment, noteCoreContention } from '../../harness/experiment.ts';
-import type { Samples, Use } from './adapters-worker.ts';
+import type { Middleware, Samples } from './adapters-worker.ts';
 
 const WORKER = new URL('./adapters-worker.js', import.meta.url);
 const PACKAGES = ['express', 'express-rate-limit', 'express-session'];
@@ -33,7 +33,7 @@ export const experiment: Experiment<typeof parameters> = {
       "The adapter's time includes the log, and the playback of each change in every thread.",
     );
     for (const use of uses) {
-      for (const [phase, byThread] of (await profiles(use, threads, requests)).entries()) {
+      for (const [phase, byThread] of (await profileServers(use, threads, requests)).entries()) {
         const total = byThread.flatMap(Object.values).reduce((sum, count) => sum + count, 0);
         const percent = (category: keyof Samples): number =>
           (100 * byThread.reduce((sum, samples) => sum + samples[category], 0)) / total;
@@ -51,8 +51,8 @@ export const experiment: Experiment<typeof parameters> = {
 };
 
 /** Resolves to the samples of each phase, by thread. */
-async function profiles(
-  use: Use,
+async function profileServers(
+  use: Middleware,
   threads: number,
   phases: readonly number[],
 ): Promise<Samples[][]> {

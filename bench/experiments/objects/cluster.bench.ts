@@ -31,7 +31,7 @@ const parameters = {
 } as const;
 
 const KEYS = 10_000;
-const WARM_WINDOW = 16;
+const WARM_UP_WINDOW = 16;
 const ONCE: Rounds = { warmUp: 0, rounds: 1 };
 /** The time for the cluster to settle after a member is killed or restarted. */
 const SETTLE_MS = 3000;
@@ -60,14 +60,14 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-interface Sets extends Rounds {
+interface SetsPlan extends Rounds {
   readonly underWay: number;
   readonly valueBytes: number;
   readonly ms: number;
 }
 
 /** Alternates rounds of tangolog and plain etcd, so that both run under the same conditions. */
-async function measureSets(etcd: EtcdOptions, plan: Sets, report: Report): Promise<void> {
+async function measureSets(etcd: EtcdOptions, plan: SetsPlan, report: Report): Promise<void> {
   const { underWay, valueBytes, ms, rounds } = plan;
   const client = new EtcdClient(checkEtcdOptions(etcd));
   const tango = await open({ etcd, compaction: false });
@@ -80,15 +80,15 @@ async function measureSets(etcd: EtcdOptions, plan: Sets, report: Report): Promi
   const putAll = (bytes: number): Promise<number> =>
     callFor({ ms }, () => put(client, `plain/${puts++ % KEYS}`, new Uint8Array(bytes)));
   // Warm up both sides with thousands of calls.
-  for (let i = 0; i < plan.warmUp; i++) await Promise.all([setAll(WARM_WINDOW), putAll(100)]);
+  for (let i = 0; i < plan.warmUp; i++) await Promise.all([setAll(WARM_UP_WINDOW), putAll(100)]);
   const rates: number[] = [];
   const limits: number[] = [];
   for (let round = 0; round < rounds; round++) {
-    const batchesBefore = await batchesOf(client, etcd);
+    const batchesBefore = await countBatches(client, etcd);
     const bytesBefore = tango.stats().all.appendedBytes;
     const setsBefore = sets;
     const own = await measureRate(() => setAll(underWay), ONCE);
-    const batches = (await batchesOf(client, etcd)) - batchesBefore;
+    const batches = (await countBatches(client, etcd)) - batchesBefore;
     const bytes = Math.ceil((tango.stats().all.appendedBytes - bytesBefore) / batches);
     const plain = await measureRate(() => putAll(bytes), ONCE);
     rates.push(own.median);
@@ -106,7 +106,7 @@ async function put(client: EtcdClient, key: string, value: Uint8Array): Promise<
 }
 
 /** Resolves to the total number of batches that have been appended. */
-async function batchesOf(client: EtcdClient, { prefix }: EtcdOptions): Promise<number> {
+async function countBatches(client: EtcdClient, { prefix }: EtcdOptions): Promise<number> {
   const range = { key: new LogKeys(prefix).head, keysOnly: true };
   const { responses } = await client.call(TXN, { success: [{ range }] });
   return responses[0].range?.kvs[0]?.version ?? 0;
@@ -128,7 +128,7 @@ async function measureGaps(
   for (let i = 0; i < failures; i++) {
     let worst = { own: 0, plain: 0 };
     for (const member of cluster.members) {
-      for (const one of [own, plain]) one.longestMs = 0;
+      for (const meter of [own, plain]) meter.longestMs = 0;
       await member.kill();
       await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
       const gap = { own: own.longestMs, plain: plain.longestMs };
@@ -182,11 +182,11 @@ class PauseMeter {
   async #repeat(operation: () => Promise<unknown>): Promise<void> {
     for (let last = performance.now(); !this.#isOver; ) {
       // A failed operation does not end a pause.
-      const isDone = await operation().then(
+      const hasSucceeded = await operation().then(
         () => true,
         () => false,
       );
-      if (!isDone) continue;
+      if (!hasSucceeded) continue;
       const now = performance.now();
       this.longestMs = Math.max(this.longestMs, now - last);
       last = now;

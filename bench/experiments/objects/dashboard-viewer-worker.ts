@@ -3,18 +3,18 @@ import { get, type IncomingMessage } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
 import { serveOrders } from '../../harness/order-thread.ts';
 
-export interface ViewerOrder {
+export interface ViewerRequest {
   readonly url: string;
   readonly ms: number;
 }
 
-void serveOrders<ViewerOrder>(async () => ({
+void serveOrders<ViewerRequest>(async () => ({
   run: subscribe,
   async [Symbol.asyncDispose]() {},
 }));
 
 /** Resolves to the number of updates received. */
-async function subscribe({ url, ms }: ViewerOrder): Promise<number> {
+async function subscribe({ url, ms }: ViewerRequest): Promise<number> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     get(new URL('/events', url), { agent: false }, resolve).on('error', reject);
   });

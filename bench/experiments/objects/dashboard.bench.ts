@@ -10,7 +10,7 @@ import { ratioOf } from '../../compare/ratio.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { rateResult, spreadOf } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
-import type { ViewerOrder } from './dashboard-viewer-worker.ts';
+import type { ViewerRequest } from './dashboard-viewer-worker.ts';
 
 const VIEWER = new URL('./dashboard-viewer-worker.js', import.meta.url);
 
@@ -35,10 +35,10 @@ export const experiment: Experiment<typeof parameters> = {
   async run(values, report) {
     await using tango = await open();
     const { url } = await tango.dashboard();
-    await using viewer = await RoundThreads.start<ViewerOrder>(VIEWER, [{}]);
-    const transact = await transactions(tango, values);
+    await using viewer = await RoundThreads.start<ViewerRequest>(VIEWER, [{}]);
+    const runRound = await prepareRounds(tango, values);
     // Warm up the code before the first viewer connects.
-    await transact();
+    await runRound();
     const unwatched: number[] = [];
     const watched: number[] = [];
     let updates = 0;
@@ -46,7 +46,7 @@ export const experiment: Experiment<typeof parameters> = {
       // Alternate which kind of round comes first.
       for (const isWatched of pair % 2 === 0 ? [false, true] : [true, false]) {
         const received = isWatched ? viewer.ask([{ url, ms: values.ms }]) : [0];
-        (isWatched ? watched : unwatched).push(await transact());
+        (isWatched ? watched : unwatched).push(await runRound());
         updates += (await received)[0];
       }
     }
@@ -60,21 +60,21 @@ export const experiment: Experiment<typeof parameters> = {
 
 /** Compares adjacent rounds, so that slow drift of the machine cancels out. */
 function describeCost(unwatched: readonly number[], watched: readonly number[]): string {
-  const shares = watched.map((rate, pair) => rate / unwatched[pair]);
-  // Comparing the shares with a list of ones yields their geometric mean and its confidence interval.
+  const ratios = watched.map((rate, pair) => rate / unwatched[pair]);
+  // Comparing the ratios with a list of ones yields their geometric mean and its confidence interval.
   const { ratio, interval } = ratioOf(
-    shares.map(() => 1),
-    shares,
+    ratios.map(() => 1),
+    ratios,
   );
-  const percent = (share: number): string => `${(100 * (1 - share)).toFixed(1)} %`;
-  const cost = `A viewer reduces the transaction rate by ${percent(ratio)}`;
+  const percentLost = (fraction: number): string => `${(100 * (1 - fraction)).toFixed(1)} %`;
+  const cost = `A viewer reduces the transaction rate by ${percentLost(ratio)}`;
   if (interval === undefined) return `${cost}, but there are too few rounds to be sure.`;
   const { low, high } = interval;
-  return `${cost}: with 95 % confidence from ${percent(high)} to ${percent(low)}.`;
+  return `${cost}: with 95 % confidence from ${percentLost(high)} to ${percentLost(low)}.`;
 }
 
 /** Resolves to a function that runs one round of transactions and resolves to their rate per second. */
-async function transactions(
+async function prepareRounds(
   tango: Tango,
   { ms, underWay, keys }: Values,
 ): Promise<() => Promise<number>> {

@@ -16,13 +16,13 @@ export const ELEMENTS_WORKER = new URL(import.meta.url);
  * `open` opens the object and is answered with the duration. `pause` is answered with the longest
  * event-loop pause during the last `open`. Both answers are in milliseconds.
  */
-export type OpenerOrder = 'open' | 'pause';
+export type OpenerRequest = 'open' | 'pause';
 
 async function open({ handle, kind, elements }: OpenerData) {
   const tango = await attach(handle, { link: 'direct' });
   let longestMs = 0;
-  const run = async (order: OpenerOrder): Promise<number> => {
-    if (order === 'pause') return longestMs;
+  const run = async (request: OpenerRequest): Promise<number> => {
+    if (request === 'pause') return longestMs;
     const { ms, pauseMs } = await timed(async () => {
       const found = await openObject(tango, kind);
       if (found !== elements)
@@ -34,4 +34,4 @@ async function open({ handle, kind, elements }: OpenerData) {
   return { run, [Symbol.asyncDispose]: () => tango.close() };
 }
 
-void serveOrders<OpenerOrder>(() => open(workerData as OpenerData));
+void serveOrders<OpenerRequest>(() => open(workerData as OpenerData));

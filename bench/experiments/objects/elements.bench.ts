@@ -15,8 +15,8 @@ import { MIB } from '../../harness/bench-log.ts';
 import type { Experiment, Report } from '../../harness/experiment.ts';
 import { latencySpread, rateResult, spreadOf } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
-import { KINDS, type Kind, load, type Timed, timed } from './elements.ts';
-import { ELEMENTS_WORKER, type OpenerData, type OpenerOrder } from './elements-worker.ts';
+import { KINDS, type Kind, load, type Timing, timed } from './elements.ts';
+import { ELEMENTS_WORKER, type OpenerData, type OpenerRequest } from './elements-worker.ts';
 
 /** Limits the total elements over all rounds of one size. Every size is measured at least once. */
 const ELEMENTS_MAX = 1_000_000;
@@ -29,9 +29,9 @@ const parameters = {
 } as const;
 
 interface Measured {
-  readonly load: Timed;
-  readonly checkpoint: Timed;
-  readonly open: Timed;
+  readonly load: Timing;
+  readonly checkpoint: Timing;
+  readonly open: Timing;
   readonly bytes: number;
 }
 
@@ -44,9 +44,10 @@ export const experiment: Experiment<typeof parameters> = {
   async run({ logMib, kinds, elements, rounds }, report) {
     for (const kind of kinds) {
       for (const count of elements) {
-        const times = Math.max(1, Math.min(rounds, Math.floor(ELEMENTS_MAX / count)));
+        const roundCount = Math.max(1, Math.min(rounds, Math.floor(ELEMENTS_MAX / count)));
         const measured: Measured[] = [];
-        for (let i = 0; i < times; i++) measured.push(await measure(logMib * MIB, kind, count));
+        for (let i = 0; i < roundCount; i++)
+          measured.push(await measure(logMib * MIB, kind, count));
         reportResults(report, kind, count, measured);
       }
     }
@@ -65,7 +66,7 @@ async function measure(logBytes: number, kind: Kind, elements: number): Promise<
   const checkpoint = await timed(() => tango.checkpoint());
   const bytes = tango.stats().thread.appendedBytes - before;
   const data: OpenerData = { handle: tango.handle, kind, elements };
-  await using threads = await RoundThreads.start<OpenerOrder>(ELEMENTS_WORKER, [data]);
+  await using threads = await RoundThreads.start<OpenerRequest>(ELEMENTS_WORKER, [data]);
   const [ms] = await threads.ask(['open']);
   const [pauseMs] = await threads.ask(['pause']);
   return { load: loaded, checkpoint, open: { ms, pauseMs }, bytes };
@@ -84,13 +85,13 @@ function reportResults(
   measured: readonly Measured[],
 ): void {
   const labels = { kind, elements };
-  for (const what of ['load', 'checkpoint', 'open'] as const) {
-    const times = measured.map((round) => round[what]);
+  for (const step of ['load', 'checkpoint', 'open'] as const) {
+    const times = measured.map((round) => round[step]);
     const rates = times.map(({ ms }) => (elements * 1000) / ms);
     const rate = { ...spreadOf(rates), rounds: rates };
-    report.add(rateResult(what, 'elements/s', rate, labels));
+    report.add(rateResult(step, 'elements/s', rate, labels));
     const pauses = times.map(({ pauseMs }) => pauseMs);
-    report.add(latencySpread(`${what}, pause`, pauses, labels));
+    report.add(latencySpread(`${step}, pause`, pauses, labels));
   }
   const bytes = spreadOf(measured.map((round) => round.bytes)).median;
   report.add({ name: 'size of the checkpoint', unit: 'bytes', value: bytes, parameters: labels });

@@ -126,13 +126,13 @@ export async function openObject(tango: Tango, kind: Kind): Promise<number> {
 }
 
 /** The duration and the longest pause of some work, in milliseconds. */
-export interface Timed {
+export interface Timing {
   readonly ms: number;
   /** The longest time between two event-loop ticks (perf_hooks.monitorEventLoopDelay). */
   readonly pauseMs: number;
 }
 
-export async function timed(work: () => Promise<unknown>): Promise<Timed> {
+export async function timed(work: () => Promise<unknown>): Promise<Timing> {
   const delays: IntervalHistogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
   delays.enable();
   // The monitor measures between its own timer ticks, so let it tick before the work starts.

@@ -24,7 +24,7 @@ const parameters = {
   jobsDone: { quick: 500, full: 100_000 },
 } as const;
 
-type Case = { readonly kind: string; readonly entries: number; readonly expires: boolean };
+type Labels = { readonly kind: string; readonly entries: number; readonly expires: boolean };
 type AnyMap = TangoMap | TangoSortedMap;
 
 export const experiment: Experiment<typeof parameters> = {
@@ -52,7 +52,7 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-async function measureMap(map: AnyMap, labels: Case, report: Report): Promise<void> {
+async function measureMap(map: AnyMap, labels: Labels, report: Report): Promise<void> {
   const options = labels.expires ? { ttlMs: TTL_MS } : undefined;
   await load((key, value) => map.set(key, value, options), labels, report);
   if (!labels.expires) return;
@@ -71,7 +71,7 @@ async function measureMap(map: AnyMap, labels: Case, report: Report): Promise<vo
 async function measureJobs(
   jobs: TangoJobs,
   count: number,
-  labels: Case,
+  labels: Labels,
   report: Report,
 ): Promise<void> {
   await load((key, value) => jobs.add(value, { key, delayMs: TTL_MS }), labels, report);
@@ -87,7 +87,7 @@ async function measureJobs(
 
 async function load(
   add: (key: string, value: number) => Promise<unknown>,
-  labels: Case,
+  labels: Labels,
   report: Report,
 ): Promise<void> {
   const before = heapBytes();
@@ -122,7 +122,7 @@ async function withClockAdvanced<T>(work: () => Promise<T>): Promise<T> {
  */
 async function timeAndReportPauses(
   name: string,
-  labels: Case,
+  labels: Labels,
   report: Report,
   work: () => Promise<void>,
 ): Promise<number> {

@@ -11,12 +11,12 @@ export type TimedOperation = () => number | Promise<number>;
 export interface GrowthCase {
   readonly name: string;
   /** The dimension that grows. It names the parameter that holds the small size. */
-  readonly dimension: GrowthSize;
+  readonly dimension: Dimension;
   readonly options?: (size: number) => OpenOptions;
   readonly prepare: (tango: Tango, size: number) => Promise<TimedOperation>;
 }
 
-export type GrowthSize =
+export type Dimension =
   | 'objects'
   | 'checkpoints'
   | 'entries'
@@ -82,12 +82,12 @@ export const LOG_OPTIONS: OpenOptions = { logBytes: 512 * MIB, compaction: false
  * Attaches to the log again, and resolves to the milliseconds that it takes to open the named map, either
  * as the first object of that attachment or as the second.
  */
-type Open = (tango: Tango, name: string) => Promise<number>;
+type TimeOpening = (tango: Tango, name: string) => Promise<number>;
 
 async function prepareManyObjects(
   tango: Tango,
   count: number,
-  timeOpening: Open,
+  timeOpening: TimeOpening,
 ): Promise<TimedOperation> {
   const other = await tango.map<number, number>(FIRST_OPENED);
   await other.set(0, 0);
@@ -103,7 +103,7 @@ async function prepareManyObjects(
 async function prepareManyCheckpoints(
   tango: Tango,
   count: number,
-  timeOpening: Open,
+  timeOpening: TimeOpening,
 ): Promise<TimedOperation> {
   const other = await tango.map<number, number>(FIRST_OPENED);
   const map = await tango.map<number, number>('map');

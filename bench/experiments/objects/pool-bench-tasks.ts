@@ -8,9 +8,9 @@ const KEYS = 1000;
 export function empty(): void {}
 
 /** Increments the key that the task's sequence number selects. */
-export async function increment(tango: Tango, number: number): Promise<number> {
+export async function increment(tango: Tango, taskIndex: number): Promise<number> {
   const map = await tango.map<number, number>(MAP);
-  const key = number % KEYS;
+  const key = taskIndex % KEYS;
   return tango.transactSync(() => {
     const sum = (map.get(key) ?? 0) + 1;
     map.setSync(key, sum);

@@ -95,11 +95,15 @@ function findContenders(report: Report): Contender[] {
 
 /**
  * Runs the task in a new process, and resolves to the last metrics that it printed. Kills the process after
- * `timeout` ms, unless `timeout` is 0.
+ * `timeoutMs` ms, unless `timeoutMs` is 0.
  */
-async function inProcess(store: SizeStore, task: SizeTask, timeout = 0): Promise<SizeMetrics> {
+async function runInNewProcess(
+  store: SizeStore,
+  task: SizeTask,
+  timeoutMs = 0,
+): Promise<SizeMetrics> {
   const argument = JSON.stringify([store, task]);
-  const options = { timeout, killSignal: 'SIGKILL' } as const;
+  const options = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
   const { stdout } = await promisify(execFile)(
     process.execPath,
     [PROGRAM, argument],
@@ -129,17 +133,17 @@ async function measureHistory(
       build,
       directory: join(folder.path, name),
     }));
-    onDisk.add(contender, await inProcess(used, change));
-    await inProcess(fresh, { kind: 'change', changes: FEWEST_CHANGES });
+    onDisk.add(contender, await runInNewProcess(used, change));
+    await runInNewProcess(fresh, { kind: 'change', changes: FEWEST_CHANGES });
     for (let round = 0; round < sizes.rounds; round++) {
-      const { ns } = await inProcess(used, { kind: 'reopen' });
-      const { ns: freshNs } = await inProcess(fresh, { kind: 'reopen' });
+      const { ns } = await runInNewProcess(used, { kind: 'reopen' });
+      const { ns: freshNs } = await runInNewProcess(fresh, { kind: 'reopen' });
       reopened.add(contender, { ns, ratio: ns / freshNs });
     }
     if (build === undefined) continue;
     // An earlier build may not support this option.
     const historyBytes = contender === TANGOLOG ? 0 : undefined;
-    inMemory.add(contender, await inProcess({ build, historyBytes }, change));
+    inMemory.add(contender, await runInNewProcess({ build, historyBytes }, change));
   }
   const memory = { name: 'RSS', unit: 'MiB' };
   report.add({ ...memory, parameters: { place: 'disk' }, ...onDisk.medians('rssMiB') });
@@ -161,9 +165,9 @@ async function measureLoad(
   )) {
     using folder = new TrialFolder(tmpdir());
     const directory = place === 'disk' ? join(folder.path, 'store') : undefined;
-    const timeout = contender === TANGOLOG ? 0 : sizes.peerLoadMs;
+    const timeoutMs = contender === TANGOLOG ? 0 : sizes.peerLoadMs;
     const task = { kind: 'load', records, first: sizes.firstRecords } as const;
-    const metrics = await inProcess({ build: contender.build, directory }, task, timeout);
+    const metrics = await runInNewProcess({ build: contender.build, directory }, task, timeoutMs);
     samples.add(contender, metrics);
     if (metrics.records === records) continue;
     const cause = metrics.wasFull ? 'ERR_LOG_FULL' : 'the time limit';
@@ -192,7 +196,7 @@ async function measureLoops(contenders: Contender[], sizes: Sizes, report: Repor
         using folder = new TrialFolder(memoryFolder());
         const directory = contender.build === undefined ? join(folder.path, 'store') : undefined;
         const task = { kind: 'loop', loop, ms } as const;
-        samples.add(contender, await inProcess({ build: contender.build, directory }, task));
+        samples.add(contender, await runInNewProcess({ build: contender.build, directory }, task));
       }
     }
     report.add({ name, unit: 'ops/s', parameters: {}, ...samples.medians('rate') });

@@ -114,7 +114,7 @@ async function visit(socket: Socket, visitor: number): Promise<void> {
  */
 async function sendRequest(socket: Socket, request: string, token = ''): Promise<string> {
   socket.write(`${request} HTTP/1.1\r\nhost: localhost\r\nauthorization: ${token}\r\n\r\n`);
-  const [answer] = (await once(socket, 'data')) as [string];
-  if (!answer.startsWith('HTTP/1.1 20')) throw new Error(`${request} has failed: ${answer}`);
-  return answer.slice(answer.indexOf('\r\n\r\n') + 4);
+  const [response] = (await once(socket, 'data')) as [string];
+  if (!response.startsWith('HTTP/1.1 20')) throw new Error(`${request} has failed: ${response}`);
+  return response.slice(response.indexOf('\r\n\r\n') + 4);
 }

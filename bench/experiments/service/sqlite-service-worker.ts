@@ -27,7 +27,7 @@ interface Database {
   transaction<F>(body: F): { readonly immediate: F };
 }
 
-type Answer = [status: number, body?: unknown];
+type Reply = [status: number, body?: unknown];
 
 const POLL_MS = 50;
 const TABLES = `
@@ -38,15 +38,15 @@ const TABLES = `
   create table mail (id integer primary key, name text, due integer, attempt integer);
   create table inboxes (name text primary key, text text) without rowid`;
 
-function database(directory: string, name: string, synchronous: 'full' | 'normal'): Database {
+function openDatabase(directory: string, name: string, synchronous: 'full' | 'normal'): Database {
   const Sqlite = loadPeer('better-sqlite3') as new (path: string) => Database;
   const pragmas = `pragma journal_mode = wal; pragma synchronous = ${synchronous}`;
   return new Sqlite(join(directory, name)).exec(pragmas);
 }
 
-function routesOf(directory: string): (request: IncomingMessage) => Answer {
-  const db = database(directory, 'main', 'full').exec(TABLES);
-  const hit = database(directory, 'hits', 'normal')
+function createHandler(directory: string): (request: IncomingMessage) => Reply {
+  const db = openDatabase(directory, 'main', 'full').exec(TABLES);
+  const hit = openDatabase(directory, 'hits', 'normal')
     .exec('create table hits (name text primary key, count integer, ends integer) without rowid')
     .prepare(`insert into hits values (@name, 1, @now + 60000) on conflict do update set
       count = iif(ends > @now, count + 1, 1), ends = iif(ends > @now, ends, excluded.ends) returning count`)
@@ -63,7 +63,7 @@ function routesOf(directory: string): (request: IncomingMessage) => Answer {
   const rank = db.prepare('select count(*) + 1 from users where score > ?').pluck();
   const top = db.prepare('select name, score from users order by score desc limit 10').raw();
   const tagged = db.prepare('select name from tags where tag = ? limit 10').pluck();
-  const signUp = db.transaction((name: string, tags: string[]): Answer => {
+  const signUp = db.transaction((name: string, tags: string[]): Reply => {
     if (addUser.run(name, JSON.stringify(tags)).changes === 0) return [409];
     const token = randomUUID();
     for (const tag of tags) addTag.run(tag, name);
@@ -93,7 +93,7 @@ function routesOf(directory: string): (request: IncomingMessage) => Answer {
 
 /** Polls for due jobs, leases them for 30 seconds, and completes them in one transaction. */
 function welcomeUsers(directory: string): void {
-  const db = database(directory, 'main', 'normal');
+  const db = openDatabase(directory, 'main', 'normal');
   const take = db
     .prepare('update mail set due = ?, attempt = attempt + 1 where due <= ? returning id, name')
     .raw();
@@ -109,10 +109,10 @@ function welcomeUsers(directory: string): void {
 }
 
 function main(directory: string): void {
-  const answer = routesOf(directory);
+  const handle = createHandler(directory);
   new Worker(new URL(import.meta.url), { workerData: directory });
   const server = createServer((request, response) => {
-    const [status, body = ''] = answer(request);
+    const [status, body = ''] = handle(request);
     response.statusCode = status;
     response.end(typeof body === 'string' ? body : JSON.stringify(body));
   });

@@ -5,20 +5,20 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import type { TangoHandle } from '../../../index.ts';
 
-export interface JoiningData {
+export interface AttachingData {
   readonly handle: TangoHandle;
   readonly map: string;
 }
 
 /** The duration of each step, in milliseconds. */
-export interface Joined {
+export interface StepDurations {
   readonly load: number;
   readonly attach: number;
   readonly map: number;
   readonly get: number;
 }
 
-async function join({ handle, map: name }: JoiningData): Promise<Joined> {
+async function timeAttaching({ handle, map: name }: AttachingData): Promise<StepDurations> {
   const startMs = performance.now();
   const { attach } = await import('../../../index.ts');
   const loadedMs = performance.now();
@@ -40,5 +40,5 @@ async function join({ handle, map: name }: JoiningData): Promise<Joined> {
 // `parentPort` is null if the main thread imports this file.
 if (parentPort !== null) {
   const port = parentPort;
-  void join(workerData as JoiningData).then((joined) => port.postMessage(joined));
+  void timeAttaching(workerData as AttachingData).then((durations) => port.postMessage(durations));
 }
