@@ -34,8 +34,8 @@ export interface BenchOptions {
 
 /**
  * Runs the named experiments, or all of them. Resolves to the exit code: 0 on success, 1 if an experiment
- * failed (the others still run), 130 after an interrupt, and 2 if a name is unknown or the file is not
- * writable (nothing runs).
+ * failed (the others still run), 130 after an interrupt, and 2 if a name is unknown or the `json` file is
+ * not writable (nothing runs).
  */
 export async function benchCommand(
   names: string[],
@@ -51,7 +51,7 @@ export async function benchCommand(
   if (options.list) {
     print(
       textTable(
-        ['name', 'what'],
+        ['name', 'description'],
         experiments.map(({ name, description }) => [name, description]),
       ),
     );
@@ -110,7 +110,7 @@ async function runAll(
   print: (text: string) => void,
   onResult: (run: ExperimentRun) => Promise<void>,
 ): Promise<number> {
-  // This process owns the folders, because a killed process cannot clean up.
+  // This process removes the experiments' temporary folders, because a killed experiment cannot.
   using scratch = new ScratchFolders();
   const pool = new Tinypool({
     filename: WORKER.href,
@@ -122,7 +122,8 @@ async function runAll(
     env: scratch.environment as Record<string, string>,
   });
   let isInterrupted = false;
-  // `pool.run()` rejects once the experiment's process has exited. A second interrupt kills this process.
+  // Destroying the pool kills the experiment's process, and `pool.run()` then rejects. The listeners fire
+  // only once, so repeating the signal kills this process.
   const onInterrupt = (): void => {
     isInterrupted = true;
     void pool.destroy();

@@ -16,7 +16,7 @@ export const namespace = pointsExperiment({
   name: 'namespace',
   title: 'Namespace calls, moves and watches',
   description:
-    'TangoZK: calls of 1 and 2 threads, moves and watch events, compared with ZooKeeper.',
+    'TangoZK: calls, moves and watch events on 1 and 2 threads, compared with ZooKeeper.',
   parameters: {
     threads: { quick: [2], full: [1, 2] },
     windows: { ...windows, quick: [0] },
@@ -25,8 +25,9 @@ export const namespace = pointsExperiment({
   },
   rows({ threads: counts, windows: windowSizes }, report) {
     report.note(
-      'The paper, 18 clients: about 200,000 transactions/s in independent namespaces, and ' +
-        'about 20,000 atomic moves/s between two (Tango, section 6.3). ZooKeeper has no such move.',
+      'With 18 clients, the Tango paper (section 6.3) reports about 200,000 transactions/s in ' +
+        'independent namespaces, and about 20,000 atomic moves/s between two namespaces. ' +
+        'ZooKeeper does not support such moves.',
     );
     const pointOn = (knobs: Knobs) => ({ workload: 'namespace', knobs });
     const peersOf = (knobs: Knobs) => ({ zookeeper: pointOn({ ...knobs, store: 'zookeeper' }) });
@@ -57,12 +58,12 @@ export const namespace = pointsExperiment({
 export const ledgers = pointsExperiment({
   name: 'ledgers',
   title: 'Ledgers of 4 KiB entries',
-  description: 'TangoBK: ledger appends by 1 and 2 writers, and reads, compared with the bare log.',
+  description: 'TangoBK: ledger appends by 1 and 2 writers, and reads, compared with the raw log.',
   parameters: { writers: { quick: [1, 2], full: [1, 2] }, windows },
   rows({ writers: counts, windows: windowSizes }, report) {
     report.note(
-      'The limits are the same appends, with the same window, and random reads on the bare log. ' +
-        'The paper, with 18 nodes: more than 200,000 writes of 4 KB per second (Tango, section 6.3).',
+      'The limits are the rates of equivalent appends and random reads on the log without objects. ' +
+        'With 18 nodes, the Tango paper (section 6.3) reports over 200,000 writes of 4 KB per second.',
     );
     const entryBytes = LEDGER_ENTRY_BYTES;
     const appends = counts.flatMap((writers) =>

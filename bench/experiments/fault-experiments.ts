@@ -18,7 +18,7 @@ const ACTOR_THREADS = 4;
 /** The outages that the Tango paper reports for the sequencer, and the CORFU paper for a storage unit. */
 const PAPER_OUTAGE_NS = { sequencer: 10e6, unit: 30e6 } as const;
 
-/** A single trial with a few hundred kills. */
+/** A full run has a single trial per point, with a few hundred kills. */
 const TRIALS = {
   seconds: { quick: 0.5, full: 40 },
   repeats: { quick: 1, full: 1 },
@@ -31,7 +31,7 @@ interface Fault {
   readonly killEveryMs: number;
 }
 
-/** Returns one row per phase. `phases` maps the name of each result to the trial's histogram for it. */
+/** Returns one row per phase. `phases` maps each result name to the name of a histogram of the trial. */
 function phaseRows(
   { link, entries, killEveryMs }: Fault,
   kill: string,
@@ -47,11 +47,11 @@ function phaseRows(
 export const failover = pointsExperiment({
   name: 'failover',
   title: 'Sequencer failure and replacement under a light load',
-  description: 'The pause in appends and its phases, over a few hundred kills and replacements.',
+  description: 'The pause in appends and its phases, when the sequencer is killed or replaced.',
   parameters: { ...TRIALS, entries: { quick: 3000, full: 1_000_000 } },
   rows({ entries, killEveryMs }, report) {
     noteCoreContention(report, ACTOR_THREADS);
-    report.note('The limit is the 10 ms outage that the Tango paper reports.');
+    report.note('The limit for the gap is the 10 ms outage that the Tango paper reports.');
     return LINKS.flatMap((link) => {
       const fault = { link, entries, killEveryMs };
       const killed = { link, sequencer: 'killed', entries };
@@ -84,15 +84,15 @@ export const replaceUnit = pointsExperiment({
   description: 'The pause in appends and the time to restore the chain, over a few hundred kills.',
   parameters: {
     ...TRIALS,
-    // The trial is longer, because each spare copies all entries.
+    // Longer than in `failover`, because a spare must copy all entries after each kill.
     seconds: { quick: 0.5, full: 120 },
     entries: { quick: 2000, full: 100_000 },
   },
   rows({ entries, killEveryMs }, report) {
     noteCoreContention(report, ACTOR_THREADS);
     report.note(
-      'The limit is the 30 ms outage that the CORFU paper reports. Copying is timed from the ' +
-        'first copied entry; the housekeeper checks for entries to copy ten times per second.',
+      'The limit for the gap is the 30 ms outage that the CORFU paper reports. Copying is timed ' +
+        'from the first copied entry; the housekeeper checks for entries to copy ten times per second.',
     );
     return LINKS.flatMap((link) => {
       const parameters = { link, entries };

@@ -1,5 +1,6 @@
 /**
- * Experiments on the log itself: appends on both links, reads and playback. Most are compared with a limit.
+ * Experiments on the log itself: appends on both links, reads and playback. Most results have a limit,
+ * which is the speed of the underlying mailboxes or memory copies alone.
  * A "bare" mailbox carries records that no actor interprets (see mailboxes/bare-ring.ts).
  */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
@@ -30,7 +31,7 @@ interface AppendLimits {
   readonly copyBytesPerSecond: number;
 }
 
-/** Measures the limits of appends. `trips` is the number of mailbox round trips in each round. */
+/** Measures bare mailboxes and memcpy. `trips` is the number of mailbox round trips per timed round. */
 async function measureAppendLimits(
   windows: readonly number[],
   trips: number,
@@ -46,7 +47,7 @@ async function measureAppendLimits(
 
 const LIMIT_TRIPS = { quick: 1500, full: 600_000 } as const;
 
-/** Returns the rounds in which to measure a limit. A small `count` of operations indicates a quick run. */
+/** Returns how many rounds to run for a limit. Infers a quick run from a small `count` of operations. */
 function roundsOf(count: number): { readonly warmUp: number; readonly rounds: number } {
   return LIMIT_ROUNDS[count < 10_000 ? 'quick' : 'full'];
 }
@@ -100,8 +101,8 @@ export const appendThroughput = pointsExperiment({
     const limits = await measureAppendLimits(windows, limitTrips);
     noteCoreContention(report, 1 + Math.max(...clients));
     report.note(
-      'The limit of appends/s is one client making three round trips through bare mailboxes; ' +
-        'the limit of B/s is memcpy.',
+      'The limit for appends/s is the rate of one client that makes three round trips through ' +
+        'bare mailboxes per append. The limit for B/s is the speed of memcpy.',
     );
     return payloadBytes.flatMap((entryBytes) => {
       const base = { link: 'mailbox', entryBytes, clients: 1 } as const;
@@ -151,8 +152,8 @@ export const directAppendThroughput = pointsExperiment({
   async rows({ payloadBytes, window, clients, limitTrips }, report) {
     const limits = await measureAppendLimits([window], limitTrips);
     report.note(
-      'The limit of appends/s is three mailbox round trips, which the direct link does not make; ' +
-        'the limit of B/s is memcpy.',
+      'The limit for appends/s assumes three mailbox round trips per append. The direct link makes ' +
+        'none, so it can exceed that limit. The limit for B/s is the speed of memcpy.',
     );
     return payloadBytes.flatMap((entryBytes) => {
       const base = { link: 'direct', entryBytes, window, clients: 1 } as const;
@@ -185,7 +186,8 @@ export const appendLatency = pointsExperiment({
     report.add(latencyResult('three round trips, bare mailboxes', ring, {}));
     report.add(latencyResult('one round trip, postMessage', await measureMessages(messages), {}));
     report.note(
-      'The limit is the median of three round trips through bare mailboxes, best of three starts.',
+      'The limit is the median time for three consecutive round trips through bare mailboxes, ' +
+        'with the fastest of three worker threads.',
     );
     const row = (name: string, call: string, link: LinkKind, entryBytes: number): Row => ({
       name,
@@ -210,7 +212,7 @@ async function measureMessages(count: number): Promise<Histogram> {
   return await recordWarm(count, (histogram, times) => pingMessages(benchWorker, histogram, times));
 }
 
-/** The placements of the storage units, by the thread that serves them. */
+/** The knobs for each placement. The key says which threads serve the storage units. */
 const PLACEMENTS = {
   "the clients' own": { link: 'direct', actorThreads: 1 },
   'one thread': { link: 'mailbox', actorThreads: 1 },
@@ -248,7 +250,7 @@ export const coLocation = pointsExperiment({
   },
 });
 
-/** A read of a position that every replica has stored sends no message: it only accesses shared memory. */
+/** Once every replica has stored an entry, reading it only accesses shared memory and sends no message. */
 export const randomRead = pointsExperiment({
   name: 'random-read',
   title: 'Reads of random positions',
@@ -261,7 +263,7 @@ export const randomRead = pointsExperiment({
   },
   async rows({ payloadBytes, entries, copies }, report) {
     report.note(
-      'The limit is plain copies of the same size from random offsets to a fixed offset.',
+      'The limit is the rate of plain memory copies of the same size from random offsets.',
     );
     const rows: Row[] = [];
     for (const [i, pieceBytes] of payloadBytes.entries()) {
@@ -299,7 +301,7 @@ export const playback = pointsExperiment({
   async rows({ payloadBytes: entryBytes, entries, interleaved }, report) {
     const pieces = { pieceBytes: entryBytes, pieces: entries };
     const limit = await measurePieceCopies(pieces, roundsOf(entries));
-    report.note('The limit is plain copies of the same payloads, in order, to a fixed offset.');
+    report.note('The limit is the rate of plain memory copies of the same payloads, in order.');
     return [1, interleaved].flatMap((streams) =>
       PLAYED_BY.map(
         (by): Row => ({

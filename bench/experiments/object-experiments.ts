@@ -1,4 +1,4 @@
-/** Experiments in which one or more threads read and write an object, most compared with other stores. */
+/** Experiments in which threads read and write one object. Most compare tangolog with other stores. */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ const READS_PER_BURST = 64;
 
 const pointOn = (knobs: Knobs): PointSpec => ({ workload: 'objects', knobs });
 
-/** Returns the equivalent points for lmdb and SQLite, whose files the threads share. */
+/** Returns the equivalent points for lmdb and SQLite. `sqliteKnobs` overrides `knobs` for SQLite. */
 function filePeers(knobs: Knobs, sqliteKnobs: Knobs = {}): Record<string, PointSpec> {
   const { link: _link, ...shared } = knobs;
   return {
@@ -39,7 +39,9 @@ export const objectGet = pointsExperiment({
     writesAtOnce: { quick: 100, full: 100 },
   },
   async rows({ keys: keyCounts, gets, writesPerSecond, writesAtOnce }, report) {
-    report.note('The limit is Map.get with the same keys, preceded by two atomic loads.');
+    report.note(
+      'The limit is the rate of Map.get with the same keys, plus two atomic loads per call.',
+    );
     const rows: Row[] = [];
     for (const keys of keyCounts) {
       const limit = await measureCheckedGets(randomNumbers(gets, keys), keys);
@@ -84,7 +86,7 @@ export const objectSet = pointsExperiment({
   rows({ keys, links, setsPerTurn: burstSizes }) {
     return burstSizes.flatMap((setsPerTurn) => {
       const sets = { keys, writeRatio: 1, burst: setsPerTurn, call: 'promise' };
-      // Each burst ends with one get, which the factor `setFraction` excludes from the rate.
+      // In 'set, then get', each burst ends with one get. `factor` excludes that get from the rate.
       const setFraction = setsPerTurn / (setsPerTurn + 1);
       const thenGet = { ...sets, burst: setsPerTurn + 1, writeRatio: setFraction };
       return links.flatMap((link): Row[] => {
@@ -152,7 +154,7 @@ export const durableSet = pointsExperiment({
   },
   rows({ keys, underWay: windowSizes, syncs }, report) {
     report.note(
-      'The limit is the raw disk: a file that gets the same bytes and the same number of syncs.',
+      'The limit is the rate if each flush cost only a plain write of the same size and an fdatasync.',
     );
     const onDisk = { keys, writeRatio: 1, durability: 'disk' };
     const rows = windowSizes.flatMap((underWay) =>
@@ -205,7 +207,7 @@ function measureSyncRate(bytes: number, syncs: number): number {
   }
 }
 
-/** The result names, by the content of a log entry. */
+/** The second part of a result's name, by the contents of each log entry. */
 const ENTRY_NAMES = {
   change: 'one change an entry',
   'hundred-changes': 'a hundred changes an entry',
@@ -254,8 +256,8 @@ export const objectViews = pointsExperiment({
       const readerKnobs = { clients: views, writeRatio: 0, writesPerSecond: UNLIMITED_RATE };
       const writer = { ...pointOn({ ...sets, ...readerKnobs }), figure: 'writes_per_s' };
       return [
-        // `rate` paces the readers: at most one burst in the trial, or one burst per reader and
-        // millisecond.
+        // `rate` paces the readers. Idle readers make at most one burst in the whole trial, and active
+        // readers make one burst per millisecond each.
         { ...idleViews, ...writer, rate: 1 },
         { name: 'set, views read', ...base, ...writer, rate: 1000 * burst * views },
       ];
@@ -263,7 +265,7 @@ export const objectViews = pointsExperiment({
   },
 });
 
-/** The operations per second of each reader and of the writer when both are paced. */
+/** The target operations per second of each reader and of the writer in 'read by the clock'. */
 const PACED_RATE = 10_000;
 
 export const registerViews = pointsExperiment({
@@ -355,8 +357,9 @@ const CASES: Readonly<Record<string, ObjectCase>> = {
 
 export const objects = pointsExperiment({
   name: 'objects',
-  title: 'Every object type, compared with other stores',
-  description: 'Set, list, queue, sorted map, lock, counter, register; lmdb, SQLite, postMessage.',
+  title: 'Object types, compared with other stores',
+  description:
+    'Collections, locks, counters and registers, compared with lmdb, SQLite and postMessage.',
   parameters: {
     keys: { quick: 100, full: 10_000 },
     /** 0 selects blocking calls. A case that supports none of these windows uses its own first window. */
@@ -366,8 +369,8 @@ export const objects = pointsExperiment({
   },
   rows({ keys, windows }, report) {
     report.note(
-      'A range has ten entries. A queue element counts once, when it is taken. ' +
-        'Where other stores have 64 operations in flight, SQLite runs 64 in one transaction.',
+      'A range query reads ten entries. A queue element counts once, when it is removed. ' +
+        'With a window of 64, SQLite runs 64 operations in one transaction, because its calls block.',
     );
     return Object.entries(CASES).flatMap(([name, { object, knobs, windows: supported, row }]) => {
       const chosen = supported.filter((window) => windows.some((wanted) => wanted === window));

@@ -1,7 +1,8 @@
 /**
- * Builds an experiment from points of workloads. Each result row is one point, optionally with peer points.
- * The points are measured as in a sweep: every trial has its own process, and the points are interleaved.
- * The exception is a smoke test (see `SMOKE_SECONDS_LIMIT`).
+ * Builds an experiment from workload points (a point is one combination of a workload's knob values). Each
+ * row names a point and the metric to report for it. Rows that name the same point share its trials.
+ * As in a sweep, every trial has its own process, and the trials of different points are interleaved. The
+ * exception is a smoke test (see `SMOKE_SECONDS_LIMIT`).
  *
  *   rows ──▶ distinct points ──▶ trial, trial, trial … ──▶ one result per row
  */
@@ -17,6 +18,7 @@ import { runTrial } from '../sweep/trial-runner.ts';
 import { type Knobs, pointOf, type Workload } from '../workloads/workload.ts';
 import { workloads } from '../workloads/workloads.ts';
 
+/** A point to measure. */
 export interface PointSpec {
   readonly workload: string;
   /** The knobs that differ from their defaults. */
@@ -28,6 +30,7 @@ export interface PointSpec {
 /** The metrics of a trial, by name. */
 type Metrics = TrialResult['figures'];
 
+/** Describes one result of the experiment. */
 export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, PointSpec {
   /**
    * The metric to report, by its name in `TrialResult.figures`. Defaults to the rate or, if the unit is
@@ -39,8 +42,8 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Point
   /** The metric is multiplied by this factor. */
   readonly factor?: number;
   /**
-   * The limit: a value in the row's unit, a point that yields the value, or a function that computes the
-   * value from the median metrics.
+   * The reference value that the result is compared with: a number in the row's unit, another point to
+   * measure, or a function of the median metrics of this row's trials.
    */
   readonly limit?: number | PointSpec | ((figures: Metrics) => number | Promise<number>);
   /** Points whose value is reported for comparison. A peer that cannot run on this machine is omitted. */
@@ -63,12 +66,12 @@ export interface RowsPlan<P extends ExperimentParameters> extends Omit<Experimen
 }
 
 /**
- * An experiment with one repeat and shorter trials than this is only a smoke test. Its trials run in this
+ * A run is a smoke test if `repeats` is 1 and `seconds` is below this value. Its trials run in this
  * process, because starting a new process would take longer than a trial.
  */
 const SMOKE_SECONDS_LIMIT = 1;
 const SMOKE_WARM_UP_MS = 5;
-/** A smoke trial without a result is repeated for longer, up to this duration. */
+/** A smoke trial without a result is repeated with increasing durations, up to this maximum. */
 const SMOKE_RETRY_SECONDS_MAX = 10;
 const INTERRUPTS = ['SIGINT', 'SIGTERM'] as const;
 const SEED_LIMIT = 2 ** 32;
@@ -210,7 +213,7 @@ function usesPoint(row: Row, key: string): boolean {
   return [row, ...Object.values(row.peers ?? {})].some((point) => keyOf(point) === key);
 }
 
-/** Returns true if the trial ran long enough to yield the row's value, which may count rare events. */
+/** Returns true if the trial has a value for the row. A short trial may miss rare events. */
 function hasValue({ unit, figure, histogram = 'latency' }: Row, trial: TrialResult): boolean {
   if (figure === undefined) return histogram in trial.histograms;
   return unit === '%' || trial.figures[figure] > 0;

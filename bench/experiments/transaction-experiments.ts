@@ -20,6 +20,7 @@ function rowsOf(name: string, parameters: Row['parameters'], knobs: Knobs): Row[
   ];
 }
 
+/** The knobs for a transaction that increments one key. */
 const UPDATE = { reads: 0, writes: 0, updates: 1 };
 
 export const objectIncrement = pointsExperiment({
@@ -41,11 +42,14 @@ export const objectIncrement = pointsExperiment({
   },
 });
 
-/** The load of Tango, section 6.2. An aborted transaction is retried until it commits, and counts once. */
+/**
+ * The workload from section 6.2 of the Tango paper. An aborted transaction is retried until it commits, and
+ * counts once.
+ */
 export const objectTransactions = pointsExperiment({
   name: 'object-transactions',
   title: 'Transactions of three reads and three writes',
-  description: 'Transaction rate and abort percentage by the number of keys, uniform and zipf.',
+  description: 'Transaction rate and abort percentage by key count and key distribution.',
   parameters: {
     threads: { quick: [2], full: [1, 2] },
     keys: { quick: [10, 1000], full: [10, 1000, 100_000, 1_000_000, 10_000_000] },
@@ -81,13 +85,13 @@ export const objectThreads = pointsExperiment({
   parameters: { threads: { quick: [1, 2], full: [1, 2, 4, 8, 16] } },
   async rows({ threads }, report) {
     const cores = availableParallelism();
-    // Measure at least two threads, because they interfere with each other even on a single core.
+    // Skip thread counts above the number of cores, but always include two threads.
     const threadCounts = threads.filter((number) => number <= Math.max(2, cores));
     const coreToCoreNs = Math.round(await measureCoreToCore());
     const latency = { name: 'from one core to another', unit: 'ns', parameters: {} };
     report.add({ ...latency, value: coreToCoreNs });
     if (threadCounts.length < threads.length) {
-      report.note(`This machine has ${cores} cores, so higher thread counts were skipped.`);
+      report.note(`Thread counts above ${Math.max(2, cores)} were skipped: cores=${cores}.`);
     }
     return Object.entries(SHARING_MODES).flatMap(([name, objects]) => {
       const knobs = { ...UPDATE, keys: 1, objects };
@@ -107,7 +111,7 @@ export const objectThreads = pointsExperiment({
 /** Measures cold code, because short-lived processes and threads exit before V8 has optimized their code. */
 export const firstCalls = pointsExperiment({
   name: 'first-calls',
-  title: 'The first second',
+  title: 'Transactions with cold code',
   description: 'The first transactions of a new process or thread, compared with lmdb and SQLite.',
   parameters: {
     calls: { quick: [1000], full: [1000, 10_000, 100_000] },

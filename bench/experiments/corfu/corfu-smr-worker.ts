@@ -9,16 +9,16 @@ import { serveOrders } from '../../harness/order-thread.ts';
 
 export interface ReplicaData {
   readonly handle: TangoHandle;
-  /** Makes the commands of each replica different. */
+  /** Different for each replica, so that the replicas propose different commands. */
   readonly seed: number;
   readonly commandBytes: number;
   readonly commandsPerEntry: number;
 }
 
 export type ReplicaRequest =
-  /** Replicates for `ms`. The answer is the commands executed per second, including the final catch-up. */
+  /** Proposes and executes commands for `ms`. Returns the number of commands executed per second. */
   | { readonly operation: 'replicate'; readonly ms: number; readonly commandsPerSecond: number }
-  /** Executes all remaining commands. The answer is a digest of the state. */
+  /** Executes all remaining commands. Returns a digest of the state. */
   | { readonly operation: 'catch up' };
 
 const COMMAND_STREAM = 1;
@@ -26,7 +26,7 @@ const APPEND_OPTIONS = { streams: [COMMAND_STREAM] };
 const KEYS = 1000;
 /** The maximum number of entries to propose before executing commands again. */
 const BATCH_MAX = 16;
-/** The maximum number of proposals that are not yet awaited. */
+/** After this many appends, the replica waits for all of them to complete. */
 const PROPOSALS_MAX = 1000;
 const IDLE_MS = 1;
 

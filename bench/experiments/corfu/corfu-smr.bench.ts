@@ -1,11 +1,11 @@
 /**
- * Measures CORFU-SMR, the paper's replicated state machine: how many commands per second each replica
+ * Measures CORFU-SMR, a replicated state machine: how many commands per second each replica
  * executes, by the number of replicas (CORFU, NSDI 2012, figure 10). A replica is a copy of the state
  * machine here, not a storage unit.
  *
  *   replica ── 7 commands per entry, paced ──▶ log ──▶ every replica executes all commands
  *
- * In the paper, each replica proposes 7,000 commands per second of 512 + 64 bytes. With n replicas, each
+ * In the paper, each replica proposes 7,000 commands of 576 bytes per second. With n replicas, each
  * executes 7,000 × n commands per second up to n = 10, and about 70,000 beyond that, which is what one
  * client can play. The paper's replicas have their own machines; here they are threads that compete for
  * cores. After each round, the experiment checks that all replicas have the same state.
@@ -60,8 +60,8 @@ export const experiment: Experiment<typeof parameters> = {
     noteCoreContention(report, Math.max(...values.replicas));
     report.note(
       'Rates are per replica: the median, minimum and maximum over all replicas and rounds. ' +
-        'The limit is the total proposed rate. The paper: 7,000 per replica up to ten replicas, ' +
-        'then about 70,000 in total (CORFU, NSDI 2012, figure 10).',
+        'The limit is the total proposed rate. In the CORFU paper (figure 10), each of n replicas ' +
+        'executes 7,000 × n commands per second up to n = 10, and about 70,000 beyond that.',
     );
   },
 };

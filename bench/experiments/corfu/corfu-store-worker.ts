@@ -10,18 +10,18 @@ export interface CorfuStoreData {
   readonly handle: TangoHandle;
   readonly keys: number;
   readonly valueBytes: number;
-  /** Nonzero, and different for each thread. */
+  /** The seed for the random keys. It must be nonzero, and different for each thread. */
   readonly seed: number;
 }
 
-/** The answer is the number of calls that were made. */
+/** A request to run one operation repeatedly. The thread returns the number of calls, or 0 for `play`. */
 export interface CorfuStoreRequest extends CallsPlan {
   /** `preload` puts each key once. `play` catches up with the puts of other threads. */
   readonly operation: 'preload' | 'play' | 'multi-get' | 'multi-put';
   readonly keysPerCall: number;
 }
 
-/** The number of keys that are drawn in advance. The calls cycle through them. */
+/** The number of random keys that are generated in advance. The calls cycle through them. */
 const RANDOM_KEY_COUNT = 2 ** 16;
 
 async function open({ handle, keys, valueBytes, seed }: CorfuStoreData) {

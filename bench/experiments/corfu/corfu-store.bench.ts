@@ -4,9 +4,7 @@
  *   multi-get of k keys: k reads of the log          multi-put of k keys: k + 1 appends
  *
  * In the paper, the rate of gets falls as 1/k while the rate of log reads stays constant. Puts are limited
- * by commit records up to four keys, and by log appends beyond that. With 32 drives and 44 clients, its
- * plot shows 416,000 gets and 54,000 puts per second for one key, and 52,000 and 22,000 for eight keys.
- * Values are 4 KiB, as in the paper.
+ * by commit records up to four keys, and by log appends beyond that. Values are 4 KiB, as in the paper.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -68,9 +66,9 @@ export const experiment: Experiment<typeof parameters> = {
       await log.trimPrefix(log.tailSync());
     });
     report.note(
-      'The paper, 44 clients and 32 drives (CORFU, NSDI 2012, figure 9), in thousands per second: ' +
-        'multi-gets of 1 to 8 keys 416, 208, 139, 104, 84, 70, 60, 52; ' +
-        'multi-puts 54, 48, 42, 37.5, 32, 28, 24, 22.',
+      'With 44 clients and 32 drives, the CORFU paper (figure 9) reports these rates for 1 to 8 keys, ' +
+        'in thousands per second. Multi-gets: 416, 208, 139, 104, 84, 70, 60, 52. ' +
+        'Multi-puts: 54, 48, 42, 37.5, 32, 28, 24, 22.',
     );
   },
 };

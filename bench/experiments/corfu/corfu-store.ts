@@ -8,7 +8,7 @@ import type { Position, SharedLog, StreamCursor } from '../../../index.ts';
 /** The stream of the commit records. */
 const COMMIT_STREAM = 1;
 const COMMIT_OPTIONS = { streams: [COMMIT_STREAM] };
-/** A commit record is a sequence of two fields per key: the key, and the position of its value. */
+/** A commit record has two fields per key: the key, and the position of its value. */
 const FIELD_BYTES = Float64Array.BYTES_PER_ELEMENT;
 const BYTES_PER_KEY = 2 * FIELD_BYTES;
 
@@ -32,7 +32,7 @@ export class CorfuStore {
     return keys.map((key) => this.#value(key));
   }
 
-  /** Sets all keys atomically, with one append per key and one for the commit record. */
+  /** Atomically sets all keys to `value`, with one append per key and one for the commit record. */
   async multiPut(keys: readonly number[], value: Uint8Array): Promise<void> {
     const positions = await Promise.all(keys.map(() => this.#log.append(value)));
     const record = new DataView(new ArrayBuffer(keys.length * BYTES_PER_KEY));

@@ -1,12 +1,13 @@
 /**
- * A thread that joins a log, reports the duration of each step, and exits. Loading the package is one of
- * the timed steps, so the static imports from the package are only types.
+ * A thread that loads tangolog, attaches to a log, opens a map and reads a key. It reports the duration of
+ * each step and exits. Loading tangolog is timed, so this file must statically import only types from it.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { TangoHandle } from '../../../index.ts';
 
 export interface AttachingData {
   readonly handle: TangoHandle;
+  /** The name of the map to open. */
   readonly map: string;
 }
 

@@ -24,7 +24,7 @@ import {
 const PAYLOAD_BYTES = 64;
 const STREAMS = 64;
 /**
- * The housekeeper writes no checkpoints of the stream state if the last one appears to be at this position.
+ * Setting the position of the last stream-state checkpoint to this value prevents further checkpoints.
  */
 const UNREACHABLE_POSITION = 2 ** 48;
 
@@ -59,12 +59,13 @@ export const experiment: Experiment<typeof parameters> = {
       report.add(latencySpread('map from a checkpoint', fromCheckpoint, { keys: count }));
       report.add(latencySpread('store from disk', fromDisk, { keys: count }));
     }
-    report.note(`The files were in ${tmpdir()}.`);
+    report.note(`The stores on disk were created in ${tmpdir()}.`);
   },
 };
 
 /**
- * Times each replacement until the new sequencer serves. No thread dies, so the rebuild dominates the time.
+ * Replaces the sequencer `rounds` times, and resolves to the milliseconds until each new sequencer was
+ * ready. No thread dies, so rebuilding the stream state dominates the time.
  */
 async function timeSequencerReplacements(
   logBytes: number,
@@ -77,7 +78,7 @@ async function timeSequencerReplacements(
   const ids = Array.from({ length: STREAMS }, (_, stream) => stream + 1);
   const filled = fillLog(bench, PAYLOAD_BYTES, entries, ids);
   if (filled < entries)
-    throw new Error(`the entries do not fit the log: filled=${filled}, entries=${entries}`);
+    throw new Error(`the entries do not fit in the log: filled=${filled}, entries=${entries}`);
   await untilDecided(bench.client.memory);
   const times: number[] = [];
   for (let round = 0; round < rounds; round++) {

@@ -51,8 +51,8 @@ export const experiment: Experiment<typeof parameters> = {
       }
     }
     report.note(
-      'The paper: 2.7 ms for 4 drives to 5.2 ms for 32, and 25 ms more to write the projection to a file ' +
-        'share (CORFU, NSDI 2012, figure 8).',
+      'In the CORFU paper (figure 8), sealing takes 2.7 ms for 4 drives and 5.2 ms for 32. Writing the ' +
+        'projection to a file share takes another 25 ms.',
     );
   },
 };

@@ -1,15 +1,16 @@
-/** A thread of the `waits` experiment. Executes each order and answers with a wait time. */
+/** A thread of the `waits` experiment. Executes each request and returns how long it had to wait. */
 import { workerData } from 'node:worker_threads';
 import { attach, type Tango, type TangoHandle, type TangoMap } from '../../../index.ts';
 import { serveOrders } from '../../harness/order-thread.ts';
 
 /**
- * `ms` and the answer are in milliseconds. An order with an infinite `ms` runs until the thread is killed.
+ * A request to repeat one call for `ms`. If `ms` is infinite, the calls continue until the thread is
+ * killed. The result is in milliseconds.
  */
 export interface WaitRequest {
   /**
-   * `transact` and `transactSync` make transfers between accounts; the answer is the longest time between
-   * two commits. `setSync` and `set` only write; the answer is the duration of the first `get` afterwards.
+   * `transact` and `transactSync` make transfers between accounts; the result is the longest time between
+   * two commits. `setSync` and `set` only write; the result is the duration of the first `get` afterwards.
    */
   readonly by: 'transact' | 'transactSync' | 'setSync' | 'set';
   readonly ms: number;
@@ -66,6 +67,7 @@ class WaitTimer {
   }
 }
 
+/** Repeats `call` until the time `endMs`, and resolves to the longest duration in milliseconds. */
 async function longestCallUntil(endMs: number, call: () => Promise<unknown>): Promise<number> {
   let longestMs = 0;
   for (let lastMs = performance.now(); lastMs < endMs || longestMs === 0; ) {

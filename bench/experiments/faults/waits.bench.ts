@@ -1,6 +1,6 @@
 /**
- * Measures the longest waits: opening a log, joining it from a thread, the first read after many writes, a
- * blocking transaction during compaction, and a transaction while a thread dies.
+ * Measures the operations that can take unusually long: opening a log, attaching to it, the first read after
+ * many writes, a blocking transaction during compaction, and a transaction while a thread dies.
  *
  * In the last case, one surviving thread per core and one additional busy thread make transfers. The victim
  * is the busy thread, as shown here, or the thread of the sequencer or of a storage unit.
@@ -10,7 +10,7 @@
  *   main thread           kill │
  *
  * With more threads than cores, the operating system deschedules threads for tens of milliseconds, which
- * also causes gaps. As a control, the experiment measures equally many periods without a kill.
+ * also causes gaps. As a control, the experiment measures the same number of periods without a kill.
  */
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -37,7 +37,8 @@ const NANOSECONDS_PER_MS = 1e6;
 /** A generous deadline for recovery. If it expires, something hangs. */
 const RECOVERY_TIMEOUT_MS = 30_000;
 /**
- * One thread each for the sequencer and two storage units, and an idle one, so that a kill hits one actor.
+ * One thread each for the sequencer and two storage units, so that a kill affects only one actor, and one
+ * thread that starts idle.
  */
 const ACTOR_THREADS = 4;
 /**
@@ -48,7 +49,7 @@ const ATTACH_HEADROOM = 8;
 
 const parameters = {
   rounds: { quick: 1, full: 4 },
-  /** How long a thread writes before another thread joins or reads. */
+  /** How long a thread writes before another thread attaches or reads. */
   writingMs: { quick: 20, full: 1500 },
   /** The size of the log for blocking transactions. It is small, so that compaction runs often. */
   smallLogKib: { quick: 512, full: 8192 },
@@ -65,7 +66,8 @@ type Values = { readonly [Name in keyof typeof parameters]: number };
 export const experiment: Experiment<typeof parameters> = {
   name: 'waits',
   title: 'The longest waits',
-  description: 'The longest wait for opening, joining, a first read, a transaction and a failure.',
+  description:
+    'The longest waits in open(), attach(), reads and transactions, and after a failure.',
   parameters,
   async run(values, report) {
     await reportOpening(values, report);
@@ -77,7 +79,7 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-/** Builds a result from the median and the longest wait of the rounds. */
+/** Builds a result whose value is the median wait. The longest wait is in its details. */
 function waitResult(name: string, waitsMs: readonly number[], parameters = {}): Result {
   const { median, max } = spreadOf(waitsMs.map((ms) => ms * NANOSECONDS_PER_MS));
   const details = { longest: max, count: waitsMs.length };
@@ -146,7 +148,7 @@ async function reportBlocking(values: Values, report: Report): Promise<void> {
   await using tango = await open({ logBytes: smallLogKib * 1024 });
   const longest = await longestBlockingCalls(tango, values);
   report.add(waitResult('transactSync in a small log', longest, { logKib: smallLogKib }));
-  // Read AFTER the thread has closed, because its counts may not be published earlier.
+  // Read the statistics AFTER the thread has closed, because it may not publish its counts earlier.
   const { checkpoints } = tango.stats().all;
   report.note(`Checkpoints written in the small log: ${checkpoints}.`);
 }
@@ -217,10 +219,10 @@ class BusyThread implements AsyncDisposable {
     this.#tango = tango;
   }
 
-  /** Starts the thread if necessary and orders it to work for `ms`. Does not wait for the work to finish. */
+  /** Starts the thread if necessary, and has it make transfers for `ms`. Does not wait for them to finish. */
   async begin(ms: number): Promise<void> {
     this.#thread ??= await OrderThread.start(WORKER, this.#tango.handle);
-    // The answer is not needed, and the order is rejected if the thread is killed.
+    // Ignore the result, and the rejection that follows if the thread is killed.
     this.#thread.run({ by: 'transact', ms }).catch(() => {});
   }
 

@@ -24,7 +24,7 @@ function run({ buffer, ringWords, requestWords, answerWords }: RingTask, port: M
     }
     for (let word = 1; word < requestWords; word++) sum = (sum + words[index + word]) | 0;
     const answer = sender.claim(answerWords);
-    if (answer === NO_RECORD) throw new Error('the window does not fit the ring');
+    if (answer === NO_RECORD) throw new Error('the mailbox is full: the window is too large');
     for (let word = 1; word < answerWords; word++) words[answer + word] = sum;
     unpublished++;
   }

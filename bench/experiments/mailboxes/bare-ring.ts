@@ -64,7 +64,7 @@ export class BareRing implements AsyncDisposable {
     return new BareRing(worker, task);
   }
 
-  /** Makes `count` round trips with `window` in flight. Blocks by spinning. */
+  /** Makes `count` round trips with `window` in flight, and returns `count`. Blocks by spinning. */
   roundTrips(count: number, window: number): number {
     const receiver = this.#receiver;
     const sender = this.#sender;
@@ -96,13 +96,13 @@ export class BareRing implements AsyncDisposable {
   #send(): void {
     const { words } = this.#sender;
     const index = this.#sender.claim(this.#requestWords);
-    if (index === NO_RECORD) throw new Error('the window does not fit the ring');
+    if (index === NO_RECORD) throw new Error('the mailbox is full: the window is too large');
     const number = this.#number++ | 0;
     for (let word = 1; word < this.#requestWords; word++) words[index + word] = number;
   }
 }
 
-/** Approximately the sizes of a request and a reply that consist of a header only, which has 8 words. */
+/** Records of about the size of an actor message without a body (`MESSAGE_HEADER_WORDS` is 8). */
 export const HEADER_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
 
 /**
@@ -118,7 +118,7 @@ export async function ringRate(
   return (await measureRate(() => ring.roundTrips(perRound, window), rounds)).max;
 }
 
-/** The latency between two threads can differ fourfold from one thread start to the next. */
+/** The latency between two threads can differ fourfold from one new worker to the next. */
 const LATENCY_WORKERS = 3;
 
 /**

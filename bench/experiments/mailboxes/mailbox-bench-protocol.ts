@@ -17,7 +17,7 @@ const WORKER = new URL(
   `./mailbox-bench-worker${extname(fileURLToPath(import.meta.url))}`,
   import.meta.url,
 );
-/** A generous deadline for the other thread. If it expires, that thread has died. */
+/** A generous deadline for the other thread. If it expires, that thread is presumed dead. */
 export const TIMEOUT_MS = 10_000;
 const SPINS_PER_CLOCK_READ = 100_000;
 
@@ -44,6 +44,7 @@ export interface WorkerTask {
 export const RECORD_WORDS = 8;
 /** The index of the word that holds a record's kind. */
 export const KIND_WORD = 1;
+/** Marks the last record of a round, which is the only record that a sink answers. */
 export const RecordKind = { NOT_LAST: 0, LAST: 1 } as const;
 
 /** The postMessage equivalent of a record, with the same number of fields. */
@@ -112,7 +113,7 @@ export async function pingMessages(
   });
 }
 
-/** Spins until a record arrives and returns its index. Throws after ten seconds. */
+/** Spins until a record arrives and returns its index. Throws after `TIMEOUT_MS`. */
 export function spinForRecord(receiver: MailboxReceiver): number {
   return spinUntil(() => receiver.next());
 }

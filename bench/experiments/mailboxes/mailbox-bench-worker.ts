@@ -1,7 +1,7 @@
 /**
  * The worker of the mailbox experiments. As a sink, it consumes records and answers the last record of each
- * round with the number that it received. As an echo, it answers every record immediately. It runs until it
- * is terminated.
+ * round with the number of records received. As an echo, it answers every record immediately. It runs until
+ * it is terminated.
  */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { Baton } from '../../../shared-memory/baton.ts';

@@ -5,7 +5,7 @@
  *        ▲                                              │
  *        └───────── one answer per round ◀──────────────┘
  *
- * For comparison, it sends the same numbers as objects through postMessage, singly and in arrays.
+ * For comparison, it sends equivalent objects through postMessage, singly and in arrays.
  */
 import { once } from 'node:events';
 import type { Experiment, ParameterValues } from '../../harness/experiment.ts';
@@ -58,7 +58,7 @@ async function mailboxRate(values: Values, batch: number): Promise<Rate> {
   return await measureRate(() => sendRecords(sink, values.records, batch), values);
 }
 
-/** Sends `count` records and spins until the worker has received all of them. */
+/** Sends `count` records, spins until the worker has received all of them, and returns `count`. */
 function sendRecords(
   { words, sender, receiver }: BenchWorker,
   count: number,

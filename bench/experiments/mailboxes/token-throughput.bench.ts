@@ -1,5 +1,5 @@
 /**
- * Measures how many positions per second the sequencer grants to one client.
+ * Measures how many positions (tokens) per second the sequencer grants to one client.
  *
  *   main thread: client ── SEQUENCER_NEXT + stream ids ──▶ [ mailbox ] ──▶ actor thread: sequencer
  *        ▲                                                        │
@@ -38,7 +38,7 @@ export const experiment: Experiment<typeof parameters> = {
   name: 'token-throughput',
   title: 'Positions granted by the sequencer',
   description:
-    'Tokens for entries of 0, 1 and 4 streams on both links, compared with bare mailboxes.',
+    'Grants for entries in 0, 1 and 4 streams on both links, compared with bare mailboxes.',
   parameters,
   async run(values, report) {
     const { logMib, window, tokens } = values;
@@ -64,7 +64,9 @@ export const experiment: Experiment<typeof parameters> = {
         limit,
       });
     }
-    report.note('The limit is round trips of records of the same sizes through bare mailboxes.');
+    report.note(
+      'The limit is the round-trip rate of bare mailboxes with records of the same sizes.',
+    );
   },
 };
 
@@ -114,6 +116,7 @@ function fillRequest(request: Message, { map }: LogClient, streams: readonly num
 
 /** Maintains a window of token requests: each grant triggers the next request. */
 class TokenWindow implements RequestHandler {
+  /** The outcome of a rejected request, or `OK` if no request was rejected. */
   rejection: number = SlotOutcome.OK;
   readonly #client: LogClient;
   readonly #count: number;

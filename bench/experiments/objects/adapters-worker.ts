@@ -22,7 +22,7 @@ const BROWSERS = 16;
 const HOUR_MS = 3_600_000;
 const ROOT = new URL('../../../', import.meta.url).href;
 
-// Loaded with require(), because these are not dependencies of the published package.
+// These are development dependencies. adapters.bench.ts checks that they are installed.
 const require = createRequire(import.meta.url);
 const express: typeof import('express') = require('express');
 const { rateLimit }: typeof import('express-rate-limit') = require('express-rate-limit');
@@ -88,7 +88,7 @@ function samplesOf({ nodes }: Profiler.Profile): Samples {
   return samples;
 }
 
-/** Each message is a number of requests to make. The answer is the profile samples of those requests. */
+/** For each message, makes the given number of requests and posts the profile samples. */
 async function main(): Promise<void> {
   const port = await serve(await attach(workerData.handle), workerData.use);
   const profiler = new Session();

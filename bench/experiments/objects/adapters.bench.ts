@@ -1,6 +1,6 @@
 /**
  * Profiles Express servers under load to compare the time spent in tangolog's adapters with the time spent
- * in the middleware that uses them. Each request is rate-limited, changes its session, or both.
+ * in the middleware that uses them. Each request updates a rate limit, a session, or both.
  */
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
@@ -27,10 +27,10 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run({ uses, threads, requests }, report) {
     if (!PACKAGES.every(isInstalled))
-      return report.note(`This experiment needs ${PACKAGES.join(', ')}.`);
+      return report.note(`Nothing was measured: this experiment needs ${PACKAGES.join(', ')}.`);
     noteCoreContention(report, threads);
     report.note(
-      "The adapter's time includes the log, and the playback of each change in every thread.",
+      "The adapter's share includes appending each change and playing it in every thread.",
     );
     for (const use of uses) {
       for (const [phase, byThread] of (await profileServers(use, threads, requests)).entries()) {

@@ -1,7 +1,8 @@
 /**
- * Measures a log that is shared through an etcd on the local machine. Map sets are compared with plain etcd
- * transactions of the same size, sent one at a time as batches are. Then etcd members are killed, and the
- * pause is compared with the pause of a plain client that runs at the same time.
+ * Measures a log in an etcd cluster on the local machine. tangolog sends map sets to etcd in batches, one
+ * batch at a time, so their limit is derived from the rate of sequential etcd puts of the same size as a
+ * batch. Then etcd members are killed, and the pause in sets is compared with the pause that a plain etcd
+ * client sees at the same time.
  */
 import { open } from '../../../index.ts';
 import { EtcdClient } from '../../../runtime/cluster/etcd/etcd-client.ts';
@@ -26,7 +27,7 @@ const parameters = {
   ms: { quick: 100, full: 2000 },
   warmUp: { quick: 0, full: 3 },
   rounds: { quick: 1, full: 5 },
-  /** Each repetition kills every member once, and therefore the leader at least once. */
+  /** The number of rounds of kills. A round kills each member in turn, and therefore also the leader. */
   failures: { quick: 0, full: 5 },
 } as const;
 
@@ -44,7 +45,7 @@ export const experiment: Experiment<typeof parameters> = {
   async run(values, report) {
     if (ETCD_VERSION === undefined) {
       return report.note(
-        'Nothing was measured: etcd is not on the PATH, and TANGOLOG_ETCD names none.',
+        'Nothing was measured: etcd was not found. Add it to the PATH, or set TANGOLOG_ETCD.',
       );
     }
     const cluster = await EtcdCluster.start({ members: values.members, syncs: true });
@@ -53,7 +54,7 @@ export const experiment: Experiment<typeof parameters> = {
       for (const underWay of values.underWay)
         await measureSets(etcd, { ...values, underWay }, report);
       if (values.failures > 0) await measureGaps(cluster, etcd, values.failures, report);
-      report.note(`etcd ${ETCD_VERSION} with ${values.members} members, all on this machine.`);
+      report.note(`etcd ${ETCD_VERSION} ran on this machine: members=${values.members}.`);
     } finally {
       await cluster.stop();
     }
@@ -112,7 +113,10 @@ async function countBatches(client: EtcdClient, { prefix }: EtcdOptions): Promis
   return responses[0].range?.kvs[0]?.version ?? 0;
 }
 
-/** Measures the longest pause after each member is killed, and reports the worst, which is the leader's. */
+/**
+ * Kills each member in turn and measures the longest pause that follows. In each round, the member that
+ * causes the plain client's longest pause is assumed to be the leader, and only its pauses are reported.
+ */
 async function measureGaps(
   cluster: EtcdCluster,
   etcd: EtcdOptions,

@@ -1,4 +1,4 @@
-/** A thread that subscribes to a dashboard for the duration given in each order. */
+/** A thread that subscribes to a dashboard for the duration given in each request. */
 import { get, type IncomingMessage } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
 import { serveOrders } from '../../harness/order-thread.ts';

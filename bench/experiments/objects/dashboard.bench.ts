@@ -70,7 +70,7 @@ function describeCost(unwatched: readonly number[], watched: readonly number[]):
   const cost = `A viewer reduces the transaction rate by ${percentLost(ratio)}`;
   if (interval === undefined) return `${cost}, but there are too few rounds to be sure.`;
   const { low, high } = interval;
-  return `${cost}: with 95 % confidence from ${percentLost(high)} to ${percentLost(low)}.`;
+  return `${cost} (95 % confidence interval: ${percentLost(high)} to ${percentLost(low)}).`;
 }
 
 /** Resolves to a function that runs one round of transactions and resolves to their rate per second. */

@@ -13,8 +13,8 @@ export interface OpenerData {
 export const ELEMENTS_WORKER = new URL(import.meta.url);
 
 /**
- * `open` opens the object and is answered with the duration. `pause` is answered with the longest
- * event-loop pause during the last `open`. Both answers are in milliseconds.
+ * `open` opens the object and returns the duration. `pause` returns the longest event-loop pause during the
+ * last `open`. Both results are in milliseconds.
  */
 export type OpenerRequest = 'open' | 'pause';
 

@@ -18,7 +18,7 @@ import { RoundThreads } from '../../harness/round-threads.ts';
 import { KINDS, type Kind, load, type Timing, timed } from './elements.ts';
 import { ELEMENTS_WORKER, type OpenerData, type OpenerRequest } from './elements-worker.ts';
 
-/** Limits the total elements over all rounds of one size. Every size is measured at least once. */
+/** Large objects get fewer rounds (at least one), so that elements × rounds stays within this number. */
 const ELEMENTS_MAX = 1_000_000;
 
 const parameters = {
@@ -37,7 +37,7 @@ interface Measured {
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'elements',
-  title: 'Objects of many elements',
+  title: 'Large objects',
   description:
     'Loading, checkpointing and opening up to a million elements, with the longest pause.',
   parameters,

@@ -25,7 +25,7 @@ export type Kind = (typeof KINDS)[number];
 const BATCH_SIZE = 250;
 const NAME = 'elements';
 const RESOLUTION_MS = 1;
-/** The number of the monitor's ticks to wait for before and after the work. */
+/** How many sampling intervals of the event-loop monitor to wait before and after the work. */
 const SETTLE_TICKS = 5;
 
 /** An index in which 100 elements share each index value. */
@@ -94,7 +94,7 @@ async function mapOf(
   return tango.map(NAME, kind === 'indexed map' ? INDEXED : {});
 }
 
-/** Resolves when all elements are in the log. This thread's view may not have played them yet. */
+/** Fills an object. Resolves when all elements are in the log, possibly before the view has played them. */
 export async function load(tango: Tango, kind: Kind, elements: number): Promise<void> {
   const add = await adderOf(tango, kind);
   for (let from = 0; from < elements; from += BATCH_SIZE) {
@@ -104,7 +104,7 @@ export async function load(tango: Tango, kind: Kind, elements: number): Promise<
   }
 }
 
-/** Opens the object and resolves to its number of elements. */
+/** Opens the object and resolves to its number of elements. For 'ledgers', this adds one more ledger. */
 export async function openObject(tango: Tango, kind: Kind): Promise<number> {
   switch (kind) {
     case 'set':

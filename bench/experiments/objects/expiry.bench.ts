@@ -1,7 +1,7 @@
 /**
- * Measures many expiring entries and many delayed jobs, compared with a plain map with the same keys and
- * values. Reports memory use and the longest event-loop pause while they are added. Then it advances the
- * clock so that all are due at once, and measures sweeping the entries and processing the jobs.
+ * Measures the heap usage and the longest event-loop pause while many expiring map entries or delayed jobs
+ * are added. Maps are also measured without expiry, for comparison. The experiment then advances the clock
+ * so that everything is due at once, and measures deleting the entries and processing the jobs.
  */
 import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { setImmediate, setTimeout } from 'node:timers/promises';
@@ -30,7 +30,7 @@ type AnyMap = TangoMap | TangoSortedMap;
 export const experiment: Experiment<typeof parameters> = {
   name: 'expiry',
   title: 'Entries that expire',
-  description: 'Memory and pauses with a million deadlines or delayed jobs, also when all are due.',
+  description: 'Memory use and event-loop pauses with a million expiring entries or delayed jobs.',
   parameters,
   async run({ logMib, kinds, entries, jobsDone }, report) {
     for (const kind of kinds) {
@@ -45,7 +45,7 @@ export const experiment: Experiment<typeof parameters> = {
             labels,
             report,
           );
-        // Drop the object now, or it might be collected while the next one's memory is measured.
+        // Drop the object now, or it might be collected while the next case measures its memory.
         await tango.drop('m');
       }
     }
@@ -116,9 +116,9 @@ async function withClockAdvanced<T>(work: () => Promise<T>): Promise<T> {
 }
 
 /**
- * Resolves to the duration of `work` in milliseconds. Reports the longest interval between two calls of a
- * timer that is due every millisecond, the garbage collection time within that interval, and the longest
- * interval excluding garbage collection.
+ * Resolves to the duration of `work` in milliseconds. A pause is the time between two calls of a 1 ms
+ * interval timer. Reports the longest pause, the garbage collection time within that pause, and the longest
+ * pause after subtracting garbage collection time.
  */
 async function timeAndReportPauses(
   name: string,

@@ -10,9 +10,10 @@ export type TimedOperation = () => number | Promise<number>;
 
 export interface GrowthCase {
   readonly name: string;
-  /** The dimension that grows. It names the parameter that holds the small size. */
+  /** The quantity that grows. The experiment's parameter of the same name is its smaller value, N. */
   readonly dimension: Dimension;
   readonly options?: (size: number) => OpenOptions;
+  /** Fills the log for the given size, and resolves to the operation to time. */
   readonly prepare: (tango: Tango, size: number) => Promise<TimedOperation>;
 }
 
@@ -141,7 +142,7 @@ async function timeOpen(tango: Tango, name: string): Promise<number> {
   const map = await tango.map<number, number>(name);
   const isPresent = map.has(0);
   const ms = performance.now() - startMs;
-  if (!isPresent) throw new Error(`the map lacks its key: name=${name}`);
+  if (!isPresent) throw new Error(`key 0 is missing from the map: name=${name}`);
   return ms;
 }
 

@@ -36,7 +36,7 @@ interface Plan extends Rounds {
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'pool',
-  title: 'Tasks of a pool',
+  title: 'Thread pool tasks',
   description: 'Empty tasks and transactions on 1 and 2 threads, compared with bare piscina.',
   parameters,
   async run(values, report) {

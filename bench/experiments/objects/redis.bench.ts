@@ -37,7 +37,7 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run({ windows, roundMs: ms, ...rounds }, report) {
     const found = findRedis(['ioredis', 'bullmq']);
-    if ('missing' in found) report.note(`Redis is skipped: ${found.missing}.`);
+    if ('missing' in found) report.note(`Redis was skipped: ${found.missing}.`);
     for (const disk of [false, true]) {
       for (const window of windows) {
         using folder = new TrialFolder(tmpdir());
@@ -57,12 +57,12 @@ export const experiment: Experiment<typeof parameters> = {
       }
     }
     report.note(
-      'Every call is awaited. On disk, both stores sync before they acknowledge a write.',
+      'Every call is awaited. On disk, both stores flush a write before acknowledging it.',
     );
   },
 };
 
-/** Connects the caller that adds a job to the handler that runs it, so that the caller can await the run. */
+/** Returns `run`, a job handler, and `job`, which adds a job and resolves once the handler has run it. */
 function awaitableJobs(add: (n: number) => Promise<unknown>) {
   const waiting = new Map<number, () => void>();
   return {

@@ -1,4 +1,7 @@
-/** Takes one measurement of the experiment `size`. Its argument and each line of its output are JSON. */
+/**
+ * A program that takes one measurement of the experiment `size`. Its argument is `[SizeStore, SizeTask]` as
+ * JSON. It prints `SizeMetrics` as lines of JSON, and the last line is the result.
+ */
 import { writeSync } from 'node:fs';
 import { loadPeer } from '../../stores/peer-packages.ts';
 
@@ -15,8 +18,9 @@ export interface SizeStore {
  *
  *   change   makes `changes` sets on 100 keys, and reports the resident memory
  *   reopen   times opening an existing store and reading one key
- *   load     sets `records` distinct keys, and compares the overall speed with the `first` records
- *   loop     repeats one call for `ms`, and reports its rate
+ *   load     sets `records` distinct keys, and reports the rate and the slowdown since the `first` records
+ *   loop     repeats one call for `ms` to warm up and for `ms` again, and reports the rate of the second
+ *            period (`rate`) and the mean of both (`overall`)
  */
 export type SizeTask =
   | { readonly kind: 'change'; readonly changes: number }
@@ -54,7 +58,7 @@ const BATCH = 1000;
 
 /**
  * Loads the package and returns a function that opens the store, so that loading the package is not
- * measured. `flushes` applies only to lmdb.
+ * measured. `flushes` selects whether lmdb flushes its writes to disk, and is ignored for tangolog.
  */
 async function openerOf(store: SizeStore, flushes: boolean): Promise<() => Promise<OpenStore>> {
   const { build, ...options } = store;
@@ -178,7 +182,8 @@ async function measure(storeOptions: SizeStore, task: SizeTask): Promise<SizeMet
     if (task.kind === 'change') return await change(store, task.changes);
     if (task.kind === 'load') return await load(store, task);
     if (task.kind === 'loop') return await loop(store, task);
-    if (store.get(pathOf(0)) === undefined) throw new Error('the reopened store lacks a key');
+    if (store.get(pathOf(0)) === undefined)
+      throw new Error('a key is missing after reopening the store');
     return { ns: 1e6 * (performance.now() - startMs) };
   } finally {
     await store.close();

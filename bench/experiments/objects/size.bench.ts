@@ -1,7 +1,7 @@
 /**
  * Measures how memory use, reopening and loading depend on the size of a store and of its history. Each
- * measurement runs in a new process. If TANGOLOG_BASELINE names the folder of an earlier, built checkout,
- * that build is also measured, under the folder's name.
+ * measurement runs in a new process. The rates of single calls are measured too. If TANGOLOG_BASELINE is the
+ * path of another checkout that has been built, that build is reported as a peer, under its folder's name.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -18,7 +18,7 @@ import type { SizeMetrics, SizeStore, SizeTask } from './size-process.ts';
 
 const PROGRAM = fileURLToPath(new URL('./size-process.js', import.meta.url));
 const TANGOLOG = { name: 'tangolog', build: new URL('../../../index.js', import.meta.url).href };
-/** One change per key, which yields a store without history. */
+/** One change for each of the 100 keys, which yields a store without history. */
 const FEWEST_CHANGES = 100;
 
 const parameters = {
@@ -55,6 +55,7 @@ class Samples {
     this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), metrics]);
   }
 
+  /** Returns tangolog's median as `value`, and the medians of the other contenders as `peers`. */
   medians(metric: string): Pick<Result, 'value' | 'peers'> {
     const medians = [...this.#rounds].map(([name, rounds]) => [
       name,
@@ -87,7 +88,7 @@ function findContenders(report: Report): Contender[] {
     const index = resolve(baseline, 'dist', 'index.js');
     if (existsSync(index))
       contenders.push({ name: basename(resolve(baseline)), build: pathToFileURL(index).href });
-    else report.note(`TANGOLOG_BASELINE is skipped: ${index} does not exist.`);
+    else report.note(`TANGOLOG_BASELINE was ignored: ${index} does not exist.`);
   }
   if (isPeerInstalled('lmdb')) contenders.push({ name: 'lmdb' });
   return contenders;

@@ -28,19 +28,21 @@ const PHASES = ['requests, cold', 'requests, warm'];
 
 const parameters = {
   clients: { quick: [2], full: [1, 64] },
-  /** Visitors in the cold phase and in the warm phase. */
+  /** The number of visitors right after startup (cold), and the number that follow them (warm). */
   visitors: { quick: [2, 2], full: [500, 3000] },
   rounds: { quick: 1, full: 3 },
 } as const;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'service',
-  title: 'A whole HTTP service',
+  title: 'A complete HTTP service',
   description: 'The example service, cold and warm, compared with a better-sqlite3 version.',
   parameters,
   async run({ clients: counts, visitors, rounds }, report) {
     if (!existsSync(TANGOLOG_SERVICE))
-      return report.note('This experiment needs the examples of a checkout.');
+      return report.note(
+        'Nothing was measured: run this experiment from a checkout, which has examples/.',
+      );
     for (const clients of counts) {
       const [tangologRounds, sqliteRounds]: number[][][] = [[], []];
       for (let round = 0; round < rounds; round++) {
@@ -90,7 +92,7 @@ async function measure(program: string, clients: number, phases: readonly number
   }
 }
 
-/** Opens a connection that fails after `RESPONSE_MS_MAX` without traffic, which rejects `sendRequest`. */
+/** Opens a connection. `sendRequest` on it rejects if no response arrives within `RESPONSE_MS_MAX`. */
 function connectTo(port: number): Socket {
   const socket = connect(port, '127.0.0.1').setEncoding('utf8');
   return socket.setTimeout(RESPONSE_MS_MAX, () => {
@@ -115,6 +117,6 @@ async function visit(socket: Socket, visitor: number): Promise<void> {
 async function sendRequest(socket: Socket, request: string, token = ''): Promise<string> {
   socket.write(`${request} HTTP/1.1\r\nhost: localhost\r\nauthorization: ${token}\r\n\r\n`);
   const [response] = (await once(socket, 'data')) as [string];
-  if (!response.startsWith('HTTP/1.1 20')) throw new Error(`${request} has failed: ${response}`);
+  if (!response.startsWith('HTTP/1.1 20')) throw new Error(`${request} failed: ${response}`);
   return response.slice(response.indexOf('\r\n\r\n') + 4);
 }
