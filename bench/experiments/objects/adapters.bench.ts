@@ -1,13 +1,13 @@
 /**
  * Profiles Express servers under load to compare the time spent in tangolog's adapters with the time spent
- * in the middleware that uses them. Each request is rate-limited, changes its session, or both.
+ * in the middleware that uses them. Each request updates a rate limit, a session, or both.
  */
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { open } from '../../../index.ts';
 import { type Experiment, noteCoreContention } from '../../harness/experiment.ts';
-import type { Samples, Use } from './adapters-worker.ts';
+import type { Middleware, Samples } from './adapters-worker.ts';
 
 const WORKER = new URL('./adapters-worker.js', import.meta.url);
 const PACKAGES = ['express', 'express-rate-limit', 'express-session'];
@@ -27,13 +27,13 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run({ uses, threads, requests }, report) {
     if (!PACKAGES.every(isInstalled))
-      return report.note(`This experiment needs ${PACKAGES.join(', ')}.`);
+      return report.note(`Nothing was measured: this experiment needs ${PACKAGES.join(', ')}.`);
     noteCoreContention(report, threads);
     report.note(
-      "The adapter's time includes the log, and the playback of each change in every thread.",
+      "The adapter's share includes appending each change and playing it in every thread.",
     );
     for (const use of uses) {
-      for (const [phase, byThread] of (await profiles(use, threads, requests)).entries()) {
+      for (const [phase, byThread] of (await profileServers(use, threads, requests)).entries()) {
         const total = byThread.flatMap(Object.values).reduce((sum, count) => sum + count, 0);
         const percent = (category: keyof Samples): number =>
           (100 * byThread.reduce((sum, samples) => sum + samples[category], 0)) / total;
@@ -51,8 +51,8 @@ export const experiment: Experiment<typeof parameters> = {
 };
 
 /** Resolves to the samples of each phase, by thread. */
-async function profiles(
-  use: Use,
+async function profileServers(
+  use: Middleware,
   threads: number,
   phases: readonly number[],
 ): Promise<Samples[][]> {
