@@ -4,6 +4,7 @@ import { show } from '../../common/arguments.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 
+/** A point with its trials in run A and in run B. */
 export interface CommonPoint {
   readonly point: Point;
   readonly a: readonly RunTrial[];
@@ -81,6 +82,7 @@ export function checkComparable(a: RunFile, b: RunFile, anyMachine: boolean): vo
   );
 }
 
+/** Returns a phrase for each difference in hardware, such as `2 and 8 cores`. */
 export function machineDifferences({ machine: a }: RunFile, { machine: b }: RunFile): string[] {
   const differences: string[] = [];
   if (a.processor !== b.processor) {

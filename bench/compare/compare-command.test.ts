@@ -161,7 +161,7 @@ compare('assumes the default for a knob that one run lacks', async () => {
 const REJECTED: Readonly<Record<string, readonly [b: unknown, why: RegExp]>> = {
   'an unsupported format': [{ ...B, format: 2 }, /unsupported format: expected 1, found 2$/],
   'a truncated file': ['{"format":1,', /damaged/],
-  'a file without trials': [{ ...B, trials: 1 }, /its trials cannot be read$/],
+  'a file without trials': [{ ...B, trials: 1 }, /"trials" is missing or invalid$/],
   'a run that was interrupted before its first trial': [{ ...B, trials: [] }, /^B has no trial/],
   'a different duration': [{ ...B, seconds: 2 }, /^the trials lasted 1 s in A and 2 s in B/],
   'a different rate': [{ ...B, rate: 500 }, /no rate and B with rate 500/],

@@ -30,7 +30,7 @@ const WIDTH = 100;
 /** The number of spaces that `textTable` puts between columns. */
 const GAP = 3;
 const HEADS = ['figure', 'A', 'B', 'B/A, 95 % confidence', 'point'];
-/** If the core-to-core latencies differ by more than this factor, the machine or its load was different. */
+/** The command warns if the core-to-core latencies of the runs differ by more than this factor. */
 const CORE_TO_CORE_FACTOR = 2;
 
 export interface CompareOptions {
@@ -106,7 +106,7 @@ function comparedMetrics(trials: readonly RunTrial[]): string[] {
   return unique(names).filter((name) => COMPARED.test(name));
 }
 
-/** Returns only positive values, because a ratio to zero is undefined. */
+/** Returns the metric's value in each trial. Skips 0 and missing values, which have no logarithm. */
 function valuesOf(trials: readonly RunTrial[], metric: string): number[] {
   return trials.map(({ figures }) => figures[metric]).filter((value) => value > 0);
 }
@@ -130,7 +130,7 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
   if (isKnown && Math.max(factor, 1 / factor) > CORE_TO_CORE_FACTOR) {
     const message =
       'The core-to-core latency was more than twice as long in one run as in the other';
-    found.push(`${message}, which alone changes multi-threaded results.`);
+    found.push(`${message}, which is enough to change multi-threaded results.`);
   }
   const ofA = points.flatMap((point) => point.a);
   const ofB = points.flatMap((point) => point.b);
@@ -143,17 +143,17 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
     ...missingMetricWarnings('B', points, (point) => point.b),
   );
   if ([...ofA, ...ofB].some(isDisturbed)) {
-    found.push(
-      'Load from other processes during only one of the runs also shows up as a difference.',
-    );
+    found.push('Load from other processes can cause some of the differences below.');
   }
   return found.length === 0 ? [] : ['', ...found.flatMap((line) => linesOf(line, WIDTH))];
 }
 
+/** Returns true if other processes used a significant share of the CPU during the trial. */
 function isDisturbed({ otherLoad }: RunTrial): boolean {
   return otherLoad > SHARE_MIN;
 }
 
+/** Warns of CPU load and notes in one run's trials. `others` are the trials of the other run. */
 function trialWarnings(
   run: string,
   trials: readonly RunTrial[],
@@ -195,6 +195,7 @@ function countTrials(trials: readonly unknown[], run: string): string {
   return `${count(trials.length, 'trial')} of ${run}`;
 }
 
+/** Returns the knobs that all points share, the table, and a summary. */
 function comparisonLines(
   comparisons: readonly Comparison[],
   points: readonly CommonPoint[],
@@ -213,13 +214,14 @@ function comparisonLines(
   ).length;
   const withInterval = comparisons.filter(({ interval }) => interval !== undefined).length;
   const summary = [
-    `${withInterval} metrics compared, ${significant} differ. ` +
-      'By chance, 1 in 20 equal metrics appears to differ.',
+    `Significant differences: ${significant} of ${count(withInterval, 'metric')} tested.`,
+    'About 1 in 20 unchanged metrics appears to differ by chance.',
   ];
   if (withInterval < comparisons.length) {
     const withoutInterval = comparisons.length - withInterval;
     summary.push(
-      `${withoutInterval} have fewer than ${REPEATS_MIN} repeats, so their ratios may be noise.`,
+      `Not tested: ${count(withoutInterval, 'metric')} with fewer than ${REPEATS_MIN} repeats. ` +
+        'These ratios may be noise.',
     );
   }
   const fixedKnobs = showKnobs(points[0].point, (name) => !varying.includes(name));
@@ -265,7 +267,7 @@ function showRatio(one: Ratio): string {
     : `${formatRatio(ratio)} (${range})`;
 }
 
-/** Formats a ratio, usually with two decimals. It has fewer from 10 up, and more if it is near 0 or 1. */
+/** Formats a ratio with two decimals: fewer if it is 10 or more, and more if it is close to 0 or 1. */
 function formatRatio(ratio: number): string {
   if (ratio >= 100) return ratio.toFixed(0);
   if (ratio >= 10) return ratio.toFixed(1);

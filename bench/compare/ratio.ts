@@ -1,5 +1,5 @@
 /**
- * Estimates the ratio B/A and its confidence interval of one metric, from a few repeats in runs A and B.
+ * Estimates one metric's ratio B/A, with a confidence interval, from a few repeats in runs A and B.
  *
  * The method is Welch's t-test on the logarithms, because noise is multiplicative and one run may be
  * noisier than the other.
@@ -11,8 +11,8 @@ export const REPEATS_MIN = 3;
 /** The 97.5 % quantile of the standard normal distribution. */
 const NORMAL = 1.959964;
 /**
- * The minimum standard deviation, as a fraction of the value. Histograms have three significant digits, so
- * repeats with identical values may really differ by this much.
+ * The smallest standard deviation that is assumed, as a fraction of the value. Histograms have three
+ * significant digits, so repeats that report identical values may really differ by this much.
  */
 const DEVIATION_MIN = 0.001;
 
@@ -20,12 +20,13 @@ export interface Ratio {
   /** The geometric means of the repeats in A and in B. */
   readonly a: number;
   readonly b: number;
+  /** `b / a`. */
   readonly ratio: number;
-  /** The 95 % confidence interval. Undefined if a run has fewer than REPEATS_MIN repeats. */
+  /** The 95 % confidence interval of `ratio`. Undefined if a run has fewer than REPEATS_MIN repeats. */
   readonly interval?: { readonly low: number; readonly high: number };
 }
 
-/** Each run must have at least one value, and all values must be positive. */
+/** Compares the values of a metric in two runs. Each run needs at least one, and all must be positive. */
 export function ratioOf(a: readonly number[], b: readonly number[]): Ratio {
   const [ofA, ofB] = [a, b].map((values) => values.map(Math.log));
   const [meanA, meanB] = [meanOf(ofA), meanOf(ofB)];

@@ -7,6 +7,7 @@ import { loadWorkloads } from '../sweep/load-workloads.ts';
 import { RUN_FORMAT, type RunFile } from '../sweep/run-file.ts';
 import { pointOf } from '../workloads/workload.ts';
 
+/** Rejects with a UsageError if the file is missing, unreadable, damaged or in another format. */
 export async function readRun(folder: string): Promise<RunFile> {
   const path = join(folder, 'run.json');
   let text: string;
@@ -14,8 +15,11 @@ export async function readRun(folder: string): Promise<RunFile> {
     text = await readFile(path, 'utf8');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const reason = code === 'ENOENT' || code === 'ENOTDIR' ? 'it has no run.json' : `${code}`;
-    throw new UsageError(`${show(folder)} is not the folder of a sweep: ${reason}`);
+    const message =
+      code === 'ENOENT' || code === 'ENOTDIR'
+        ? `${show(folder)} is not the folder of a sweep: it has no run.json`
+        : `${path} cannot be read: ${code}`;
+    throw new UsageError(message);
   }
   const run = parse(text);
   if (!isObject(run)) throw new UsageError(`${path} is damaged: it is not a JSON object`);
@@ -52,16 +56,18 @@ function parse(text: string): unknown {
 function describeMissingField(run: Readonly<Record<string, unknown>>): string | undefined {
   const { machine, seconds, coreToCoreNs, points, trials } = run;
   if (!isObject(machine) || typeof machine.processor !== 'string' || !isNumber(machine.cores)) {
-    return 'its machine is missing';
+    return 'the field "machine" is missing or invalid';
   }
   if (!isNumber(seconds) || !isNumber(coreToCoreNs))
-    return 'seconds or coreToCoreNs is not a number';
+    return 'the field "seconds" or "coreToCoreNs" is not a number';
   const isPoint = (one: unknown): boolean =>
     isObject(one) && typeof one.workload === 'string' && isObject(one.knobs);
-  if (!Array.isArray(points) || !points.every(isPoint)) return 'its points cannot be read';
+  if (!Array.isArray(points) || !points.every(isPoint))
+    return 'the field "points" is missing or invalid';
   const isTrial = (one: unknown): boolean =>
     isObject(one) && isObject(one.figures) && points[one.point as number] !== undefined;
-  if (!Array.isArray(trials) || !trials.every(isTrial)) return 'its trials cannot be read';
+  if (!Array.isArray(trials) || !trials.every(isTrial))
+    return 'the field "trials" is missing or invalid';
   return undefined;
 }
 

@@ -5,10 +5,10 @@ import type { Knobs, PaperExperiment } from './paper-experiment.ts';
 const ENTRY = { entryBytes: 4096, replicas: 2 };
 const LINKS = ['direct', 'mailbox'] as const;
 
-/** The axes of the CORFU-Store results, which vary the number of keys per call. */
+/** The axes of the CORFU-Store results: the rate by the number of keys per call. */
 const BY_KEYS = { x: 'keys', y: 'rate_per_s', parameter: 'keysPerCall' };
 
-/** One operation at a time, over each link. */
+/** One operation at a time, on the direct link and on the mailbox link. */
 const singleOperations: readonly Knobs[] = LINKS.flatMap((link) => [
   { workload: 'append', knobs: { ...ENTRY, window: 1, link } },
   { workload: 'read', knobs: { ...ENTRY, entries: 10_000, link } },
@@ -19,8 +19,9 @@ export const corfuExperiments: readonly PaperExperiment[] = [
   {
     name: 'C1',
     title: 'Latency of reads, appends and fills',
-    paper: 'Servers over TCP and UDP, with flash and with RAM, and an FPGA with its own flash.',
-    here: 'One thread reads, appends and fills through shared memory. The model covers the two TCP servers.',
+    paper:
+      'Four kinds of storage unit: a server (TCP and flash, TCP and RAM, UDP and RAM), and an FPGA.',
+    here: 'One thread reads, appends and fills through shared memory. The model covers only the TCP server.',
     sweep: singleOperations,
     model: models.latencies,
   },
@@ -28,13 +29,13 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     name: 'C2',
     title: 'Distribution of latencies',
     paper:
-      'Histograms of reads, appends and fills on a server and on an FPGA. All of them are narrow.',
-    here: 'Histograms of the reads, appends and fills of one thread through shared memory.',
+      'Latency histograms of reads, appends and fills on a server and on an FPGA. Latencies vary little.',
+    here: 'Latency histograms of one thread that reads, appends and fills through shared memory.',
     sweep: singleOperations,
   },
   {
     name: 'C3',
-    title: 'Throughput by storage units',
+    title: 'Throughput by number of storage units',
     paper: 'Reads and appends of 44 client processes, with 4 to 32 drives.',
     here: 'All units share the memory of one machine, so adding units does not add throughput.',
     sweep: [4, 8, 16, 32].flatMap((units) => [
@@ -47,10 +48,10 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     name: 'C4',
     title: 'A storage unit fails under load',
     paper:
-      'A reader and an appender run for 35 s. A drive fails at 25 s, and the clients wait for 1 s.',
+      'A reader and an appender run for 35 s. A drive fails at 25 s, and is replaced after a 1 s timeout.',
     here:
       "The sweep kills a unit's thread every 100 ms while two threads append. A second run has one " +
-      'appender and one reader. Other threads detect a failure immediately.',
+      'appender and one reader. A failure is detected immediately, without a timeout.',
     sweep: [{ workload: 'failover', knobs: { kill: 'unit', clients: 2, killEveryMs: 100 } }],
     experiments: ['unit-failure'],
   },
@@ -70,9 +71,9 @@ export const corfuExperiments: readonly PaperExperiment[] = [
   },
   {
     name: 'C6',
-    title: 'Duration of a seal by storage units',
+    title: 'Duration of a seal by number of storage units',
     paper: '4 to 32 drives are sealed in parallel.',
-    here: 'A seal is a word in shared memory. A thread writes it or asks another thread to write it.',
+    here: 'Sealing a unit writes one word of shared memory, either directly or on receipt of a message.',
     experiments: ['seal'],
     compared: [{ names: ['seal'], x: 'units', y: 'latency_us', parameter: 'units' }],
     model: models.seals,
@@ -80,8 +81,8 @@ export const corfuExperiments: readonly PaperExperiment[] = [
   {
     name: 'C7',
     title: 'CORFU-Store: multi-gets',
-    paper: 'Gets of 1 to 8 keys. Log reads are the bottleneck, so k keys take k times as long.',
-    here: 'The same store on threads of one machine.',
+    paper: 'Gets of 1 to 8 keys. Log reads are the bottleneck, so the rate falls as 1/keys.',
+    here: 'CORFU-Store runs on the threads of one machine.',
     experiments: ['corfu-store'],
     compared: [{ names: ['multi-get', 'multi-get, reads'], ...BY_KEYS }],
     model: models.multiGets,
@@ -90,8 +91,9 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     name: 'C8',
     title: 'CORFU-Store: multi-puts',
     paper:
-      'Puts of 1 to 8 keys, with one append per key and one to commit. The map service limits small puts.',
-    here: 'The same store on threads of one machine.',
+      'Puts of 1 to 8 keys, with one append per key and one to commit. With few keys, the bottleneck is ' +
+      'the service that maps keys to log positions.',
+    here: 'CORFU-Store runs on the threads of one machine.',
     experiments: ['corfu-store'],
     compared: [{ names: ['multi-put', 'multi-put, appends'], ...BY_KEYS }],
     model: models.multiPuts,
@@ -100,7 +102,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     name: 'C9',
     title: 'CORFU-SMR: replicas that execute all commands',
     paper:
-      'Each of 1 to 14 replicas proposes 7,000 commands per second. One replica can play 70,000.',
+      'Each of 1 to 14 replicas proposes 7,000 commands per second. A replica can execute up to 70,000.',
     here: 'Replicas are threads, which compete for the cores.',
     experiments: ['corfu-smr'],
     compared: [{ names: ['executed'], x: 'replicas', y: 'rate_per_s', parameter: 'replicas' }],
@@ -112,7 +114,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     paper:
       'Tokens per second, multi-gets and multi-puts of 10 keys, recovery from a hole and from a lost ' +
       'drive, flash wear, and power.',
-    here: 'Tokens, multi-gets, multi-puts and a lost unit are measured. A hole is only modelled.',
+    here: 'Tokens, multi-gets, multi-puts and unit recovery are measured. Hole recovery is only modelled.',
     experiments: ['token-throughput', 'corfu-store', 'replace-unit'],
     compared: [
       { names: ['tokens'], x: 'sequencers', y: 'rate_per_s' },

@@ -13,12 +13,12 @@ const RAM = { ...CORFU, flashReadUs: 0, flashWriteUs: 0 };
 
 const IDLE_LOG_NOTE = 'One operation on an otherwise idle log.';
 const FULL_LOAD_NOTE =
-  `${CLIENTS} client processes have ${IN_FLIGHT} operations in flight each. Reads are spread at ` +
-  'random.';
+  `${CLIENTS} client processes have ${IN_FLIGHT} operations in flight each. ` +
+  'Reads choose positions at random.';
 
 export const seals: Model = {
   parameters: CORFU,
-  load: 'A client sends a seal to all units at once, and waits for their answers.',
+  load: 'A client sends a seal to all units at once, and waits for their replies.',
   series: [{ series: 'seal', at: (units) => sealLatency(units, CORFU) }],
 };
 
@@ -27,6 +27,7 @@ export const latencies: Model = {
   load: IDLE_LOG_NOTE,
   series: (['read', 'append', 'fill'] as const).map((operation) => ({
     series: operation,
+    // The paper's configurations 1 (flash) and 2 (RAM).
     xs: [1, 2],
     at: (configuration: number) => latencyOf(operation, configuration === 1 ? CORFU : RAM),
   })),
@@ -53,6 +54,7 @@ export const multiPuts: Model = {
   series: [{ series: 'multi-put', at: (keys) => multiPutRate(FULL_CLUSTER, keys, CORFU) }],
 };
 
+/** Returns the commands that each replica executes per second. */
 const commands = (replicas: number): number =>
   commandRate({ units: FULL_CLUSTER.units, replicas, proposedPerS: 7_000, perEntry: 7 }, CORFU);
 

@@ -63,7 +63,7 @@ const throughput: readonly PaperSeries[] = [
 
 /**
  * A unit fails at 25 s, and the clients wait for 1 s before they replace it. Nothing is appended during
- * that second. The dip in the reader's rate is too short to have a visible width.
+ * that second. The reader's rate dips only for an instant, so it has three points at 25 s.
  */
 const reconfiguration: readonly PaperSeries[] = [
   readOff(
@@ -129,7 +129,7 @@ const applications: readonly PaperSeries[] = [
 ];
 
 const statedInText: readonly PaperSeries[] = [
-  // The two papers state different rates.
+  // The papers of 2012 and 2013 state different rates.
   stated(seriesOf('C10', 'tokens, 2012', 'sequencers', 'rate_per_s'), [1], [200_000]),
   stated(seriesOf('C10', 'tokens, 2013', 'sequencers', 'rate_per_s'), [1], [500_000]),
   stated(seriesOf('C10', 'multi-get', 'keys', 'rate_per_s'), [10], [40_000]),

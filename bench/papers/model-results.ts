@@ -10,13 +10,13 @@ import { type PaperSeries, paperValues } from './paper-values.ts';
 /** One point of a modelled curve, with the paper's y value (`paper`) and the model's y value (`model`). */
 export interface ModelResult {
   readonly series: string;
-  /** An axis name from paper-values.ts, which ends with the unit. */
+  /** `xName` and `yName` are axis names, as described in paper-series.ts. */
   readonly xName: string;
   readonly x: number;
   readonly yName: string;
   /** Undefined if the paper has no such curve. */
   readonly paper: number | undefined;
-  /** True if a model parameter was calibrated from this point, so that agreement here proves nothing. */
+  /** True if a model parameter was calibrated from this point, which is therefore not a prediction. */
   readonly isGiven: boolean;
   readonly model: number;
 }
@@ -70,14 +70,18 @@ export async function computeModel(
 
 function seriesOf(experiment: string, series: string): PaperSeries {
   const found = paperValues.find((one) => one.experiment === experiment && one.series === series);
-  if (found === undefined) throw new Error(`${experiment} has no series ${series}`);
+  if (found === undefined)
+    throw new Error(`the paper has no such series: experiment=${experiment}, series=${series}`);
   return found;
 }
 
 /** Returns the paper's value at `x`, or the midpoint if the paper gives a range. */
 function valueAt({ experiment, series, points }: PaperSeries, x: number): number {
   const ys = points.filter(([px]) => px === x).map(([, y]) => y);
-  if (ys.length === 0) throw new Error(`${experiment}, ${series}, has no point at ${x}`);
+  if (ys.length === 0)
+    throw new Error(
+      `the paper has no such point: experiment=${experiment}, series=${series}, x=${x}`,
+    );
   return ys.reduce((sum, y) => sum + y, 0) / ys.length;
 }
 
@@ -96,6 +100,7 @@ export function modelTable(results: readonly ModelResult[]): string {
   );
 }
 
+/** Returns the cell of the column `model/paper`: the ratio, or whether a bound is met. */
 function agreementOf(result: ModelResult): string {
   const { paper, model, isGiven } = result;
   if (paper === undefined) return '';
@@ -131,11 +136,12 @@ function show(value: number, name: string): string {
 
 /**
  * Summarizes the fit of the model, curve by curve. The worst point is the point whose ratio is furthest
- * from 1 in either direction. Bounds have no ratio, and calibration points are excluded.
+ * from 1 in either direction. Calibration points are excluded. If the paper gives only a bound, such as
+ * "less than 1 ms", the summary says whether the model meets it.
  */
 export function describeFit(results: readonly ModelResult[]): string {
   const all = results.filter(({ paper }) => paper !== undefined);
-  if (all.length === 0) return 'The paper has no values to compare these with.';
+  if (all.length === 0) return 'The paper has no values to compare with these results.';
   const given = all.filter(({ isGiven }) => isGiven).length;
   const boundsMet = all.flatMap((result) => (result.isGiven ? [] : (meetsBound(result) ?? [])));
   const others = all.filter((result) => meetsBound(result) === undefined);
@@ -143,14 +149,16 @@ export function describeFit(results: readonly ModelResult[]): string {
   const rows = [...curves].flatMap((curve) => fitRow(curve, others));
   const lines: string[] = [];
   if (rows.length > 0) {
-    lines.push(textTable(['model/paper', 'median', 'worst', 'worst at', 'of'], rows));
+    lines.push(textTable(['series', 'median model/paper', 'worst', 'worst at', 'based on'], rows));
   }
   if (boundsMet.length > 0) {
     const within = boundsMet.filter((isMet) => isMet).length;
     lines.push(`The model meets ${within} of the paper's ${boundsMet.length} bounds.`);
   }
   if (given > 0)
-    lines.push(`Parameters are calibrated from ${formatPointCount(given)}, marked as given.`);
+    lines.push(
+      `Parameters are calibrated from ${formatPointCount(given)}, which are marked "given".`,
+    );
   return lines.join('\n');
 }
 
@@ -163,6 +171,7 @@ export function ratiosOf(results: readonly ModelResult[]): number[] {
   });
 }
 
+/** Returns the curve's row for `describeFit`, or no row if the curve has only calibration points. */
 function fitRow(curve: string, results: readonly ModelResult[]): string[][] {
   const points = results
     .filter(({ series, isGiven }) => series === curve && !isGiven)

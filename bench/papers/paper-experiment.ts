@@ -11,7 +11,7 @@ export interface PaperExperiment {
   readonly here: string;
   /** The points of a sweep. Knobs that are not listed have their default values. */
   readonly sweep?: readonly Knobs[];
-  /** The names of the ordinary experiments (bench/experiments) to run as part of this one. */
+  /** The names of the ordinary experiments (bench/experiments) to run after the sweep. */
   readonly experiments?: readonly string[];
   /** The results of `experiments` that have a counterpart in the paper or the model. */
   readonly compared?: readonly ComparedResults[];
@@ -24,10 +24,10 @@ export interface PaperExperiment {
 export interface ComparedResults {
   /** Result names, such as `multi-get`. */
   readonly names: readonly string[];
-  /** The axes of the plot, named as in paper-values.ts. */
+  /** The axes of the plot, named as described in paper-series.ts. */
   readonly x: string;
   readonly y: string;
-  /** The result parameter that supplies x. Undefined if the results have no such parameter. */
+  /** The name of the entry in `Result.parameters` that is plotted as x. Undefined if there is none. */
   readonly parameter?: string;
 }
 
@@ -48,7 +48,7 @@ export interface Model {
 export type ModelSeries = PaperCurve | OwnCurve;
 
 interface PaperCurve {
-  /** The name of the series in paper-values.ts. */
+  /** The name of the series in corfu-values.ts or tango-values.ts. */
   readonly series: string;
   /** Distinguishes several modelled curves for the same series. */
   readonly variant?: string;
@@ -61,10 +61,11 @@ interface PaperCurve {
 /** A curve that the paper does not have. Its `series` is only a label. */
 interface OwnCurve extends PaperCurve {
   readonly xs: readonly number[];
-  /** The names of the axes, in the style of paper-values.ts. */
+  /** The names of the axes, as described in paper-series.ts. */
   readonly own: { readonly x: string; readonly y: string };
 }
 
+/** A row of the table of constants: a description, the paper's value, and tangolog's value. */
 export interface Constant {
   readonly what: string;
   readonly paper: string;

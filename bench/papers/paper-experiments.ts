@@ -17,6 +17,6 @@ export function paperExperiment(name: string): PaperExperiment {
   const found = paperExperiments.find((one) => one.name === wanted);
   if (found !== undefined) return found;
   throw new UsageError(
-    `the experiments of the papers are C1 to C10 and T1 to T14: experiment=${show(name)}`,
+    `unknown experiment, expected one of C1 to C10 and T1 to T14: experiment=${show(name)}`,
   );
 }

@@ -11,8 +11,9 @@ export interface PaperSeries {
    */
   readonly x: string;
   readonly y: string;
+  /** A description of the paper's hardware. */
   readonly setup: string;
-  /** True if the values were read from a plot and are approximate. Otherwise the paper's text states them. */
+  /** True if the values were estimated from a plot, and false if the paper's text states them. */
   readonly isReadOff: boolean;
   /** Sorted by x. Points with the same x mark the ends of a range or a sudden change. */
   readonly points: readonly (readonly [x: number, y: number])[];

@@ -1,6 +1,6 @@
 /**
- * `tangolog bench T5` runs a paper's experiment, as far as one machine allows. Modelled values have their
- * own table and file, and are never mixed with measured values:
+ * `tangolog bench T5` runs a paper's experiment. It measures what one machine can run, and models the
+ * paper's cluster. Modelled values have their own table and file, and are never mixed with measured values:
  *
  *   the model ─▶ table, model.csv ──────────────┐
  *   a sweep ─▶ table, results.csv ──────────────┼▶ report.html, in separate plots
@@ -34,7 +34,7 @@ import type { Constant, Knobs, Model, PaperExperiment } from './paper-experiment
 import { paperExperiment } from './paper-experiments.ts';
 
 export interface PaperOptions {
-  /** The duration of each trial. */
+  /** The duration of each trial. Like `repeats` and `seed`, it is allowed only if there is a sweep. */
   readonly seconds?: number;
   /** Trials per point. */
   readonly repeats?: number;
@@ -42,7 +42,7 @@ export interface PaperOptions {
   readonly seed?: number;
   /** The folder for all results. It must be new or empty. */
   readonly out?: string;
-  /** Run a smoke test. The results are not meaningful. */
+  /** Run a smoke test with short trials and few points. The measured results are not meaningful. */
   readonly quick?: boolean;
   /** The command line, without the program name. */
   readonly command?: readonly string[];
@@ -103,6 +103,7 @@ interface Experiments {
   readonly results: readonly ExperimentResults[];
 }
 
+/** Runs and prints the ordinary experiments. Their results are returned only with `out`, for the report. */
 async function runExperiments(
   { experiments = [] }: PaperExperiment,
   { out, quick = false }: PaperOptions,
@@ -178,7 +179,7 @@ async function showModel(
   progress[Symbol.dispose]();
   print(
     [
-      "\nModelled: the log's protocol runs in virtual time on machines like the paper's. Not measured.",
+      "\nModelled: the log's protocol runs on a simulation of the paper's machines. Not measured.",
       model.load,
       '',
       modelTable(results),

@@ -9,6 +9,7 @@ import * as models from './tango-models.ts';
 
 /** The number of backpointers per stream, called K in the paper. */
 const BACKPOINTERS = 4;
+/** The paper states the size of the sequencer's state for a million streams. */
 const MILLION = 1 << 20;
 const WINDOWS = [8, 16, 32, 64, 128, 256];
 const SHARE_PERCENTS = [0, 1, 2, 4, 8, 16, 32, 64, 100];
@@ -21,7 +22,7 @@ const transactions = (knobs: Readonly<Record<string, KnobValue>>): Knobs => ({
 export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T1',
-    title: 'The sequencer by clients',
+    title: 'Sequencer throughput by number of clients',
     paper: '1 to 38 client machines request tokens, one token per request.',
     here: 'One thread requests tokens, by message and through shared memory.',
     experiments: ['token-throughput'],
@@ -71,7 +72,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T5',
     title: 'Transactions on one fully replicated map',
-    paper: '2 to 8 clients, 10 to 10 million keys; three reads and three writes of other keys.',
+    paper:
+      '2 to 8 clients, 10 to 10 million keys. A transaction reads three keys and writes three others.',
     here: 'One and two threads, up to 100,000 keys.',
     sweep: ['uniform', 'zipf'].flatMap((distribution) =>
       [10, 100, 1_000, 10_000, 100_000].flatMap((keys) =>
@@ -84,7 +86,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     name: 'T6',
     title: 'Transactions on a map for each client',
     paper: '2 to 18 clients, on a log of 18 servers and on a log of 6 servers.',
-    here: 'One and two threads, because more threads would compete for the cores.',
+    here: 'One and two threads.',
     sweep: [1, 2].map((clients) => transactions({ clients, keys: 100_000, objects: 'own' })),
     model: models.partitioned,
   },
@@ -110,7 +112,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T9',
     title: 'TangoZK: namespaces, and moves between them',
-    paper: '18 clients have a namespace each. Some transactions move a node to another namespace.',
+    paper:
+      '18 clients have a namespace each. Some transactions move a tree node to another namespace.',
     here: 'One and two threads, compared with ZooKeeper if it is installed.',
     experiments: ['namespace'],
     compared: [
@@ -122,7 +125,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     name: 'T10',
     title: 'TangoBK: ledgers',
     paper: 'Writes of 4 KB to ledgers on a log of 18 servers.',
-    here: 'One and two writers, compared with the bare log.',
+    here: 'One and two writers, compared with appending directly to the log.',
     experiments: ['ledgers'],
     compared: [{ names: ['append'], x: 'servers', y: 'rate_per_s' }],
     model: models.ledgers,
@@ -149,10 +152,10 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     name: 'T13',
     title: 'An HDFS namenode over TangoZK and TangoBK',
     paper:
-      'The namenode recovered after a reboot and failed over to a backup. Nothing was measured.',
+      'The namenode recovered after a reboot and failed over to a backup. The paper gives no numbers.',
     here:
       'No namenode runs. This measures the objects that the namenode was built on (namespaces and ' +
-      'ledgers), and the time to rebuild a sequencer, a map and a store.',
+      'ledgers), and the time to rebuild a sequencer, restore a map and reopen a store.',
     experiments: ['namespace', 'ledgers', 'recovery'],
     compared: [
       { names: ['sequencer'], x: 'entries', y: 'latency_us', parameter: 'entries' },
@@ -180,11 +183,15 @@ function sizes(): Constant[] {
   const header = streamHeaderWords(BACKPOINTERS) * WORD_BYTES;
   return [
     {
-      what: 'state of the sequencer for a million streams',
+      what: 'sequencer state for a million streams',
       paper: '32 MB',
       here: `${Math.round(sequencer.byteLength / 1e6)} MB`,
     },
-    { what: 'header of an entry for each stream', paper: '12 bytes', here: `${header} bytes` },
-    { what: 'a hole is filled after', paper: '100 ms', here: `${DEFAULT_TIMES.holeFillMs} ms` },
+    { what: 'entry header, per stream', paper: '12 bytes', here: `${header} bytes` },
+    {
+      what: 'timeout before a hole is filled',
+      paper: '100 ms',
+      here: `${DEFAULT_TIMES.holeFillMs} ms`,
+    },
   ];
 }

@@ -29,11 +29,12 @@ import type { Model, ModelSeries } from './paper-experiment.ts';
 
 const SERVERS = 18;
 const CLIENTS = 18;
-/** The number of clients for the parts of T5 in which the paper's plot does not distinguish client counts. */
+/** The number of clients in T5 wherever the paper's curves for 2 to 8 clients coincide. */
 const T5_CLIENTS = 4;
 
 const IN_FLIGHT_NOTE = `Each client has ${TRANSACTIONS_IN_FLIGHT} transactions in flight, four per entry.`;
 
+/** Throughput counts all transactions per second, and goodput only the transactions that commit. */
 const throughputOf = (load: TransactionLoad): number => transactionRates(load, TANGO).completed;
 const goodput = (load: TransactionLoad): number => transactionRates(load, TANGO).tookEffect;
 const goodputPercent = (load: TransactionLoad): number => {
@@ -50,8 +51,9 @@ export const tokens: Model = {
 export const oneView: Model = {
   parameters: TANGO,
   load:
-    'The window is the number of operations that the one client has in flight. It is 128 for the knee of ' +
-    'the write-only curve. Latency is the window divided by the rate.',
+    'The window is the number of operations that the client has in flight. "writes only, knee" is the rate ' +
+    "at which the paper's write-only curve levels off, and is modelled with a window of 128. " +
+    'Latency is the window divided by the rate.',
   series: [
     ...Object.entries({ no: 0, '10 %': 0.1, '50 %': 0.5, '90 %': 0.9 }).map(
       ([share, writeRatio]) => ({
@@ -81,6 +83,7 @@ export const twoViews: Model = {
   ],
 };
 
+/** Returns a function from the number of readers to their total reads per second. */
 const manyReaders = (units: number) => (readers: number) =>
   readRateOfRegister({ units, readers, readsPerS: 10_000, writesPerS: 10_000 }, TANGO);
 
@@ -102,8 +105,9 @@ const zipfByClients = [2, 3, 8].map((clients) => ({
 export const replicated: Model = {
   parameters: TANGO,
   load:
-    `${IN_FLIGHT_NOTE} Keys are uniform, or zipf with YCSB's exponent 0.99. Throughput includes aborts ` +
-    'and uses 100,000 uniform keys. The other series are goodput, which counts only commits, ' +
+    `${IN_FLIGHT_NOTE} Keys have a uniform or a Zipf distribution (exponent 0.99, as in YCSB). ` +
+    'Throughput includes aborts and uses 100,000 uniform keys. ' +
+    'The other series are goodput, which counts only commits, ' +
     `with ${T5_CLIENTS} clients unless stated otherwise.`,
   series: [
     {
@@ -149,7 +153,7 @@ export const versusLocking: Model = {
   parameters: TANGO,
   load:
     `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys. Lock requests cost as much as other messages. ` +
-    'A client that waits for a lock runs other transactions, except in the variant "one by one".',
+    'While a client waits for a lock, it runs other transactions, except in the variant "one by one".',
   series: [
     { series: 'Tango', at: (percent) => throughputOf(crossing(percent)) },
     {
@@ -177,7 +181,7 @@ export const common: Model = {
 export const namespaces: Model = {
   parameters: TANGO,
   load:
-    `${IN_FLIGHT_NOTE} Within a namespace, the load is as in T6. A move reads and deletes a node, ` +
+    `${IN_FLIGHT_NOTE} Within a namespace, the load is as in T6. A move reads and deletes a tree node, ` +
     "and creates it in another client's namespace.",
   series: [
     {
@@ -203,7 +207,7 @@ export const failover: Model = {
   parameters: TANGO,
   load:
     'All units are sealed at once, and their replies yield the tail. Then a new sequencer scans the log ' +
-    `to rebuild the streams, with ${REQUESTS_IN_FLIGHT} reads in flight. ` +
+    `to rebuild the stream state, with ${REQUESTS_IN_FLIGHT} reads in flight. ` +
     'A failover takes the sum of both times.',
   series: [
     {
@@ -229,6 +233,7 @@ export const limits: Model = {
       series: 'tail from the sequencer, less than',
       at: () => tailLatency({ units: SERVERS, clients: 1 }, TANGO),
     },
+    // Asking all units for the tail costs the same messages as sealing them.
     { series: 'tail from the units, more than', at: () => sealLatency(SERVERS, TANGO) },
   ],
 };
@@ -236,6 +241,7 @@ export const limits: Model = {
 /** A checkpoint entry holds this many keys, at 64 bytes per key and value. */
 const KEYS_PER_ENTRY = 64;
 
+/** Returns the time for a new client to read and apply a checkpoint, in microseconds. */
 const fromCheckpoint = (keys: number): number =>
   scanLatency({ units: SERVERS, clients: 1 }, Math.ceil(keys / KEYS_PER_ENTRY), TANGO) +
   keys * TANGO.operationUs;

@@ -32,7 +32,7 @@ const sequencer: readonly PaperSeries[] = [
 /** Latency against rate. Each point has twice as many operations in flight as the previous point. */
 const latencyByRate = (series: string): SeriesDescription =>
   seriesOf('T2', series, 'rate_per_s', 'latency_us');
-/** The same points as rate against the window, the operations in flight (about latency times rate). */
+/** The same points, plotted as rate against the window, which is the number of operations in flight. */
 const rateByWindow = (series: string): SeriesDescription =>
   seriesOf('T2', series, 'window', 'rate_per_s');
 const WINDOWS = [8, 16, 32, 64, 128, 256];
@@ -97,7 +97,7 @@ const replicated: readonly PaperSeries[] = [
     [2, 3, 4, 5, 6, 7, 8],
     thousands([18, 23, 25, 26, 26, 28, 28]),
   ),
-  // Up to 10,000 keys, the curves for 2 to 8 nodes coincide.
+  // Up to 10,000 keys, the curves for 2 to 8 nodes (clients) coincide.
   readOff(goodput('zipf'), [10, 100, 1_000, 10_000, 10_000], thousands([1, 4.5, 11.5, 15, 16])),
   readOff(goodput('zipf, 2 nodes'), MANY_KEYS, thousands([13.5, 13.5, 13.5])),
   readOff(goodput('zipf, 3 nodes'), MANY_KEYS, thousands([15.5, 15.5, 15.5])),

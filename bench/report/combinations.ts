@@ -32,7 +32,7 @@ export interface Combination {
   readonly points: readonly MeasuredPoint[];
 }
 
-/** If `along` is undefined, every point becomes a curve of its own. */
+/** Returns one combination per curve. If `along` is undefined, every point becomes a curve of its own. */
 export function combine(
   run: Points,
   along: Knob | undefined,
@@ -62,9 +62,9 @@ export function combine(
 const FILTERED = { name: '', colour: 0, style: 'solid' } as const;
 
 /**
- * Returns the filters of a plot, or an empty object if there are few curves. Initially one filter selects
- * all its values: `clients` if it is a filter, and otherwise the first. The other filters select the value
- * that `best` has.
+ * Returns a filter for each varying knob except `along`, or an empty object if all curves fit in one plot.
+ * Initially, the filter for `clients` (or else the first filter) selects all its values. Every other filter
+ * selects only the value of the point `best`.
  */
 export function filtersOf(
   run: MeasuredRun,

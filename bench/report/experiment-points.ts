@@ -7,7 +7,10 @@ import { type MeasuredPoint, type Points, varyingKnobs } from './measured-run.ts
 /** An experiment as stored in experiments.json, which records the machine once for the whole run. */
 export type ExperimentResults = Omit<ExperimentRun, 'machine'>;
 
-/** Returns undefined if the experiment has none of the named results. */
+/**
+ * Returns one point for each result that is listed in `names`, with its value as the metric `y`. Times are
+ * converted from nanoseconds to microseconds. Returns undefined if the experiment has none of these results.
+ */
 export function pointsOfResults(
   { name: workload, results }: ExperimentResults,
   { names, x, y, parameter }: ComparedResults,
@@ -19,9 +22,10 @@ export function pointsOfResults(
       for (const [key, one] of Object.entries(parameters)) {
         knobs[key === parameter ? x : key] = typeof one === 'number' ? one : String(one);
       }
-      // Times are in nanoseconds, and their details are percentiles instead of a minimum and maximum.
       const isTime = unit === 'ns';
+      // The papers' latency axes, such as `latency_us`, are in microseconds.
       const median = isTime ? value / 1000 : value;
+      // A time gets no spread, because its details are percentiles instead of a minimum and maximum.
       const [min, max] = isTime ? [median, median] : [details.min ?? value, details.max ?? value];
       const figures = { [y]: { median, min, max } };
       return { point: { workload, knobs }, trials: [], figures };

@@ -46,7 +46,7 @@ function describeOutage(run: MeasuredRun): string | undefined {
   const [least, most] = [Math.min(...lengths), Math.max(...lengths)].map((ms) =>
     showValue(ms, 'ms'),
   );
-  if (Math.max(...lengths) === 0) return `${event}: ${operations} completed in every interval.`;
+  if (Math.max(...lengths) === 0) return `${event}: no pause in ${operations} was detected.`;
   return `${event}: no ${operations} for ${least === most ? most : `${least} to ${most}`}.`;
 }
 
@@ -54,13 +54,16 @@ function eventOf(timeline: readonly TimelineRow[] = []): string | undefined {
   return timeline.find(({ event }) => event !== undefined)?.event;
 }
 
-/** Returns the outage in milliseconds. Prefers `gap_median_ms`, because the timeline is coarser. */
+/** Returns the median outage in milliseconds: `gap_median_ms`, or else an estimate from the timelines. */
 function gapOf({ figures, trials }: MeasuredPoint): number {
   if (figures.gap_median_ms) return figures.gap_median_ms.median;
   return spreadOf(trials.map(({ timeline }) => outagesOf(timeline ?? [])[0]?.ms ?? 0)).median;
 }
 
-/** Names the point that reached the target rate with the lowest tail latency. */
+/**
+ * Describes a run with a target rate. Of the points that reached it, names the point with the lowest tail
+ * latency. If no point did, gives the rate of `best`.
+ */
 function describePacedRun(run: MeasuredRun, rate: number, best: MeasuredPoint): string {
   const target = `The target of ${showRate(rate, best)}`;
   const reached = run.points.filter((point) => reachesRate(run, point));

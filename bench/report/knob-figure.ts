@@ -14,7 +14,7 @@ import { capitalize, describeMetric, operationsIn, wordsOf } from './words.ts';
 const RATE = 'rate_per_s';
 /** The main metric of a workload that kills threads: the time without operations after a kill. */
 const GAP = 'gap_median_ms';
-/** The number of segments in the line of linear growth, which is curved on a logarithmic axis. */
+/** The number of segments of the `linearGrowth` line, which is curved if only one axis is linear. */
 const GUIDE_STEPS = 24;
 
 export function knobFigure(run: MeasuredRun): Figure | undefined {
@@ -37,7 +37,7 @@ export function knobFigure(run: MeasuredRun): Figure | undefined {
 
 /**
  * Chooses the metric to plot: the tail latency if the run had a target rate, otherwise the gap after a
- * failure or the rate.
+ * failure if it was measured, and otherwise the rate.
  */
 function mainMetric(run: MeasuredRun): string | undefined {
   const names = Object.keys(run.points[0]?.figures ?? {});
@@ -70,7 +70,7 @@ function knobView(run: MeasuredRun, metric: string, knob: Knob): View {
     ...filtersOf(run, knob, highest(run.points, RATE)),
     key:
       guide.length > 0
-        ? `${points} The line of linear growth starts at the highest curve.`
+        ? `${points} "Linear growth" scales the best starting rate by the number of clients.`
         : points,
   };
 }
@@ -109,7 +109,10 @@ export function knobAxis({ name, values, isNumeric }: Knob): Axis {
   return { label, unit, scale: scaleFor(numbers), ticks: numbers };
 }
 
-/** Builds a guide line on which the rate is proportional to the clients, from the highest starting point. */
+/**
+ * Builds a guide line on which the rate is proportional to the number of clients. It starts at the highest
+ * rate that was measured with the fewest clients.
+ */
 function linearGrowth(curves: readonly Curve[]): Curve[] {
   const starts = curves.map(({ line }) => line[0]).filter((point) => point !== undefined);
   const start = starts.sort((a, b) => a.x - b.x || b.y - a.y)[0];

@@ -76,6 +76,6 @@ function loadView(run: MeasuredRun, latency: string, along: Knob | undefined): V
       },
     ],
     ...filtersOf(run, along, highest(run.points, RATE)),
-    key: `Lower right is better. ${points}${isOnce ? '' : '; faint dots are single repeats'}.`,
+    key: `The lower right corner is best. ${points}${isOnce ? '' : '; faint dots are single repeats'}.`,
   };
 }

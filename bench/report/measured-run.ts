@@ -3,13 +3,14 @@ import { spreadOf } from '../harness/measure.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 
+/** Measured points that can be plotted together. */
 export interface Points {
   readonly points: readonly MeasuredPoint[];
   /** The knobs that have more than one value, in the workload's order. */
   readonly varying: readonly Knob[];
 }
 
-/** Contains only the points that have at least one successful trial. */
+/** A run whose `points` omit the points without a successful trial. `file.points` has all points. */
 export interface MeasuredRun extends Points {
   /** The folder that contains the run's histograms. */
   readonly folder: string;

@@ -6,9 +6,9 @@ import type { Curve } from './plot.ts';
 
 export const MODEL_HEADING = 'The model';
 export const MODEL_NOTE =
-  'Modelled, not measured: the log’s protocol runs in virtual time on machines like the paper’s.';
+  'Modelled, not measured: the log’s protocol runs on a simulation of the paper’s machines.';
 
-/** Gives each curve the colour of the paper's curve with the same name. */
+/** Builds the model's curves. Each has the colour of the paper's curve with the same name. */
 export function modelCurves(
   results: readonly ModelResult[],
   series: readonly PaperSeries[],

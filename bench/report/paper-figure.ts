@@ -58,7 +58,7 @@ const TITLE_PHRASES: Readonly<Record<string, string>> = {
 };
 const TIME = 'time_s';
 
-/** A pair of axes, named as in paper-values.ts, with the paper's and the model's data for them. */
+/** A pair of axis names (see paper-series.ts), with the paper's and the model's data for them. */
 interface PaperPlot {
   readonly x: string;
   readonly y: string;
@@ -92,8 +92,8 @@ interface Measured {
 }
 
 /**
- * Returns the candidate data for a plot, the sweep first. The sweep only applies to plots that the paper
- * has.
+ * Returns the measurements that could be shown in a plot, in order of preference: the sweep, and then the
+ * experiments. The sweep is omitted for a plot that only the model has.
  */
 function measuredFor(
   run: MeasuredRun,
@@ -210,8 +210,9 @@ function paperCurves(series: readonly PaperSeries[]): Curve[] {
 function keyOf(series: readonly PaperSeries[], { paper, model, run }: Sides): string {
   const readOff = series.filter(({ isReadOff }) => isReadOff).length;
   const which = readOff === series.length ? 'The' : 'Some of the';
-  const exactness = readOff === 0 ? '' : ` ${which} paper’s values were read from a plot.`;
-  if (run === undefined) return `This was not measured locally.${exactness}`;
+  const exactness =
+    readOff === 0 ? '' : ` ${which} paper’s values were read from a plot and are approximate.`;
+  if (run === undefined) return `This run has no measurements for this plot.${exactness}`;
   const scales =
     paper && model
       ? 'The model uses the paper’s scale, and this run has its own'

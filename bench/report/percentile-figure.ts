@@ -1,4 +1,7 @@
-/** Plots latency by percentile, and also service time (see `TrialResult.histograms`) if there is any. */
+/**
+ * Plots latency by percentile. A run with a target rate also gets curves for the service time, which
+ * excludes the time by which an operation started late.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessMissing } from '../../runtime/journal/disk-folder.ts';
@@ -24,6 +27,7 @@ const NINES_MAX = 7;
 const STEPS = { fine: 10, coarse: 5 };
 const FEW_POINTS = 100;
 
+/** For each point and histogram name, such as `latency`, one table per repeat. */
 type Tables = ReadonlyMap<MeasuredPoint, Readonly<Record<string, readonly PercentileTable[]>>>;
 
 export function percentileFigure(run: MeasuredRun): Figure | undefined {
@@ -85,10 +89,11 @@ function percentileView(
     return [{ ...latency, name: name('latency') }, service];
   });
   const operations = operationsIn(run.points);
-  const timed = operations === 'entries' ? latencySubject('playback') : operations;
+  const timed =
+    operations === 'operations' ? operations : latencySubject(run.points[0].point.workload);
   const key = [
     ...(run.file.repeats === 1 ? [] : ['Curves are medians of the repeats.']),
-    `A curve ends where fewer than ten ${timed} took longer.`,
+    `A curve ends at the last percentile that has at least ten ${timed} above it.`,
     ...(hasRate
       ? ['Latency is measured from the scheduled start, service time from the actual start.']
       : []),
@@ -119,7 +124,8 @@ function lineOf(tables: readonly PercentileTable[], steps: number): CurvePoint[]
 }
 
 /**
- * Returns undefined unless every repeat has enough values, because a curve would jump if it lost a repeat.
+ * Returns the median of the repeats at a quantile. Returns undefined unless every repeat has enough values,
+ * because the curve would jump where the number of repeats changes.
  */
 function medianAt(tables: readonly PercentileTable[], quantile: number): number | undefined {
   const values = tables.map((table) => valueAt(table, quantile));

@@ -10,6 +10,7 @@
 const VALUES_ABOVE_MIN = 10;
 
 export interface PercentileTable {
+  /** The number of recorded values. */
   readonly count: number;
   /** Ascending percentiles from 0 to 1, each with its value. */
   readonly rows: readonly (readonly [percentile: number, value: number])[];

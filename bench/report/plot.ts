@@ -61,7 +61,10 @@ export interface Axis {
   readonly label: string;
   /** A unit that `showValue` accepts. */
   readonly unit: string;
-  /** A `percentile` scale runs from 0 to 100 and gives each additional nine the same width. */
+  /**
+   * A `percentile` scale spaces 90 %, 99 %, 99.9 % and so on evenly. A `words` scale shows categories, such
+   * as the values of the knob `link`.
+   */
   readonly scale: 'linear' | 'log' | 'percentile' | 'words';
   /** If present, only these values are labelled. Used for the values of a knob. */
   readonly ticks?: readonly number[];
@@ -78,7 +81,7 @@ export interface Curve {
   readonly style: 'solid' | 'dashed' | 'dotted';
   /** The points that the line connects. In a sweep, they are the medians of the repeats. */
   readonly line: readonly CurvePoint[];
-  /** The individual repeats. */
+  /** The results of the individual repeats, which are drawn as faint dots. */
   readonly dots?: readonly (readonly [x: number, y: number])[];
   /** True if each y value is drawn as a horizontal step over the interval that ends at its x value. */
   readonly isStepped?: boolean;

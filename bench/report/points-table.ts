@@ -57,7 +57,7 @@ function pointRow(run: MeasuredRun, measured: MeasuredPoint, metrics: readonly s
   return `<tr>${knobs.join('')}${repeats}${cells.join('')}</tr>`;
 }
 
-/** Has one column per knob and three per metric, named as in results.csv. */
+/** Returns CSV with one column per knob and three per metric: `NAME_median`, `NAME_min` and `NAME_max`. */
 export function pointsCsv(run: MeasuredRun): string {
   const metrics = metricNames(run);
   const knobs = [...new Set(run.points.flatMap(({ point }) => Object.keys(point.knobs)))];

@@ -23,7 +23,7 @@ import { pointsCsv, pointsTable } from './points-table.ts';
 import { constantsSection, resultsSection } from './results-tables.ts';
 import { describeRun, type Fact, factsOf, notesOf, titleOf, warningsOf } from './run-facts.ts';
 
-/** Additional tables that are shown with the sweep's table. */
+/** The results of a paper's experiment that get their own tables. */
 export interface PageParts {
   readonly constants?: readonly Constant[];
   readonly experiments?: readonly ExperimentResults[];
@@ -60,7 +60,7 @@ ${pageStyle}
 ${headOf(run, title, experiments)}
 </header>
 <main>
-<noscript><p class="warning">The plots need JavaScript. All results are also in the table.</p></noscript>
+<noscript><p class="warning">The plots need JavaScript. The tables list all measured results.</p></noscript>
 ${figures.map(figureSection).join('\n')}
 ${constants.length > 0 ? constantsSection(constants) : ''}
 ${tableSection(run)}
@@ -129,6 +129,7 @@ function choiceOf({ id, views, choice, first }: Figure): string {
   return `<fieldset class="choice"><legend>${label}</legend>${buttons.join('')}</fieldset>`;
 }
 
+/** `place` holds the indexes of the figure and the view, by which start-page.ts finds their data. */
 function viewElement(view: View, place: string, isHidden: boolean): string {
   const panels = view.panels.map((panel, index) => panelElement(view, panel, `${place} ${index}`));
   const findings = (view.findings ?? []).map((text) => `<p>${escapeHtml(text)}</p>`);
@@ -180,8 +181,8 @@ function pageScript(): string {
 }
 
 /**
- * Returns the style of uPlot, and its script with its license. uPlot reads the global `devicePixelRatio`,
- * so the script is wrapped in `loadPlotter`, whose parameter lets the page choose the resolution.
+ * Returns uPlot's CSS, and its script with the license. The script is wrapped in `loadPlotter`, whose
+ * parameter shadows the global `devicePixelRatio`, so that the page can choose the resolution.
  */
 async function readPlotter(): Promise<{ script: string; style: string }> {
   const folder = dirname(dirname(createRequire(import.meta.url).resolve('uplot')));

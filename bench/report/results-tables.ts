@@ -12,7 +12,7 @@ type Result = ExperimentResults['results'][number];
 /** Renders the results and notes of one experiment. */
 export function resultsSection({ name, title, results, notes }: ExperimentResults): string {
   const hasLimit = results.some(({ limit }) => limit !== undefined);
-  const heads = ['Result', 'With', 'Value', ...(hasLimit ? ['Limit'] : [])];
+  const heads = ['Result', 'Parameters', 'Value', ...(hasLimit ? ['Limit'] : [])];
   const rows = results.map((result) => {
     const { parameters, value, unit, limit } = result;
     const details = describeDetails(result);

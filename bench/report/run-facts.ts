@@ -14,9 +14,11 @@ import { capitalize, listWords, operationsOf, showKnob, wordsOf } from './words.
 /** The maximum number of trial notes that the header lists. */
 const NOTES_MAX = 8;
 
+/** A labelled value in the header, such as the machine or the date. */
 export interface Fact {
   readonly name: string;
   readonly value: string;
+  /** An explanation, shown in small print below the value. */
   readonly meaning?: string;
   readonly isCode?: boolean;
   /** True if the fact spans a whole row. */
@@ -45,7 +47,7 @@ type Experiments = readonly ExperimentResults[];
 export function describeRun({ file, varying }: MeasuredRun, experiments: Experiments = []): string {
   const names = listWords(experiments.map(({ name }) => name));
   if (file.points.length === 0) {
-    return names === '' ? 'This report has no measurements.' : `Measured by experiments: ${names}.`;
+    return names === '' ? 'This report has no measurements.' : `Experiments that ran: ${names}.`;
   }
   const { points, repeats, seconds, rate } = file;
   const times = repeats === 1 ? 'once' : `${repeats} times`;
@@ -105,7 +107,7 @@ export function factsOf({ file }: MeasuredRun, experiments: Experiments = []): F
       name: 'Core-to-core latency',
       value: isCoreToCore(coreToCoreNs) ? showValue(coreToCoreNs, 'ns') : 'unknown',
       meaning: isCoreToCore(coreToCoreNs)
-        ? 'the time for a write to reach another core, which a thread pays whenever it waits for another'
+        ? 'the time for a write to reach another core, which delays all communication between threads'
         : 'the machine was too busy to measure it',
     },
     ...(otherLoads.length > 0 ? [otherLoadFact(otherLoads)] : []),
@@ -130,7 +132,7 @@ function repeatsFact(repeats: number, seed: string | undefined): Fact {
 
 function otherLoadFact(otherLoads: readonly number[]): Fact {
   const { median, max } = spreadOf(otherLoads);
-  const meaning = `of the CPU time, and at most ${percent(max)} during a trial`;
+  const meaning = `of the CPU went to other processes (median); at most ${percent(max)} in a trial`;
   return { name: 'Other load', value: percent(median), meaning };
 }
 
@@ -201,8 +203,9 @@ function missedRate(run: MeasuredRun, rate: number): string[] {
   const where = points.length === 1 ? '' : ` at ${some}`;
   const least = showValue(Math.min(...missed), 'per_s');
   return [
-    `The rate of ${showValue(rate, 'per_s')} was not reached${where}; the lowest was ${least}. ` +
-      'Latency then grows for as long as the trial runs, so it is not meaningful.',
+    `The target rate of ${showValue(rate, 'per_s')} was not reached${where}; ` +
+      `the lowest rate was ${least}. ` +
+      'Operations then queue up for as long as the trial runs, so their latency is not meaningful.',
   ];
 }
 

@@ -1,7 +1,7 @@
 /**
- * The panel that shows this run next to a paper's plot. It has the paper's y metric. It also has the
- * paper's x axis if the run varies that knob or has that metric, and otherwise uses the first knob that
- * varies.
+ * The panel that shows this run next to a paper's plot. Its y axis shows the same metric as the paper's.
+ * Its x axis shows the same knob or metric as the paper's if the run has values for it, and otherwise the
+ * first knob that varies.
  */
 import { combine, mainKnob } from './combinations.ts';
 import { axisPositionOf, curvesOf, knobAxis } from './knob-figure.ts';
@@ -18,7 +18,7 @@ export interface RunPanel {
   readonly sharedKnob?: Knob;
 }
 
-/** Takes the axis names of paper-values.ts. Returns undefined if the run lacks the y metric. */
+/** `xName` and `yName` are the paper's axis names. Returns undefined if the run lacks the y metric. */
 export function runPanel(measured: Points, xName: string, yName: string): RunPanel | undefined {
   const points = measured.points.map(withGoodput);
   const run = { ...measured, points };
@@ -50,7 +50,7 @@ function findKnob({ varying }: Points, name: string): Knob | undefined {
 
 /**
  * Finds a metric by its name in the paper's data. `latency_us` maps to the gap after a failure if the run
- * has one. A name that the run lacks maps to its median, such as `latency_p50_us`.
+ * measured it. Otherwise the exact name is tried first, and then the median, such as `latency_p50_us`.
  */
 function findMetric({ points }: Points, name: string): string | undefined {
   const median = name.replace(/_([a-z]+)$/, '_p50_$1');
@@ -75,6 +75,7 @@ export function metricAxis(name: string): Axis {
   return { label: capitalize(label.replace(/, %$/, '')), unit, scale: 'linear' };
 }
 
+/** Returns the axis with a scale and a range that suit the x or y values of `curves`. */
 export function axisFor({ label, unit }: Axis, curves: readonly Curve[], side: 'x' | 'y'): Axis {
   const values = curves.flatMap(({ line }) => line.map((point) => point[side]));
   const scale = side === 'y' && unit === 'per_s' ? 'linear' : scaleFor(values);

@@ -46,7 +46,9 @@ function timelineView(
       },
     ],
     findings:
-      events.length > 0 ? describeOutages(outagesOf(rows), operations) : ['Nothing failed.'],
+      events.length > 0
+        ? describeOutages(outagesOf(rows), operations)
+        : ['No thread was killed or replaced.'],
     key: `Each step is an interval of ${step}. An event is marked at the start of its interval.`,
   };
 }
@@ -102,7 +104,7 @@ function describeOutages(outages: readonly Outage[], operations: string): string
     const what = `${capitalize(event)} ${when}`;
     const lengths = ofEvent.map(({ ms }) => ms);
     const [least, most] = [Math.min(...lengths), Math.max(...lengths)];
-    if (most === 0) return `${what}: ${operations} completed in every interval.`;
+    if (most === 0) return `${what}: no pause in ${operations} was detected.`;
     const end = ofEvent.some(({ isToTheEnd }) => isToTheEnd) ? ', until the end of the trial' : '';
     const length = showValue(least, 'ms');
     const range = least === most ? `at least ${length}` : `${length} to ${showValue(most, 'ms')}`;

@@ -24,7 +24,10 @@ export function operationsIn(points: readonly { readonly point: Point }[]): stri
   return names.size === 1 ? name : 'operations';
 }
 
-/** Returns what a workload's latency measures. This is not always what its rate counts. */
+/**
+ * Returns the plural name of what a workload's latency measures. This is not always what its rate counts:
+ * `playback` counts entries, but times whole playbacks.
+ */
 export function latencySubject(workload: string): string {
   return ['playback', 'views'].includes(workload) ? 'playbacks' : operationsOf(workload);
 }
@@ -41,10 +44,10 @@ const PHRASES: Readonly<Record<string, (value: string) => string>> = {
   result: (value) => value,
   call: (value) => `${value} calls`,
   writes_per_s: (value) => `${value} writes/s`,
-  commandsPerSecond: (value) => `${value} commands/s from each`,
+  commandsPerSecond: (value) => `${value} commands/s per replica`,
   window: (value) => `a window of ${value}`,
   entryBytes: (value) => `entries of ${value}`,
-  logBytes: (value) => `units of ${value}`,
+  logBytes: (value) => `a log of ${value} per chain`,
   link: (value) => `the ${value} link`,
   distribution: (value) => `${value} keys`,
   durability: (value) => `durability ${value}`,

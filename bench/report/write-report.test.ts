@@ -146,14 +146,14 @@ report('ends the percentile curve where fewer than ten values remain', async () 
 
 report('warns of points that missed the target rate', async () => {
   const text = textOf(await reportOf(madeUp('rate')));
-  assert.match(text, /The rate of 900 K\/s was not reached at 1 of 4 points/);
+  assert.match(text, /The target rate of 900 K\/s was not reached at 1 of 4 points/);
   assert.match(text, /The target of 900 K appends\/s was reached with .*; the p99 latency is /);
 });
 
 report('reports how long service stopped after a failure', async () => {
   const text = textOf(await reportOf(madeUp('failover')));
   assert.match(text, /Sequencer killed at 600 ms: no operations for at least 40\.?0? ms\./);
-  assert.match(text, /Unit replaced at 900 ms: operations completed in every interval\./);
+  assert.match(text, /Unit replaced at 900 ms: no pause in operations was detected\./);
 });
 
 report('warns of missing, failed and disturbed trials', async () => {

@@ -22,7 +22,7 @@ export interface ReportParts extends Omit<PaperParts, 'compared'> {
   readonly constants?: readonly Constant[];
 }
 
-/** Writes the report into the folder with the run's histograms. Replaces an existing report atomically. */
+/** Writes the report into `folder`, where the run's histograms are. Replaces an old report atomically. */
 export async function writeReport(
   folder: string,
   file: RunFile,

@@ -1,6 +1,6 @@
 /**
- * Returns a function that schedules `call` as a microtask. All callers until that microtask runs share its
- * one invocation.
+ * Returns a function that schedules `call` as a microtask. All calls that are made before the microtask
+ * runs share one invocation of `call` and its result.
  */
 export function coalesce<T>(call: () => Promise<T>): () => Promise<T> {
   let next: Promise<T> | undefined;

@@ -1,6 +1,6 @@
 /**
- * Adapters for lmdb and SQLite, whose file all threads share. Writes are flushed (fsync) only if `isOnDisk`
- * is set. Otherwise the file is in a memory file system.
+ * Adapters for lmdb and SQLite. All threads open the same file. Writes are flushed (fsync) only if
+ * `isOnDisk` is set. Otherwise the file is in a memory file system.
  */
 import type { Distribution } from '../harness/random.ts';
 import {
@@ -22,6 +22,7 @@ export interface FileLocation {
 
 export interface FileStore extends AsyncDisposable {
   readonly blocking: KeyedCalls;
+  /** Calls whose writes return promises. SQLite has none. */
   readonly awaited?: KeyedCalls;
   /** Runs the blocking calls of `body` as one transaction. */
   readonly transact: (body: () => void) => void;
@@ -68,7 +69,7 @@ interface Lmdb {
   open(options: object): LmdbDatabase;
 }
 
-/** The size of the memory map. It only reserves address space until it is used. */
+/** The size of lmdb's memory map. The unused part occupies only address space. */
 const MAP_BYTES = 2 ** 33;
 /**
  * A reserved key, whose value is the key for the next push. The highest key cannot be looked up instead,

@@ -28,7 +28,7 @@ export const kindKnob: KnobDefinition = {
 export const RANGE = 10;
 /** The entry size of the paper's ledgers (Tango, section 6.3). */
 export const LEDGER_ENTRY_BYTES = 4096;
-/** The number of entries in a full ledger. */
+/** The number of entries after which a client starts a new ledger. */
 export const LEDGER_ENTRIES = 5000;
 
 /**
@@ -42,7 +42,7 @@ export interface ObjectCalls {
   write(key: number, sequence: number): unknown;
 }
 
-/** The call styles that a store supports. At least one of `blocking` and `awaited` is present. */
+/** The call styles that a store supports: `blocking`, `awaited` (async), or both. */
 export interface ObjectAccess extends AsyncDisposable {
   readonly blocking?: ObjectCalls;
   readonly awaited?: ObjectCalls;
@@ -62,8 +62,9 @@ export interface KeyedCalls {
   push?(value: number): unknown;
   /** Removes and returns the oldest pushed value, or returns undefined if there is none. */
   shift?(): unknown;
-  /** Returns the next RANGE entries from `key` on, in key order. */
+  /** Returns up to RANGE entries in key order, starting at `key`. */
   range?(key: number): unknown;
+  /** `acquire` and `release` operate on the store's single lock. */
   acquire?(): unknown;
   release?(): unknown;
 }

@@ -1,4 +1,4 @@
-/** The adapter for LevelDB, whose files all threads share. A thread's concurrent writes form one batch. */
+/** The adapter for LevelDB. All threads open the same files. A thread's concurrent writes form one batch. */
 
 import { coalesce } from './coalesce.ts';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
@@ -19,7 +19,7 @@ type Operation =
 /** The part of classic-level's database that the benchmarks use. */
 interface Database {
   open(): Promise<void>;
-  /** Reads the latest state. It blocks, which is faster than the async variant. */
+  /** Reads the latest state. It is used because it is faster than the async `get`. */
   getSync(key: string): string | undefined;
   batch(operations: readonly Operation[], options: { sync: boolean }): Promise<void>;
   close(): Promise<void>;

@@ -32,6 +32,7 @@ const OUTPUT_CHARS_MAX = 1000;
 export interface ServerPlan {
   /** The name in error messages. */
   readonly name: string;
+  /** The server's folder, which is deleted when the server stops. */
   readonly folder: string;
   readonly command: readonly string[];
   /** The address on which the server listens. */
@@ -62,7 +63,7 @@ export class ManagedServer implements AsyncDisposable {
     this.#exited = once(supervisor, 'exit');
   }
 
-  /** Resolves when the server is ready. If it exits first, rejects with the end of its output. */
+  /** Resolves when the server is ready. If it exits or times out, rejects with the end of its output. */
   static async start(plan: ServerPlan): Promise<ManagedServer> {
     const server = new ManagedServer(plan);
     try {
@@ -88,7 +89,9 @@ export class ManagedServer implements AsyncDisposable {
       await setTimeout(POLL_MS);
     }
     const where = JSON.stringify(address);
-    throw new Error(`${name} does not answer: ${where}: ${this.#lastOutput()}`);
+    throw new Error(
+      `${name} was not ready after ${START_MS_MAX} ms: address=${where}: ${this.#lastOutput()}`,
+    );
   }
 
   /** Returns the retained output, without a leading partial line. */

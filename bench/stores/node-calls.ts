@@ -1,6 +1,9 @@
-/** The interface between the `namespace` workload and a store. Each client works in its own tree. */
+/**
+ * The interface between the `namespace` workload and a store. A node here is a node of a ZooKeeper-like
+ * tree, and each client works in its own tree.
+ */
 
-/** `multi` sets two nodes. `move` moves a node between two namespaces, which only tangolog supports. */
+/** `multi` sets two nodes atomically. `move`, which only tangolog has, moves a node to another namespace. */
 export const NODE_CALLS = ['create', 'set', 'get', 'exists', 'children', 'multi', 'move'] as const;
 export type NodeCall = (typeof NODE_CALLS)[number];
 
@@ -14,7 +17,7 @@ const CHILDREN = 10;
 /** The data of each node. */
 export const DATA = new Uint8Array(100).fill(1);
 
-/** Returns the path for a call's sequence number. `multi` also sets the next node. */
+/** Returns the path of the node that the call with this sequence number accesses. */
 export function nodeOf(number: number): string {
   return `/node-${number % NODES}`;
 }
@@ -35,6 +38,9 @@ export interface NodeAccess extends AsyncDisposable {
   readonly awaited: NodeCalls;
   /** Creates the initial tree. */
   prepare(): Promise<void>;
-  /** Resolves when a watch is set. `changed` then resolves at the next event. Watch only one path. */
+  /**
+   * Resolves once the node is being watched. `changed` then resolves at the node's next change. All calls
+   * must pass the same path.
+   */
   watch(path: string): Promise<{ readonly changed: Promise<unknown> }>;
 }

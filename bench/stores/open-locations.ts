@@ -16,8 +16,9 @@ import { findZooKeeper, ZooKeeperServer } from './zookeeper-server.ts';
 
 export type Store = ObjectLocation['store'];
 
+/** A running store. A location is what a client thread needs to connect to it. Disposal stops the store. */
 export interface StoreLocations extends AsyncDisposable {
-  /** Returns the connection details for one more client. */
+  /** Returns the location for one more client. */
   next(): ObjectLocation;
   /** Returns what tangolog has written to disk since the log was opened. */
   written?(): { readonly bytes: number; readonly syncs: number };
@@ -28,7 +29,7 @@ const PACKAGES: Partial<Record<Store, string>> = {
   sqlite: 'better-sqlite3',
   level: LEVEL,
 };
-/** How many changes a Redis client's copy may lag behind the stream. This is more than a second of writes. */
+/** How many changes a Redis client's copy may lag behind the stream: over a second's worth of writes. */
 const CHANGES_BEHIND_MAX = 2 ** 20;
 
 /** Finding a server is memoized, because it runs `java` or `redis-server` to check the installation. */
@@ -56,7 +57,7 @@ function missingServer(store: Store): string | undefined {
   return 'missing' in found ? `${found.missing}: ${how}` : undefined;
 }
 
-/** Starts a store for a point that the workload has checked. `options` apply only to tangolog. */
+/** Starts a store. The point must have passed the workload's `check`. `options` apply only to tangolog. */
 export async function openLocations(
   store: Store,
   point: Point,

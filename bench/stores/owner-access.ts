@@ -9,7 +9,7 @@ import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from '.
 
 export interface OwnerLocation {
   readonly store: 'postMessage';
-  /** The port to the owner thread. It must be transferred. */
+  /** The port to the owner thread. It must be in the transfer list when it is sent to a worker. */
   readonly port: MessagePort;
 }
 

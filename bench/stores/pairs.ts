@@ -6,7 +6,7 @@ import type { TangoLocation } from './tango-access.ts';
 export interface Pairs extends AsyncDisposable {
   get(key: number): number | undefined;
   set(key: number, value: number): void;
-  /** An async set that returns a promise. Undefined if the store has only blocking calls. */
+  /** Like `set`, but returns a promise. Undefined if the store has only blocking calls. */
   readonly setAsync: ((key: number, value: number) => unknown) | undefined;
   /** Runs a serializable transaction. The callback may run more than once. */
   transact(body: () => void): void;

@@ -31,7 +31,10 @@ function isInstalled(path: string, name: string): boolean {
   return existsSync(join(dirname(path), 'node_modules', name, 'package.json'));
 }
 
-/** Searches the ancestor folders, because the compiled file is one level deeper than its source. */
+/**
+ * Returns the path of bench/peers/package.json, or undefined. Searches the ancestor folders, because the
+ * compiled file is one level deeper than its source.
+ */
 function packagePath(): string | undefined {
   for (let folder = dirname(HERE); ; folder = dirname(folder)) {
     const path = join(folder, PACKAGE);

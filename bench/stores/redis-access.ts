@@ -3,7 +3,7 @@
  * copy of the data.
  *
  *   write   appends a change to the stream
- *   read    fetches the end of the stream, waits until the copy has reached it, and reads the copy
+ *   read    gets the stream's last position, waits until the copy has reached it, and reads the copy
  */
 
 import { coalesce } from './coalesce.ts';
@@ -107,7 +107,7 @@ function callsOf(client: Client, copy: Copy, retainedChanges: number): KeyedCall
 class Copy {
   readonly pairs = new Map<number, number>();
   #position = 0;
-  /** The waiting reads in ascending order. Each waits for the end of the stream at the time of its call. */
+  /** The waiting reads, sorted by the position that each needs: the stream's last one when it was called. */
   #waiting: { readonly position: number; readonly resolve: () => void }[] = [];
 
   async waitForPosition(position: number): Promise<void> {

@@ -39,7 +39,7 @@ export function findRedis(
     };
   }
   if (clients.every(isPeerInstalled)) return { program };
-  return { missing: 'its client is not installed: run npm ci --prefix bench/peers' };
+  return { missing: 'the Redis client is not installed: run npm ci --prefix bench/peers' };
 }
 
 export class RedisServer implements AsyncDisposable {

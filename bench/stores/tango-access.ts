@@ -112,8 +112,9 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
 }
 
 /**
- * A write appends to the client's own ledger, which is replaced when it is full so that the log does not fill
- * up. A read returns an entry of a separate, full ledger, which the first read creates.
+ * A write appends to the client's own ledger. That ledger is deleted and replaced every LEDGER_ENTRIES
+ * writes, so that the log does not fill up. A read returns an entry of a separate ledger, which the first
+ * read creates and fills.
  */
 function ledgerCallsOf(ledgers: TangoLedgers): CallStyles {
   const entry = new Uint8Array(LEDGER_ENTRY_BYTES).fill(1);

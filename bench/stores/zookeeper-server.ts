@@ -41,8 +41,8 @@ const HEAP = '-Xmx1g';
 const ADDRESS = '127.0.0.1';
 
 /**
- * Returns the folder with the JAR files as `jars`. If they, Java or the client package are not installed,
- * `missing` describes the problem for an error message.
+ * Returns the folder with the JAR files as `jars`. If the JAR files, Java or the client package are not
+ * installed, `missing` describes the problem for an error message.
  */
 export function findZooKeeper(): { readonly jars: string } | { readonly missing: string } {
   const configuredPath = process.env.TANGOLOG_ZOOKEEPER;

@@ -17,11 +17,11 @@ export interface Rates {
   readonly tookEffect: number;
 }
 
-/** The virtual time for the queues to reach a steady state. */
+/** The virtual time before a measurement starts, during which the queues reach a steady state. */
 const WARM_UP_MS = 40;
 /**
- * A closed loop is measured in steps of STEP_MS until OPERATIONS_MIN operations have completed, because a
- * burst would distort a small count. It stops at MEASURED_MS_MAX even if fewer have completed.
+ * A closed loop is measured in steps of STEP_MS until OPERATIONS_MIN operations have completed, or until
+ * MEASURED_MS_MAX has passed. Operations complete in bursts, so a rate from only a few would be inaccurate.
  */
 const STEP_MS = 60;
 const OPERATIONS_MIN = 4000;
@@ -60,7 +60,10 @@ export function closedLoop<Client = ModelClient>(
 /** The outcomes of a call with a single operation that took effect. */
 export const SUCCEEDED: readonly boolean[] = [true];
 
-/** Runs the model and returns the rate of paced clients. `count` returns their completed operations. */
+/**
+ * Runs the model and returns the operations per second of paced clients. `count` must return the number of
+ * operations that they have completed so far.
+ */
 export function pacedRate({ time }: ModelLog, count: () => number): number {
   time.run(time.now() + WARM_UP_MS);
   const before = count();

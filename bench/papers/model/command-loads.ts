@@ -46,6 +46,7 @@ class Replica {
     this.#perEntry = perEntry;
   }
 
+  /** Appends an entry of commands now, and again every `everyMs` milliseconds. */
   propose(everyMs: number): void {
     this.#client.append(PAYLOAD, [], (position) => this.#own.add(position));
     this.#client.model.time.after(everyMs, () => this.propose(everyMs));

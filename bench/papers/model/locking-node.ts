@@ -7,7 +7,7 @@
  *
  * The transaction releases its locks and aborts if a key that it read has changed, if a key is already
  * locked, or if a key's version is above the timestamp. The paper does not say whether a node runs other
- * transactions while it waits for another node, so the model supports both.
+ * transactions while it waits for another node, so the model has both variants (see `#isOneByOne`).
  */
 import { acquireToken } from './log-loads.ts';
 import type { ModelClient } from './model-log.ts';
@@ -75,6 +75,7 @@ export class LockingNode {
     });
   }
 
+  /** Requests the remote locks. Once all owners have replied, asks them to write or only to unlock. */
   #lockOthers(
     locations: readonly KeyLocation[],
     timestamp: number,

@@ -11,9 +11,9 @@ import { closedLoop, SUCCEEDED } from './closed-loop.ts';
 import { type ModelClient, ModelLog, type ModelShape } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
 
-/** Its size does not matter: the model charges `entryBytes` for every entry. */
+/** The payload of appends. Its size does not matter: the model charges `entryBytes` for every entry. */
 export const PAYLOAD = new Uint8Array(8);
-/** Operations in flight per client, enough to saturate the links. */
+/** Operations in flight per client, enough to saturate the network links. */
 export const IN_FLIGHT = 16;
 /** The entries per storage unit that exist before the first read. */
 export const ENTRIES_PER_UNIT = 32;
@@ -27,6 +27,7 @@ export function tokenRate(clients: number, parameters: ModelParameters): number 
   return completed;
 }
 
+/** Returns the appends per second. */
 export function appendRate(shape: ModelShape, parameters: ModelParameters): number {
   const log = new ModelLog(shape, parameters);
   const { completed } = closedLoop(log, log.clients, IN_FLIGHT, (client, done) =>
@@ -45,7 +46,7 @@ export function latencyOf(
   populate(log, 1);
   if (operation === 'append') return measureUs(log, (done) => client.append(PAYLOAD, [], done));
   if (operation === 'read') return measureUs(log, (done) => client.read(0, done));
-  // An unused token leaves a hole. A client fetches the position before it fills it.
+  // Create a hole with an unused token. The measured time includes the read that finds the hole.
   measureUs(log, (done) => client.run(acquireToken(client), done));
   return measureUs(log, (done) =>
     client.fetch(1, () => client.run(decidePosition(client.log, 1), done)),
@@ -75,7 +76,7 @@ export function sealLatency(units: number, parameters: ModelParameters): number 
   });
 }
 
-/** Returns the time to read the whole log with IN_FLIGHT reads in flight, in microseconds. */
+/** Returns the time to read `entries` entries with IN_FLIGHT concurrent reads, in microseconds. */
 export function scanLatency(
   shape: ModelShape,
   entries: number,

@@ -1,11 +1,11 @@
 /**
  * A log with modelled machines and the real protocol. The production sequencer, storage units and clients
- * exchange their own messages, and each message takes virtual time on processors and links.
+ * exchange their real messages, and each message takes virtual time on processors and network links.
  *
  *   client ── token ──▶ sequencer        client ── entry ──▶ head ── … ──▶ tail of the chain
  *
  * Reads are the exception. In production they access shared memory. Here each read is charged what it costs
- * in the papers: a request, and a reply with the entry.
+ * in the papers: a request, and a reply with the entry. This simulated round trip is called a fetch.
  */
 import type { Actor, ActorContext } from '../../../actors/actor.ts';
 import { clientActor, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
@@ -146,7 +146,7 @@ export class ModelLog {
   }
 }
 
-/** Places the replicas of a chain in different racks. Within a rack, several units share a server's link. */
+/** Places the replicas of a chain in different racks. In a rack, `unitsPerServer` units share a link. */
 function hostsOfUnits(units: number, parameters: ModelParameters): Host[] {
   const { replicas, unitsPerServer, unitUs } = parameters;
   const links = new Map<string, Link>();
@@ -159,8 +159,8 @@ function hostsOfUnits(units: number, parameters: ModelParameters): Host[] {
 }
 
 /**
- * Creates a host. Costs that are not given are zero: a server is charged when it receives a request, and
- * not again for its reply.
+ * Creates a host. Costs that are not given are zero. The sequencer and the units have no `sendMs`, because
+ * their cost per request includes the reply.
  */
 function hostOn(link: Link, costs: Partial<Host>): Host {
   return { processor: new Station(), link, sendMs: 0, receiveMs: 0, entryMs: 0, ...costs };
@@ -262,9 +262,8 @@ export class ModelClient {
   }
 
   /**
-   * Finds the stream's positions up to the tail. This follows backpointers, so the client is charged one
-   * fetch after another for the entries that it visited, except for its own entries. `done` receives the
-   * fetched positions.
+   * Finds the stream's positions up to the tail by following backpointers. The client is charged a fetch for
+   * each entry that it visits and did not write itself, one at a time. `done` receives the fetched positions.
    */
   sync(stream: StreamReader, done: (fetched: readonly Position[]) => void): void {
     this.run(stream.sync(), () => {

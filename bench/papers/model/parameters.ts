@@ -1,8 +1,8 @@
 /**
  * The model's assumptions: the service times of the machines in the papers. Most values come from a paper's
- * setup or are calibrated from a published result, which then does not count as a prediction. ORIGINS gives
- * the source of each value. All experiments of a paper use the same set, except that C1 also runs without
- * the flash latencies.
+ * setup or are calibrated from a published result. The model's agreement with such a result does not count
+ * as a prediction. ORIGINS gives the source of each value. All experiments of a paper use the same
+ * parameters, except that C1 also runs without the flash latencies.
  *
  * C1, T1 and similar labels name the experiments in docs/internals/papers.md.
  */
@@ -12,13 +12,13 @@ export interface ModelParameters {
   /** The bandwidth of each machine, in each direction. */
   readonly linkMbps: number;
   readonly entryBytes: number;
-  /** The overhead of every message. */
+  /** The bytes that every message has in addition to its contents. */
   readonly headerBytes: number;
   /** The latency between two machines, excluding transmission time. */
   readonly delayUs: number;
   /** Client CPU time per message sent or received. */
   readonly messageUs: number;
-  /** Client CPU time per key that is read, locked or changed in a view. */
+  /** Client CPU time per key that is read, locked or changed, or per command of CORFU-SMR. */
   readonly operationUs: number;
   /** Sequencer CPU time per request. */
   readonly sequencerUs: number;
@@ -33,6 +33,7 @@ export interface ModelParameters {
   readonly unitsPerServer: number;
   /** The number of client processes that share a machine's link. */
   readonly clientsPerMachine: number;
+  /** The number of storage units in a chain. */
   readonly replicas: number;
   /** The number of commit records per entry. */
   readonly recordsPerEntry: number;
@@ -87,14 +88,17 @@ const SHARED_ORIGINS: Origins = {
   recordsPerEntry: 'setup',
 };
 
-/** The source of each parameter, as printed below the model's results. `setup` is the paper's hardware. */
+/**
+ * The source of each parameter, as printed below the model's results. `setup` means that the paper
+ * states the value.
+ */
 export const ORIGINS: ReadonlyMap<ModelParameters, Origins> = new Map([
   [
     CORFU,
     {
       ...SHARED_ORIGINS,
       delayUs: 'C1, read from RAM by TCP',
-      operationUs: 'C9: one replica plays 70K commands/s, excluding the time for messages',
+      operationUs: 'C9: one replica executes 70K commands/s, excluding the time for messages',
       sequencerUs: 'C10: 200K tokens/s',
       flashReadUs: 'C1, read from flash minus read from RAM',
       flashWriteUs: 'C1, append to flash minus append to RAM, for each of two replicas',

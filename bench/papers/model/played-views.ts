@@ -41,6 +41,7 @@ export class PlayedViews {
   /** The number of writes applied to the views so far. */
   changes = 0;
 
+  /** `hosted` lists the objects of which this node has a view. */
   constructor(hosted: readonly number[]) {
     this.#views = new Map(hosted.map((object) => [object, new Map()]));
   }
@@ -63,8 +64,8 @@ export class PlayedViews {
   }
 
   /**
-   * Records the outcomes in a decision record, and retries the undecided commits. The record need not have
-   * been reached by playback.
+   * Stores the outcomes from a decision record, and tries again to decide the undecided commits. It may be
+   * called before playback has reached the record.
    */
   learn(decisions: ReadonlyMap<Commit, boolean>): void {
     for (const [commit, takesEffect] of decisions) this.#decisions.set(commit, takesEffect);
@@ -89,7 +90,7 @@ export class PlayedViews {
 
   /** Returns whether the commit takes effect on this node, or undefined if that cannot be decided yet. */
   #outcomeOf({ commit, locations }: PlayedCommit): boolean | undefined {
-    // Ignore a commit that only writes objects that this node does not host.
+    // A commit has no effect here if this node has no view of any object that it writes.
     if (!commit.writes.some(({ object }) => this.#views.has(object))) return false;
     if (this.#blockedKeys.size > 0 && locations.some((location) => this.#blockedKeys.has(location)))
       return undefined;

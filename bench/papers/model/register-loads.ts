@@ -12,7 +12,7 @@ import { nodesOf, type TangoNode } from './tango-node.ts';
 const REGISTER = 0;
 /**
  * The maximum number of operations in flight for a client with a target rate. The reader in T3 always has
- * this many reads in flight, which is about the paper's latency times its rate.
+ * this many reads in flight, which is about the latency multiplied by the rate in the paper.
  */
 const IN_FLIGHT = 32;
 

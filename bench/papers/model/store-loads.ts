@@ -8,7 +8,7 @@ import { ModelLog, type ModelShape } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
 import { type Host, Link, Station } from './virtual-time.ts';
 
-/** Returns the multi-gets per second. Each reads the log once per key, concurrently. */
+/** Returns the multi-gets per second. A multi-get reads one entry per key, concurrently. */
 export function multiGetRate(shape: ModelShape, keys: number, parameters: ModelParameters): number {
   const log = new ModelLog(shape, parameters);
   const entries = ENTRIES_PER_UNIT * shape.units;
@@ -20,8 +20,8 @@ export function multiGetRate(shape: ModelShape, keys: number, parameters: ModelP
 }
 
 /**
- * Returns the multi-puts per second. Each appends once per key, appends a commit, and notifies the map
- * service.
+ * Returns the multi-puts per second. A multi-put appends one entry per key, then appends a commit, and then
+ * notifies the map service.
  */
 export function multiPutRate(shape: ModelShape, keys: number, parameters: ModelParameters): number {
   const log = new ModelLog(shape, parameters);

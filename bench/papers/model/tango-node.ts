@@ -35,7 +35,8 @@ interface KnownEntry {
 
 interface Read {
   /**
-   * The read waits until all entries below this position are applied. Infinity until a sync starts for it.
+   * The read waits until all entries below this position are applied. It is Infinity until the next sync
+   * starts and sets it to the tail.
    */
   limit: Position;
   readonly done: () => void;
@@ -59,7 +60,8 @@ export class TangoNode {
   /** The streams are synced up to this position. */
   #limit: Position = 0;
   /**
-   * One past this node's last entry whose outcomes depend on playback. The streams must be synced to here.
+   * The position up to which the streams must be synced: one past the last entry of this node that needs
+   * playback to be decided.
    */
   #syncTarget: Position = 0;
   #isSyncing = false;
@@ -86,6 +88,7 @@ export class TangoNode {
     this.client.model.time.after(0, () => this.#syncStreams());
   }
 
+  /** Appends the batch to the streams of all objects that `commits` write. */
   #append(batch: Batch, commits: Iterable<Commit>): void {
     const streams = new Set<number>();
     for (const { writes } of commits) for (const { object } of writes) streams.add(object);
@@ -124,6 +127,7 @@ export class TangoNode {
     }
   }
 
+  /** Fetches the streams' new entries below `limit`, and applies them as they arrive. */
   #fetch(limit: Position): void {
     this.#limit = limit;
     const positions = new Set(this.#streams.flatMap((stream) => stream.takeKnown(limit)));
@@ -147,8 +151,8 @@ export class TangoNode {
   }
 
   /**
-   * Applies the fetched entries. `decisions` are applied out of order, because earlier commits wait for
-   * them.
+   * Applies the fetched entries in log order, and completes the reads that waited for them. `decisions` are
+   * applied first, ahead of their position in the log, because earlier commits wait for them.
    */
   #apply(decisions = NOTHING_DECIDED): void {
     const { views } = this;
@@ -165,7 +169,10 @@ export class TangoNode {
     this.#work(() => this.#callbacks.push(...reads.map(({ done }) => done)), reads.length);
   }
 
-  /** Runs `play`, charges the processor for its writes and for `reads`, and then delivers the results. */
+  /**
+   * Runs `play`, and charges the processor for the writes that it applied and for `reads` reads. Then appends
+   * the decisions and runs the callbacks that `play` produced.
+   */
   #work(play: () => void, reads = 0): void {
     const { changes } = this.views;
     const decided = new Map<Commit, boolean>();
@@ -214,7 +221,7 @@ function awaitsSync({ limit }: Read): boolean {
   return limit === Number.POSITIVE_INFINITY;
 }
 
-/** A commit without reads takes effect at any position, so it needs no playback. */
+/** Returns true if any commit has reads. A commit without reads always takes effect. */
 function needsPlayback({ commits }: Batch): boolean {
   return commits.some(({ reads }) => reads.length > 0);
 }

@@ -1,6 +1,6 @@
 /**
- * The transactions of the Tango paper. Except for `moves`, each has three reads, and three writes to other
- * keys. A node is a client machine.
+ * The transaction loads of the Tango paper. Except in `moves`, a transaction reads three keys and writes
+ * three other keys. A node is a client machine.
  *
  * T5 and similar labels name the experiments in docs/internals/papers.md.
  */
@@ -97,7 +97,7 @@ function replaceLastKey(
   return [...locations.slice(0, -1), { object, key: random.below(KEYS) }];
 }
 
-/** Draws a transaction on distinct keys of one object. */
+/** Generates a transaction on distinct keys of one object. `choose` returns a random key. */
 function drawOn(object: number, choose: () => number): DrawnTransaction {
   const keys = new Set<number>();
   while (keys.size < READS + WRITES) keys.add(choose());

@@ -8,8 +8,8 @@ import type { Commit, KeyLocation } from './played-views.ts';
 import { nodesOf, type TangoNode } from './tango-node.ts';
 
 /**
- * Transactions in flight per client. The paper does not state this number, but its latency times its rate
- * gives 58 per client (experiment T5, with 2 clients).
+ * Transactions in flight per client. The paper does not state this number, but in T5 with 2 clients, the
+ * latency multiplied by the rate is 58 per client.
  */
 export const IN_FLIGHT = 64;
 

@@ -36,6 +36,7 @@ export class VirtualTime {
   }
 }
 
+/** A resource that serves its jobs one at a time, in order of arrival. */
 export class Station {
   #freeAt = 0;
 

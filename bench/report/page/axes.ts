@@ -15,7 +15,7 @@ export function positionOnAxis(axis: Axis, value: number): number {
   return value;
 }
 
-/** Returns the first and last coordinate of an axis that covers all measured values. */
+/** Returns the first and last coordinate of the axis, chosen so that it covers all measured values. */
 export function extentOf(panel: Panel, side: 'x' | 'y'): [number, number] {
   const axis = panel[side];
   if (axis.words) return [-0.5, axis.words.length - 0.5];
@@ -69,8 +69,8 @@ export function verticalTicks(axis: Axis, from: number, to: number, height: numb
 }
 
 /**
- * Returns ticks between `from` and `to` that are at least `space` pixels apart on an axis of `length`
- * pixels.
+ * Returns ticks between the coordinates `from` and `to`, at least `space` pixels apart on an axis that is
+ * `length` pixels long.
  */
 export function ticksBetween(
   axis: Axis,

@@ -1,6 +1,6 @@
 /**
- * Types for the few browser and uPlot APIs that the page uses. TypeScript's DOM library would apply to the
- * whole project, where stray globals such as `name` or `event` would then no longer be errors.
+ * Types for the few browser and uPlot APIs that the page uses. TypeScript's DOM library is not used,
+ * because it would declare globals such as `name` and `event` in the whole project and so hide typos.
  */
 
 export interface PageElement {

@@ -1,6 +1,6 @@
 /**
  * Selects, names and styles the curves of a view. Runs when the page is written, and again in the browser
- * when the reader changes a filter. The restrictions in axes.ts apply.
+ * when the reader changes a filter. The restrictions on browser code in axes.ts apply.
  */
 import type { Curve, Filter } from '../plot.ts';
 import { escapeHtml } from './escape.ts';
@@ -25,7 +25,7 @@ export function chooseCurves(
       const { values, name } = curve;
       if (values === undefined) return curve;
       const key = values.join();
-      // A second curve with the same knob values shows the service time.
+      // A second curve with the same knob values shows the service time (see percentile-figure.ts).
       const isSecond = keys.includes(key);
       if (!isSecond) keys.push(key);
       const keyIndex = keys.indexOf(key);
@@ -45,7 +45,7 @@ export function chooseCurves(
     });
 }
 
-/** Returns the entries of a legend. Curves without a name have no entry. */
+/** Returns the `<li>` elements of a legend. Curves without a name are omitted. */
 export function legendHtml(curves: readonly Curve[]): string {
   return curves
     .filter(({ name }) => name !== '')

@@ -69,6 +69,7 @@ export function drawPanel(
   return new plotter(options, corners, target);
 }
 
+/** Returns the current value of a CSS variable of page-style.ts, such as `--grid`. */
 export function colourByName(name: string): string {
   return window.getComputedStyle(document.documentElement).getPropertyValue(name).trim();
 }
@@ -114,6 +115,7 @@ export function drawCurves(plotter: Plotter, plot: Plot, panel: Panel, choice: C
   context.restore();
 }
 
+/** Draws the repeats, error bars, line and markers of a curve. `at` converts values to canvas pixels. */
 export function drawCurve(
   context: CanvasContext,
   curve: Curve,
@@ -144,7 +146,8 @@ export function drawCurve(
     dashed: [7 * pixelRatio, 4 * pixelRatio],
     dotted: [1.5 * pixelRatio, 3.5 * pixelRatio],
   };
-  // Categories have no order, so the line is faint: it only shows which points belong together.
+  // The values of a `words` axis have no order, so the line is faint. It only shows which points
+  // belong together.
   context.globalAlpha = alpha * (scale === 'words' ? 0.3 : 1);
   context.lineWidth = (curve.isGuide ? 1.25 : 2) * pixelRatio;
   context.lineJoin = 'round';

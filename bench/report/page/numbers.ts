@@ -14,7 +14,7 @@ export function threeDigits(value: number): string {
 
 /** Formats a count as 1.93 M, 12.5 K or 640, with a non-breaking space. */
 export function showCount(value: number): string {
-  // The factor selects the next unit for a value that rounds up to it: 999,700 is 1.00 M, not 1000 K.
+  // Multiply by 1.0005 so that a value that rounds up gets the next unit: 999,700 is 1.00 M, not 1000 K.
   const size = Math.abs(value) * 1.0005;
   if (size >= 1e9) return `${threeDigits(value / 1e9)}\u00a0G`;
   if (size >= 1e6) return `${threeDigits(value / 1e6)}\u00a0M`;
@@ -38,7 +38,8 @@ export function showBytes(value: number): string {
 }
 
 /**
- * `unit` is the suffix of a metric's name, such as `us`, `per_s` or `bytes`. Other units format as a count.
+ * Formats a value with its unit. `unit` is the suffix of a metric's name: `ns`, `us`, `ms`, `s`, `per_s`,
+ * `bytes` or `percent`. With any other unit, the value is formatted as a plain number.
  */
 export function showValue(value: number, unit: string): string {
   if (!Number.isFinite(value)) return '–';

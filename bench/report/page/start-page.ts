@@ -12,8 +12,8 @@ import { showValue } from './numbers.ts';
 declare const window: PageWindow;
 declare const document: PageDocument;
 /**
- * Loads uPlot for a pixel ratio. report-page.ts defines this function. Printing reloads uPlot, because a
- * printer has a higher resolution than a screen.
+ * Loads uPlot for a pixel ratio. report-page.ts defines this function. It is called again before printing,
+ * because a printer has a higher resolution than a screen.
  */
 declare function loadPlotter(devicePixelRatio: number): Plotter;
 
@@ -48,7 +48,7 @@ export function startPage(): void {
   };
   window.addEventListener('resize', () => {
     const width = document.documentElement.clientWidth;
-    // Ignore changes of the height alone, which a phone's address bar causes.
+    // Ignore a change of only the height, as when a phone hides its address bar.
     if (width === page.width && window.devicePixelRatio === page.plotter.pxRatio) return;
     page.width = width;
     window.requestAnimationFrame(drawAgain);
@@ -175,6 +175,7 @@ export function connectHint(plot: Plot, panel: Panel, choice: Choice): void {
   });
 }
 
+/** Returns the visible point closest to the pointer, or undefined if none is within 40 pixels. */
 export function nearestPoint(
   plot: Plot,
   panel: Panel,
