@@ -9,7 +9,7 @@
 export const REPEATS_MIN = 3;
 
 /** The 97.5 % quantile of the standard normal distribution. */
-const NORMAL = 1.959964;
+const NORMAL_QUANTILE = 1.959964;
 /**
  * The smallest standard deviation that is assumed, as a fraction of the value. Histograms have three
  * significant digits, so repeats that report identical values may really differ by this much.
@@ -61,7 +61,7 @@ function varianceOf(values: readonly number[], mean: number): number {
  * and Stegun, 26.7.5), which is accurate to 1 % for two or more degrees of freedom.
  */
 export function studentT(degreesOfFreedom: number): number {
-  const z = NORMAL;
+  const z = NORMAL_QUANTILE;
   const terms = [
     z,
     (z ** 3 + z) / 4,

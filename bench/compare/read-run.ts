@@ -29,8 +29,8 @@ export async function readRun(folder: string): Promise<RunFile> {
       `${path} has an unsupported format: expected ${RUN_FORMAT}, found ${found}`,
     );
   }
-  const missing = describeMissingField(run);
-  if (missing !== undefined) throw new UsageError(`${path} is damaged: ${missing}`);
+  const problem = describeInvalidField(run);
+  if (problem !== undefined) throw new UsageError(`${path} is damaged: ${problem}`);
   return withAllKnobs(run as unknown as RunFile);
 }
 
@@ -53,7 +53,7 @@ function parse(text: string): unknown {
 }
 
 /** Checks the fields that a comparison reads. Returns the first problem, or undefined if there is none. */
-function describeMissingField(run: Readonly<Record<string, unknown>>): string | undefined {
+function describeInvalidField(run: Readonly<Record<string, unknown>>): string | undefined {
   const { machine, seconds, coreToCoreNs, points, trials } = run;
   if (!isObject(machine) || typeof machine.processor !== 'string' || !isNumber(machine.cores)) {
     return 'the field "machine" is missing or invalid';

@@ -1,6 +1,6 @@
 /** The experiments of CORFU (NSDI 2012, TOCS 2013), as listed in docs/internals/papers.md. */
 import * as models from './corfu-models.ts';
-import type { Knobs, PaperExperiment } from './paper-experiment.ts';
+import type { PaperExperiment, SweepPoint } from './paper-experiment.ts';
 
 const ENTRY = { entryBytes: 4096, replicas: 2 };
 const LINKS = ['direct', 'mailbox'] as const;
@@ -9,7 +9,7 @@ const LINKS = ['direct', 'mailbox'] as const;
 const BY_KEYS = { x: 'keys', y: 'rate_per_s', parameter: 'keysPerCall' };
 
 /** One operation at a time, on the direct link and on the mailbox link. */
-const singleOperations: readonly Knobs[] = LINKS.flatMap((link) => [
+const singleOperations: readonly SweepPoint[] = LINKS.flatMap((link) => [
   { workload: 'append', knobs: { ...ENTRY, window: 1, link } },
   { workload: 'read', knobs: { ...ENTRY, entries: 10_000, link } },
   { workload: 'fill', knobs: { replicas: 2, link } },

@@ -35,8 +35,8 @@ export function planModel(
   return series.flatMap((curve) => {
     const { series: paperName, variant, at } = curve;
     const series = variant === undefined ? paperName : `${paperName}, ${variant}`;
-    const values = 'own' in curve ? undefined : seriesOf(name, paperName);
-    const { x: xName, y: yName } = 'own' in curve ? curve.own : seriesOf(name, paperName);
+    const values = 'axes' in curve ? undefined : seriesOf(name, paperName);
+    const { x: xName, y: yName } = 'axes' in curve ? curve.axes : seriesOf(name, paperName);
     const all = curve.xs ?? [...new Set(values?.points.map(([x]) => x))];
     return (isQuick ? firstAndLast(all) : all).map((x) => {
       const paper = values && valueAt(values, x);

@@ -10,7 +10,7 @@ export interface PaperExperiment {
   readonly paper: string;
   readonly here: string;
   /** The points of a sweep. Knobs that are not listed have their default values. */
-  readonly sweep?: readonly Knobs[];
+  readonly sweep?: readonly SweepPoint[];
   /** The names of the ordinary experiments (bench/experiments) to run after the sweep. */
   readonly experiments?: readonly string[];
   /** The results of `experiments` that have a counterpart in the paper or the model. */
@@ -32,7 +32,7 @@ export interface ComparedResults {
 }
 
 /** One point of a sweep. */
-export interface Knobs {
+export interface SweepPoint {
   readonly workload: string;
   readonly knobs: Readonly<Record<string, KnobValue>>;
 }
@@ -45,7 +45,7 @@ export interface Model {
 }
 
 /** A curve to compute: either one of the paper's curves at the paper's points, or an additional curve. */
-export type ModelSeries = PaperCurve | OwnCurve;
+export type ModelSeries = PaperCurve | ExtraCurve;
 
 interface PaperCurve {
   /** The name of the series in corfu-values.ts or tango-values.ts. */
@@ -59,10 +59,10 @@ interface PaperCurve {
 }
 
 /** A curve that the paper does not have. Its `series` is only a label. */
-interface OwnCurve extends PaperCurve {
+interface ExtraCurve extends PaperCurve {
   readonly xs: readonly number[];
   /** The names of the axes, as described in paper-series.ts. */
-  readonly own: { readonly x: string; readonly y: string };
+  readonly axes: { readonly x: string; readonly y: string };
 }
 
 /** A row of the table of constants: a description, the paper's value, and tangolog's value. */

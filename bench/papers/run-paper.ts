@@ -30,7 +30,7 @@ import {
   parameterTable,
   planModel,
 } from './model-results.ts';
-import type { Constant, Knobs, Model, PaperExperiment } from './paper-experiment.ts';
+import type { Constant, Model, PaperExperiment, SweepPoint } from './paper-experiment.ts';
 import { paperExperiment } from './paper-experiments.ts';
 
 export interface PaperOptions {
@@ -64,7 +64,7 @@ export async function runPaper(
   const experiment = paperExperiment(name);
   const plan = await planOf(experiment, options);
   const folder = options.out === undefined ? undefined : await ResultsFolder.create(options.out);
-  print(introduce(experiment));
+  print(describeExperiment(experiment));
   const constants = experiment.constants?.() ?? [];
   if (constants.length > 0) {
     const table = constantsTable(constants);
@@ -72,7 +72,7 @@ export async function runPaper(
     await folder?.add({ 'constants.txt': `${table}\n` });
   }
   const model = experiment.model
-    ? await showModel(experiment, experiment.model, options, print)
+    ? await computeAndPrintModel(experiment, experiment.model, options, print)
     : [];
   if (model.length > 0) await folder?.add({ 'model.csv': modelCsv(experiment.name, model) });
 
@@ -98,7 +98,7 @@ export async function runPaper(
   return Math.max(exitCode, measured.exitCode);
 }
 
-interface Experiments {
+interface ExperimentsOutcome {
   readonly exitCode: number;
   readonly results: readonly ExperimentResults[];
 }
@@ -108,7 +108,7 @@ async function runExperiments(
   { experiments = [] }: PaperExperiment,
   { out, quick = false }: PaperOptions,
   print: (text: string) => void,
-): Promise<Experiments> {
+): Promise<ExperimentsOutcome> {
   if (experiments.length === 0) return { exitCode: 0, results: [] };
   const { benchCommand } = await import('../experiments/bench-command.ts');
   if (out === undefined) {
@@ -116,7 +116,10 @@ async function runExperiments(
   }
   const json = join(out, 'experiments.json');
   const exitCode = await benchCommand([...experiments], { quick, json }, print);
-  const { results } = JSON.parse(await readFile(json, 'utf8')) as Pick<Experiments, 'results'>;
+  const { results } = JSON.parse(await readFile(json, 'utf8')) as Pick<
+    ExperimentsOutcome,
+    'results'
+  >;
   return { exitCode, results };
 }
 
@@ -145,7 +148,7 @@ async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptio
 }
 
 /** Expands the sweep into points, with default values for all knobs that are not listed. */
-export async function pointsOf(sweep: readonly Knobs[]): Promise<Point[]> {
+export async function pointsOf(sweep: readonly SweepPoint[]): Promise<Point[]> {
   const { workloads } = await import('../workloads/workloads.ts');
   return sweep.map(({ workload: name, knobs }) => {
     const workload = workloads.find((one) => one.name === name);
@@ -156,7 +159,7 @@ export async function pointsOf(sweep: readonly Knobs[]): Promise<Point[]> {
   });
 }
 
-function introduce({ name, title, paper, here }: PaperExperiment): string {
+function describeExperiment({ name, title, paper, here }: PaperExperiment): string {
   return [`${name}: ${title}`, `The paper: ${paper}`, `Here: ${here}`].join('\n');
 }
 
@@ -167,7 +170,7 @@ function constantsTable(constants: readonly Constant[]): string {
   );
 }
 
-async function showModel(
+async function computeAndPrintModel(
   experiment: PaperExperiment,
   model: Model,
   { quick = false }: PaperOptions,

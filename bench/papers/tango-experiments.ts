@@ -4,17 +4,17 @@ import { streamHeaderWords } from '../../shared-memory/entry-layout.ts';
 import { allocateSequencer } from '../../shared-memory/sequencer-sizes.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 import type { KnobValue } from '../sweep/trial.ts';
-import type { Constant, Knobs, PaperExperiment } from './paper-experiment.ts';
+import type { Constant, PaperExperiment, SweepPoint } from './paper-experiment.ts';
 import * as models from './tango-models.ts';
 
 /** The number of backpointers per stream, called K in the paper. */
 const BACKPOINTERS = 4;
 /** The paper states the size of the sequencer's state for a million streams. */
-const MILLION = 1 << 20;
+const STREAMS = 1 << 20;
 const WINDOWS = [8, 16, 32, 64, 128, 256];
 const SHARE_PERCENTS = [0, 1, 2, 4, 8, 16, 32, 64, 100];
 
-const transactions = (knobs: Readonly<Record<string, KnobValue>>): Knobs => ({
+const transactions = (knobs: Readonly<Record<string, KnobValue>>): SweepPoint => ({
   workload: 'transactions',
   knobs: { window: 64, ...knobs },
 });
@@ -179,7 +179,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
 ];
 
 function sizes(): Constant[] {
-  const sequencer = allocateSequencer({ backpointers: BACKPOINTERS, streamsMax: MILLION });
+  const sequencer = allocateSequencer({ backpointers: BACKPOINTERS, streamsMax: STREAMS });
   const header = streamHeaderWords(BACKPOINTERS) * WORD_BYTES;
   return [
     {

@@ -1,5 +1,5 @@
 /**
- * The modelled curves of the experiments in tango-experiments.ts. Series without `own` axes are named as in
+ * The modelled curves of the experiments in tango-experiments.ts. Series without `axes` are named as in
  * tango-values.ts.
  */
 import {
@@ -18,7 +18,13 @@ import {
   readRateOfRegister,
   readRateOfSecondView,
 } from './model/register-loads.ts';
-import { commonMap, crossing, moves, ownMaps, replicatedMap } from './model/transaction-loads.ts';
+import {
+  commonMap,
+  crossMapWrites,
+  moves,
+  ownMaps,
+  replicatedMap,
+} from './model/transaction-loads.ts';
 import {
   lockingRates,
   IN_FLIGHT as TRANSACTIONS_IN_FLIGHT,
@@ -131,7 +137,7 @@ export const replicated: Model = {
 const colocated: ModelSeries = {
   series: '18 servers, clients on the same machines',
   xs: [2, 9, 18],
-  own: { x: 'clients', y: 'rate_per_s' },
+  axes: { x: 'clients', y: 'rate_per_s' },
   at: (clients) => throughputOf({ ...ownMaps(clients, SERVERS), isColocated: true }),
 };
 
@@ -155,17 +161,17 @@ export const versusLocking: Model = {
     `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys. Lock requests cost as much as other messages. ` +
     'While a client waits for a lock, it runs other transactions, except in the variant "one by one".',
   series: [
-    { series: 'Tango', at: (percent) => throughputOf(crossing(percent)) },
+    { series: 'Tango', at: (percent) => throughputOf(crossMapWrites(percent)) },
     {
       series: 'two-phase locking',
-      at: (percent) => lockingRates(crossing(percent), TANGO).completed,
+      at: (percent) => lockingRates(crossMapWrites(percent), TANGO).completed,
     },
     {
       series: 'two-phase locking',
       variant: 'one by one',
-      at: (percent) => lockingRates(crossing(percent), TANGO, true).completed,
+      at: (percent) => lockingRates(crossMapWrites(percent), TANGO, true).completed,
     },
-    { series: 'goodput of both', at: (percent) => goodputPercent(crossing(percent)) },
+    { series: 'goodput of both', at: (percent) => goodputPercent(crossMapWrites(percent)) },
   ],
 };
 
@@ -213,13 +219,13 @@ export const failover: Model = {
     {
       series: 'units sealed',
       xs: [SERVERS],
-      own: { x: 'servers', y: 'latency_us' },
+      axes: { x: 'servers', y: 'latency_us' },
       at: (units) => sealLatency(units, TANGO),
     },
     {
       series: 'streams learnt from the log',
       xs: [100, 1000, 10_000],
-      own: { x: 'entries', y: 'latency_us' },
+      axes: { x: 'entries', y: 'latency_us' },
       at: (entries) => scanLatency({ units: SERVERS, clients: 1 }, entries, TANGO),
     },
   ],
@@ -253,13 +259,13 @@ export const history: Model = {
     {
       series: 'a new client has played the log',
       xs: [10, 100, 1000, 4000],
-      own: { x: 'entries', y: 'latency_us' },
+      axes: { x: 'entries', y: 'latency_us' },
       at: (entries) => catchUpLatency(SERVERS, entries, TANGO),
     },
     {
       series: 'a new client has read a checkpoint',
       xs: [1000, 10_000, 100_000, 1_000_000],
-      own: { x: 'keys', y: 'latency_us' },
+      axes: { x: 'keys', y: 'latency_us' },
       at: fromCheckpoint,
     },
   ],
@@ -270,6 +276,6 @@ export const claims: Model = {
   load: 'The loads of T4 and T7.',
   series: [
     { series: 'reads beside 10K writes/s', at: manyReaders(SERVERS) },
-    { series: 'transactions, more than', at: (percent) => throughputOf(crossing(percent)) },
+    { series: 'transactions, more than', at: (percent) => throughputOf(crossMapWrites(percent)) },
   ],
 };

@@ -68,7 +68,7 @@ function knobView(run: MeasuredRun, metric: string, knob: Knob): View {
       },
     ],
     ...filtersOf(run, knob, highest(run.points, RATE)),
-    key:
+    caption:
       guide.length > 0
         ? `${points} "Linear growth" scales the best starting rate by the number of clients.`
         : points,

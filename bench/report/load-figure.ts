@@ -72,10 +72,10 @@ function loadView(run: MeasuredRun, latency: string, along: Knob | undefined): V
         x: { label: capitalize(operations), unit: 'per_s', scale: scaleFor(rates) },
         y: { label: capitalize(label), unit, scale: scaleFor(heights) },
         curves: curves.filter(({ line }) => line.length > 0),
-        ...(along && { labels: wordsOf(along.name) }),
+        ...(along && { labelKnob: wordsOf(along.name) }),
       },
     ],
     ...filtersOf(run, along, highest(run.points, RATE)),
-    key: `The lower right corner is best. ${points}${isOnce ? '' : '; faint dots are single repeats'}.`,
+    caption: `The lower right corner is best. ${points}${isOnce ? '' : '; faint dots are single repeats'}.`,
   };
 }

@@ -46,11 +46,11 @@ export function summarizeRun(folder: string, file: RunFile): MeasuredRun {
 }
 
 /** A point has reached the target rate if its rate is at least this fraction of the target. */
-const REACHED = 0.99;
+const REACHED_FRACTION = 0.99;
 
 /** Returns true if the point reached the run's target rate, or if the run has none. */
 export function reachesRate({ file }: MeasuredRun, { figures }: MeasuredPoint): boolean {
-  return (figures.rate_per_s?.median ?? 0) >= (file.rate ?? 0) * REACHED;
+  return (figures.rate_per_s?.median ?? 0) >= (file.rate ?? 0) * REACHED_FRACTION;
 }
 
 /** Returns false for a failed trial. */

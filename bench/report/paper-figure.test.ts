@@ -38,13 +38,13 @@ const PAPER: PaperSeries = {
 paper('plots the values of a paper next to the results of the run', () => {
   const figure = paperFigure(measured(), [PAPER, { ...PAPER, y: 'unknown_ms' }]);
   assert.is(figure?.views.length, 1);
-  const [{ panels, key }] = figure?.views ?? [];
+  const [{ panels, caption }] = figure?.views ?? [];
   assert.equal(
     panels.map(({ note }) => note),
     ['36 machines', 'Made-up CPU @ 2.00GHz, 2 cores, one process'],
   );
   assert.equal(panels[0].x, panels[1].x);
-  assert.match(key, /read from a plot/);
+  assert.match(caption, /read from a plot/);
   assert.is(paperFigure(measured(), [{ ...PAPER, experiment: 'T9' }]), undefined);
 });
 
@@ -57,7 +57,7 @@ const computed: readonly ModelResult[] = [
 paper('plots the results of the model separately and labels them as modelled', () => {
   const elsewhere = { ...computed[0], xName: 'keys' };
   const figure = paperFigure(measured(), [PAPER], { model: [...computed, elsewhere] });
-  const [{ panels, findings, key }] = figure?.views ?? [];
+  const [{ panels, findings, caption }] = figure?.views ?? [];
   assert.equal(
     panels.map(({ heading }) => heading),
     ['The paper', 'The model', 'This run'],
@@ -70,7 +70,7 @@ paper('plots the results of the model separately and labels them as modelled', (
     [2, 1],
   );
   assert.match(findings?.[0] ?? '', /^The median ratio of model to paper is 1\.20; /);
-  assert.match(key, /^The model uses the paper’s scale/);
+  assert.match(caption, /^The model uses the paper’s scale/);
 });
 
 /** Builds synthetic results for an experiment, with one or two values per metric. */

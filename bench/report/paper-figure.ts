@@ -118,16 +118,16 @@ function paperView(
   run: MeasuredRun,
 ): View | undefined {
   const [found] = measured.flatMap(({ points, experiment }) => {
-    const own = runPanel(points, x, y);
-    return own?.curves.some(({ line }) => line.length > 0) ? [{ own, experiment }] : [];
+    const thisRun = runPanel(points, x, y);
+    return thisRun?.curves.some(({ line }) => line.length > 0) ? [{ thisRun, experiment }] : [];
   });
   if (found === undefined && modelled.length === 0) return undefined;
-  const own = found?.own;
+  const thisRun = found?.thisRun;
   const publishedCurves = paperCurves(series);
   const computed = modelCurves(modelled, series);
   // The model simulates the paper's machines, so it shares the paper's axes.
   const paperAndModel = [...publishedCurves, ...computed];
-  const xAxis = paperAxis(x, paperAndModel, own);
+  const xAxis = paperAxis(x, paperAndModel, thisRun);
   const plot = (curves: readonly Curve[]): Panel => ({
     x: xAxis,
     y: axisFor(metricAxis(y), paperAndModel, 'y'),
@@ -136,31 +136,35 @@ function paperView(
   const sides: Sides = {
     paper: publishedCurves.length === 0 ? undefined : plot(publishedCurves),
     model: computed.length === 0 ? undefined : plot(computed),
-    run: own && {
-      x: own.sharedKnob ? xAxis : own.x,
-      y: axisFor(own.y, own.curves, 'y'),
-      curves: own.curves,
+    run: thisRun && {
+      x: thisRun.sharedKnob ? xAxis : thisRun.x,
+      y: axisFor(thisRun.y, thisRun.curves, 'y'),
+      curves: thisRun.curves,
     },
   };
   return {
-    name: `${own?.y.label ?? metricAxis(y).label} by ${xAxis.label.replace(/ \(.*/, '')}`.toLowerCase(),
+    name: `${thisRun?.y.label ?? metricAxis(y).label} by ${xAxis.label.replace(/ \(.*/, '')}`.toLowerCase(),
     panels: sideBySide(run, series, sides, found?.experiment),
     findings: modelFindings(modelled),
-    key: keyOf(series, sides),
+    caption: captionOf(series, sides),
   };
 }
 
 /**
  * Builds the paper's x axis. If this run varies the same knob, the axis includes its values and is shared.
  */
-function paperAxis(name: string, paperAndModel: readonly Curve[], own: RunPanel | undefined): Axis {
+function paperAxis(
+  name: string,
+  paperAndModel: readonly Curve[],
+  thisRun: RunPanel | undefined,
+): Axis {
   const { label, unit } = metricAxis(name);
-  if (unit === 'per_s' && own?.sharedKnob === undefined)
+  if (unit === 'per_s' && thisRun?.sharedKnob === undefined)
     return axisFor(metricAxis(name), paperAndModel, 'x');
-  const all = own?.sharedKnob ? [...paperAndModel, ...own.curves] : paperAndModel;
+  const all = thisRun?.sharedKnob ? [...paperAndModel, ...thisRun.curves] : paperAndModel;
   const values = new Set(all.flatMap(({ line }) => line.map((point) => point.x)));
   const ticks = [...values].sort((a, b) => a - b);
-  const axisLabel = own?.sharedKnob ? own.x : { label: capitalize(label), unit: '' };
+  const axisLabel = thisRun?.sharedKnob ? thisRun.x : { label: capitalize(label), unit: '' };
   return {
     label: axisLabel.label,
     unit: axisLabel.unit,
@@ -172,16 +176,16 @@ function paperAxis(name: string, paperAndModel: readonly Curve[], own: RunPanel 
 
 /** Plots the rate over time during a failure, for the paper and for this run's first trial with a failure. */
 function failureView(run: MeasuredRun, series: readonly PaperSeries[]): View | undefined {
-  const own = timelineFigure(run)?.views.find(({ panels }) => panels[0].events?.length);
-  if (own === undefined) return undefined;
+  const thisRun = timelineFigure(run)?.views.find(({ panels }) => panels[0].events?.length);
+  if (thisRun === undefined) return undefined;
   const x: Axis = { label: 'Time', unit: 's', scale: 'linear' };
   const y: Axis = { label: 'Rate', unit: 'per_s', scale: 'linear' };
-  const sides = { paper: { x, y, curves: paperCurves(series) }, run: own.panels[0] };
+  const sides = { paper: { x, y, curves: paperCurves(series) }, run: thisRun.panels[0] };
   return {
     name: 'rate by time',
     panels: sideBySide(run, series, sides),
-    findings: own.findings ?? [],
-    key: keyOf(series, sides),
+    findings: thisRun.findings ?? [],
+    caption: captionOf(series, sides),
   };
 }
 
@@ -207,7 +211,7 @@ function paperCurves(series: readonly PaperSeries[]): Curve[] {
   });
 }
 
-function keyOf(series: readonly PaperSeries[], { paper, model, run }: Sides): string {
+function captionOf(series: readonly PaperSeries[], { paper, model, run }: Sides): string {
   const readOff = series.filter(({ isReadOff }) => isReadOff).length;
   const which = readOff === series.length ? 'The' : 'Some of the';
   const exactness =

@@ -91,7 +91,7 @@ function percentileView(
   const operations = operationsIn(run.points);
   const timed =
     operations === 'operations' ? operations : latencySubject(run.points[0].point.workload);
-  const key = [
+  const caption = [
     ...(run.file.repeats === 1 ? [] : ['Curves are medians of the repeats.']),
     `A curve ends at the last percentile that has at least ten ${timed} above it.`,
     ...(hasRate
@@ -108,7 +108,7 @@ function percentileView(
       },
     ],
     ...filtersOf(run, along, highest(run.points, 'rate_per_s'), styles),
-    key,
+    caption,
   };
 }
 

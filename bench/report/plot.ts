@@ -23,8 +23,8 @@ export interface View {
   readonly panels: readonly Panel[];
   /** Results that cannot be read from the plot, as sentences. */
   readonly findings?: readonly string[];
-  /** The caption that explains how to read the plot. */
-  readonly key: string;
+  /** Explains how to read the plot. */
+  readonly caption: string;
   /** Present if there are too many curves for one plot. Each curve has one value per filter. */
   readonly filters?: readonly Filter[];
 }
@@ -48,7 +48,7 @@ export interface Panel {
   readonly curves: readonly Curve[];
   readonly events?: readonly PlotEvent[];
   /** The knob whose values label the points, such as `window`. */
-  readonly labels?: string;
+  readonly labelKnob?: string;
 }
 
 /** A point in time that is marked with a vertical line. */

@@ -57,7 +57,7 @@ ${pageStyle}
 </head>
 <body>
 <header>
-${headOf(run, title, experiments)}
+${headerHtml(run, title, experiments)}
 </header>
 <main>
 <noscript><p class="warning">The plots need JavaScript. The tables list all measured results.</p></noscript>
@@ -74,7 +74,7 @@ ${experiments.map(resultsSection).join('\n')}
 `;
 }
 
-function headOf(
+function headerHtml(
   run: MeasuredRun,
   title: string,
   experiments: readonly ExperimentResults[],
@@ -137,7 +137,7 @@ function viewElement(view: View, place: string, isHidden: boolean): string {
   return `<figure class="view" data-view="${place}"${isHidden ? ' hidden' : ''}>
 ${filters.length > 0 ? `<div class="filters">${filters.join('')}</div>` : ''}
 <div class="panels">${panels.join('')}</div>
-<figcaption>${findings.join('')}<p class="key">${escapeHtml(view.key)}</p></figcaption>
+<figcaption>${findings.join('')}<p class="key">${escapeHtml(view.caption)}</p></figcaption>
 </figure>`;
 }
 

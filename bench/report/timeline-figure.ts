@@ -49,7 +49,7 @@ function timelineView(
       events.length > 0
         ? describeOutages(outagesOf(rows), operations)
         : ['No thread was killed or replaced.'],
-    key: `Each step is an interval of ${step}. An event is marked at the start of its interval.`,
+    caption: `Each step is an interval of ${step}. An event is marked at the start of its interval.`,
   };
 }
 

@@ -8,7 +8,7 @@ import {
   type ObjectAccess,
   type ObjectKind,
   objectOf,
-  RANGE,
+  RANGE_ENTRIES,
 } from './keyed-calls.ts';
 import { loadPeer } from './peer-packages.ts';
 
@@ -118,7 +118,8 @@ function openLmdb({ path, isOnDisk, distribution }: FileLocation): FileStore {
   const isEmpty = (): boolean => readLatest(firstPushed) === undefined;
   const reads = {
     get: (key: number) => readLatest(() => database.get(key)),
-    range: (key: number) => readLatest(() => [...database.getRange({ start: key, limit: RANGE })]),
+    range: (key: number) =>
+      readLatest(() => [...database.getRange({ start: key, limit: RANGE_ENTRIES })]),
   };
   return {
     blocking: {
@@ -186,7 +187,7 @@ function openSqlite({ path, isOnDisk, distribution }: FileLocation): FileStore {
     .prepare('DELETE FROM pairs WHERE key = (SELECT min(key) FROM pairs) RETURNING value')
     .pluck();
   const range = database.prepare(
-    `SELECT key, value FROM pairs WHERE key >= ? ORDER BY key LIMIT ${RANGE}`,
+    `SELECT key, value FROM pairs WHERE key >= ? ORDER BY key LIMIT ${RANGE_ENTRIES}`,
   );
   const transaction = database.transaction((inner) => inner());
   return {

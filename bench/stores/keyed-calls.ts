@@ -25,7 +25,7 @@ export const kindKnob: KnobDefinition = {
 };
 
 /** The number of entries that one read of a sorted map returns. */
-export const RANGE = 10;
+export const RANGE_ENTRIES = 10;
 /** The entry size of the paper's ledgers (Tango, section 6.3). */
 export const LEDGER_ENTRY_BYTES = 4096;
 /** The number of entries after which a client starts a new ledger. */
@@ -62,7 +62,7 @@ export interface KeyedCalls {
   push?(value: number): unknown;
   /** Removes and returns the oldest pushed value, or returns undefined if there is none. */
   shift?(): unknown;
-  /** Returns up to RANGE entries in key order, starting at `key`. */
+  /** Returns up to RANGE_ENTRIES entries in key order, starting at `key`. */
   range?(key: number): unknown;
   /** `acquire` and `release` operate on the store's single lock. */
   acquire?(): unknown;

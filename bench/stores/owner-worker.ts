@@ -1,7 +1,7 @@
 /** The thread that owns the Map. Answers the requests of other threads until it is terminated. */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import sortedBTree from 'sorted-btree';
-import { type KeyedCalls, type ObjectKind, RANGE } from './keyed-calls.ts';
+import { type KeyedCalls, type ObjectKind, RANGE_ENTRIES } from './keyed-calls.ts';
 import type { OwnerReply, OwnerRequest } from './owner-access.ts';
 
 /** The package is CommonJS, so its default export is a property of the imported module object. */
@@ -29,7 +29,7 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
       const found: [number, number][] = [];
       // Copy each entry, because the iterator reuses one array.
       for (const [entryKey, value] of sorted.entries(key)) {
-        if (found.push([entryKey, value]) === RANGE) break;
+        if (found.push([entryKey, value]) === RANGE_ENTRIES) break;
       }
       return found;
     },

@@ -14,7 +14,7 @@ import {
   type ObjectAccess,
   type ObjectCalls,
   type ObjectKind,
-  RANGE,
+  RANGE_ENTRIES,
 } from './keyed-calls.ts';
 
 export interface TangoLocation {
@@ -48,7 +48,9 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
       const sorted = kind === 'map' ? undefined : await tango.sortedMap<number, number>(NAME);
       const map = sorted ?? (await tango.map<number, number>(NAME));
       return callStylesOf(
-        sorted ? (key) => [...sorted.range({ gte: key, limit: RANGE })] : (key) => map.get(key),
+        sorted
+          ? (key) => [...sorted.range({ gte: key, limit: RANGE_ENTRIES })]
+          : (key) => map.get(key),
         (key, sequence) => map.setSync(key, sequence),
         (key, sequence) => map.set(key, sequence),
       );
@@ -102,7 +104,7 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
     }
     case 'lock': {
       const lock = await tango.lock(NAME);
-      const block = () => blockForLock(lock);
+      const block = () => acquireAndReleaseSync(lock);
       const wait = async () => (await lock.acquire()).release();
       return { blocking: { read: block, write: block }, awaited: { read: wait, write: wait } };
     }
@@ -142,7 +144,7 @@ function ledgerCallsOf(ledgers: TangoLedgers): CallStyles {
 }
 
 /** Acquires and releases the lock, spinning while another thread holds it. */
-function blockForLock(lock: TangoLock): void {
+function acquireAndReleaseSync(lock: TangoLock): void {
   let hold = lock.tryAcquireSync();
   while (hold === undefined) hold = lock.tryAcquireSync();
   hold.releaseSync();

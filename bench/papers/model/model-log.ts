@@ -258,7 +258,7 @@ export class ModelClient {
   /** Occupies the client's processor for `workUs`, and then calls `done`. */
   work(workUs: number, done: () => void): void {
     const { time } = this.model;
-    time.at(this.host.processor.take(time.now(), workUs / 1000), done);
+    time.at(this.host.processor.enqueue(time.now(), workUs / 1000), done);
   }
 
   /**

@@ -9,7 +9,7 @@ import type { Commit } from './played-views.ts';
 import { rateOfOneView, readRateOfRegister } from './register-loads.ts';
 import { multiGetRate, multiPutRate } from './store-loads.ts';
 import { type Batch, TangoNode } from './tango-node.ts';
-import { commonMap, crossing, ownMaps, replicatedMap } from './transaction-loads.ts';
+import { commonMap, crossMapWrites, ownMaps, replicatedMap } from './transaction-loads.ts';
 import { lockingRates, transactionRates } from './transaction-rates.ts';
 import { Station, VirtualTime } from './virtual-time.ts';
 
@@ -21,8 +21,8 @@ model('serves jobs at a station in sequence, and simultaneous events in order', 
   const time = new VirtualTime();
   const station = new Station();
   const done: string[] = [];
-  time.at(2, () => time.at(station.take(time.now(), 3), () => done.push(`b ${time.now()}`)));
-  time.at(1, () => time.at(station.take(time.now(), 4), () => done.push(`a ${time.now()}`)));
+  time.at(2, () => time.at(station.enqueue(time.now(), 3), () => done.push(`b ${time.now()}`)));
+  time.at(1, () => time.at(station.enqueue(time.now(), 4), () => done.push(`a ${time.now()}`)));
   time.at(8, () => done.push(`c ${time.now()}`));
   time.run(END_MS);
   assert.equal(done, ['a 5', 'c 8', 'b 8']);
@@ -30,7 +30,7 @@ model('serves jobs at a station in sequence, and simultaneous events in order', 
 });
 
 model('is deterministic', () => {
-  const load = { ...crossing(20, 2), units: 4 };
+  const load = { ...crossMapWrites(20, 2), units: 4 };
   assert.equal(transactionRates(load, TANGO), transactionRates(load, TANGO));
   assert.is(
     appendRate({ units: 4, clients: 3 }, CORFU),
@@ -79,8 +79,8 @@ model('aborts stale reads, and more often with fewer keys', () => {
 model('is slower if transactions span nodes, both with the log and with locks', () => {
   const units = 4;
   for (const rates of [transactionRates, lockingRates]) {
-    const none = rates({ ...crossing(0, 2), units }, TANGO).tookEffect;
-    assert.ok(rates({ ...crossing(100, 2), units }, TANGO).tookEffect < none);
+    const none = rates({ ...crossMapWrites(0, 2), units }, TANGO).tookEffect;
+    assert.ok(rates({ ...crossMapWrites(100, 2), units }, TANGO).tookEffect < none);
   }
 });
 
@@ -92,7 +92,7 @@ inLongRun(model)('is slower if all nodes write one map', () => {
 
 model('is slower with locks if a node does nothing while it waits', () => {
   const rateOf = (percent: number, isOneByOne: boolean): number =>
-    lockingRates({ ...crossing(percent, 3), units: 4 }, TANGO, isOneByOne).tookEffect;
+    lockingRates({ ...crossMapWrites(percent, 3), units: 4 }, TANGO, isOneByOne).tookEffect;
   assert.is(rateOf(0, true), rateOf(0, false));
   assert.ok(rateOf(50, true) < rateOf(50, false) / 2);
 });

@@ -58,7 +58,7 @@ export class TangoNode {
   readonly #unapplied: KnownEntry[] = [];
   #reads: Read[] = [];
   /** The streams are synced up to this position. */
-  #limit: Position = 0;
+  #syncedTo: Position = 0;
   /**
    * The position up to which the streams must be synced: one past the last entry of this node that needs
    * playback to be decided.
@@ -96,7 +96,7 @@ export class TangoNode {
     this.client.append(payload, [...streams], (position) => {
       if (!needsPlayback(batch)) return batch.done(batch.commits.map(() => true));
       // A sync has already found the entry, so playback will call `done`.
-      if (position < this.#limit) return;
+      if (position < this.#syncedTo) return;
       this.#own.set(position, batch);
       this.#syncTarget = Math.max(this.#syncTarget, position + 1);
       this.#syncStreams();
@@ -107,7 +107,7 @@ export class TangoNode {
   #syncStreams(): void {
     // If a commit is undecided, continue syncing until its decision record arrives.
     const isStuck = this.views.firstUndecided !== Number.POSITIVE_INFINITY;
-    const isNeeded = isStuck || this.#syncTarget > this.#limit || this.#reads.some(awaitsSync);
+    const isNeeded = isStuck || this.#syncTarget > this.#syncedTo || this.#reads.some(awaitsSync);
     if (this.#isSyncing || !isNeeded) return;
     this.#isSyncing = true;
     const newReads = this.#reads.filter(awaitsSync);
@@ -129,7 +129,7 @@ export class TangoNode {
 
   /** Fetches the streams' new entries below `limit`, and applies them as they arrive. */
   #fetch(limit: Position): void {
-    this.#limit = limit;
+    this.#syncedTo = limit;
     const positions = new Set(this.#streams.flatMap((stream) => stream.takeKnown(limit)));
     for (const position of [...positions].sort((a, b) => a - b)) {
       const known: KnownEntry = { position, batch: this.#own.get(position) };
@@ -162,7 +162,7 @@ export class TangoNode {
       this.#unapplied.shift();
       this.#work(() => this.#playEntry(position, batch));
     }
-    const applied = Math.min(this.#unapplied[0]?.position ?? this.#limit, views.firstUndecided);
+    const applied = Math.min(this.#unapplied[0]?.position ?? this.#syncedTo, views.firstUndecided);
     const reads = this.#reads.filter(({ limit }) => limit <= applied);
     if (reads.length === 0) return;
     this.#reads = this.#reads.filter(({ limit }) => limit > applied);

@@ -45,7 +45,7 @@ export function ownMaps(nodes: number, units: number): TransactionLoad {
  * T7: `percent` % of the transactions also write to another node's map. The other node has no view of the
  * keys that such a transaction read, so it needs a decision record.
  */
-export function crossing(percent: number, nodes = CLIENTS): TransactionLoad {
+export function crossMapWrites(percent: number, nodes = CLIENTS): TransactionLoad {
   return {
     ...ownMaps(nodes, SERVERS),
     draw: (node, random) => {

@@ -41,7 +41,7 @@ export class Station {
   #freeAt = 0;
 
   /** Queues `workMs` of work and returns the time at which it will be finished. */
-  take(nowMs: number, workMs: number): number {
+  enqueue(nowMs: number, workMs: number): number {
     this.#freeAt = Math.max(this.#freeAt, nowMs) + workMs;
     return this.#freeAt;
   }
@@ -88,10 +88,10 @@ export class Network {
     const time = this.#time;
     const linkMs = bytes / this.#bytesPerMs;
     const receiveMs = accessesEntry ? to.entryMs : to.receiveMs;
-    const received = (): void => time.at(to.processor.take(time.now(), receiveMs), arrived);
-    const reached = (): void => time.at(to.link.incoming.take(time.now(), linkMs), received);
+    const received = (): void => time.at(to.processor.enqueue(time.now(), receiveMs), arrived);
+    const reached = (): void => time.at(to.link.incoming.enqueue(time.now(), linkMs), received);
     const sent = (): void =>
-      time.at(from.link.outgoing.take(time.now(), linkMs) + this.#delayMs, reached);
-    time.at(from.processor.take(time.now(), from.sendMs), sent);
+      time.at(from.link.outgoing.enqueue(time.now(), linkMs) + this.#delayMs, reached);
+    time.at(from.processor.enqueue(time.now(), from.sendMs), sent);
   }
 }

@@ -83,7 +83,7 @@ export function drawView(page: Page, view: PageElement): void {
     if (legend && filters) legend.innerHTML = legendHtml(panel.curves);
     const plot = drawPanel(page.plotter, panel, choice, target);
     page.plots.set(target, plot);
-    connectHint(plot, panel, choice);
+    connectTooltip(plot, panel, choice);
   }
 }
 
@@ -153,7 +153,7 @@ export function connectLegend(page: Page, view: PageElement, legend: PageElement
 }
 
 /** Shows a tooltip with the values of the point nearest to the pointer. */
-export function connectHint(plot: Plot, panel: Panel, choice: Choice): void {
+export function connectTooltip(plot: Plot, panel: Panel, choice: Choice): void {
   const hint = document.createElement('div');
   hint.classList.toggle('hint', true);
   hint.hidden = true;
@@ -205,7 +205,7 @@ export function describePoint(panel: Panel, curve: Curve, point: CurvePoint): st
   const spread = point.spread
     ? ` (${showValue(point.spread[0], y.unit)} to ${showValue(point.spread[1], y.unit)})`
     : '';
-  const label = point.label === undefined ? '' : `${panel.labels} ${point.label}`;
+  const label = point.label === undefined ? '' : `${panel.labelKnob} ${point.label}`;
   const name = [curve.name, label].filter((part) => part !== '').join(', ');
   return [
     ...(name === '' ? [] : [name]),
