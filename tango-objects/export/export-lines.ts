@@ -3,7 +3,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { ObjectSource } from './class-lines.ts';
 import { classOfObject } from './classes.ts';
-import { type ExportedSizes, firstLine, lastLine } from './export-marks.ts';
+import { type ExportedSizes, headerLine, trailerLine } from './export-marks.ts';
 import { formatLine } from './json-lines.ts';
 
 export interface ExportPlan {
@@ -15,7 +15,7 @@ export interface ExportPlan {
    * Called for each object that is skipped because reading it fails with ERR_UNSUPPORTED. If omitted, such
    * an object fails the export.
    */
-  readonly onSkipped?: (object: NamedObject, why: TangoError) => void;
+  readonly onSkipped?: (object: NamedObject, error: TangoError) => void;
 }
 
 /**
@@ -23,7 +23,7 @@ export interface ExportPlan {
  * with a line break. An empty object gets one line with only its name and class.
  */
 export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
-  yield formatLine(firstLine(plan.sizes));
+  yield formatLine(headerLine(plan.sizes));
   let count = 0;
   for (const object of plan.objects) {
     const lines = await classOfObject(object)
@@ -43,5 +43,5 @@ export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
     if (elements === 0) yield formatLine(head);
     count += Math.max(1, elements);
   }
-  yield formatLine(lastLine(count));
+  yield formatLine(trailerLine(count));
 }

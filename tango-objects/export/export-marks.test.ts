@@ -1,15 +1,15 @@
 /** Tests what the first and last lines of an export reveal about a file that a user has edited. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ExportMarks, firstLine, isMark, lastLine } from './export-marks.ts';
+import { ExportMarks, headerLine, isMark, trailerLine } from './export-marks.ts';
 import { formatLine, parseLine } from './json-lines.ts';
 
 const marks = suite('export-marks');
 
 const SIZES = { entryBytesMax: 4096, storageUnits: 2, replicas: 2, backpointers: 4 };
-const FIRST = formatLine(firstLine({ ...SIZES, logBytes: 262_144 }));
+const FIRST = formatLine(headerLine({ ...SIZES, logBytes: 262_144 }));
 const [A, B, C] = ['a', 'b', 'c'].map((value) => formatLine({ object: 'm', class: 'list', value }));
-const LAST = formatLine(lastLine(3));
+const LAST = formatLine(trailerLine(3));
 
 function notesOf(lines: readonly string[], isPartial = false): readonly string[] {
   const found = new ExportMarks();
@@ -30,7 +30,7 @@ for (const [what, lines, notes] of [
   ['without its first line', [A, B, C, LAST], []],
   ['without a line', [FIRST, A, C, LAST], ["the file has only 2 of the export's 3 lines"]],
   ['with a line after its end', [FIRST, A, B, C, LAST, A], []],
-  ['concatenated', [FIRST, A, B, C, LAST, FIRST, A, formatLine(lastLine(1))], []],
+  ['concatenated', [FIRST, A, B, C, LAST, FIRST, A, formatLine(trailerLine(1))], []],
   ['sorted', [FIRST, A, B, C, LAST].sort(), []],
 ] as const) {
   marks(`accepts an export: ${what}`, () => assert.equal(notesOf(lines), notes));

@@ -11,7 +11,7 @@ import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 /** The version of the export format. An import rejects a later version. */
 const FORMAT = 2;
 /** The old format whose exports have no last line. */
-const FORMAT_WITHOUT_LAST_LINE = 1;
+const FORMAT_WITHOUT_TRAILER = 1;
 /** The options of open() that are in every first line that tangolog writes. */
 const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as const;
 
@@ -23,7 +23,7 @@ export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]>;
  * `logBytes`, so an import treats that value as no limit. `hasLimit` marks a real limit of exactly that
  * size.
  */
-export function firstLine(sizes: ExportedSizes): Fields {
+export function headerLine(sizes: ExportedSizes): Fields {
   const { logBytes } = sizes;
   return {
     tangolog: FORMAT,
@@ -34,7 +34,7 @@ export function firstLine(sizes: ExportedSizes): Fields {
 }
 
 /** Returns the last line. `lines` is the number of lines between the first line and the last. */
-export function lastLine(lines: number): Fields {
+export function trailerLine(lines: number): Fields {
   return { tangolog: FORMAT, end: true, lines };
 }
 
@@ -45,8 +45,8 @@ export function isMark(fields: Fields): boolean {
 
 /** Collects the marks of an imported file, to check that no lines are missing. */
 export class ExportMarks {
-  #firstLineCount = 0;
-  #lastLineCount = 0;
+  #headerCount = 0;
+  #trailerCount = 0;
   #hasOldFormat = false;
   /** The number of lines that the last lines declare in total. */
   #declaredLines = 0;
@@ -66,7 +66,7 @@ export class ExportMarks {
     if ('end' in fields) {
       checkFields(fields, ['end', 'lines']);
       if (fields.end !== true) throw new LineError('"end" must be true');
-      this.#lastLineCount++;
+      this.#trailerCount++;
       this.#declaredLines += countOf(fields, 'lines');
       return {};
     }
@@ -74,8 +74,8 @@ export class ExportMarks {
     const { hasLimit, logBytes, ...sizes } = fields;
     if (hasLimit !== undefined && hasLimit !== true) throw new LineError('"hasLimit" must be true');
     this.isFromTangolog = SIZES.every((name) => name in fields);
-    if (Number(format) <= FORMAT_WITHOUT_LAST_LINE) this.#hasOldFormat = true;
-    else this.#firstLineCount++;
+    if (Number(format) <= FORMAT_WITHOUT_TRAILER) this.#hasOldFormat = true;
+    else this.#headerCount++;
     const isOldDefault = this.isFromTangolog && logBytes === NOMINAL_LOG_BYTES && !hasLimit;
     return (isOldDefault ? sizes : { ...sizes, logBytes }) as OpenOptions;
   }
@@ -86,7 +86,7 @@ export class ExportMarks {
    */
   check(lines: number, isPartial: boolean): string[] {
     const notes: string[] = [];
-    if (this.#firstLineCount > this.#lastLineCount) {
+    if (this.#headerCount > this.#trailerCount) {
       const text = 'the end of the export is missing: it was cut, or not completed';
       if (!isPartial) {
         throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; --partial imports what is there`);

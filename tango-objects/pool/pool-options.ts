@@ -145,15 +145,15 @@ export function checkPoolOptions(options: PoolOptions, freeSlots: number) {
 
 function checkExecArgv(execArgv: readonly string[]): string[] {
   if (!Array.isArray(execArgv)) throw invalid('execArgv', execArgv, 'an array');
-  const why = workerOptionsError({ execArgv });
-  if (why !== undefined) throw invalid('execArgv', execArgv, `options for a thread (${why})`);
+  const reason = workerOptionsError({ execArgv });
+  if (reason !== undefined) throw invalid('execArgv', execArgv, `options for a thread (${reason})`);
   return [...execArgv];
 }
 
 /** Validates `env`. The error message omits the values, which may be secrets. */
 function checkEnv(env: Env): Env {
-  const why = env === null ? 'it is null' : workerOptionsError({ env });
-  if (why !== undefined) throw invalid('env', typeof env, `an object of strings (${why})`);
+  const reason = env === null ? 'it is null' : workerOptionsError({ env });
+  if (reason !== undefined) throw invalid('env', typeof env, `an object of strings (${reason})`);
   return env === SHARE_ENV ? env : { ...env };
 }
 

@@ -220,8 +220,8 @@ export class PoolThreads {
   #failOrphanedTasks(): void {
     if (!this.#hasOrphanedTasks) return;
     const cause = this.#lastError;
-    const why = cause === undefined ? '' : `: ${cause}`;
-    const text = `the thread exited before it was ready for a task${why}`;
+    const reason = cause === undefined ? '' : `: ${cause}`;
+    const text = `the thread exited before it was ready for a task${reason}`;
     const error = new TangoError('ERR_ACTOR_EXITED', text, { cause });
     for (const stop of this.#tasks.keys()) stop.abort(error);
   }

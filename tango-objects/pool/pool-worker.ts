@@ -115,20 +115,20 @@ async function runAndSettle(tango: Tango, run: () => unknown): Promise<unknown> 
 
 /** Runs a task and returns its outcome. Never rejects, because a posted error loses its class and code. */
 export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
-  let began = performance.now();
+  let startMs = performance.now();
   try {
     const run = taskOf(await load(), task);
     const tango = await attach();
-    began = performance.now();
+    startMs = performance.now();
     const value = await runAndSettle(tango, () => run(tango, input));
-    const ms = performance.now() - began;
+    const ms = performance.now() - startMs;
     const cause = whyNotCloneable(value);
     if (cause === undefined) return { value, ms };
     // Posting a value that cannot be cloned would kill the thread.
     const text = `what a task returns must be cloneable: task=${task}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
   } catch (error) {
-    return { error: plainError(error), ms: performance.now() - began };
+    return { error: plainError(error), ms: performance.now() - startMs };
   }
 }
 

@@ -216,11 +216,11 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
     if (!Array.isArray(transferList)) throw invalid('transferList', transferList, 'an array');
     const signal = checkSignal(options.signal);
     if (this.#closing !== undefined) throw closedError();
-    const began = performance.now();
+    const startMs = performance.now();
     try {
       const outcome = await this.#enqueueAndRun({ task, input }, transferList, signal);
       recordMs(this.#runTimes, outcome.ms);
-      recordMs(this.#waitTimes, performance.now() - began - outcome.ms);
+      recordMs(this.#waitTimes, performance.now() - startMs - outcome.ms);
       if ('error' in outcome) throw errorFrom(outcome.error);
       this.#completed++;
       return outcome.value as R;

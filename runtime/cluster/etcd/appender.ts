@@ -18,7 +18,7 @@ import type { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, leaseExpiredFailure } from './etcd-failure.ts';
 import { Target } from './etcd-messages.ts';
 import type { Follower, OwnAppend } from './follower.ts';
-import { type Membership, randomNumber } from './membership.ts';
+import { type Membership, randomId } from './membership.ts';
 
 interface SendResult {
   /** If the batch was ever appended, it lies at or before this mark. */
@@ -35,9 +35,9 @@ export class Appender {
    * Identifies this appender in batch keys. It is random because a counter in etcd would repeat after a
    * restore.
    */
-  readonly #writerId = randomNumber();
+  readonly #writerId = randomId();
   /** The number of batches that this appender has started to append. */
-  #number = 0;
+  #batchCount = 0;
 
   constructor(client: EtcdClient, follower: Follower, membership: Membership) {
     this.#client = client;
@@ -49,7 +49,7 @@ export class Appender {
    * Appends the batch. Rejects with an EtcdFailure whose outcome says whether the batch may be in the log.
    */
   append(entries: number, bytes: Uint8Array, own: OwnBatch): Promise<Position> {
-    const key = this.#client.keys.batch(this.#writerId, ++this.#number, entries, bytes.length);
+    const key = this.#client.keys.batch(this.#writerId, ++this.#batchCount, entries, bytes.length);
     return new Promise((resolve, reject) => {
       const end = (result: Position | EtcdFailure): void => {
         append.isSettled = true;

@@ -7,7 +7,7 @@ import type { Position } from '../../log/log-entry.ts';
 import type { EtcdClient, RequestOptions } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type KEY_VALUE, RANGE_KEYS, TXN } from './etcd-messages.ts';
-import { BASE_FIELDS, type Base, type BatchName, decodeMeta, fromValue } from './log-keys.ts';
+import { BASE_FIELDS, type Base, type BatchKey, decodeMeta, fromValue } from './log-keys.ts';
 import type { Message } from './protobuf.ts';
 
 /** The number of keys per page. etcd loads the values even for a keys-only read, so pages are kept small. */
@@ -27,7 +27,7 @@ export interface KnownBase extends Base {
   readonly createRevision: number;
 }
 
-export interface StoredBatch extends BatchName {
+export interface StoredBatch extends BatchKey {
   readonly revision: number;
 }
 

@@ -124,25 +124,25 @@ export class CopiedLog {
       (await this.#completeOrDelete(
         { compare: [this.#isThisAttempt], success },
         requestOptions,
-      )) === 'log'
+      )) === 'isLog'
     );
   }
 
   /**
-   * Runs a transaction that completes or deletes the copy. Returns 'ended' if it succeeded, 'log' if the
+   * Runs a transaction that completes or deletes the copy. Returns 'succeeded' if it succeeded, 'isLog' if the
    * copy had already become the log, and 'gone' if the copy no longer exists.
    */
   async #completeOrDelete(
     change: Transaction,
     requestOptions?: RequestOptions,
-  ): Promise<'ended' | 'log' | 'gone'> {
+  ): Promise<'succeeded' | 'isLog' | 'gone'> {
     const failure = [{ range: { key: this.#client.keys.origin } }];
     const { succeeded, found } = await this.#client.transact(
       { ...change, failure },
       requestOptions,
     );
-    if (succeeded) return 'ended';
-    return this.#name.equals(found[0]?.value ?? EMPTY) ? 'log' : 'gone';
+    if (succeeded) return 'succeeded';
+    return this.#name.equals(found[0]?.value ?? EMPTY) ? 'isLog' : 'gone';
   }
 
   /**

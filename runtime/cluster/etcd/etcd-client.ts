@@ -42,8 +42,8 @@ export class EtcdClient {
   mayReadStale = false;
   readonly #options: CheckedEtcdOptions;
   readonly #connections = new Map<Endpoint, GrpcConnection>();
-  readonly #failedMs = new Map<Endpoint, number>();
-  readonly #closing = new Conditions();
+  readonly #failedAtMs = new Map<Endpoint, number>();
+  readonly #pauses = new Conditions();
   #endpoint: Endpoint;
   #token: Promise<string | undefined> | undefined;
   #isClosed = false;
@@ -140,11 +140,11 @@ export class EtcdClient {
   /** Records a failure of the endpoint, and switches to another endpoint if there is one. */
   avoid(endpoint: Endpoint): void {
     const { endpoints } = this.#options;
-    this.#failedMs.set(endpoint, monotonicMs());
+    this.#failedAtMs.set(endpoint, monotonicMs());
     // Choose an endpoint that has never failed, or else the one whose last failure is the oldest.
-    const failedMs = (member: Endpoint): number => this.#failedMs.get(member) ?? 0;
+    const failedAtMs = (member: Endpoint): number => this.#failedAtMs.get(member) ?? 0;
     this.#endpoint = endpoints.reduce((best, member) =>
-      failedMs(member) < failedMs(best) ? member : best,
+      failedAtMs(member) < failedAtMs(best) ? member : best,
     );
   }
 
@@ -154,13 +154,13 @@ export class EtcdClient {
 
   /** Waits for `ms` milliseconds, or until the client is closed. */
   pause(ms: number, keepsAlive: boolean): Promise<unknown> {
-    return this.#closing.once(() => this.#isClosed, ms, keepsAlive);
+    return this.#pauses.once(() => this.#isClosed, ms, keepsAlive);
   }
 
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#connections.values()) connection.close();
-    this.#closing.check();
+    this.#pauses.check();
   }
 
   /** Returns the backoff after an attempt. Each endpoint is tried once before the first pause. */

@@ -48,7 +48,7 @@ export class EtcdFailure extends Error {
     if (this.outcome !== 'refused') return true;
     const rejection = this.#rejection;
     return (
-      rejection === 'elsewhere' || rejection === 'stale' || (rejection === 'login' && hasLogin)
+      rejection === 'transient' || rejection === 'staleAuth' || (rejection === 'login' && hasLogin)
     );
   }
 
@@ -57,12 +57,12 @@ export class EtcdFailure extends Error {
    * and authentication can be enabled at any time.
    */
   get needsToken(): boolean {
-    return this.#rejection === 'login' || this.#rejection === 'stale';
+    return this.#rejection === 'login' || this.#rejection === 'staleAuth';
   }
 
   /** Whether another member may do better, so that the client should switch endpoints. */
   get isMemberFault(): boolean {
-    return this.outcome !== 'refused' || this.#rejection === 'elsewhere';
+    return this.outcome !== 'refused' || this.#rejection === 'transient';
   }
 
   /**
@@ -99,8 +99,8 @@ export class EtcdFailure extends Error {
     }
     if (this.isOutOfSpace) {
       const text = 'etcd has reached its quota; compact it, defragment it, then disarm the alarm';
-      const why = 'tangolog compacts etcd automatically unless that requires the role root';
-      return new TangoError('ERR_DISK_FULL', `${text}. ${why}: ${message}`, { cause });
+      const reason = 'tangolog compacts etcd automatically unless that requires the role root';
+      return new TangoError('ERR_DISK_FULL', `${text}. ${reason}: ${message}`, { cause });
     }
     if (this.isTooLarge) {
       const text =
@@ -119,12 +119,12 @@ const UNUSABLE_ENDPOINT_CODES =
 /**
  * Why etcd rejected a request. Nothing was changed, except by the put that fills the quota.
  *
- * - 'refused': a retry would fail in the same way.
- * - 'elsewhere': another member may accept the request, or this member may accept it later.
+ * - 'permanent': a retry would fail in the same way.
+ * - 'transient': another member may accept the request, or this member may accept it later.
  * - 'login': the client has to authenticate.
- * - 'stale': users or permissions changed while the request was in progress.
+ * - 'staleAuth': users or permissions changed while the request was in progress.
  */
-type Rejection = 'refused' | 'elsewhere' | 'login' | 'stale';
+type Rejection = 'permanent' | 'transient' | 'login' | 'staleAuth';
 
 const MESSAGE_PREFIX = 'etcdserver: ';
 
@@ -135,7 +135,7 @@ const MESSAGE_PREFIX = 'etcdserver: ';
  * status UNKNOWN, and versions of etcd use different statuses for the same message.
  */
 const REJECTION_MESSAGES: Readonly<Record<Rejection, readonly string[]>> = {
-  refused: [
+  permanent: [
     'key is not provided',
     'key not found',
     'too many operations in txn request',
@@ -159,7 +159,7 @@ const REJECTION_MESSAGES: Readonly<Record<Rejection, readonly string[]>> = {
     'unhealthy cluster',
     'corrupt cluster',
   ],
-  elsewhere: [
+  transient: [
     'too many requests',
     'no leader',
     'not leader',
@@ -167,12 +167,12 @@ const REJECTION_MESSAGES: Readonly<Record<Rejection, readonly string[]>> = {
     'rpc not supported for learner',
   ],
   login: ['user name is empty', 'invalid auth token'],
-  stale: ['revision of auth store is old'],
+  staleAuth: ['revision of auth store is old'],
 };
 
 const REJECTIONS = new Map<string, Rejection>([
   // From the Raft library, when there is no leader to accept the proposal.
-  ['raft proposal dropped', 'elsewhere'],
+  ['raft proposal dropped', 'transient'],
   ...Object.entries(REJECTION_MESSAGES).flatMap(([rejection, texts]) =>
     texts.map((text) => [MESSAGE_PREFIX + text, rejection as Rejection] as const),
   ),
@@ -184,7 +184,7 @@ const REJECTIONS = new Map<string, Rejection>([
  */
 function rejectionOf(text: string): Rejection | undefined {
   // From the gRPC library, before etcd sees the request. The message ends with two sizes that vary.
-  if (text.startsWith('grpc: received message larger than max')) return 'refused';
+  if (text.startsWith('grpc: received message larger than max')) return 'permanent';
   return REJECTIONS.get(text);
 }
 

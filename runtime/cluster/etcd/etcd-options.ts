@@ -48,11 +48,11 @@ export interface EtcdOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-type TlsFiles = Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>>;
+type TlsPems = Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>>;
 
 export interface Endpoint {
   readonly url: string;
-  readonly tls: TlsFiles;
+  readonly tls: TlsPems;
 }
 
 export interface CheckedEtcdOptions {
@@ -82,7 +82,7 @@ export function checkEtcdOptions(options: EtcdOptions): CheckedEtcdOptions {
   };
 }
 
-function checkEndpoints(endpoints: unknown, tls: TlsFiles): Endpoint[] {
+function checkEndpoints(endpoints: unknown, tls: TlsPems): Endpoint[] {
   const isList = Array.isArray(endpoints) && endpoints.length > 0;
   if (!isList || endpoints.length > ENDPOINTS_MAX) {
     throw invalid('etcd.endpoints', endpoints, `an array of 1 to ${ENDPOINTS_MAX} addresses`);
@@ -90,7 +90,7 @@ function checkEndpoints(endpoints: unknown, tls: TlsFiles): Endpoint[] {
   return endpoints.map((endpoint: unknown) => checkEndpoint(endpoint, tls));
 }
 
-function checkEndpoint(endpoint: unknown, tls: TlsFiles): Endpoint {
+function checkEndpoint(endpoint: unknown, tls: TlsPems): Endpoint {
   const hasTls = Object.keys(tls).length > 0;
   const invalidEndpoint = (expected: string): TangoError =>
     invalid('etcd.endpoints', endpoint, expected);
@@ -132,13 +132,15 @@ function checkLogin({ user, password }: EtcdOptions): CheckedEtcdOptions['login'
   return { name: user, password };
 }
 
-function checkTls({ ca, cert, key }: EtcdOptions): TlsFiles {
+function checkTls({ ca, cert, key }: EtcdOptions): TlsPems {
   if ((cert === undefined) !== (key === undefined)) {
     const [name, other] = cert === undefined ? ['key', 'cert'] : ['cert', 'key'];
     throw new TangoError('ERR_INVALID_ARGUMENT', `etcd.${name} requires etcd.${other}`);
   }
   const given = Object.entries({ ca, cert, key }).filter(([, value]) => value !== undefined);
-  const tls: TlsFiles = Object.fromEntries(given.map(([name, value]) => [name, pem(name, value)]));
+  const tls: TlsPems = Object.fromEntries(
+    given.map(([name, value]) => [name, readPem(name, value)]),
+  );
   try {
     // createSecureContext accepts any text as `ca`, so the certificates are parsed first.
     for (const one of [tls.ca, tls.cert]) if (one !== undefined) new X509Certificate(one);
@@ -155,7 +157,7 @@ function checkTls({ ca, cert, key }: EtcdOptions): TlsFiles {
  * Returns `value` if it is PEM text, or else the contents of the file that it names. Errors never show PEM
  * text.
  */
-function pem(name: string, value: unknown): string {
+function readPem(name: string, value: unknown): string {
   const what = `etcd.${name} must be PEM text or the path of a PEM file`;
   if (typeof value !== 'string') throw new TangoError('ERR_INVALID_ARGUMENT', what);
   if (value.includes('-----BEGIN ')) return value;

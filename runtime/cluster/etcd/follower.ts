@@ -27,7 +27,7 @@ import type { EtcdClient, RequestOptions } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type Comparison, EventType, Target, WATCH_KEYS } from './etcd-messages.ts';
 import type { GrpcStream } from './grpc-connection.ts';
-import { type BatchName, decodeMeta, FIRST_BASE } from './log-keys.ts';
+import { type BatchKey, decodeMeta, FIRST_BASE } from './log-keys.ts';
 import { decode } from './protobuf.ts';
 
 export interface BatchLocation {
@@ -138,8 +138,8 @@ export class Follower {
   }
 
   divergedError(): TangoError {
-    const why = 'it was restored from a snapshot, or a different cluster is responding';
-    const text = `etcd no longer has data that this process has read: ${why}. Open the log again`;
+    const reason = 'it was restored from a snapshot, or a different cluster is responding';
+    const text = `etcd no longer has data that this process has read: ${reason}. Open the log again`;
     return new TangoError('ERR_CLUSTER', `${text}: prefix=${this.#client.keys.prefix}`);
   }
 
@@ -328,7 +328,7 @@ export class Follower {
     }
   }
 
-  #deliver(batch: BatchName, revision: number, bytes: Uint8Array): void {
+  #deliver(batch: BatchKey, revision: number, bytes: Uint8Array): void {
     const position = this.#seen.position;
     this.#advancePast(batch, revision);
     this.#lastEventMs = monotonicMs();
@@ -340,7 +340,7 @@ export class Follower {
   }
 
   /** Adds the batch to the part of the log that has been seen, without delivering it. */
-  #advancePast({ key, entries }: BatchName, revision: number): void {
+  #advancePast({ key, entries }: BatchKey, revision: number): void {
     const { base, batches, position } = this.#seen;
     const [number, end] = [batches + 1, position + entries];
     this.#seen = { base, batches: number, position: end, key, revision };

@@ -37,8 +37,8 @@ export async function upgradeFormat(
     ],
     failure: [{ range: { key: keys.meta } }, { range: { ...keys.liveKeys, keysOnly: true } }],
   });
-  const [current, living] = found;
-  if (succeeded || current?.modRevision !== metaRevision || living === undefined) return;
+  const [current, liveKey] = found;
+  if (succeeded || current?.modRevision !== metaRevision || liveKey === undefined) return;
   const text =
     `the log in etcd needs an upgrade to format ${meta.format}, and a process of an earlier version of ` +
     'tangolog has it open. Stop all such processes, then start this one again; a killed process counts ' +

@@ -19,7 +19,7 @@ const WINDOW_BYTES = 8 * 1024 * 1024;
  * default is too small for the batches in flight.
  */
 const MEMORY_MB_MAX = 1000;
-const FRAME_HEAD_BYTES = 5;
+const FRAME_HEADER_BYTES = 5;
 /** When a call times out, the connection is closed if it has received nothing for this long. */
 const SILENCE_MS = 1000;
 
@@ -149,7 +149,7 @@ export class GrpcConnection {
     };
     try {
       const stream = this.#session.request(headers, { endStream: false });
-      const head = Buffer.alloc(FRAME_HEAD_BYTES);
+      const head = Buffer.alloc(FRAME_HEADER_BYTES);
       head.writeUInt32BE(request.length, 1);
       stream.write(Buffer.concat([head, request]));
       if (isUnary) stream.end();
@@ -193,14 +193,14 @@ function receive(stream: http2.ClientHttp2Stream, listener: StreamListener): () 
   stream.on('data', (bytes: Buffer) => {
     parts.push(bytes);
     length += bytes.length;
-    while (length >= FRAME_HEAD_BYTES && !isCancelled) {
-      if (parts[0].length < FRAME_HEAD_BYTES) parts = [Buffer.concat(parts)];
-      const end = FRAME_HEAD_BYTES + parts[0].readUInt32BE(1);
+    while (length >= FRAME_HEADER_BYTES && !isCancelled) {
+      if (parts[0].length < FRAME_HEADER_BYTES) parts = [Buffer.concat(parts)];
+      const end = FRAME_HEADER_BYTES + parts[0].readUInt32BE(1);
       if (length < end) return;
       const all = parts.length === 1 ? parts[0] : Buffer.concat(parts);
       parts = [all.subarray(end)];
       length -= end;
-      listener.message(all.subarray(FRAME_HEAD_BYTES, end));
+      listener.message(all.subarray(FRAME_HEADER_BYTES, end));
     }
   });
   stream.on('error', (cause) => {

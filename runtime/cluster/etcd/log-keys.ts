@@ -38,7 +38,7 @@ const DEFAULT_SIZES = {
 } as const;
 
 /** The key of a batch, and the entry count and size that are encoded in the key. */
-export interface BatchName {
+export interface BatchKey {
   readonly key: string;
   readonly entries: number;
   readonly bytes: number;
@@ -100,7 +100,7 @@ export class LogKeys {
     return `${this.liveKeys.key}${process}`;
   }
 
-  batchOf(key: string): BatchName | undefined {
+  batchOf(key: string): BatchKey | undefined {
     const found = /^\d+\.\d+\.(\d+)\.(\d+)$/.exec(key.slice(this.#log.length));
     if (found === null) return undefined;
     const [entries, bytes] = found.slice(1).map(Number);

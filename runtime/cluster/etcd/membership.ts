@@ -214,7 +214,7 @@ interface Lease {
 }
 
 /** Returns a random id that is exact as a JavaScript number, unlike the 64-bit ids that etcd would choose. */
-export function randomNumber(): number {
+export function randomId(): number {
   return randomInt(1, RANDOM_MAX);
 }
 
@@ -228,7 +228,7 @@ async function grantLease(
   requestOptions?: RequestOptions,
 ): Promise<Lease> {
   const sentMs = monotonicMs();
-  const id = randomNumber();
+  const id = randomId();
   const request = { ttl: Math.ceil(leaseMs / 1000), id };
   const response = await client
     .call(LEASE_GRANT, request, requestOptions)

@@ -21,7 +21,7 @@ const FIXED_SIZES = ['entryBytesMax', 'backpointers', 'chains'] as const;
 /** The first version of etcd that can split a watch response into fragments. */
 const VERSION_MIN = [3, 4] as const;
 /** The first patch releases of 3.4, 3.5 and 3.6 that never serve stale reads (etcd-io/etcd#20418). */
-const FRESH_PATCHES: Readonly<Record<number, number>> = { 4: 42, 5: 28, 6: 9 };
+const STALE_READ_FIX_PATCHES: Readonly<Record<number, number>> = { 4: 42, 5: 28, 6: 9 };
 
 /**
  * Throws ERR_UNSUPPORTED if etcd is too old. Call it BEFORE reading the log, because it also sets
@@ -36,7 +36,7 @@ export async function checkVersion(client: EtcdClient): Promise<void> {
   if (status === undefined) return;
   const { version } = status;
   const [major, minor, patch] = version.split('.').map(Number);
-  client.mayReadStale = major === VERSION_MIN[0] && patch < (FRESH_PATCHES[minor] ?? 0);
+  client.mayReadStale = major === VERSION_MIN[0] && patch < (STALE_READ_FIX_PATCHES[minor] ?? 0);
   if (major > VERSION_MIN[0] || (major === VERSION_MIN[0] && minor >= VERSION_MIN[1])) return;
   const text = `etcd must be ${VERSION_MIN.join('.')} or newer: version=${version}`;
   throw new TangoError('ERR_UNSUPPORTED', text);

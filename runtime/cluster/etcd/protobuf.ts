@@ -13,7 +13,7 @@
 export interface Field<Read, Given = Read> {
   readonly number: number;
   readonly kind: 'int' | 'bool' | 'text' | 'bytes' | 'message';
-  readonly isMany?: true;
+  readonly isRepeated?: true;
   readonly of?: Fields | undefined;
   /** Exists only for type inference, and is never set. */
   readonly types?: [Read, Given];
@@ -67,7 +67,7 @@ export function messages<F extends Fields>(
   number: number,
   of: F,
 ): Field<readonly Message<F>[], readonly MessageGiven<F>[]> {
-  return { number, kind: 'message', isMany: true, of };
+  return { number, kind: 'message', isRepeated: true, of };
 }
 
 /** The wire types of integers, and of fields that are prefixed with their length. */
@@ -90,7 +90,7 @@ function partsOf(fields: Fields, given: Readonly<Record<string, unknown>>): Uint
   for (const [name, field] of Object.entries(fields)) {
     const value = given[name];
     if (value === undefined) continue;
-    for (const element of field.isMany ? (value as unknown[]) : [value]) {
+    for (const element of field.isRepeated ? (value as unknown[]) : [value]) {
       if (field.kind === 'int' || field.kind === 'bool') {
         parts.push(varint(field.number * 8 + VARINT), varint(Number(element)));
         continue;
@@ -126,7 +126,7 @@ export function decode<F extends Fields>(fields: F, from: Buffer): Message<F> {
   const found: Record<string, unknown> = {};
   const byNumber = new Map<number, [string, Field<unknown>]>();
   for (const [name, field] of Object.entries(fields)) {
-    found[name] = field.isMany ? [] : ABSENT[field.kind];
+    found[name] = field.isRepeated ? [] : ABSENT[field.kind];
     byNumber.set(field.number, [name, field]);
   }
   let at = 0;
@@ -151,7 +151,7 @@ export function decode<F extends Fields>(fields: F, from: Buffer): Message<F> {
     const [name, field] = byNumber.get(tag >>> 3) ?? [];
     if (name === undefined || field === undefined) continue;
     const value = decoded(field, raw);
-    if (field.isMany) (found[name] as unknown[]).push(value);
+    if (field.isRepeated) (found[name] as unknown[]).push(value);
     else found[name] = value;
   }
   return found as Message<F>;
