@@ -84,7 +84,7 @@ for (const [line, message] of [
 imports('rejects a node with more children than it ever created', async () => {
   const node = { object: 'n', class: 'namespace' };
   const text = textOf({ ...node, path: '/', created: 0 }, { ...node, path: '/a' });
-  assert.match(String(await imported(text).catch(String)), 'line 2: its parent has more children');
+  assert.match(String(await imported(text).catch(String)), 'line 2: the parent has more children');
 });
 
 imports('a node without "created" continues above the numbers of its children', async () => {

@@ -347,17 +347,18 @@ roundTrip('imports the complete part of a truncated export only with --partial',
   const sizes = '{"tangolog":2,"logBytes":262144,"entryBytesMax":4096}';
   const state = '{"object":"own","class":"journal","state":"AAAAAAAA"}';
   const whole = `${sizes}\n${MAP}${state}\n`;
-  const errorText = 'the end of the export is missing: it was cut, or not completed';
+  const errorText =
+    'the end of the export is missing: the file is truncated, or the export did not finish';
   assert.is((await importError(whole)).message, `${errorText}; --partial imports what is there`);
   const cut = Buffer.from(`${whole}{"object":"m","class":"map","key":"é`).subarray(0, -1);
   assert.match(
     (await importError(cut)).message,
-    /^line 4: this is not JSON: .*, --partial leaves it out$/,
+    /^line 4: invalid JSON: .*, --partial leaves it out$/,
   );
   const wrong = `${whole}{"object":"m","class":"map","key":2,"value":{"$none":1}}`;
   assert.match(
     (await importError(wrong, newDirectory(), true)).message,
-    /^line 4: .* is written with \$\$$/,
+    /^line 4: .* must be written as \$\$$/,
   );
   const copy = newDirectory();
   const { objects, notes } = await importStore(copy, pieceOf(cut), { isPartial: true });
@@ -398,11 +399,11 @@ function existing(directory: string): string[] | undefined {
 const MAP = '{"object":"m","class":"map","key":1,"value":2}\n';
 
 const INVALID_INPUTS = [
-  ['a line that is not an object', `${MAP}\n\n[1]`, 'line 4: a line must be an object'],
+  ['a line that is not an object', `${MAP}\n\n[1]`, 'line 4: a line must be a JSON object'],
   [
     'an unknown class',
     '{"object":"m","class":"mpa","key":1}',
-    'line 1: there is no class "mpa": did you mean map?',
+    'line 1: unknown class "mpa": did you mean map?',
   ],
   ['a duplicate key', `${MAP}${MAP}`, 'line 2: the map has this key already'],
   [
@@ -411,7 +412,7 @@ const INVALID_INPUTS = [
     'line 1: a state is not intact',
   ],
   ['an empty file', ' \n', 'there are no lines to import'],
-  ['a later format', '{"tangolog":3}', 'line 1: a later version of tangolog has written these'],
+  ['a later format', '{"tangolog":3}', 'line 1: the export was written by a later version'],
   [
     'a misspelled property',
     '{"object":"m","class":"map","key":1,"valeu":2}',
@@ -442,7 +443,7 @@ const INVALID_INPUTS = [
   [
     'an entry before its ledger',
     '{"object":"l","class":"ledgers","ledger":0,"entry":1}',
-    'line 1: a line with "created"',
+    'line 1: the line with "created"',
   ],
 ] as const;
 

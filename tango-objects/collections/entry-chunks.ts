@@ -39,6 +39,7 @@ export class EntryChunks<K, V> {
   #listsGeneration = 0;
   readonly #chunkGenerations: number[] = [];
 
+  /** A lower bound for all deadlines. */
   get earliest(): number {
     return this.#earliest.reduce((one, other) => Math.min(one, other), NEVER);
   }
@@ -97,7 +98,7 @@ export class EntryChunks<K, V> {
     items[at + 1] = value;
     items[at + 2] = version;
     if (deadline === NEVER && this.#deadlines[chunk] === undefined) return;
-    // The bound starts as NEVER. It can be made exact while the chunk has only this entry.
+    // #latest starts as NEVER, and can be lowered only while this is the chunk's only entry.
     if (items.length === SLOTS_PER_ENTRY) this.#latest[chunk] = deadline;
     else if (deadline > this.#latest[chunk] && items[at] !== HOLE) this.#latest[chunk] = deadline;
     (this.#deadlines[chunk] ??= new Array<number>(CHUNK_SIZE).fill(NEVER))[entry & OFFSET_MASK] =
@@ -191,7 +192,7 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
   readonly #end: number;
   readonly #keyOf: (key: K) => T;
   #next: number;
-  /** The chunk and the offset of the current entry. */
+  /** The chunk of the current entry, and the index of the entry's key in that chunk. */
   #chunk: readonly unknown[] = [];
   #at = 0;
 

@@ -4,7 +4,7 @@
  */
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
-/** Once the size falls below mapMax divided by this factor, all entries move back into the Map. */
+/** Once the size falls below `mapMax / SHRINK_FACTOR`, all entries move back into the native Map. */
 const SHRINK_FACTOR = 8;
 
 /**

@@ -16,7 +16,7 @@ export const MAP_MAX = 190_000;
 const EXPIRING_MAP_MAX = 16_000;
 /** A Map of a million keys takes 80 ms to double. Spread over this many Maps, each takes under 1 ms. */
 const SHARDS = 256;
-/** Compaction does not start until there are more holes than this. */
+/** Compaction (removing the holes from #entries) does not start until there are more holes than this. */
 const HOLES_MAX = 64;
 /** The number of entries that each insertion or deletion processes while compaction is in progress. */
 const COMPACTION_STEP = 4;
@@ -37,7 +37,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   #firstMax: number;
   readonly #first = new Map<K, number>();
   /**
-   * A second copy of the values of #first. Reading through the entry number would miss the CPU cache twice.
+   * A second copy of the values of #first. It saves get() the extra cache misses of reading #entries.
    */
   readonly #firstValues = new Map<K, V>();
   /** The keys that did not fit in #first, or undefined if all keys are in #first. */
@@ -233,7 +233,7 @@ export function shardOf(key: unknown): number {
     return (Math.abs(((key % NUMBER_MODULUS) * GOLDEN_RATIO) % 1) * SHARDS) | 0;
   const text = typeof key === 'string' ? key : String(key);
   let hash = text.length;
-  // FNV-1a over every second character, starting from the last. Half of the text spreads keys well enough.
+  // FNV-1a over every second character, starting from the last. That distributes keys well enough.
   for (let i = text.length - 1; i >= 0; i -= 2)
     hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
   return (hash ^ (hash >>> 16)) & (SHARDS - 1);

@@ -30,7 +30,7 @@ export function normalizeKey<K>(key: K): K {
 /** Tracks the nesting depth and the size while a key is traversed. */
 interface Traversal {
   depth: number;
-  /** The elements of all arrays so far. An array that is repeated or contains itself counts each time. */
+  /** The number of array elements visited so far. An array that occurs repeatedly counts each time. */
   elements: number;
 }
 
@@ -56,7 +56,7 @@ function normalizeArray(key: readonly unknown[], traversal: Traversal): unknown[
   traversal.elements += key.length;
   // Each element needs at least one byte when it is encoded.
   if (traversal.elements > KEY_BYTES_MAX) {
-    throw invalid('key', key, `of at most ${KEY_BYTES_MAX} bytes`);
+    throw invalid('key', key, `at most ${KEY_BYTES_MAX} bytes long`);
   }
   const normalized = Array.from(key, (element) => normalize(element, traversal));
   traversal.depth--;

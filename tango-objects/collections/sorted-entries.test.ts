@@ -119,7 +119,7 @@ sorted('limits a key to 100 levels and 65,536 elements', async () => {
   assert.throws(() => normalizeKey([key]), /^key must be nested at most 100 deep/);
   let many: unknown[] = [1, 1];
   for (let i = 0; i < 60; i++) many = [many, many];
-  assert.throws(() => normalizeKey(many), /^key must be of at most 65536 bytes/);
+  assert.throws(() => normalizeKey(many), /^key must be at most 65536 bytes long/);
 });
 
 sorted('a key shares nothing with the caller', () => {

@@ -33,6 +33,7 @@ export class SortedNode<K> {
     return this.countBefore(this.keys.length);
   }
 
+  /** A lower bound for the deadlines in this subtree. */
   get earliest(): number {
     return this.deadlines === undefined ? NEVER : Math.min(...this.deadlines);
   }

@@ -35,7 +35,7 @@ export type ObjectSource = Pick<Snapshot, 'replayed' | 'recorded'>;
 
 /** Inspects, exports and imports the objects of one class. */
 export interface ClassLines {
-  /** The type of the views that are read. Absent for an application's own class. */
+  /** The type with which an export opens the object. Absent for an application's own class. */
   readonly type?: ObjectType<unknown>;
   /**
    * Returns the object's element count and its size in a checkpoint. Either is undefined if it is unknown.
@@ -46,7 +46,7 @@ export interface ClassLines {
   ): Promise<Record<'count' | 'bytes', number | undefined>>;
   /** Returns the fields of the object's lines. An empty collection may have none. */
   read(source: ObjectSource, object: NamedObject): Promise<LineSource>;
-  /** Creates an object, and returns the receiver of its lines. */
+  /** Creates an object, and returns the importer for its lines. */
   beginImport(tango: Tango, name: string): Promise<ObjectImporter>;
 }
 
@@ -59,11 +59,11 @@ export interface ViewLines<O> {
   readonly options?: unknown;
   /** The fields that hold milliseconds since 1970. An import checks them for a wrong unit. */
   readonly timeFields: readonly string[];
-  /** Counts the exported elements for `tangolog inspect`. The default is the descriptor's countElements. */
+  /** Counts the elements for `tangolog inspect`. The default is the type descriptor's countElements. */
   count?(object: O): number;
   lines(object: O): LineSource;
   createImporter(object: O, tango: Tango): ObjectImporter;
-  /** The class that an import opens, if it differs from the exported class. */
+  /** The subclass with which an import opens the object, if the import needs extra methods. */
   readonly importType?: ObjectType<O>;
 }
 

@@ -31,7 +31,7 @@ export function classOfLine(name: string, fields: Fields): ClassLines {
   if ('state' in fields) return unknownClass(name);
   const near = nearestWord(name, Object.keys(CLASSES));
   const hint = near === undefined ? '' : `: did you mean ${near}?`;
-  throw new LineError(`there is no class ${show(name)}${hint}`);
+  throw new LineError(`unknown class ${show(name)}${hint}`);
 }
 
 /** Connects the line format of a built-in type to snapshots, for export, and to an open log, for import. */

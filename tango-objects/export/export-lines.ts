@@ -9,17 +9,17 @@ import { formatLine } from './json-lines.ts';
 export interface ExportPlan {
   readonly source: ObjectSource;
   readonly objects: readonly NamedObject[];
-  /** The store's sizes, which are written to the first line. */
+  /** The size options that the log was opened with. They are written to the header. */
   readonly sizes: ExportedSizes;
   /**
-   * Called for each object that is skipped because reading it fails with ERR_UNSUPPORTED. If omitted, such
-   * an object fails the export.
+   * If given, an object that cannot be exported (ERR_UNSUPPORTED) is skipped and reported to this callback.
+   * Otherwise exportLines() throws the error.
    */
   readonly onSkipped?: (object: NamedObject, error: TangoError) => void;
 }
 
 /**
- * Yields the first line, the lines of each object, and the last line (see export-marks.ts). Each line ends
+ * Yields the header, the lines of each object, and the trailer (see export-marks.ts). Each line ends
  * with a line break. An empty object gets one line with only its name and class.
  */
 export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {

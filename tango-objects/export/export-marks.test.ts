@@ -36,7 +36,7 @@ for (const [what, lines, notes] of [
   marks(`accepts an export: ${what}`, () => assert.equal(notesOf(lines), notes));
 }
 
-const CUT = 'the end of the export is missing: it was cut, or not completed';
+const CUT = 'the end of the export is missing: the file is truncated, or the export did not finish';
 
 marks('accepts an export without its last line only with --partial', () => {
   for (const lines of [[FIRST], [FIRST, A, B], [FIRST, A, B, C, LAST, FIRST, A]]) {
@@ -47,8 +47,8 @@ marks('accepts an export without its last line only with --partial', () => {
 
 marks('rejects an invalid first or last line', () => {
   for (const [line, message] of [
-    ['{"tangolog":3}', 'a later version of tangolog has written these lines: tangolog=3'],
-    ['{"tangolog":"2"}', '"tangolog" must be a number'],
+    ['{"tangolog":3}', 'the export was written by a later version of tangolog: tangolog=3'],
+    ['{"tangolog":"2"}', '"tangolog" must be an integer'],
     ['{"tangolog":2,"log":1}', 'unknown field "log": the known fields are logBytes'],
     ['{"tangolog":2,"end":true}', '"lines" is missing'],
   ]) {

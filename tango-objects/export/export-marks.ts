@@ -1,7 +1,7 @@
 /**
- * The first and the last line of an export, which are called its marks. The first line records the sizes
- * that the log was opened with, and the last line shows that the export is complete. Users truncate,
- * concatenate, filter and sort exports, so a file may contain any number of marks, in any order.
+ * The header and the trailer of an export. The header records the size options that the log was opened
+ * with, and the trailer shows that the export is complete. Users truncate, concatenate, filter and sort
+ * exports, so a file may contain any number of headers and trailers, in any order.
  */
 import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -10,18 +10,17 @@ import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 
 /** The version of the export format. An import rejects a later version. */
 const FORMAT = 2;
-/** The old format whose exports have no last line. */
+/** The old format whose exports have no trailer. */
 const FORMAT_WITHOUT_TRAILER = 1;
-/** The options of open() that are in every first line that tangolog writes. */
+/** The options of open() that are in every header that tangolog writes. */
 const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as const;
 
 /** `logBytes` is Infinity for a log without a limit. */
 export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]>;
 
 /**
- * Returns the first line. Earlier versions wrote their default of 256 MiB (NOMINAL_LOG_BYTES) as
- * `logBytes`, so an import treats that value as no limit. `hasLimit` marks a real limit of exactly that
- * size.
+ * Returns the header. Earlier versions wrote their default of 256 MiB (NOMINAL_LOG_BYTES) as `logBytes`,
+ * so an import treats that value as no limit. `hasLimit` indicates a real limit of exactly that size.
  */
 export function headerLine(sizes: ExportedSizes): Fields {
   const { logBytes } = sizes;
@@ -33,35 +32,37 @@ export function headerLine(sizes: ExportedSizes): Fields {
   };
 }
 
-/** Returns the last line. `lines` is the number of lines between the first line and the last. */
+/** Returns the trailer. `lines` is the number of lines between the header and the trailer. */
 export function trailerLine(lines: number): Fields {
   return { tangolog: FORMAT, end: true, lines };
 }
 
-/** Returns true for the first or last line of an export. */
+/** Returns true if the line is a header or a trailer. */
 export function isMark(fields: Fields): boolean {
   return 'tangolog' in fields;
 }
 
-/** Collects the marks of an imported file, to check that no lines are missing. */
+/** Collects the headers and trailers of an imported file, to check that no lines are missing. */
 export class ExportMarks {
   #headerCount = 0;
   #trailerCount = 0;
   #hasOldFormat = false;
-  /** The number of lines that the last lines declare in total. */
+  /** The number of lines that the trailers declare in total. */
   #declaredLines = 0;
-  /** True if tangolog wrote the export, which is assumed if the first line has all the sizes. */
+  /** True if tangolog wrote the export, which is assumed if the header has all the size options. */
   isFromTangolog = false;
 
   /**
-   * Records a mark. Returns the sizes of a first line as options for open(), and no options for a last
-   * line. Throws LineError if the mark is invalid.
+   * Records a header or a trailer. Returns a header's size options for open(), and `{}` for a trailer.
+   * Throws LineError if the line is invalid.
    */
   read({ tangolog: format, ...fields }: Fields): OpenOptions {
-    if (!Number.isSafeInteger(format)) throw new LineError('"tangolog" must be a number');
+    if (!Number.isSafeInteger(format)) throw new LineError('"tangolog" must be an integer');
     if (Number(format) > FORMAT) {
-      const text = `a later version of tangolog has written these lines: tangolog=${format}`;
-      throw new LineError(`${text}; this version reads formats up to ${FORMAT}, so upgrade it`);
+      const text = `the export was written by a later version of tangolog: tangolog=${format}`;
+      throw new LineError(
+        `${text}; this version reads formats up to ${FORMAT}, so upgrade tangolog`,
+      );
     }
     if ('end' in fields) {
       checkFields(fields, ['end', 'lines']);
@@ -81,13 +82,14 @@ export class ExportMarks {
   }
 
   /**
-   * Returns warnings about lines that may be missing. Throws if a last line is missing, unless `isPartial`
-   * is true. `lines` is the number of lines in the file, without the marks.
+   * Returns warnings about lines that may be missing. Throws if a trailer is missing, unless `isPartial`
+   * is true. `lines` is the number of lines in the file, not counting headers and trailers.
    */
   check(lines: number, isPartial: boolean): string[] {
     const notes: string[] = [];
     if (this.#headerCount > this.#trailerCount) {
-      const text = 'the end of the export is missing: it was cut, or not completed';
+      const text =
+        'the end of the export is missing: the file is truncated, or the export did not finish';
       if (!isPartial) {
         throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; --partial imports what is there`);
       }

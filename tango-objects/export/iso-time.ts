@@ -10,11 +10,11 @@ const ZONE = / ?(?:Z|(?<sign>[+-])(?<offsetHours>[01]\d|2[0-3])(?::?(?<offsetMin
   .source;
 const TIME = new RegExp(`^${DAY}${CLOCK}${ZONE}$`);
 
-/** Returns the date, or a phrase that says what was expected instead of `text`. */
+/** Returns the date, or for invalid text a phrase that completes the error message "… must be". */
 export function parseIsoTime(text: string): Date | string {
   const parts = TIME.exec(text)?.groups;
   if (parts === undefined) {
-    return 'a time as in 2026-01-31T12:00:00.000Z, with Z or an offset, or null for none';
+    return 'a time such as 2026-01-31T12:00:00.000Z, with Z or an offset, or null';
   }
   const { day, hourAndMinute = '00:00', second = '00', fraction = '' } = parts;
   if (/[1-9]/.test(fraction.slice(3))) return 'in whole milliseconds';
@@ -26,5 +26,5 @@ export function parseIsoTime(text: string): Date | string {
   // Date rolls a nonexistent day or hour over, so check that it formats back to the same text.
   const exists =
     !Number.isNaN(date.getTime()) && local.toISOString().endsWith(day.slice(-6) + clock);
-  return exists ? date : 'a date and time that exist';
+  return exists ? date : 'a valid date and time';
 }

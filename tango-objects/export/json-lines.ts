@@ -19,15 +19,15 @@ export function formatLine(fields: Fields): string {
 
 /** Parses a line. Throws LineError. */
 export function parseLine(text: string): Fields {
-  // A line that does not start with a brace, such as a bracket or a comment, gets the clearer error below.
+  // Do not parse a line that does not start with a brace, so that it gets the clearer error below.
   let json: Json | undefined;
   try {
     json = text.startsWith('{') ? JSON.parse(text) : undefined;
   } catch (error) {
-    throw new InvalidJsonError(`this is not JSON: ${(error as Error).message}`);
+    throw new InvalidJsonError(`invalid JSON: ${(error as Error).message}`);
   }
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
-    throw new LineError(`a line must be an object, such as {"object":…}: ${show(text)}`);
+    throw new LineError(`a line must be a JSON object, such as {"object":…}: ${show(text)}`);
   }
   checkLossless(text);
   return Object.fromEntries(
@@ -40,6 +40,6 @@ function decodeField(name: string, json: Json): unknown {
     return fromJson(json);
   } catch (error) {
     if (!(error instanceof NotationError)) throw error;
-    throw new LineError(`${JSON.stringify(name)} cannot be read: ${error.message}`);
+    throw new LineError(`${JSON.stringify(name)} is invalid: ${error.message}`);
   }
 }

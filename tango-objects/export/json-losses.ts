@@ -8,7 +8,7 @@ import { LineError } from './class-lines.ts';
  * `{"$shared":[1,{"$Map":[[…`.
  */
 const JSON_DEPTH_MAX = 5 * DEPTH_MAX + 10;
-/** A double holds every decimal number that has this many significant digits. */
+/** A decimal number with at most this many significant digits survives conversion to a double and back. */
 const SAFE_DIGITS = 15;
 /** The most significant digits that `toExponential` can produce. */
 const DIGITS_MAX = 101;
@@ -31,7 +31,7 @@ export function checkLossless(text: string): void {
       addName((open[open.length - 1] ??= new Set()), lastString);
     } else if (token === '{' || token === '[') {
       if (open.push(undefined) > JSON_DEPTH_MAX) {
-        throw new LineError(`a value is nested deeper than ${DEPTH_MAX}`);
+        throw new LineError(`a value is nested deeper than ${DEPTH_MAX} levels`);
       }
     } else if (token === '}' || token === ']') open.pop();
     else checkNumber(token);
@@ -60,7 +60,7 @@ function checkNumber(token: string): void {
   if (Number.isFinite(number) && isLosslessNumber(token, number, isInteger)) return;
   const shown = token.length > 60 ? `${token.slice(0, 60)}…` : token;
   const remedy = isInteger ? `{"$bigint":"${shown}"}` : `it as a string, or round it to ${number}`;
-  throw new LineError(`a number cannot hold ${shown}: write ${remedy}`);
+  throw new LineError(`a JavaScript number cannot represent ${shown}: write ${remedy}`);
 }
 
 /**

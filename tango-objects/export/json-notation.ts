@@ -22,6 +22,7 @@ const TAG_PREFIX = '$';
 const HOLE = '$hole';
 const SHARED = '$shared';
 const SAME = '$same';
+const ESCAPE_HINT = 'a leading $ in a property name must be written as $$';
 const BYTES: ReadonlySet<string> = new Set(BYTE_CLASSES);
 
 export function toJson(value: unknown): Json {
@@ -70,7 +71,7 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
       const map = onCreated(new Map<unknown, unknown>());
       for (const pair of arrayOf(json, 'Map')) {
         if (!Array.isArray(pair) || pair.length !== 2)
-          throw invalidPayload('Map', 'pairs of key and value');
+          throw invalidPayload('Map', 'an array of [key, value] pairs');
         const key = reader.read(pair[0]);
         if (map.has(key)) throw new NotationError(`$Map has the key ${show(key)} twice`);
         map.set(key, reader.read(pair[1]));
@@ -186,7 +187,7 @@ class Reader {
     );
     if (tag === undefined) return this.#plain(json, names, onCreated);
     if (names.length === 1) return this.#tagged(tag, json[tag], onCreated);
-    const text = `a property that begins with $ is written with $$: ${JSON.stringify(tag)}`;
+    const text = `${ESCAPE_HINT}: ${JSON.stringify(tag)}`;
     throw new NotationError(text);
   }
 
@@ -216,7 +217,7 @@ class Reader {
     if (tag === SHARED) return this.#readShared(json);
     if (tag === SAME) {
       const known = this.#shared.get(json as number);
-      if (known === undefined) throw invalidPayload(name, 'the number of a $shared before it');
+      if (known === undefined) throw invalidPayload(name, 'the number of an earlier $shared');
       return known;
     }
     const notation = Object.hasOwn(NOTATIONS, name) ? NOTATIONS[name] : undefined;
@@ -229,7 +230,7 @@ class Reader {
     const [number, content, ...surplus] = arrayOf(json, 'shared');
     const isNew = typeof number === 'number' && !this.#shared.has(number);
     if (!isNew || content === undefined || surplus.length > 0) {
-      throw invalidPayload('shared', 'a new number, and an object');
+      throw invalidPayload('shared', 'an array of an unused number and an object');
     }
     return this.read(content, (object) => {
       this.#shared.set(number, object);
@@ -261,7 +262,7 @@ function holesOf(json: Json): number {
   if (Number.isSafeInteger(holes) && Number(holes) > 0 && Number(holes) <= HOLES_MAX) {
     return holes as number;
   }
-  throw invalidPayload('hole', `a number from 1 to ${HOLES_MAX}`);
+  throw invalidPayload('hole', `an integer from 1 to ${HOLES_MAX}`);
 }
 
 function dateOf(json: Json): Date {
@@ -273,8 +274,7 @@ function dateOf(json: Json): Date {
 
 function binaryOf(tag: string, json: Json): object {
   if (!BYTES.has(tag)) {
-    const text = `has no meaning: a property that begins with $ is written with $$`;
-    throw new NotationError(`$${tag} ${text}`);
+    throw new NotationError(`unknown tag $${tag}: ${ESCAPE_HINT}`);
   }
   const bytes = Buffer.from(String(json), 'base64');
   if (typeof json !== 'string' || bytes.toString('base64') !== json)
@@ -289,6 +289,6 @@ function binaryOf(tag: string, json: Json): object {
   try {
     return Reflect.construct(Class, [buffer]);
   } catch {
-    throw invalidPayload(tag, `whole elements: bytes=${bytes.length}`);
+    throw invalidPayload(tag, `a whole number of elements: bytes=${bytes.length}`);
   }
 }

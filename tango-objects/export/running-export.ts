@@ -43,7 +43,8 @@ function selectObjects(
   const objects = all.filter((object) => !isLockTable(object) && (names?.has(object.name) ?? true));
   const found = new Set(objects.map(({ name }) => name));
   for (const name of names ?? []) {
-    if (!found.has(name)) throw invalid('objects', name, 'names of objects that exist');
+    if (!found.has(name))
+      throw invalid('objects', name, 'names of existing objects other than locks');
   }
   for (const object of objects) if (!isKnownClass(object.type)) checkExportable(object);
   return objects;

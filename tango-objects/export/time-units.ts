@@ -15,7 +15,7 @@ const OTHER_UNITS = [
   { unit: 'nanoseconds', from: 1e18, to: 4e18, remedy: 'divide it by 1000000' },
 ];
 
-/** Returns a sentence about the first time in a line that seems to have another unit, if there is one. */
+/** Returns an error message for the first time field that seems to be in the wrong unit, if any. */
 export function findWrongUnit(fields: Fields): string | undefined {
   for (const name of TIME_FIELDS) {
     const time = fields[name];

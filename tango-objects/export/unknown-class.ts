@@ -1,8 +1,8 @@
 /**
  * The export format for an application's own classes: the object's state as a checkpoint stores it, split
  * into base64 pieces. Without the class, changes cannot be applied, so the state may consist of an earlier
- * state and a list of changes (HISTORY in runtime/objects/base/object-state.ts). They are applied when the
- * application opens the imported object.
+ * state and a list of changes (HISTORY in runtime/objects/base/object-state.ts). The changes are applied when
+ * the application opens the imported object.
  */
 
 import { show } from '../../common/arguments.ts';

@@ -18,7 +18,8 @@ import {
 import { TangoLedgers } from './tango-ledgers.ts';
 
 /**
- * The target of an import. It preserves ledger numbers, so the number of a deleted ledger is never reused.
+ * The subclass that an import opens. It preserves ledger numbers, so that the number of a deleted ledger is
+ * never reused.
  */
 class ImportedLedgers extends TangoLedgers {
   /**
@@ -51,11 +52,11 @@ function importerOf(collection: ImportedLedgers): ObjectImporter {
   return {
     importLine(fields) {
       if ('created' in fields) {
-        if (hasBegun) throw new LineError('the line with "created" comes once, and first');
+        if (hasBegun) throw new LineError('only one line may have "created"');
         hasBegun = true;
         return begin(collection, fields);
       }
-      if (!hasBegun) throw new LineError('a line with "created" and "ledgers" comes first');
+      if (!hasBegun) throw new LineError('the line with "created" and "ledgers" must come first');
       const ledger = countOf(fields, 'ledger');
       if (!('sealed' in fields)) {
         checkFields(fields, ['ledger', 'entry']);

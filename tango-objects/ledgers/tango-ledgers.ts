@@ -52,7 +52,7 @@ const OPERATIONS = new OperationTable('ledgers', {
 });
 /** @internal The key of the ledger count. It is a symbol to keep the count out of the public API. */
 export const LEDGER_COUNT: unique symbol = Symbol('ledger count');
-/** The maximum length of a SavedElement. */
+/** The maximum array length of a SavedElement. */
 export const SAVED_LEDGER_LENGTH = 5;
 
 type Operation =
@@ -99,7 +99,7 @@ type SavedElement =
 
 /**
  * The result of APPEND or SEAL: the number of the ledger's last entry. Undefined if the ledger is deleted,
- * or if APPEND finds it sealed or written by another thread.
+ * or if APPEND finds that it is sealed or has another writer.
  */
 type EntryNumber = number | undefined;
 
@@ -119,8 +119,8 @@ const NO_WRITER = 0;
  * A collection of ledgers, as in BookKeeper. Open it with {@link Tango.ledgers}.
  *
  * A ledger is a sequence of byte entries, numbered from 0 without gaps. It has one writer: the thread that
- * created it. Once that thread has closed the log, no thread can append to the ledger. Any thread may read
- * or seal it. After the seal nothing can be appended, not even by a writer that was wrongly presumed dead.
+ * created it. Once that thread has exited or closed the log, no thread can append to the ledger. Any thread
+ * may read or seal it. After the seal nothing can be appended, not even by a writer wrongly presumed dead.
  * To take over from a writer, seal its ledgers, read them to the end, and create new ledgers.
  *
  * The bytes are stored only in the log, and count toward its data limit (docs/operations/memory.md) until
@@ -163,7 +163,8 @@ export class TangoLedgers extends SlicedObject<Operation> {
   #generation = 0;
 
   /**
-   * Returns all ledger numbers, ascending. In a transaction, it conflicts only with `create` and `delete`.
+   * Returns the numbers of the existing ledgers in ascending order. In a transaction, the call conflicts
+   * only with `create` and `delete`.
    */
   list(): number[] {
     this.ready(LIST_KEY);
@@ -442,8 +443,9 @@ export class TangoLedgers extends SlicedObject<Operation> {
     if (known !== undefined) return known;
     // Also depend on LIST_KEY, because creating a ledger does not change the ledger's own key.
     this.ready(LIST_KEY);
-    if (ledger >= this.#created) throw invalid('ledger', ledger, 'the number of a ledger');
-    const text = `the ledger is deleted: ledger=${ledger}`;
+    if (ledger >= this.#created)
+      throw invalid('ledger', ledger, 'the number of an existing ledger');
+    const text = `the ledger has been deleted: ledger=${ledger}`;
     throw new TangoError('ERR_TRIMMED', text, { object: this.name, key: ledger });
   }
 
@@ -489,6 +491,6 @@ function bytesOf(operation: Operation): Uint8Array {
 }
 
 function sealedError(object: string, ledger: number): TangoError {
-  const text = `the ledger is sealed, or written by another thread: ledger=${ledger}`;
+  const text = `the ledger is sealed, or another thread is its writer: ledger=${ledger}`;
   return new TangoError('ERR_SEALED', text, { object, key: ledger });
 }

@@ -1,6 +1,7 @@
 /**
  * The export format of namespaces: one line per node, parents first. Ephemeral nodes are not exported. The
- * field `created` is the number of children ever created under the node, which numbers sequential nodes.
+ * field `created` counts the children ever created under the node. It is the number that the next sequential
+ * child gets.
  */
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
@@ -20,7 +21,7 @@ import { TangoNamespace } from './tango-namespace.ts';
 class ImportedNamespace extends TangoNamespace {
   /**
    * Replaces the view's nodes without a log entry, so only the next checkpoint stores them. An import
-   * cannot use operations, because they cannot set a version or the counter of children.
+   * cannot use operations, because they cannot set a version or the `creates` counter.
    */
   replaceNodes(nodes: Iterable<TreeNode>): void {
     this.restore([[], [...nodes]]);
@@ -77,7 +78,7 @@ function namespaceImporter(namespace: ImportedNamespace, position: () => number)
           throw new LineError('the parent of this node must come first');
         const count = (children.get(parent) ?? 0) + 1;
         if (count > (created.get(parent) ?? count)) {
-          throw new LineError('its parent has more children than its "created" says');
+          throw new LineError('the parent has more children than its "created" count');
         }
         children.set(parent, count);
         nextNumbers.set(parent, Math.max(nextNumbers.get(parent) ?? 0, numberAfter(path)));

@@ -22,9 +22,8 @@ export interface CreateOptions {
    */
   readonly ephemeral?: boolean | undefined;
   /**
-   * If true, a ten-digit number is appended to the path, which may then end in `/`. The number is the count
-   * of children that were created under the parent before, including deleted children and children that are
-   * not sequential.
+   * If true, a ten-digit number is appended to the path, which may then end in `/`. The number counts all
+   * children previously created under the parent, including deleted and non-sequential children.
    * @default `false`
    */
   readonly sequential?: boolean | undefined;

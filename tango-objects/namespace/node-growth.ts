@@ -36,7 +36,7 @@ export function namespaceGrowth(operation: Operation, context: NodeContext): num
   // Each change of a multi sees the changes before it, as in hasEffect().
   const growth = context.tree.dryRun(() => applyAndMeasure(changes, context));
   if (growth !== undefined) return growth;
-  // The operation would be rejected in this view. If it only deletes, it must still pass the size limit.
+  // The operation would be rejected in this view. If it only deletes, the size limit must not block it.
   const kinds = changes.map(([kind]) => kind).filter((kind) => kind !== CHECK);
   return kinds.length > 0 && kinds.every((kind) => kind === DELETE) ? ALWAYS_ALLOWED : 0;
 }
@@ -59,7 +59,7 @@ function applyAndMeasure(
   return growth;
 }
 
-/** Ignores the node's own positions, so that deleting a node frees exactly what creating it has cost. */
+/** Returns the estimated bytes. Uses a fixed log position, so that a delete frees what the create added. */
 function nodeSize({ path, data, owner, ctime }: TreeNode): number {
   return elementSize(newNode(path, data, owner, TYPICAL_POSITION, ctime));
 }

@@ -4,7 +4,7 @@
  *
  *    node p      written when p is created, deleted or set
  *    exists p    written when p is created or deleted
- *    names p     written when a child of p is created or deleted, or p's counter of children is advanced
+ *    names p     written when a child of p is created or deleted, or p's `creates` counter is advanced
  *    numbers p   written when a sequential child of p is created
  *
  * The path of a sequential node is known only once the operation is in the log, so its creation cannot
@@ -47,7 +47,10 @@ function existsKey(path: string): string {
   return `exists ${path}`;
 }
 
-/** Returns the keys that the operation writes. For END_SESSION the list is empty: the whole namespace. */
+/**
+ * Returns the keys that the operation writes. For END_SESSION it returns an empty list, which means the
+ * whole namespace.
+ */
 export function writtenKeys(operation: Operation): string[] {
   const operations = nodeOperationsOf(operation);
   if (operations === undefined) return [];

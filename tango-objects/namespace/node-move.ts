@@ -39,7 +39,7 @@ export function moveOperations(
       throw new TangoError('ERR_UNSUPPORTED', text, { object: source.name, key: from });
     }
     atTarget.push(createOperation(to, data, {}, () => undefined));
-    // Reading the children also makes the transaction depend on the node's counter.
+    // Reading the children also makes the transaction depend on the node's `creates` counter.
     const names = source.children(from);
     for (const name of names) walk(childOf(from, name), childOf(to, name));
     // Creating the children advances the new node's counter only to the number of children.
@@ -47,8 +47,8 @@ export function moveOperations(
     atSource.push(deleteOperation(from, ANY_VERSION));
   };
   walk(path, toPath);
-  // The new parent must not issue the number of a moved sequential node again. A number that the old parent
-  // has not reached, such as a timestamp, is not a sequential number.
+  // The new parent must not issue the number of a moved sequential node again. A suffix beyond the old
+  // parent's counter, such as a timestamp, was not issued as a sequential number and is ignored.
   const next = numberAfter(toPath);
   if (next > 0 && next <= createsOf(parentOf(path))) {
     atTarget.push([ADVANCE, parentOf(toPath), next]);

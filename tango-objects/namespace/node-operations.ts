@@ -110,7 +110,7 @@ export interface NodeContext {
   readonly position: number;
   stat(path: string): Stat | undefined;
   isEnded(session: SessionId): boolean;
-  /** Reports an event, in order. */
+  /** Reports an event. Watches receive events in the order of these calls. */
   emit(type: NodeEventType, path: string): void;
 }
 

@@ -19,17 +19,17 @@ export function checkPath(path: unknown): string {
     throw invalid('path', path, 'an absolute path');
   }
   if (path.length > PATH_LENGTH_MAX) {
-    throw invalid('path', path.length, `at most ${PATH_LENGTH_MAX} characters long`);
+    throw invalid('path.length', path.length, `at most ${PATH_LENGTH_MAX}`);
   }
   if (path === ROOT) return path;
   for (const name of path.slice(1).split('/')) {
     if (name === '' || name === '.' || name === '..') {
-      throw invalid('path', path, 'free of empty names, . and .., and must not end in /');
+      throw invalid('path', path, 'a path without "//", ".", ".." or a trailing "/"');
     }
   }
   for (let i = 0; i < path.length; i++) {
     if (!isAllowed(path.charCodeAt(i))) {
-      throw invalid('path', path, `free of forbidden characters, but has one at index ${i}`);
+      throw invalid('path', path, `a path without the forbidden character at index ${i}`);
     }
   }
   return path;

@@ -11,9 +11,9 @@ import { nameOf, parentOf, ROOT } from './node-path.ts';
 export const PERSISTENT: SessionId = 0;
 
 /**
- * The metadata of a node: ZooKeeper's `Stat` without the field for ACLs. Unlike ZooKeeper's zxids, log
- * positions are not unique: changes that are appended together share a position. In a transaction, the
- * position of the transaction's own changes is `Number.MAX_SAFE_INTEGER`.
+ * The metadata of a node: ZooKeeper's `Stat` without the field for ACLs. The `zxid` fields hold log
+ * positions, which unlike ZooKeeper's zxids are not unique: changes that are appended together share a
+ * position. Inside a transaction, its own changes have the position `Number.MAX_SAFE_INTEGER`.
  */
 export interface Stat {
   /** The log position of the change that created the node. */

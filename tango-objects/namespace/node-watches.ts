@@ -46,7 +46,7 @@ export const ALL_EVENT_TYPES: readonly NodeEventType[] = [
 /** The options of {@link TangoNamespace.watch}. */
 export interface WatchOptions {
   /**
-   * If true, the watch also covers all descendants of the node, and reports no `children` events.
+   * If true, the watch also covers all descendants of the node. It then reports no `children` events.
    * @default `false`
    */
   readonly recursive?: boolean | undefined;
@@ -255,7 +255,7 @@ export function diffEvents(before: NodeTree, after: NodeTree): NodeEvent[] {
 /**
  * Returns the latest position at which the node can have been deleted. It finds the nearest path that
  * exists in `after`, starting with the node's own path and moving up. If the node there is new, the result
- * is its creation. Otherwise it is the last creation or deletion of one of that node's children.
+ * is the position of its creation. Otherwise it is the position at which its list of children last changed.
  */
 function deletedAt(path: string, before: NodeTree, after: NodeTree): number {
   for (let at = path; ; at = parentOf(at)) {

@@ -82,11 +82,11 @@ export interface NodeState<T = unknown> {
  * path, a version, children, and data, which is any value that can be encoded. The root `/` always exists.
  *
  * A path is absolute, has `/` between its names and no trailing `/`, and has at most 65,000 characters. A
- * name must not be empty, `.` or `..`. Control characters, U+D800 to U+F8FF, and U+FFF0 to U+FFFF are not
- * allowed. Every call throws `ERR_INVALID_ARGUMENT` for an invalid path.
+ * name must not be empty, `.` or `..`. Control characters, U+D800 to U+F8FF, and everything from U+FFF0 up
+ * (including most emoji) are not allowed. Every call throws `ERR_INVALID_ARGUMENT` for an invalid path.
  *
- * An error about a node has the node's path as its `key`. In a transaction, a change that fails throws at
- * once and is left out of the transaction. A read sees every completed change; with etcd, call
+ * An error about a node has the node's path as its `key`. In a transaction, a change that fails throws
+ * synchronously and has no effect. A read sees every completed change; with etcd, call
  * `tango.sync()` first to see the changes of other processes. Reading or changing one node costs O(1).
  * While there are watches, a change costs O(depth).
  *
@@ -236,12 +236,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   /**
    * Applies several changes atomically, at one log position. Each change sees the effects of the changes
    * before it. If a change fails, none is applied, and the call rejects with that change's error, whose
-   * `index` identifies the change. The cost is proportional to the changes, not to the size of the tree.
+   * `index` identifies the change. The cost does not depend on the size of the tree.
    *
    * @returns One result per change: the path for `create`, the new `Stat` for `set`, and otherwise
    *   undefined.
-   * @throws `ERR_NO_NODE` or `ERR_BAD_VERSION` if a `check` fails. Other changes fail as the single calls
-   *   do.
+   * @throws `ERR_NO_NODE` or `ERR_BAD_VERSION` if a `check` fails. The other changes throw the same
+   *   errors as {@link create}, {@link set} and {@link delete}.
    * @throws `ERR_SESSION_EXPIRED` if this thread's session expired before the changes could be applied. None
    *   is then applied. If the session expires afterwards, the call succeeds, the ephemeral nodes are deleted,
    *   and this thread's next change is rejected.
@@ -269,11 +269,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
 
   /**
    * Moves a node and its descendants to another namespace or another path, and resolves to the new path.
-   * The move is a transaction, so every reader finds the node in exactly one place. The nodes at the target
-   * have the same data but are new, with version 0 and new times.
+   * The move is a transaction, so every reader finds the node in exactly one place, and the moved nodes must
+   * fit in 16 MiB. The nodes at the target have the same data, but version 0 and new times.
    *
    * Sequential names do not repeat after a move. Each node retains its counter for sequential children. If
-   * the moved node is itself sequential, its new parent continues above its number.
+   * the moved node is itself sequential, later sequential children of its new parent get higher numbers.
    *
    * @param other The target namespace, opened from the same `Tango`. It may be this namespace.
    * @param toPath The target path. The default is `path`.
@@ -535,7 +535,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
 
   #moveSubtree(path: string, other: TangoNamespace<T>, toPath: string): string {
     if (!(other instanceof TangoNamespace) || other.#sessions !== this.#sessions) {
-      throw invalid('other', other, 'a namespace that was opened by the same client of the log');
+      throw invalid('other', other, 'a namespace that was opened from the same Tango');
     }
     const { atSource, atTarget } = moveOperations(
       this,

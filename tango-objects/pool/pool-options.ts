@@ -10,6 +10,7 @@ import {
   type WorkerOptions,
 } from 'node:worker_threads';
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
 
 export const POOL_THREADS_MAX = 1024;
 const IDLE_MS_DEFAULT = 10_000;
@@ -33,7 +34,7 @@ export interface PoolOptions {
   readonly minThreads?: number | undefined;
   /**
    * The maximum number of threads, from 1 to 1,024. Each thread counts toward the log's `attachMax`, and
-   * `tango.pool()` throws `ERR_TOO_MANY_THREADS` if that many threads could not attach.
+   * `tango.pool()` throws `ERR_TOO_MANY_THREADS` if `maxThreads` more threads would exceed that limit.
    * @default One per core, as far as `attachMax` allows, and at least `minThreads`.
    */
   readonly maxThreads?: number | undefined;
@@ -84,7 +85,7 @@ export interface TaskOptions {
 export interface PoolCloseOptions {
   /**
    * Whether to wait for the remaining tasks. If false, waiting tasks never run and running tasks are
-   * terminated.
+   * terminated. Both reject with `ERR_CLOSED`.
    * @default `true`
    */
   readonly drain?: boolean | undefined;
@@ -146,14 +147,18 @@ export function checkPoolOptions(options: PoolOptions, freeSlots: number) {
 function checkExecArgv(execArgv: readonly string[]): string[] {
   if (!Array.isArray(execArgv)) throw invalid('execArgv', execArgv, 'an array');
   const reason = workerOptionsError({ execArgv });
-  if (reason !== undefined) throw invalid('execArgv', execArgv, `options for a thread (${reason})`);
+  if (reason !== undefined)
+    throw invalid('execArgv', execArgv, `valid options for a Worker (${reason})`);
   return [...execArgv];
 }
 
 /** Validates `env`. The error message omits the values, which may be secrets. */
 function checkEnv(env: Env): Env {
   const reason = env === null ? 'it is null' : workerOptionsError({ env });
-  if (reason !== undefined) throw invalid('env', typeof env, `an object of strings (${reason})`);
+  if (reason !== undefined) {
+    const text = `env must be an object of strings or SHARE_ENV: ${reason}`;
+    throw new TangoError('ERR_INVALID_ARGUMENT', text);
+  }
   return env === SHARE_ENV ? env : { ...env };
 }
 
@@ -182,7 +187,7 @@ function checkLimits(limits: ResourceLimits): void {
   checkKeys('resourceLimits', limits, RESOURCE_LIMIT_NAMES);
   for (const [name, value] of Object.entries(limits)) {
     if (value === undefined) continue;
-    if (typeof value !== 'number' || !(value > 0)) throw invalid(name, value, 'above 0');
+    if (typeof value !== 'number' || !(value > 0)) throw invalid(name, value, 'a positive number');
   }
 }
 

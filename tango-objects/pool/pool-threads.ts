@@ -45,7 +45,7 @@ export class PoolThreads {
   readonly #pendingExits = new Set<Promise<void>>();
   /** The tasks in progress, by the controller that terminates each task. */
   readonly #tasks = new Map<AbortController, Placement>();
-  /** How many threads exited without being terminated. */
+  /** The number of threads that died without being terminated by the pool. */
   exits = 0;
   /** The error of the last thread that died before it was ready. */
   #lastError: unknown;
@@ -77,7 +77,11 @@ export class PoolThreads {
     this.#piscina.on('error', (error: unknown) => {
       this.exits++;
       if (this.#hasOrphanedTasks) this.#lastError = error;
-      else process.emitWarning(`a thread of a pool has exited: ${error}`, 'TangoPoolWarning');
+      else
+        process.emitWarning(
+          `a pool thread exited with an uncaught error: ${error}`,
+          'TangoPoolWarning',
+        );
     });
   }
 
@@ -255,7 +259,7 @@ function invalidInput({ task, input }: TaskCall, cause: unknown): TangoError {
   const error = invalid(
     'input',
     input,
-    `cloneable, with any transferred objects in transferList (${task})`,
+    `cloneable, with any transferred objects in transferList, for the task ${task}`,
   );
   return new TangoError('ERR_INVALID_ARGUMENT', `${error.message}: ${cause}`, { cause });
 }

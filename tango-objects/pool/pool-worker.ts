@@ -46,7 +46,10 @@ class TaskTango extends Tango {
       // The owner has closed the log.
       return super.close();
     }
-    throw new TangoError('ERR_UNSUPPORTED', 'a task must not close the log of its thread');
+    throw new TangoError(
+      'ERR_UNSUPPORTED',
+      'a task must not close its Tango, because later tasks share it',
+    );
   }
 }
 
@@ -67,9 +70,10 @@ async function load(): Promise<Exports> {
   try {
     return (await import(module)) as Exports;
   } catch (cause) {
-    const text = `module must be a module that loads: module=${show(module)}`;
+    const text = `the task module failed to load: module=${show(module)}`;
     const { code } = cause as NodeJS.ErrnoException;
-    const advice = code === 'ERR_UNKNOWN_FILE_EXTENSION' ? ' (name the compiled file)' : '';
+    const advice =
+      code === 'ERR_UNKNOWN_FILE_EXTENSION' ? ' (pass the compiled JavaScript file)' : '';
     throw new TangoError('ERR_INVALID_ARGUMENT', `${text}${advice}: ${cause}`, { cause });
   }
 }
@@ -125,7 +129,7 @@ export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
     const cause = whyNotCloneable(value);
     if (cause === undefined) return { value, ms };
     // Posting a value that cannot be cloned would kill the thread.
-    const text = `what a task returns must be cloneable: task=${task}`;
+    const text = `the result of a task must be cloneable: task=${task}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
   } catch (error) {
     return { error: plainError(error), ms: performance.now() - startMs };

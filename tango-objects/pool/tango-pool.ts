@@ -65,8 +65,8 @@ export interface PoolStats {
   /** How long tasks ran in their threads. Covers the tasks that returned or threw. */
   readonly runMs: TaskTimes;
   /**
-   * The rest of the time until `run` settled, mainly the wait for a thread. Covers the same tasks as
-   * `runMs`.
+   * The time from calling `run` until it settled, minus the time in `runMs`. It is mainly the wait for a
+   * thread. Covers the same tasks as `runMs`.
    */
   readonly waitMs: TaskTimes;
 }
@@ -74,7 +74,8 @@ export interface PoolStats {
 /**
  * A pool of worker threads that are attached to the log and run the functions of a module. Create it with
  * `tango.pool(options)`. Tasks keep the process alive, but idle threads do not. Closing the log closes its
- * pools. See docs/guides/pools.md for an example.
+ * pools, and terminates the tasks that have not finished within five seconds. See docs/guides/pools.md for
+ * an example.
  */
 export class TangoPool<M = TaskModule> implements AsyncDisposable {
   readonly #threads: PoolThreads;
@@ -84,7 +85,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    */
   readonly #queue: WaitQueue;
   readonly #maxQueue: number;
-  /** The waits of onceBelow() and drained(). Checked whenever a task ends or is rejected. */
+  /** The pending calls of onceBelow() and drained(). Checked whenever a task ends or is rejected. */
   readonly #conditions = new Conditions();
   readonly #runTimes = newHistogram();
   readonly #waitTimes = newHistogram();
@@ -110,7 +111,8 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * are its input and the {@link TaskOptions}.
    *
    * Each thread runs one task at a time, and tasks start in the order of the calls. The input and the
-   * result are copied as by `postMessage`. The input is copied when the task starts.
+   * result are copied as by `postMessage`. The input is copied only when the task starts, so do not
+   * modify it after the call.
    *
    * If the task throws, the call rejects with that error: a `TangoError` retains its code and fields, and
    * any other error retains its name, message, stack, cause and enumerable properties, but not a custom
@@ -178,7 +180,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * By default the call waits for the running and waiting tasks. With `drain: false`, or after `timeoutMs`,
    * the remaining tasks are terminated and reject with `ERR_CLOSED`. If a thread of the pool may be running
    * a job (docs/guides/jobs.md), the job is aborted, and running tasks get up to one more second to return.
-   * A second `close()` with a shorter limit also shortens the first call's wait.
+   * Calling `close()` again with `drain: false` or a shorter `timeoutMs` also ends the first call sooner.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    */

@@ -6,8 +6,8 @@ type Task = Bivariant<[tango: Tango, input: never]>;
 
 /**
  * A function type whose parameters are bivariant, like a method's. A task declares its first parameter as
- * the public Tango class. This file can import only the base class of that class without an import cycle,
- * and strict parameter checks would then reject the task.
+ * the public Tango class, but importing that class here would create a cycle. This file uses its base class
+ * instead, so strict parameter checks would reject the task.
  */
 type Bivariant<Parameters extends unknown[]> = { call(...parameters: Parameters): unknown }['call'];
 

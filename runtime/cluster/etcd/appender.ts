@@ -3,9 +3,9 @@
  *
  * A transaction creates the batch's key only if the key does not exist, so a repeated attempt changes
  * nothing. A trim deletes the key, however, and an attempt that arrived after the trim would create it
- * again. The transaction therefore also requires that the log's base is unchanged (Follower.guards). If the
- * base has changed, the process follows the log up to the trim. It then knows whether the batch was
- * appended, unless batches were trimmed before it saw them.
+ * again. The transaction therefore also requires that the base, the key that every trim updates, is
+ * unchanged (Follower.guards). If it has changed, the process follows the log up to the trim. It then knows
+ * whether the batch was appended, unless batches were trimmed before it saw them.
  *
  * The transaction also requires that the process still has the `live` key that it had when the append
  * began. Once other processes consider it dead, none of its earlier appends can take effect.
@@ -32,8 +32,8 @@ export class Appender {
   readonly #follower: Follower;
   readonly #membership: Membership;
   /**
-   * Identifies this appender in batch keys. It is random because a counter in etcd would repeat after a
-   * restore.
+   * Identifies this appender in batch keys. It is random because a counter in etcd would repeat after
+   * etcd is restored from a snapshot.
    */
   readonly #writerId = randomId();
   /** The number of batches that this appender has started to append. */
@@ -149,7 +149,7 @@ export class Appender {
     const [storedHead, storedBase, storedLive, storedBatch] = found;
     if (storedBase === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
     const liveRevision = storedLive?.createRevision ?? 0;
-    // Of the conditions, only the last batch seen can have failed, so etcd has been restored.
+    // The other comparisons hold, so the last batch that the follower saw is missing: etcd was restored.
     if (
       storedBatch === undefined &&
       liveRevision === expectedLiveRevision &&

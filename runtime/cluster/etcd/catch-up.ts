@@ -32,6 +32,7 @@ export interface StoredBatch extends BatchKey {
 }
 
 interface Contents {
+  /** The etcd revision at which the keys were read. */
   readonly revision: number;
   /** Undefined if the log has been deleted. */
   readonly base: KnownBase | undefined;
@@ -68,8 +69,8 @@ export async function readContents(client: EtcdClient, seenBatches?: number): Pr
   const page = { range: { ...keys.batches, limit: PAGE_KEYS, keysOnly: true } };
   const success = [
     { range: { key: keys.base } },
-    // One range covers both `head` and `limit`, because etcd may allow only four operations per
-    // transaction.
+    // One range covers both `head` and `limit`, so that the transaction works even if etcd's
+    // `--max-txn-ops` is as low as 4.
     { range: { key: keys.head, rangeEnd: `${keys.limit}\0` } },
     { range: keys.liveKeys },
     page,
@@ -99,7 +100,7 @@ export async function readContents(client: EtcdClient, seenBatches?: number): Pr
     more = response.more;
   }
   // The pages were read at different revisions. Batches added after the first page are left to the watch,
-  // but a trim in between means starting over.
+  // but if the log was trimmed in between, everything is read again.
   if (first.more) {
     const mark = await readMark(client, { keepsAlive: false });
     if (mark.baseRevision !== found.base.modRevision) return readContents(client, seenBatches);
@@ -157,7 +158,7 @@ interface KeysRead {
  * Reads keys linearizably, so that the result reflects every write that etcd has acknowledged. Some
  * versions of etcd serve a plain read from stale state after a member has stalled. For those versions the
  * read is wrapped in a transaction that could write, which has to go through etcd's Raft log. If etcd is
- * out of space and rejects that transaction, a plain read is used after all.
+ * out of space and rejects that transaction, the function falls back to a plain read.
  */
 export async function readLinearizable(
   client: EtcdClient,

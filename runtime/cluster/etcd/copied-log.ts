@@ -22,7 +22,7 @@ const EMPTY = new Uint8Array(0);
 
 export class CopiedLog {
   readonly #client: EtcdClient;
-  /** The revision at which this attempt began. Every write requires it, which fences off earlier attempts. */
+  /** The revision at which this attempt began. Every write checks it, which fences off earlier attempts. */
   readonly #beginRevision: number;
   readonly #name: Buffer;
   #batches = 0;
@@ -50,7 +50,7 @@ export class CopiedLog {
       if (succeeded) return new CopiedLog(client, revision, name);
       const [origin, copy] = found;
       if (origin !== undefined && Buffer.from(origin.value).toString() === name) return undefined;
-      if (copy === undefined) throw foreignPrefixError(keys, 'have no keys');
+      if (copy === undefined) throw foreignPrefixError(keys, 'have no keys under it');
       // The existing copy was never completed, so no process can be using it.
       const { modRevision } = copy;
       await client.transact({
@@ -129,7 +129,7 @@ export class CopiedLog {
   }
 
   /**
-   * Runs a transaction that completes or deletes the copy. Returns 'succeeded' if it succeeded, 'isLog' if the
+   * Runs a transaction that completes or deletes the copy. If it does not succeed, returns 'isLog' if the
    * copy had already become the log, and 'gone' if the copy no longer exists.
    */
   async #completeOrDelete(
@@ -146,8 +146,8 @@ export class CopiedLog {
   }
 
   /**
-   * Returns comparisons that require the copy to have all its batches. After a restore, etcd may have only
-   * some of them.
+   * Returns comparisons that require the copy to have all its batches. If etcd was restored from a
+   * snapshot, some may be missing.
    */
   #hasAllBatches(batches: number): Comparison[] {
     const { head: key } = this.#client.keys;

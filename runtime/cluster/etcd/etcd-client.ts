@@ -1,6 +1,6 @@
 /**
  * A client for an etcd cluster that retries a call on one endpoint after another. A call may therefore take
- * effect twice, or take effect after it has failed.
+ * effect twice, or take effect after it has been reported as failed.
  */
 import { Conditions } from '../../../actors/conditions.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
@@ -21,9 +21,9 @@ export type Transaction = MessageGiven<typeof TXN.request>;
 
 /**
  * The first attempt gets this share of the call's timeout, but at least FIRST_ATTEMPT_MS_MIN. After an
- * attempt times out, the next attempt goes to another member, and gets ATTEMPT_GROWTH times as long. Short
- * attempts pay off because etcd elects a new leader in a second or two, but lets requests that the old
- * leader had accepted wait for seven seconds.
+ * attempt times out, the next attempt goes to another member, and gets ATTEMPT_GROWTH times as long. The
+ * attempts are short because etcd elects a new leader in a second or two, whereas a request that the old
+ * leader had accepted takes seven seconds to fail.
  */
 const FIRST_ATTEMPT_SHARE = 0.05;
 const FIRST_ATTEMPT_MS_MIN = 500;
@@ -48,8 +48,8 @@ export class EtcdClient {
   #token: Promise<string | undefined> | undefined;
   #isClosed = false;
   /**
-   * The latency of the last response. A call's first attempt gets longer than this, because retries would
-   * add load to a slow etcd.
+   * The latency of the last response. The timeout of a call's first attempt is longer than this, because
+   * retries would add load to a slow etcd.
    */
   #latencyMs = 0;
 

@@ -60,7 +60,7 @@ export class EtcdFailure extends Error {
     return this.#rejection === 'login' || this.#rejection === 'staleAuth';
   }
 
-  /** Whether another member may do better, so that the client should switch endpoints. */
+  /** Whether another member may succeed, so that the client should switch endpoints. */
   get isMemberFault(): boolean {
     return this.outcome !== 'refused' || this.#rejection === 'transient';
   }
@@ -94,12 +94,14 @@ export class EtcdFailure extends Error {
     const { message, outcome, cause = this } = this;
     if (cause instanceof TangoError && outcome !== 'unknown') return cause;
     if (outcome === 'unknown') {
-      const text = `etcd did not respond in time; a change may have been made, or may still be: ${message}`;
-      return new TangoError('ERR_TIMEOUT', text, { cause });
+      const text =
+        'etcd did not respond in time; the change may have been made, or may still be made';
+      return new TangoError('ERR_TIMEOUT', `${text}: ${message}`, { cause });
     }
     if (this.isOutOfSpace) {
       const text = 'etcd has reached its quota; compact it, defragment it, then disarm the alarm';
-      const reason = 'tangolog compacts etcd automatically unless that requires the role root';
+      const reason =
+        'tangolog compacts etcd automatically, but etcd.user may need the root role for that';
       return new TangoError('ERR_DISK_FULL', `${text}. ${reason}: ${message}`, { cause });
     }
     if (this.isTooLarge) {

@@ -37,7 +37,7 @@ export interface ClusterOptions {
 }
 
 export interface Joined {
-  /** The process number. Any thread can pass it to openClusterLog() before the session times out. */
+  /** The process number, to pass to openClusterLog() in any thread. It is reserved for `sessionTimeoutMs`. */
   readonly process: number;
   readonly shape: ClusterShape;
 }
@@ -180,7 +180,7 @@ class EtcdLog implements ClusterLog {
 
   /**
    * Waits until the follower has reached the mark. Times out only if the follower makes no progress for a
-   * whole timeout, so a long log can take any time to read.
+   * whole timeout, so there is no limit on the total time to read a long log.
    */
   async #reach(mark: LogEnd): Promise<void> {
     for (;;) {

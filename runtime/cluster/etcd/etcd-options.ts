@@ -1,6 +1,4 @@
-/**
- * The `etcd` option of open(), with its defaults and validation. Nothing is sent until all of it is valid.
- */
+/** Defines and validates the `etcd` option of open(). Validation does not contact etcd. */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
@@ -48,6 +46,7 @@ export interface EtcdOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+/** The certificates and the key as PEM text. */
 type TlsPems = Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>>;
 
 export interface Endpoint {
@@ -68,9 +67,9 @@ const PREFIX_BYTES_MAX = 512;
 
 /** Validates the options, and reads the certificate files. Throws ERR_INVALID_ARGUMENT. */
 export function checkEtcdOptions(options: EtcdOptions): CheckedEtcdOptions {
-  // The gateway shares the lease's expiry with other threads as a monotonicMs() time, so they need one
-  // clock.
-  throwIfDeno('a log in etcd', 'the threads of Deno have no common clock');
+  // etcd considers a process dead once its lease expires (see membership.ts). The threads of a process
+  // compare that expiry time with monotonicMs(), so they must all have the same clock.
+  throwIfDeno('a log in etcd', 'threads in Deno do not share a monotonic clock');
   if (typeof options !== 'object' || options === null) throw invalid('etcd', options, 'an object');
   checkKeys('etcd', options, KEYS);
   const tls = checkTls(options);
@@ -146,16 +145,16 @@ function checkTls({ ca, cert, key }: EtcdOptions): TlsPems {
     for (const one of [tls.ca, tls.cert]) if (one !== undefined) new X509Certificate(one);
     createSecureContext(tls);
   } catch (cause) {
-    const names = Object.keys(tls).join(', ');
-    const text = `the TLS certificates or key for etcd are invalid: options=${names}`;
+    const names = Object.keys(tls).map((name) => `etcd.${name}`);
+    const text = `a TLS certificate or key is invalid; check ${names.join(', ')}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
   }
   return tls;
 }
 
 /**
- * Returns `value` if it is PEM text, or else the contents of the file that it names. Errors never show PEM
- * text.
+ * Returns `value` if it is PEM text, or else the contents of the file that it names. Errors show the path,
+ * but never the file's contents.
  */
 function readPem(name: string, value: unknown): string {
   const what = `etcd.${name} must be PEM text or the path of a PEM file`;
@@ -167,5 +166,5 @@ function readPem(name: string, value: unknown): string {
   } catch (cause) {
     throw new TangoError('ERR_INVALID_ARGUMENT', `${what}: ${(cause as Error).message}`, { cause });
   }
-  throw new TangoError('ERR_INVALID_ARGUMENT', `${what}: path=${value}`);
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${what}, but the file is not PEM: path=${value}`);
 }

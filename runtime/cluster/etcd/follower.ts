@@ -165,8 +165,8 @@ export class Follower {
   /**
    * Reports that this process has appended batch number `number`. If all earlier batches have been
    * delivered, the batch is delivered at once, because the response arrives sooner than the watch event.
-   * The event is later recognized by its revision, and ignored. It does no harm if a pending trim or
-   * deletion is delivered after the batch. If there is no watch, the follower is reading the keys, and that
+   * The event is later recognized by its revision, and ignored. The batch may overtake an earlier trim or
+   * deletion event, which is harmless. If there is no watch, the follower is reading the keys, and that
    * read delivers the batch.
    */
   appended(key: string, revision: number, number: number, bytes: Uint8Array): void {

@@ -40,9 +40,9 @@ export async function upgradeFormat(
   const [current, liveKey] = found;
   if (succeeded || current?.modRevision !== metaRevision || liveKey === undefined) return;
   const text =
-    `the log in etcd needs an upgrade to format ${meta.format}, and a process of an earlier version of ` +
-    'tangolog has it open. Stop all such processes, then start this one again; a killed process counts ' +
-    'until its sessionTimeoutMs has passed';
+    `the log in etcd needs an upgrade to format ${meta.format}, but a process of an earlier version of ` +
+    'tangolog has it open. Stop all such processes, then start this one again; after killing one, wait ' +
+    'for its sessionTimeoutMs to pass';
   throw new TangoError('ERR_UNSUPPORTED', `${text}: prefix=${keys.prefix} format=1`);
 }
 

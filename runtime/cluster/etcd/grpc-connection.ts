@@ -50,8 +50,8 @@ export class GrpcConnection {
   readonly #ready: Promise<void>;
   #failure: unknown;
   /**
-   * The time at which the first call since the last received data began, or undefined if there was no such
-   * call.
+   * Since when the connection has been waiting for data. A call sets it unless it is already set, and any
+   * received data clears it.
    */
   #silentSinceMs: number | undefined;
 

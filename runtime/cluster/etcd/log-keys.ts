@@ -64,7 +64,9 @@ export class LogKeys {
   readonly base: string;
   /** The base key of format 1. Processes of that format stop following the log once the key is deleted. */
   readonly baseOfFormat1: string;
+  /** Every key under the prefix. */
   readonly all: KeyRange;
+  /** The keys that the follower watches. */
   readonly watched: KeyRange;
   readonly batches: KeyRange;
   readonly liveKeys: KeyRange;
@@ -89,8 +91,8 @@ export class LogKeys {
   }
 
   /**
-   * Returns the key of a batch. It is unique because `writerId` identifies a gateway, and `number` counts its
-   * batches.
+   * Returns the key of a batch. It is unique because `writerId` identifies an Appender, and `number` counts
+   * its batches.
    */
   batch(writerId: number, number: number, entries: number, bytes: number): string {
     return `${this.#log}${writerId}.${number}.${entries}.${bytes}`;

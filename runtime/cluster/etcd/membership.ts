@@ -21,6 +21,7 @@ const LEAVE_TIMEOUT_MS = 500;
 const BACKGROUND = { keepsAlive: false };
 
 interface MemberListener {
+  /** Called with the earliest monotonicMs() time at which the lease can expire, after each renewal. */
   aliveUntil(untilMs: number): void;
   /**
    * Called once the expired incarnation can make no more changes. Resolves when all its changes have been
@@ -208,19 +209,20 @@ const RANDOM_MAX = 2 ** 47;
 
 interface Lease {
   readonly id: number;
+  /** The TTL that etcd has granted. */
   readonly ms: number;
   /** The earliest time at which the lease can expire, on the monotonicMs() clock. */
   readonly untilMs: number;
 }
 
-/** Returns a random id that is exact as a JavaScript number, unlike the 64-bit ids that etcd would choose. */
+/** Returns a random id that is a safe integer, unlike the 64-bit ids that etcd would choose. */
 export function randomId(): number {
   return randomInt(1, RANDOM_MAX);
 }
 
 /**
- * Obtains a new lease. etcd accepts only whole seconds, and raises a TTL that is too short for a leader
- * election: to 2 s by default.
+ * Obtains a new lease. etcd accepts only whole seconds, and enforces a minimum TTL (2 s by default) so that
+ * a lease outlasts a leader election.
  */
 async function grantLease(
   client: EtcdClient,
@@ -253,6 +255,7 @@ async function renewOrGrantLease(
   );
 }
 
+/** Renews the lease. Returns undefined if it has expired. */
 async function renewLease(
   client: EtcdClient,
   id: number,

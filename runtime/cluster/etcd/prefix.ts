@@ -20,7 +20,7 @@ export const FORMAT = 2;
 const FIXED_SIZES = ['entryBytesMax', 'backpointers', 'chains'] as const;
 /** The first version of etcd that can split a watch response into fragments. */
 const VERSION_MIN = [3, 4] as const;
-/** The first patch releases of 3.4, 3.5 and 3.6 that never serve stale reads (etcd-io/etcd#20418). */
+/** By minor version of etcd 3, the first patch release without stale reads (etcd issue 20418). */
 const STALE_READ_FIX_PATCHES: Readonly<Record<number, number>> = { 4: 42, 5: 28, 6: 9 };
 
 /**
@@ -125,8 +125,8 @@ export async function readMeta(
   if (meta === undefined) throw foreignPrefixError(keys);
   const { format, ...known } = meta;
   if (format > FORMAT) {
-    const text = `the log in etcd is of a later version: prefix=${prefix} format=${format}`;
-    throw new TangoError('ERR_UNSUPPORTED', text);
+    const text = 'the log in etcd was written by a later version of tangolog';
+    throw new TangoError('ERR_UNSUPPORTED', `${text}: prefix=${prefix} format=${format}`);
   }
   for (const name of FIXED_SIZES) {
     if ((given[name] ?? known[name]) === known[name]) continue;
@@ -146,7 +146,7 @@ export async function readMeta(
 
 export function foreignPrefixError(
   { prefix }: LogKeys,
-  allowed = 'hold a log or have no keys',
+  allowed = 'hold a log or have no keys under it',
 ): TangoError {
   const text = `etcd.prefix must ${allowed}: prefix=${prefix}`;
   return new TangoError('ERR_INVALID_ARGUMENT', text);

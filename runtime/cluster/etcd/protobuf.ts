@@ -47,7 +47,8 @@ export function text(number: number): Field<string> {
 }
 
 /**
- * A named type, so that the declarations avoid the generic Uint8Array, which TypeScript before 5.7 rejects.
+ * Keeps `Uint8Array<ArrayBufferLike>` out of the generated declarations, because TypeScript before 5.7
+ * rejects that type.
  */
 export interface Bytes extends Uint8Array {}
 

@@ -93,8 +93,8 @@ export class Trimmer {
   }
 
   /**
-   * Compacts etcd's history. Deleted keys use space until then, and a busy log would fill the quota in
-   * minutes.
+   * Compacts etcd's history. This affects all keys in the cluster, not only the log's keys. Without it,
+   * deleted keys still use space, and a busy log would fill the quota in minutes.
    */
   async #compact(revision: number): Promise<void> {
     await this.#client.call(COMPACT, { revision }).catch(({ status }: EtcdFailure) => {
@@ -108,7 +108,7 @@ export class Trimmer {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const text =
-      'etcd allows only the role root to compact its history, so the log will fill its quota: ' +
+      'etcd allows only the root role to compact its history, so the log will fill its quota: ' +
       'grant that role to etcd.user, or start etcd with --auto-compaction-retention=1m';
     process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_COMPACTION_REFUSED' });
   }

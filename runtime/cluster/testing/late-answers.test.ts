@@ -107,7 +107,7 @@ if (ETCD_VERSION === undefined) {
     assert.is(warnings.length, 1);
     assert.match(
       warnings[0],
-      /^TANGO_COMPACTION_REFUSED: .*the role root.*--auto-compaction-retention/,
+      /^TANGO_COMPACTION_REFUSED: .*the root role.*--auto-compaction-retention/,
     );
     await log.close();
   });
