@@ -1,15 +1,15 @@
 /** Tests what the first and last lines of an export reveal about a file that a user has edited. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ExportMarks, firstLine, isMark, lastLine } from './export-marks.ts';
+import { ExportMarks, headerLine, isMark, trailerLine } from './export-marks.ts';
 import { formatLine, parseLine } from './json-lines.ts';
 
 const marks = suite('export-marks');
 
 const SIZES = { entryBytesMax: 4096, storageUnits: 2, replicas: 2, backpointers: 4 };
-const FIRST = formatLine(firstLine({ ...SIZES, logBytes: 262_144 }));
+const FIRST = formatLine(headerLine({ ...SIZES, logBytes: 262_144 }));
 const [A, B, C] = ['a', 'b', 'c'].map((value) => formatLine({ object: 'm', class: 'list', value }));
-const LAST = formatLine(lastLine(3));
+const LAST = formatLine(trailerLine(3));
 
 function notesOf(lines: readonly string[], isPartial = false): readonly string[] {
   const found = new ExportMarks();
@@ -30,13 +30,13 @@ for (const [what, lines, notes] of [
   ['without its first line', [A, B, C, LAST], []],
   ['without a line', [FIRST, A, C, LAST], ["the file has only 2 of the export's 3 lines"]],
   ['with a line after its end', [FIRST, A, B, C, LAST, A], []],
-  ['concatenated', [FIRST, A, B, C, LAST, FIRST, A, formatLine(lastLine(1))], []],
+  ['concatenated', [FIRST, A, B, C, LAST, FIRST, A, formatLine(trailerLine(1))], []],
   ['sorted', [FIRST, A, B, C, LAST].sort(), []],
 ] as const) {
   marks(`accepts an export: ${what}`, () => assert.equal(notesOf(lines), notes));
 }
 
-const CUT = 'the end of the export is missing: it was cut, or not completed';
+const CUT = 'the end of the export is missing: the file is truncated, or the export did not finish';
 
 marks('accepts an export without its last line only with --partial', () => {
   for (const lines of [[FIRST], [FIRST, A, B], [FIRST, A, B, C, LAST, FIRST, A]]) {
@@ -47,8 +47,8 @@ marks('accepts an export without its last line only with --partial', () => {
 
 marks('rejects an invalid first or last line', () => {
   for (const [line, message] of [
-    ['{"tangolog":3}', 'a later version of tangolog has written these lines: tangolog=3'],
-    ['{"tangolog":"2"}', '"tangolog" must be a number'],
+    ['{"tangolog":3}', 'the export was written by a later version of tangolog: tangolog=3'],
+    ['{"tangolog":"2"}', '"tangolog" must be an integer'],
     ['{"tangolog":2,"log":1}', 'unknown field "log": the known fields are logBytes'],
     ['{"tangolog":2,"end":true}', '"lines" is missing'],
   ]) {

@@ -38,7 +38,7 @@ const DEFAULT_SIZES = {
 } as const;
 
 /** The key of a batch, and the entry count and size that are encoded in the key. */
-export interface BatchName {
+export interface BatchKey {
   readonly key: string;
   readonly entries: number;
   readonly bytes: number;
@@ -64,7 +64,9 @@ export class LogKeys {
   readonly base: string;
   /** The base key of format 1. Processes of that format stop following the log once the key is deleted. */
   readonly baseOfFormat1: string;
+  /** Every key under the prefix. */
   readonly all: KeyRange;
+  /** The keys that the follower watches. */
   readonly watched: KeyRange;
   readonly batches: KeyRange;
   readonly liveKeys: KeyRange;
@@ -89,8 +91,8 @@ export class LogKeys {
   }
 
   /**
-   * Returns the key of a batch. It is unique because `writerId` identifies a gateway, and `number` counts its
-   * batches.
+   * Returns the key of a batch. It is unique because `writerId` identifies an Appender, and `number` counts
+   * its batches.
    */
   batch(writerId: number, number: number, entries: number, bytes: number): string {
     return `${this.#log}${writerId}.${number}.${entries}.${bytes}`;
@@ -100,7 +102,7 @@ export class LogKeys {
     return `${this.liveKeys.key}${process}`;
   }
 
-  batchOf(key: string): BatchName | undefined {
+  batchOf(key: string): BatchKey | undefined {
     const found = /^\d+\.\d+\.(\d+)\.(\d+)$/.exec(key.slice(this.#log.length));
     if (found === null) return undefined;
     const [entries, bytes] = found.slice(1).map(Number);
