@@ -1,6 +1,6 @@
 /**
- * `tangolog bench T5` runs a paper's experiment, as far as one machine allows. Modelled values have their
- * own table and file, and are never mixed with measured values:
+ * `tangolog bench T5` runs a paper's experiment. It measures what one machine can run, and models the
+ * paper's cluster. Modelled values have their own table and file, and are never mixed with measured values:
  *
  *   the model ─▶ table, model.csv ──────────────┐
  *   a sweep ─▶ table, results.csv ──────────────┼▶ report.html, in separate plots
@@ -30,11 +30,11 @@ import {
   parameterTable,
   planModel,
 } from './model-results.ts';
-import type { Constant, Knobs, Model, PaperExperiment } from './paper-experiment.ts';
+import type { Constant, Model, PaperExperiment, SweepPoint } from './paper-experiment.ts';
 import { paperExperiment } from './paper-experiments.ts';
 
 export interface PaperOptions {
-  /** The duration of each trial. */
+  /** The duration of each trial. Like `repeats` and `seed`, it is allowed only if there is a sweep. */
   readonly seconds?: number;
   /** Trials per point. */
   readonly repeats?: number;
@@ -42,7 +42,7 @@ export interface PaperOptions {
   readonly seed?: number;
   /** The folder for all results. It must be new or empty. */
   readonly out?: string;
-  /** Run a smoke test. The results are not meaningful. */
+  /** Run a smoke test with short trials and few points. The measured results are not meaningful. */
   readonly quick?: boolean;
   /** The command line, without the program name. */
   readonly command?: readonly string[];
@@ -64,7 +64,7 @@ export async function runPaper(
   const experiment = paperExperiment(name);
   const plan = await planOf(experiment, options);
   const folder = options.out === undefined ? undefined : await ResultsFolder.create(options.out);
-  print(introduce(experiment));
+  print(describeExperiment(experiment));
   const constants = experiment.constants?.() ?? [];
   if (constants.length > 0) {
     const table = constantsTable(constants);
@@ -72,7 +72,7 @@ export async function runPaper(
     await folder?.add({ 'constants.txt': `${table}\n` });
   }
   const model = experiment.model
-    ? await showModel(experiment, experiment.model, options, print)
+    ? await computeAndPrintModel(experiment, experiment.model, options, print)
     : [];
   if (model.length > 0) await folder?.add({ 'model.csv': modelCsv(experiment.name, model) });
 
@@ -98,16 +98,17 @@ export async function runPaper(
   return Math.max(exitCode, measured.exitCode);
 }
 
-interface Experiments {
+interface ExperimentsOutcome {
   readonly exitCode: number;
   readonly results: readonly ExperimentResults[];
 }
 
+/** Runs and prints the ordinary experiments. Their results are returned only with `out`, for the report. */
 async function runExperiments(
   { experiments = [] }: PaperExperiment,
   { out, quick = false }: PaperOptions,
   print: (text: string) => void,
-): Promise<Experiments> {
+): Promise<ExperimentsOutcome> {
   if (experiments.length === 0) return { exitCode: 0, results: [] };
   const { benchCommand } = await import('../experiments/bench-command.ts');
   if (out === undefined) {
@@ -115,7 +116,10 @@ async function runExperiments(
   }
   const json = join(out, 'experiments.json');
   const exitCode = await benchCommand([...experiments], { quick, json }, print);
-  const { results } = JSON.parse(await readFile(json, 'utf8')) as Pick<Experiments, 'results'>;
+  const { results } = JSON.parse(await readFile(json, 'utf8')) as Pick<
+    ExperimentsOutcome,
+    'results'
+  >;
   return { exitCode, results };
 }
 
@@ -144,7 +148,7 @@ async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptio
 }
 
 /** Expands the sweep into points, with default values for all knobs that are not listed. */
-export async function pointsOf(sweep: readonly Knobs[]): Promise<Point[]> {
+export async function pointsOf(sweep: readonly SweepPoint[]): Promise<Point[]> {
   const { workloads } = await import('../workloads/workloads.ts');
   return sweep.map(({ workload: name, knobs }) => {
     const workload = workloads.find((one) => one.name === name);
@@ -155,7 +159,7 @@ export async function pointsOf(sweep: readonly Knobs[]): Promise<Point[]> {
   });
 }
 
-function introduce({ name, title, paper, here }: PaperExperiment): string {
+function describeExperiment({ name, title, paper, here }: PaperExperiment): string {
   return [`${name}: ${title}`, `The paper: ${paper}`, `Here: ${here}`].join('\n');
 }
 
@@ -166,7 +170,7 @@ function constantsTable(constants: readonly Constant[]): string {
   );
 }
 
-async function showModel(
+async function computeAndPrintModel(
   experiment: PaperExperiment,
   model: Model,
   { quick = false }: PaperOptions,
@@ -178,7 +182,7 @@ async function showModel(
   progress[Symbol.dispose]();
   print(
     [
-      "\nModelled: the log's protocol runs in virtual time on machines like the paper's. Not measured.",
+      "\nModelled: the log's protocol runs on a simulation of the paper's machines. Not measured.",
       model.load,
       '',
       modelTable(results),

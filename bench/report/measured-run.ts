@@ -3,13 +3,14 @@ import { spreadOf } from '../harness/measure.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 
+/** Measured points that can be plotted together. */
 export interface Points {
   readonly points: readonly MeasuredPoint[];
   /** The knobs that have more than one value, in the workload's order. */
   readonly varying: readonly Knob[];
 }
 
-/** Contains only the points that have at least one successful trial. */
+/** A run whose `points` omit the points without a successful trial. `file.points` has all points. */
 export interface MeasuredRun extends Points {
   /** The folder that contains the run's histograms. */
   readonly folder: string;
@@ -45,11 +46,11 @@ export function summarizeRun(folder: string, file: RunFile): MeasuredRun {
 }
 
 /** A point has reached the target rate if its rate is at least this fraction of the target. */
-const REACHED = 0.99;
+const REACHED_FRACTION = 0.99;
 
 /** Returns true if the point reached the run's target rate, or if the run has none. */
 export function reachesRate({ file }: MeasuredRun, { figures }: MeasuredPoint): boolean {
-  return (figures.rate_per_s?.median ?? 0) >= (file.rate ?? 0) * REACHED;
+  return (figures.rate_per_s?.median ?? 0) >= (file.rate ?? 0) * REACHED_FRACTION;
 }
 
 /** Returns false for a failed trial. */

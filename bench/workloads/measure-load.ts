@@ -21,7 +21,7 @@ const WARM_UP = { operations: 20_000, roundMs: 300, rounds: 10 } as const;
  * leftover background work can finish.
  */
 const SETTLE_MS = 100;
-/** The lead time for every thread to receive its order. */
+/** The load starts this long after it is requested, so that all clients can start together. */
 const START_DELAY_MS = 5;
 export const TENTH_OF_SECOND_MS = 100;
 
@@ -29,19 +29,20 @@ export interface LoadSetup {
   readonly trial: Trial;
   /** One task per client. Each client is ready before the next one starts. */
   readonly tasks: readonly ClientTask[];
-  /** The number of clients that share the target rate. Defaults to the number of tasks. */
+  /** How many clients share the target rate, including any that join. Defaults to `tasks.length`. */
   readonly clients?: number;
   readonly window: number;
   /** The duration of the warm-up. For the default, see `WARM_UP`. */
   readonly warmUpMs?: number | undefined;
-  /** The interval in which operations are counted. Defaults to a tenth of a second. */
+  /** The length of the intervals in which operations are counted. Defaults to a tenth of a second. */
   readonly intervalMs?: number;
   /** Runs between the warm-up and the load. */
   readonly prepare?: (threads: ClientThreads) => Promise<void>;
   /** Runs concurrently with the load, which starts at `startMs` on the process's clock. */
-  readonly meanwhile?: (threads: ClientThreads, startMs: number) => Promise<void>;
+  readonly duringLoad?: (threads: ClientThreads, startMs: number) => Promise<void>;
 }
 
+/** The combined measurements of all clients. */
 export interface Measured extends LoadTotals {
   /** The counters of the clients, summed by name. */
   readonly counts: Readonly<Record<string, number>>;
@@ -65,7 +66,7 @@ export async function measureLoad(setup: LoadSetup): Promise<Measured> {
   const startMs = processMs() + START_DELAY_MS;
   const [answers] = await Promise.all([
     threads.run(orderOf({ startMs, ms })),
-    setup.meanwhile?.(threads, startMs),
+    setup.duringLoad?.(threads, startMs),
   ]);
   const totals = emptyTotals();
   threads.addTo(totals);

@@ -3,27 +3,27 @@ import { TangoError } from '../../common/tango-error.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { ObjectSource } from './class-lines.ts';
 import { classOfObject } from './classes.ts';
-import { type ExportedSizes, firstLine, lastLine } from './export-marks.ts';
+import { type ExportedSizes, headerLine, trailerLine } from './export-marks.ts';
 import { formatLine } from './json-lines.ts';
 
 export interface ExportPlan {
   readonly source: ObjectSource;
   readonly objects: readonly NamedObject[];
-  /** The store's sizes, which are written to the first line. */
+  /** The size options that the log was opened with. They are written to the header. */
   readonly sizes: ExportedSizes;
   /**
-   * Called for each object that is skipped because reading it fails with ERR_UNSUPPORTED. If omitted, such
-   * an object fails the export.
+   * If given, an object that cannot be exported (ERR_UNSUPPORTED) is skipped and reported to this callback.
+   * Otherwise exportLines() throws the error.
    */
-  readonly onSkipped?: (object: NamedObject, why: TangoError) => void;
+  readonly onSkipped?: (object: NamedObject, error: TangoError) => void;
 }
 
 /**
- * Yields the first line, the lines of each object, and the last line (see export-marks.ts). Each line ends
+ * Yields the header, the lines of each object, and the trailer (see export-marks.ts). Each line ends
  * with a line break. An empty object gets one line with only its name and class.
  */
 export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
-  yield formatLine(firstLine(plan.sizes));
+  yield formatLine(headerLine(plan.sizes));
   let count = 0;
   for (const object of plan.objects) {
     const lines = await classOfObject(object)
@@ -43,5 +43,5 @@ export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
     if (elements === 0) yield formatLine(head);
     count += Math.max(1, elements);
   }
-  yield formatLine(lastLine(count));
+  yield formatLine(trailerLine(count));
 }

@@ -1,15 +1,16 @@
-/** A thread of the `waits` experiment. Executes each order and answers with a wait time. */
+/** A thread of the `waits` experiment. Executes each request and returns how long it had to wait. */
 import { workerData } from 'node:worker_threads';
 import { attach, type Tango, type TangoHandle, type TangoMap } from '../../../index.ts';
 import { serveOrders } from '../../harness/order-thread.ts';
 
 /**
- * `ms` and the answer are in milliseconds. An order with an infinite `ms` runs until the thread is killed.
+ * A request to repeat one call for `ms`. If `ms` is infinite, the calls continue until the thread is
+ * killed. The result is in milliseconds.
  */
-export interface WaitOrder {
+export interface WaitRequest {
   /**
-   * `transact` and `transactSync` make transfers between accounts; the answer is the longest time between
-   * two commits. `setSync` and `set` only write; the answer is the duration of the first `get` afterwards.
+   * `transact` and `transactSync` make transfers between accounts; the result is the longest time between
+   * two commits. `setSync` and `set` only write; the result is the duration of the first `get` afterwards.
    */
   readonly by: 'transact' | 'transactSync' | 'setSync' | 'set';
   readonly ms: number;
@@ -21,7 +22,7 @@ const ACCOUNTS_COUNT = 1000;
 /** Prime strides, so that the threads do not visit the accounts in lockstep. */
 const [FROM_STEP, TO_STEP] = [7, 13];
 
-class Waiter {
+class WaitTimer {
   readonly #tango: Tango;
   readonly #accounts: TangoMap<number, number>;
   #operations = 0;
@@ -31,7 +32,7 @@ class Waiter {
     this.#accounts = accounts;
   }
 
-  async run({ by, ms }: WaitOrder): Promise<number> {
+  async run({ by, ms }: WaitRequest): Promise<number> {
     const endMs = performance.now() + ms;
     const transfer = (): void => this.#transfer();
     switch (by) {
@@ -66,6 +67,7 @@ class Waiter {
   }
 }
 
+/** Repeats `call` until the time `endMs`, and resolves to the longest duration in milliseconds. */
 async function longestCallUntil(endMs: number, call: () => Promise<unknown>): Promise<number> {
   let longestMs = 0;
   for (let lastMs = performance.now(); lastMs < endMs || longestMs === 0; ) {
@@ -89,11 +91,11 @@ function longestCallUntilSync(endMs: number, call: () => unknown): number {
   return longestMs;
 }
 
-void serveOrders<WaitOrder>(async () => {
+void serveOrders<WaitRequest>(async () => {
   const tango = await attach(workerData as TangoHandle);
-  const waiter = new Waiter(tango, await tango.map(ACCOUNTS));
+  const timer = new WaitTimer(tango, await tango.map(ACCOUNTS));
   return {
-    run: (order) => waiter.run(order),
+    run: (request) => timer.run(request),
     [Symbol.asyncDispose]: () => tango.close(),
   };
 });

@@ -1,6 +1,6 @@
 /**
- * Measures the longest waits: opening a log, joining it from a thread, the first read after many writes, a
- * blocking transaction during compaction, and a transaction while a thread dies.
+ * Measures the operations that can take unusually long: opening a log, attaching to it, the first read after
+ * many writes, a blocking transaction during compaction, and a transaction while a thread dies.
  *
  * In the last case, one surviving thread per core and one additional busy thread make transfers. The victim
  * is the busy thread, as shown here, or the thread of the sequencer or of a storage unit.
@@ -10,7 +10,7 @@
  *   main thread           kill │
  *
  * With more threads than cores, the operating system deschedules threads for tens of milliseconds, which
- * also causes gaps. As a control, the experiment measures equally many periods without a kill.
+ * also causes gaps. As a control, the experiment measures the same number of periods without a kill.
  */
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -28,27 +28,28 @@ import {
 import { spreadOf } from '../../harness/measure.ts';
 import { OrderThread } from '../../harness/order-thread.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
-import type { Joined, JoiningData } from './joining-worker.ts';
-import { ACCOUNTS, type WaitOrder } from './waits-worker.ts';
+import type { AttachingData, StepDurations } from './attaching-worker.ts';
+import { ACCOUNTS, type WaitRequest } from './waits-worker.ts';
 
 const WORKER = new URL('./waits-worker.js', import.meta.url);
-const JOINING_WORKER = new URL('./joining-worker.js', import.meta.url);
+const ATTACHING_WORKER = new URL('./attaching-worker.js', import.meta.url);
 const NANOSECONDS_PER_MS = 1e6;
 /** A generous deadline for recovery. If it expires, something hangs. */
 const RECOVERY_TIMEOUT_MS = 30_000;
 /**
- * One thread each for the sequencer and two storage units, and an idle one, so that a kill hits one actor.
+ * One thread each for the sequencer and two storage units, so that a kill affects only one actor, and one
+ * thread that starts idle.
  */
 const ACTOR_THREADS = 4;
 /**
  * Headroom in `attachMax` beyond the survivors. The owner and the busy thread need it, and so does a new
  * busy thread while the killed thread is still registered.
  */
-const OTHERS_ATTACHED = 8;
+const ATTACH_HEADROOM = 8;
 
 const parameters = {
   rounds: { quick: 1, full: 4 },
-  /** How long a thread writes before another thread joins or reads. */
+  /** How long a thread writes before another thread attaches or reads. */
   writingMs: { quick: 20, full: 1500 },
   /** The size of the log for blocking transactions. It is small, so that compaction runs often. */
   smallLogKib: { quick: 512, full: 8192 },
@@ -65,11 +66,12 @@ type Values = { readonly [Name in keyof typeof parameters]: number };
 export const experiment: Experiment<typeof parameters> = {
   name: 'waits',
   title: 'The longest waits',
-  description: 'The longest wait for opening, joining, a first read, a transaction and a failure.',
+  description:
+    'The longest waits in open(), attach(), reads and transactions, and after a failure.',
   parameters,
   async run(values, report) {
     await reportOpening(values, report);
-    await reportJoining(values, report);
+    await reportAttaching(values, report);
     await reportFirstGets(values, report);
     await reportBlocking(values, report);
     await reportDeaths(values, report);
@@ -77,7 +79,7 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-/** Builds a result from the median and the longest wait of the rounds. */
+/** Builds a result whose value is the median wait. The longest wait is in its details. */
 function waitResult(name: string, waitsMs: readonly number[], parameters = {}): Result {
   const { median, max } = spreadOf(waitsMs.map((ms) => ms * NANOSECONDS_PER_MS));
   const details = { longest: max, count: waitsMs.length };
@@ -99,15 +101,15 @@ async function reportOpening({ rounds }: Values, report: Report): Promise<void> 
   report.add(waitResult('open(), first object, first change', changed));
 }
 
-async function reportJoining({ rounds, writingMs }: Values, report: Report): Promise<void> {
+async function reportAttaching({ rounds, writingMs }: Values, report: Report): Promise<void> {
   await using tango = await open();
   await using writer = new BusyThread(tango);
   await writer.begin(Number.POSITIVE_INFINITY);
   await setTimeout(writingMs);
-  const joins: Joined[] = [];
-  for (let round = 0; round < rounds; round++) joins.push(await join(tango));
-  const add = (name: string, durationOf: (joined: Joined) => number): void =>
-    report.add(waitResult(name, joins.map(durationOf)));
+  const samples: StepDurations[] = [];
+  for (let round = 0; round < rounds; round++) samples.push(await timeAttaching(tango));
+  const add = (name: string, durationOf: (durations: StepDurations) => number): void =>
+    report.add(waitResult(name, samples.map(durationOf)));
   add('join: load the package', ({ load }) => load);
   add('join: attach', ({ attach }) => attach);
   add('join: first map', ({ map }) => map);
@@ -115,18 +117,18 @@ async function reportJoining({ rounds, writingMs }: Values, report: Report): Pro
   add('join: all of it', ({ load, attach, map, get }) => load + attach + map + get);
 }
 
-async function join({ handle }: Tango): Promise<Joined> {
-  const workerData: JoiningData = { handle, map: ACCOUNTS };
-  const worker = new Worker(JOINING_WORKER, { workerData });
-  const [[joined]] = await Promise.all([once(worker, 'message'), once(worker, 'exit')]);
-  return joined;
+async function timeAttaching({ handle }: Tango): Promise<StepDurations> {
+  const workerData: AttachingData = { handle, map: ACCOUNTS };
+  const worker = new Worker(ATTACHING_WORKER, { workerData });
+  const [[durations]] = await Promise.all([once(worker, 'message'), once(worker, 'exit')]);
+  return durations;
 }
 
 /** Each kind of write gets its own log, so that it does not pay for compacting the other kind's entries. */
 async function reportFirstGets({ rounds, writingMs: ms }: Values, report: Report): Promise<void> {
   for (const by of ['setSync', 'set'] as const) {
     await using tango = await open();
-    await using writer = await RoundThreads.start<WaitOrder>(WORKER, [tango.handle]);
+    await using writer = await RoundThreads.start<WaitRequest>(WORKER, [tango.handle]);
     const idle = await tango.map<number, number>(ACCOUNTS);
     const own: number[] = [];
     const others: number[] = [];
@@ -144,15 +146,18 @@ async function reportFirstGets({ rounds, writingMs: ms }: Values, report: Report
 async function reportBlocking(values: Values, report: Report): Promise<void> {
   const { smallLogKib } = values;
   await using tango = await open({ logBytes: smallLogKib * 1024 });
-  const longest = await blockInRounds(tango, values);
+  const longest = await longestBlockingCalls(tango, values);
   report.add(waitResult('transactSync in a small log', longest, { logKib: smallLogKib }));
-  // Read AFTER the thread has closed, because its counts may not be published earlier.
+  // Read the statistics AFTER the thread has closed, because it may not publish its counts earlier.
   const { checkpoints } = tango.stats().all;
   report.note(`Checkpoints written in the small log: ${checkpoints}.`);
 }
 
-async function blockInRounds(tango: Tango, { rounds, blockingMs: ms }: Values): Promise<number[]> {
-  await using thread = await RoundThreads.start<WaitOrder>(WORKER, [tango.handle]);
+async function longestBlockingCalls(
+  tango: Tango,
+  { rounds, blockingMs: ms }: Values,
+): Promise<number[]> {
+  await using thread = await RoundThreads.start<WaitRequest>(WORKER, [tango.handle]);
   const longest: number[] = [];
   for (let round = 0; round < rounds; round++) {
     longest.push(...(await thread.ask([{ by: 'transactSync', ms }])));
@@ -174,13 +179,13 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
   const cores = availableParallelism();
   await using tango = await open({
     actorThreads: ACTOR_THREADS,
-    attachMax: Math.max(32, cores + OTHERS_ATTACHED),
+    attachMax: Math.max(32, cores + ATTACH_HEADROOM),
   });
   const handles = Array.from({ length: cores }, () => tango.handle);
-  await using survivors = await RoundThreads.start<WaitOrder>(WORKER, handles);
-  const orders = handles.map((): WaitOrder => ({ by: 'transact', ms: deathMs }));
+  await using survivors = await RoundThreads.start<WaitRequest>(WORKER, handles);
+  const requests = handles.map((): WaitRequest => ({ by: 'transact', ms: deathMs }));
   // Warm up the code before the first kill.
-  await survivors.ask(orders);
+  await survivors.ask(requests);
   const gaps = new Map(Object.keys(FAILURES).map((name) => [name, [] as number[]]));
   const memory = new LogMemory(tango.handle.buffers);
   await using busy = new BusyThread(tango);
@@ -192,7 +197,7 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
       // Trim the log, so that every recovery has the same amount to copy.
       await tango.forget(await tango.checkpoint());
       await busy.begin(deathMs);
-      const longest = survivors.ask(orders);
+      const longest = survivors.ask(requests);
       await Promise.all([longest, setTimeout(deathMs / 4).then(() => inject(tango, memory, busy))]);
       gaps.get(name)?.push(Math.max(...(await longest)));
     }
@@ -208,16 +213,16 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
 /** A thread that makes transfers and can be killed at any point. */
 class BusyThread implements AsyncDisposable {
   readonly #tango: Tango;
-  #thread: OrderThread<WaitOrder, number> | undefined;
+  #thread: OrderThread<WaitRequest, number> | undefined;
 
   constructor(tango: Tango) {
     this.#tango = tango;
   }
 
-  /** Starts the thread if necessary and orders it to work for `ms`. Does not wait for the work to finish. */
+  /** Starts the thread if necessary, and has it make transfers for `ms`. Does not wait for them to finish. */
   async begin(ms: number): Promise<void> {
     this.#thread ??= await OrderThread.start(WORKER, this.#tango.handle);
-    // The answer is not needed, and the order is rejected if the thread is killed.
+    // Ignore the result, and the rejection that follows if the thread is killed.
     this.#thread.run({ by: 'transact', ms }).catch(() => {});
   }
 

@@ -10,7 +10,7 @@ import { store as sessionStore } from '../../../adapters/express-session.ts';
 import { attach, type Tango } from '../../../index.ts';
 
 /** The middleware that the server uses. */
-export type Use = 'both' | 'sessions' | 'rate limit';
+export type Middleware = 'both' | 'sessions' | 'rate limit';
 /**
  * The number of profile samples in each category. `adapter` is all of tangolog's code, `package` is
  * express-session and express-rate-limit, and `collector` is the garbage collector.
@@ -22,14 +22,14 @@ const BROWSERS = 16;
 const HOUR_MS = 3_600_000;
 const ROOT = new URL('../../../', import.meta.url).href;
 
-// Loaded with require(), because these are not dependencies of the published package.
+// These are development dependencies. adapters.bench.ts checks that they are installed.
 const require = createRequire(import.meta.url);
 const express: typeof import('express') = require('express');
 const { rateLimit }: typeof import('express-rate-limit') = require('express-rate-limit');
 const session: typeof import('express-session') = require('express-session');
 
 /** Starts the server and resolves to its port. */
-async function serve(tango: Tango, use: Use): Promise<number> {
+async function serve(tango: Tango, use: Middleware): Promise<number> {
   const app = express().set('trust proxy', 1);
   if (use !== 'sessions')
     app.use(rateLimit({ limit: 1e9, store: limitStore(await tango.map('hits')) }));
@@ -88,7 +88,7 @@ function samplesOf({ nodes }: Profiler.Profile): Samples {
   return samples;
 }
 
-/** Each message is a number of requests to make. The answer is the profile samples of those requests. */
+/** For each message, makes the given number of requests and posts the profile samples. */
 async function main(): Promise<void> {
   const port = await serve(await attach(workerData.handle), workerData.use);
   const profiler = new Session();

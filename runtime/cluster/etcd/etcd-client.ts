@@ -1,6 +1,6 @@
 /**
  * A client for an etcd cluster that retries a call on one endpoint after another. A call may therefore take
- * effect twice, or take effect after it has failed.
+ * effect twice, or take effect after it has been reported as failed.
  */
 import { Conditions } from '../../../actors/conditions.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
@@ -21,9 +21,9 @@ export type Transaction = MessageGiven<typeof TXN.request>;
 
 /**
  * The first attempt gets this share of the call's timeout, but at least FIRST_ATTEMPT_MS_MIN. After an
- * attempt times out, the next attempt goes to another member, and gets ATTEMPT_GROWTH times as long. Short
- * attempts pay off because etcd elects a new leader in a second or two, but lets requests that the old
- * leader had accepted wait for seven seconds.
+ * attempt times out, the next attempt goes to another member, and gets ATTEMPT_GROWTH times as long. The
+ * attempts are short because etcd elects a new leader in a second or two, whereas a request that the old
+ * leader had accepted takes seven seconds to fail.
  */
 const FIRST_ATTEMPT_SHARE = 0.05;
 const FIRST_ATTEMPT_MS_MIN = 500;
@@ -42,14 +42,14 @@ export class EtcdClient {
   mayReadStale = false;
   readonly #options: CheckedEtcdOptions;
   readonly #connections = new Map<Endpoint, GrpcConnection>();
-  readonly #failedMs = new Map<Endpoint, number>();
-  readonly #closing = new Conditions();
+  readonly #failedAtMs = new Map<Endpoint, number>();
+  readonly #pauses = new Conditions();
   #endpoint: Endpoint;
   #token: Promise<string | undefined> | undefined;
   #isClosed = false;
   /**
-   * The latency of the last response. A call's first attempt gets longer than this, because retries would
-   * add load to a slow etcd.
+   * The latency of the last response. The timeout of a call's first attempt is longer than this, because
+   * retries would add load to a slow etcd.
    */
   #latencyMs = 0;
 
@@ -140,11 +140,11 @@ export class EtcdClient {
   /** Records a failure of the endpoint, and switches to another endpoint if there is one. */
   avoid(endpoint: Endpoint): void {
     const { endpoints } = this.#options;
-    this.#failedMs.set(endpoint, monotonicMs());
+    this.#failedAtMs.set(endpoint, monotonicMs());
     // Choose an endpoint that has never failed, or else the one whose last failure is the oldest.
-    const failedMs = (member: Endpoint): number => this.#failedMs.get(member) ?? 0;
+    const failedAtMs = (member: Endpoint): number => this.#failedAtMs.get(member) ?? 0;
     this.#endpoint = endpoints.reduce((best, member) =>
-      failedMs(member) < failedMs(best) ? member : best,
+      failedAtMs(member) < failedAtMs(best) ? member : best,
     );
   }
 
@@ -154,13 +154,13 @@ export class EtcdClient {
 
   /** Waits for `ms` milliseconds, or until the client is closed. */
   pause(ms: number, keepsAlive: boolean): Promise<unknown> {
-    return this.#closing.once(() => this.#isClosed, ms, keepsAlive);
+    return this.#pauses.once(() => this.#isClosed, ms, keepsAlive);
   }
 
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#connections.values()) connection.close();
-    this.#closing.check();
+    this.#pauses.check();
   }
 
   /** Returns the backoff after an attempt. Each endpoint is tried once before the first pause. */
