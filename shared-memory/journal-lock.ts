@@ -1,5 +1,5 @@
 /**
- * The write lock of a store's file (protocol.md#pen). Its holder may write the next batch. The lock also
+ * The write lock of a store's file (protocol.md#write-lock). Its holder may write the next batch. The lock also
  * protects the description of where the file ends.
  *
  *    0 +---------------------------------------------------------------+
