@@ -1,4 +1,4 @@
-/** Experiments in which one or more threads read and write an object, most compared with other stores. */
+/** Experiments in which threads read and write one object. Most compare tangolog with other stores. */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,17 +9,17 @@ import type { ObjectKind } from '../stores/keyed-calls.ts';
 import { ENTRIES } from '../workloads/clients/view-client.ts';
 import { TrialFolder } from '../workloads/trial-log.ts';
 import type { Knobs } from '../workloads/workload.ts';
-import { type MeasuredPoint, pointsExperiment, type Row } from './points-experiment.ts';
+import { type PointSpec, pointsExperiment, type Row } from './points-experiment.ts';
 
 /** A target rate that no thread reaches, so the writer runs at full speed. */
 const UNLIMITED_RATE = 1e9;
 /** Reads are timed in bursts, because reading the clock can cost as much as a read. */
 const READS_PER_BURST = 64;
 
-const pointOn = (knobs: Knobs): MeasuredPoint => ({ workload: 'objects', knobs });
+const pointOn = (knobs: Knobs): PointSpec => ({ workload: 'objects', knobs });
 
-/** Returns the equivalent points for lmdb and SQLite, whose files the threads share. */
-function filePeers(knobs: Knobs, sqliteKnobs: Knobs = {}): Record<string, MeasuredPoint> {
+/** Returns the equivalent points for lmdb and SQLite. `sqliteKnobs` overrides `knobs` for SQLite. */
+function filePeers(knobs: Knobs, sqliteKnobs: Knobs = {}): Record<string, PointSpec> {
   const { link: _link, ...shared } = knobs;
   return {
     lmdb: pointOn({ ...shared, store: 'lmdb' }),
@@ -39,7 +39,9 @@ export const objectGet = pointsExperiment({
     writesAtOnce: { quick: 100, full: 100 },
   },
   async rows({ keys: keyCounts, gets, writesPerSecond, writesAtOnce }, report) {
-    report.note('The limit is Map.get with the same keys, preceded by two atomic loads.');
+    report.note(
+      'The limit is the rate of Map.get with the same keys, plus two atomic loads per call.',
+    );
     const rows: Row[] = [];
     for (const keys of keyCounts) {
       const limit = await measureCheckedGets(randomNumbers(gets, keys), keys);
@@ -84,9 +86,9 @@ export const objectSet = pointsExperiment({
   rows({ keys, links, setsPerTurn: burstSizes }) {
     return burstSizes.flatMap((setsPerTurn) => {
       const sets = { keys, writeRatio: 1, burst: setsPerTurn, call: 'promise' };
-      // Each burst ends with one get, which the factor `share` excludes from the rate.
-      const share = setsPerTurn / (setsPerTurn + 1);
-      const thenGet = { ...sets, burst: setsPerTurn + 1, writeRatio: share };
+      // In 'set, then get', each burst ends with one get. `factor` excludes that get from the rate.
+      const setFraction = setsPerTurn / (setsPerTurn + 1);
+      const thenGet = { ...sets, burst: setsPerTurn + 1, writeRatio: setFraction };
       return links.flatMap((link): Row[] => {
         const base = { unit: 'sets/s', parameters: { setsPerTurn, link } };
         return [
@@ -95,7 +97,7 @@ export const objectSet = pointsExperiment({
             name: 'set, then get',
             ...base,
             ...pointOn({ ...thenGet, link }),
-            factor: share,
+            factor: setFraction,
             peers: filePeers(thenGet),
           },
         ];
@@ -130,7 +132,7 @@ export const plainLoops = pointsExperiment({
       kinds.map((keys): Row => {
         const { workload, knobs } = LOOPS[name];
         const distribution = keys === 'strings' ? keys : 'uniform';
-        const pointIn = (store: string): MeasuredPoint => ({
+        const pointIn = (store: string): PointSpec => ({
           workload,
           knobs: { ...knobs, keys: LOOP_KEYS, distribution, store },
         });
@@ -152,7 +154,7 @@ export const durableSet = pointsExperiment({
   },
   rows({ keys, underWay: windowSizes, syncs }, report) {
     report.note(
-      'The limit is the raw disk: a file that gets the same bytes and the same number of syncs.',
+      'The limit is the rate if each flush cost only a plain write of the same size and an fdatasync.',
     );
     const onDisk = { keys, writeRatio: 1, durability: 'disk' };
     const rows = windowSizes.flatMap((underWay) =>
@@ -167,7 +169,7 @@ export const durableSet = pointsExperiment({
           peers: filePeers(knobs, { window: 1 }),
           // The syncs per second of the raw disk, times the sets that tangolog flushed per sync.
           limit: ({ rate_per_s, syncs_per_s, sync_bytes }) =>
-            (measureSyncs(Math.ceil(sync_bytes), syncs) * rate_per_s) / syncs_per_s,
+            (measureSyncRate(Math.ceil(sync_bytes), syncs) * rate_per_s) / syncs_per_s,
         };
       }),
     );
@@ -186,7 +188,7 @@ export const durableSet = pointsExperiment({
 });
 
 /** Returns how many writes of `bytes` per second the disk completes if each is synced. Blocks. */
-function measureSyncs(bytes: number, syncs: number): number {
+function measureSyncRate(bytes: number, syncs: number): number {
   using folder = new TrialFolder(tmpdir());
   const batch = new Uint8Array(bytes).fill(1);
   const file = openSync(join(folder.path, 'raw'), 'w+');
@@ -205,8 +207,8 @@ function measureSyncs(bytes: number, syncs: number): number {
   }
 }
 
-/** The result names, by the content of a log entry. */
-const PLAYED_NAMES = {
+/** The second part of a result's name, by the contents of each log entry. */
+const ENTRY_NAMES = {
   change: 'one change an entry',
   'hundred-changes': 'a hundred changes an entry',
   transaction: 'one transaction an entry',
@@ -224,7 +226,7 @@ export const objectPlayback = pointsExperiment({
     ENTRIES.flatMap((entry) =>
       Object.entries({ played: 'old', opened: 'new' }).map(
         ([name, view]): Row => ({
-          name: `${name}, ${PLAYED_NAMES[entry]}`,
+          name: `${name}, ${ENTRY_NAMES[entry]}`,
           unit: 'changes/s',
           parameters: { keys, changes },
           workload: 'views',
@@ -254,8 +256,8 @@ export const objectViews = pointsExperiment({
       const readerKnobs = { clients: views, writeRatio: 0, writesPerSecond: UNLIMITED_RATE };
       const writer = { ...pointOn({ ...sets, ...readerKnobs }), figure: 'writes_per_s' };
       return [
-        // `rate` paces the readers: at most one burst in the trial, or one burst per reader and
-        // millisecond.
+        // `rate` paces the readers. Idle readers make at most one burst in the whole trial, and active
+        // readers make one burst per millisecond each.
         { ...idleViews, ...writer, rate: 1 },
         { name: 'set, views read', ...base, ...writer, rate: 1000 * burst * views },
       ];
@@ -263,7 +265,7 @@ export const objectViews = pointsExperiment({
   },
 });
 
-/** The operations per second of each reader and of the writer when both are paced. */
+/** The target operations per second of each reader and of the writer in 'read by the clock'. */
 const PACED_RATE = 10_000;
 
 export const registerViews = pointsExperiment({
@@ -355,8 +357,9 @@ const CASES: Readonly<Record<string, ObjectCase>> = {
 
 export const objects = pointsExperiment({
   name: 'objects',
-  title: 'Every object type, compared with other stores',
-  description: 'Set, list, queue, sorted map, lock, counter, register; lmdb, SQLite, postMessage.',
+  title: 'Object types, compared with other stores',
+  description:
+    'Collections, locks, counters and registers, compared with lmdb, SQLite and postMessage.',
   parameters: {
     keys: { quick: 100, full: 10_000 },
     /** 0 selects blocking calls. A case that supports none of these windows uses its own first window. */
@@ -366,8 +369,8 @@ export const objects = pointsExperiment({
   },
   rows({ keys, windows }, report) {
     report.note(
-      'A range has ten entries. A queue element counts once, when it is taken. ' +
-        'Where other stores have 64 operations in flight, SQLite runs 64 in one transaction.',
+      'A range query reads ten entries. A queue element counts once, when it is removed. ' +
+        'With a window of 64, SQLite runs 64 operations in one transaction, because its calls block.',
     );
     return Object.entries(CASES).flatMap(([name, { object, knobs, windows: supported, row }]) => {
       const chosen = supported.filter((window) => windows.some((wanted) => wanted === window));

@@ -15,12 +15,16 @@ import { latencySpread } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
 import { load, openObject } from '../objects/elements.ts';
-import { ELEMENTS_WORKER, type OpenerData, type OpenerOrder } from '../objects/elements-worker.ts';
+import {
+  ELEMENTS_WORKER,
+  type OpenerData,
+  type OpenerRequest,
+} from '../objects/elements-worker.ts';
 
 const PAYLOAD_BYTES = 64;
 const STREAMS = 64;
 /**
- * The housekeeper writes no checkpoints of the stream state if the last one appears to be at this position.
+ * Setting the position of the last stream-state checkpoint to this value prevents further checkpoints.
  */
 const UNREACHABLE_POSITION = 2 ** 48;
 
@@ -40,7 +44,7 @@ export const experiment: Experiment<typeof parameters> = {
     const logBytes = logMib * MIB;
     for (const count of entries) {
       for (const hasCheckpoints of [false, true]) {
-        const times = await replaceSequencer(logBytes, count, hasCheckpoints, rounds);
+        const times = await timeSequencerReplacements(logBytes, count, hasCheckpoints, rounds);
         const labels = { entries: count, checkpoints: hasCheckpoints ? 'as usual' : 'none' };
         report.add(latencySpread('sequencer', times, labels));
       }
@@ -49,20 +53,21 @@ export const experiment: Experiment<typeof parameters> = {
       const fromCheckpoint: number[] = [];
       const fromDisk: number[] = [];
       for (let round = 0; round < rounds; round++) {
-        fromCheckpoint.push(await openFromCheckpoint(logBytes, count));
-        fromDisk.push(await openFromDisk(logBytes, count));
+        fromCheckpoint.push(await timeOpenFromCheckpoint(logBytes, count));
+        fromDisk.push(await timeOpenFromDisk(logBytes, count));
       }
       report.add(latencySpread('map from a checkpoint', fromCheckpoint, { keys: count }));
       report.add(latencySpread('store from disk', fromDisk, { keys: count }));
     }
-    report.note(`The files were in ${tmpdir()}.`);
+    report.note(`The stores on disk were created in ${tmpdir()}.`);
   },
 };
 
 /**
- * Times each replacement until the new sequencer serves. No thread dies, so the rebuild dominates the time.
+ * Replaces the sequencer `rounds` times, and resolves to the milliseconds until each new sequencer was
+ * ready. No thread dies, so rebuilding the stream state dominates the time.
  */
-async function replaceSequencer(
+async function timeSequencerReplacements(
   logBytes: number,
   entries: number,
   hasCheckpoints: boolean,
@@ -73,7 +78,7 @@ async function replaceSequencer(
   const ids = Array.from({ length: STREAMS }, (_, stream) => stream + 1);
   const filled = fillLog(bench, PAYLOAD_BYTES, entries, ids);
   if (filled < entries)
-    throw new Error(`the entries do not fit the log: filled=${filled}, entries=${entries}`);
+    throw new Error(`the entries do not fit in the log: filled=${filled}, entries=${entries}`);
   await untilDecided(bench.client.memory);
   const times: number[] = [];
   for (let round = 0; round < rounds; round++) {
@@ -82,17 +87,17 @@ async function replaceSequencer(
   return times;
 }
 
-async function openFromCheckpoint(logBytes: number, elements: number): Promise<number> {
+async function timeOpenFromCheckpoint(logBytes: number, elements: number): Promise<number> {
   await using tango = await open({ logBytes, link: 'direct', compaction: false });
   await load(tango, 'map', elements);
   await tango.checkpoint();
   const data: OpenerData = { handle: tango.handle, kind: 'map', elements };
-  await using threads = await RoundThreads.start<OpenerOrder>(ELEMENTS_WORKER, [data]);
+  await using threads = await RoundThreads.start<OpenerRequest>(ELEMENTS_WORKER, [data]);
   const [ms] = await threads.ask(['open']);
   return ms;
 }
 
-async function openFromDisk(logBytes: number, elements: number): Promise<number> {
+async function timeOpenFromDisk(logBytes: number, elements: number): Promise<number> {
   using folder = new TrialFolder(tmpdir());
   const options: OpenOptions = { directory: folder.path, logBytes, durability: 'later' };
   const before = await open(options);

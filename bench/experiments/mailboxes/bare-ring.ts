@@ -64,7 +64,7 @@ export class BareRing implements AsyncDisposable {
     return new BareRing(worker, task);
   }
 
-  /** Makes `count` round trips with `window` in flight. Blocks by spinning. */
+  /** Makes `count` round trips with `window` in flight, and returns `count`. Blocks by spinning. */
   roundTrips(count: number, window: number): number {
     const receiver = this.#receiver;
     const sender = this.#sender;
@@ -96,14 +96,14 @@ export class BareRing implements AsyncDisposable {
   #send(): void {
     const { words } = this.#sender;
     const index = this.#sender.claim(this.#requestWords);
-    if (index === NO_RECORD) throw new Error('the window does not fit the ring');
+    if (index === NO_RECORD) throw new Error('the mailbox is full: the window is too large');
     const number = this.#number++ | 0;
     for (let word = 1; word < this.#requestWords; word++) words[index + word] = number;
   }
 }
 
-/** Approximately the sizes of a request and a reply that consist of a header only, which has 8 words. */
-export const PLAIN_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
+/** Records of about the size of an actor message without a body (`MESSAGE_HEADER_WORDS` is 8). */
+export const HEADER_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
 
 /**
  * Resolves to the round trips per second of the best round, with `perRound` round trips per round. The rate
@@ -118,25 +118,25 @@ export async function ringRate(
   return (await measureRate(() => ring.roundTrips(perRound, window), rounds)).max;
 }
 
-/** The latency between two threads can differ fourfold from one thread start to the next. */
-const LATENCY_STARTS = 3;
+/** The latency between two threads can differ fourfold from one new worker to the next. */
+const LATENCY_WORKERS = 3;
 
 /**
  * Measures the latency of `trips` consecutive round trips. Divides `count` samples among three newly
  * started workers, and returns the histogram with the lowest median.
  */
 export async function ringLatency(trips: number, count: number): Promise<Histogram> {
-  const countPerStart = Math.ceil(count / LATENCY_STARTS);
-  let best = await latencyOfOneStart(trips, countPerStart);
-  for (let start = 1; start < LATENCY_STARTS; start++) {
-    const next = await latencyOfOneStart(trips, countPerStart);
+  const countPerWorker = Math.ceil(count / LATENCY_WORKERS);
+  let best = await latencyWithNewWorker(trips, countPerWorker);
+  for (let i = 1; i < LATENCY_WORKERS; i++) {
+    const next = await latencyWithNewWorker(trips, countPerWorker);
     if (next.percentile(50) < best.percentile(50)) best = next;
   }
   return best;
 }
 
-async function latencyOfOneStart(trips: number, count: number): Promise<Histogram> {
-  await using ring = await BareRing.start(PLAIN_RECORDS);
+async function latencyWithNewWorker(trips: number, count: number): Promise<Histogram> {
+  await using ring = await BareRing.start(HEADER_RECORDS);
   return await recordWarm(count, (histogram, times) => {
     recordLatencies(histogram, times, () => {
       for (let trip = 0; trip < trips; trip++) ring.roundTrips(1, 1);

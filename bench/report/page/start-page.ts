@@ -12,8 +12,8 @@ import { showValue } from './numbers.ts';
 declare const window: PageWindow;
 declare const document: PageDocument;
 /**
- * Loads uPlot for a pixel ratio. report-page.ts defines this function. Printing reloads uPlot, because a
- * printer has a higher resolution than a screen.
+ * Loads uPlot for a pixel ratio. report-page.ts defines this function. It is called again before printing,
+ * because a printer has a higher resolution than a screen.
  */
 declare function loadPlotter(devicePixelRatio: number): Plotter;
 
@@ -48,7 +48,7 @@ export function startPage(): void {
   };
   window.addEventListener('resize', () => {
     const width = document.documentElement.clientWidth;
-    // Ignore changes of the height alone, which a phone's address bar causes.
+    // Ignore a change of only the height, as when a phone hides its address bar.
     if (width === page.width && window.devicePixelRatio === page.plotter.pxRatio) return;
     page.width = width;
     window.requestAnimationFrame(drawAgain);
@@ -83,7 +83,7 @@ export function drawView(page: Page, view: PageElement): void {
     if (legend && filters) legend.innerHTML = legendHtml(panel.curves);
     const plot = drawPanel(page.plotter, panel, choice, target);
     page.plots.set(target, plot);
-    connectHint(plot, panel, choice);
+    connectTooltip(plot, panel, choice);
   }
 }
 
@@ -153,7 +153,7 @@ export function connectLegend(page: Page, view: PageElement, legend: PageElement
 }
 
 /** Shows a tooltip with the values of the point nearest to the pointer. */
-export function connectHint(plot: Plot, panel: Panel, choice: Choice): void {
+export function connectTooltip(plot: Plot, panel: Panel, choice: Choice): void {
   const hint = document.createElement('div');
   hint.classList.toggle('hint', true);
   hint.hidden = true;
@@ -175,6 +175,7 @@ export function connectHint(plot: Plot, panel: Panel, choice: Choice): void {
   });
 }
 
+/** Returns the visible point closest to the pointer, or undefined if none is within 40 pixels. */
 export function nearestPoint(
   plot: Plot,
   panel: Panel,
@@ -204,7 +205,7 @@ export function describePoint(panel: Panel, curve: Curve, point: CurvePoint): st
   const spread = point.spread
     ? ` (${showValue(point.spread[0], y.unit)} to ${showValue(point.spread[1], y.unit)})`
     : '';
-  const label = point.label === undefined ? '' : `${panel.labels} ${point.label}`;
+  const label = point.label === undefined ? '' : `${panel.labelKnob} ${point.label}`;
   const name = [curve.name, label].filter((part) => part !== '').join(', ');
   return [
     ...(name === '' ? [] : [name]),
