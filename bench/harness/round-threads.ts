@@ -1,12 +1,12 @@
 /**
- * A group of threads that work in rounds. In each round, a thread executes at most one order, and the round
- * ends when the last order is answered. By default, an answer is a count of operations.
+ * A group of threads that work in rounds. In each round, a thread executes at most one request, and the round
+ * ends when the last request is answered. By default, an answer is a count of operations.
  */
 import { type Rate, type Rounds, spreadOf } from './measure.ts';
-import { OrderThread } from './order-thread.ts';
+import { RequestThread } from './request-thread.ts';
 
-export class RoundThreads<Order, Answer = number> implements AsyncDisposable {
-  readonly #threads: OrderThread<Order, Answer>[] = [];
+export class RoundThreads<Request, Answer = number> implements AsyncDisposable {
+  readonly #threads: RequestThread<Request, Answer>[] = [];
   /** True during a round, and after a round that failed. */
   #isBusy = false;
 
@@ -14,13 +14,14 @@ export class RoundThreads<Order, Answer = number> implements AsyncDisposable {
    * Starts one thread for each element of `data`, which becomes its `workerData`. The threads start in
    * sequence, so the first thread can prepare state that the others use.
    */
-  static async start<Order, Answer = number>(
+  static async start<Request, Answer = number>(
     file: URL,
     data: readonly object[],
-  ): Promise<RoundThreads<Order, Answer>> {
-    const group = new RoundThreads<Order, Answer>();
+  ): Promise<RoundThreads<Request, Answer>> {
+    const group = new RoundThreads<Request, Answer>();
     try {
-      for (const workerData of data) group.#threads.push(await OrderThread.start(file, workerData));
+      for (const workerData of data)
+        group.#threads.push(await RequestThread.start(file, workerData));
       return group;
     } catch (error) {
       await group.#killAll();
@@ -29,18 +30,18 @@ export class RoundThreads<Order, Answer = number> implements AsyncDisposable {
   }
 
   /**
-   * Sends `orders[i]` to thread i and resolves to the answers. Threads without an order stay idle. Rejects
+   * Sends `requests[i]` to thread i and resolves to the answers. Threads without a request stay idle. Rejects
    * with the first error of a thread.
    */
-  async ask(orders: readonly Order[]): Promise<Answer[]> {
+  async ask(requests: readonly Request[]): Promise<Answer[]> {
     this.#isBusy = true;
-    const answers = await Promise.all(orders.map((order, i) => this.#threads[i].run(order)));
+    const answers = await Promise.all(requests.map((request, i) => this.#threads[i].run(request)));
     this.#isBusy = false;
     return answers;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // After a failure, other threads may still be executing their orders and would not react to close().
+    // After a failure, other threads may still be executing their requests and would not react to close().
     if (this.#isBusy) await this.#killAll();
     else await Promise.all(this.#threads.map((thread) => thread.close()));
   }
@@ -51,16 +52,16 @@ export class RoundThreads<Order, Answer = number> implements AsyncDisposable {
 }
 
 /** Measures the combined rate of all threads. `afterEach` runs after each round and is not timed. */
-export async function measureThreads<Order>(
-  threads: RoundThreads<Order>,
-  orders: readonly Order[],
+export async function measureThreads<Request>(
+  threads: RoundThreads<Request>,
+  requests: readonly Request[],
   { warmUp, rounds }: Rounds,
   afterEach: () => unknown = () => {},
 ): Promise<Rate> {
   const rates: number[] = [];
   for (let round = 0; round < warmUp + rounds; round++) {
     const startMs = performance.now();
-    const counts = await threads.ask(orders);
+    const counts = await threads.ask(requests);
     const elapsedMs = performance.now() - startMs;
     await afterEach();
     const sum = counts.reduce((total, count) => total + count, 0);

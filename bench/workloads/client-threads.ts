@@ -3,15 +3,15 @@
  * group that runs each load together. Clients that join later are controlled individually.
  */
 import { extname } from 'node:path';
-import { OrderThread } from '../harness/order-thread.ts';
+import { RequestThread } from '../harness/request-thread.ts';
 import { RoundThreads } from '../harness/round-threads.ts';
-import type { ClientAnswer, ClientData, LoadOrder } from './client-orders.ts';
+import type { ClientAnswer, ClientData, LoadRequest } from './client-requests.ts';
 import type { ClientTask } from './client-tasks.ts';
 import { LoadRecord, type LoadTotals, type RecordPlan } from './load-record.ts';
 
 const WORKER = new URL(`./client-worker${extname(import.meta.url)}`, import.meta.url);
 
-export type ClientThread = OrderThread<LoadOrder, ClientAnswer>;
+export type ClientThread = RequestThread<LoadRequest, ClientAnswer>;
 
 /** Starts a single client, which records its operations in `record`. */
 export function startClient(
@@ -19,11 +19,11 @@ export function startClient(
   plan: RecordPlan,
   record = new LoadRecord(plan),
 ): Promise<ClientThread> {
-  return OrderThread.start(WORKER, dataOf(task, plan, record));
+  return RequestThread.start(WORKER, dataOf(task, plan, record));
 }
 
 export class ClientThreads implements AsyncDisposable {
-  readonly #group: RoundThreads<LoadOrder, ClientAnswer>;
+  readonly #group: RoundThreads<LoadRequest, ClientAnswer>;
   readonly #plan: RecordPlan;
   /** The records of the group's clients, followed by the records of the clients that joined later. */
   readonly #records: LoadRecord[];
@@ -31,7 +31,7 @@ export class ClientThreads implements AsyncDisposable {
   readonly #joined: ClientThread[] = [];
 
   private constructor(
-    group: RoundThreads<LoadOrder, ClientAnswer>,
+    group: RoundThreads<LoadRequest, ClientAnswer>,
     plan: RecordPlan,
     records: LoadRecord[],
   ) {
@@ -48,11 +48,13 @@ export class ClientThreads implements AsyncDisposable {
   }
 
   /** Runs one load on every client of the group. Rejects with the first error of a client. */
-  run(orderOf: (client: number) => LoadOrder): Promise<readonly ClientAnswer[]> {
-    return this.#group.ask(Array.from({ length: this.#groupSize }, (_, client) => orderOf(client)));
+  run(requestOf: (client: number) => LoadRequest): Promise<readonly ClientAnswer[]> {
+    return this.#group.ask(
+      Array.from({ length: this.#groupSize }, (_, client) => requestOf(client)),
+    );
   }
 
-  /** Starts an extra client. The caller sends it orders and may kill it; `run()` does not wait for it. */
+  /** Starts an extra client. The caller sends it requests and may kill it; `run()` does not wait for it. */
   async join(task: ClientTask): Promise<ClientThread> {
     const record = new LoadRecord(this.#plan);
     const thread = await startClient(task, this.#plan, record);

@@ -112,9 +112,9 @@ export class Deaths {
     const clients = numberOf(point, 'clients');
     const share = perSecond === undefined ? undefined : { perSecond, clients, client: clients - 1 };
     const window = numberOf(point, 'window');
-    const order = { startMs, beginMs, ms: seconds * 1000, window, share };
-    // The order is rejected if the client is killed before the load ends.
-    this.#victimClient?.run(order).catch(() => {});
+    const request = { startMs, beginMs, ms: seconds * 1000, window, share };
+    // The request is rejected if the client is killed before the load ends.
+    this.#victimClient?.run(request).catch(() => {});
   }
 
   async #injectFailure(death: Death, startMs: number): Promise<void> {

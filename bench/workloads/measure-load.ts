@@ -1,7 +1,7 @@
 /** Runs the load of one trial: starts the clients, warms them up, measures them and closes them. */
 import { processMs } from '../../cli/run/service-gaps.ts';
 import type { Trial } from '../sweep/trial.ts';
-import type { LoadOrder } from './client-orders.ts';
+import type { LoadRequest } from './client-requests.ts';
 import type { ClientTask } from './client-tasks.ts';
 import { ClientThreads } from './client-threads.ts';
 import { emptyTotals, type LoadTotals } from './load-record.ts';
@@ -56,16 +56,16 @@ export async function measureLoad(setup: LoadSetup): Promise<Measured> {
   const ms = trial.seconds * 1000;
   await using threads = await ClientThreads.start(tasks, { ms, intervalMs });
   const { rate: perSecond } = trial;
-  const orderOf = (order: Omit<LoadOrder, 'window' | 'share'>) => (client: number) => {
+  const requestOf = (request: Omit<LoadRequest, 'window' | 'share'>) => (client: number) => {
     const share = perSecond === undefined ? undefined : { perSecond, clients, client };
-    return { ...order, window, share };
+    return { ...request, window, share };
   };
   await warmUp(threads, setup);
-  if (perSecond !== undefined) await threads.run(orderOf({ ms: SETTLE_MS }));
+  if (perSecond !== undefined) await threads.run(requestOf({ ms: SETTLE_MS }));
   await setup.prepare?.(threads);
   const startMs = processMs() + START_DELAY_MS;
   const [answers] = await Promise.all([
-    threads.run(orderOf({ startMs, ms })),
+    threads.run(requestOf({ startMs, ms })),
     setup.duringLoad?.(threads, startMs),
   ]);
   const totals = emptyTotals();

@@ -5,7 +5,7 @@
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import { attach, type StreamCursor, type Tango, type TangoHandle } from '../../../index.ts';
-import { serveOrders } from '../../harness/order-thread.ts';
+import { serveRequests } from '../../harness/request-thread.ts';
 
 export interface ReplicaData {
   readonly handle: TangoHandle;
@@ -111,6 +111,6 @@ class Replica {
 }
 
 const data = workerData as ReplicaData;
-void serveOrders<ReplicaRequest>(
+void serveRequests<ReplicaRequest>(
   async () => new Replica(await attach(data.handle, { link: 'direct' }), data),
 );

@@ -1,8 +1,8 @@
 /** A client thread of the `corfu-store` experiment. */
 import { workerData } from 'node:worker_threads';
 import { attach, type TangoHandle } from '../../../index.ts';
-import { serveOrders } from '../../harness/order-thread.ts';
 import { randomNumbers } from '../../harness/random.ts';
+import { serveRequests } from '../../harness/request-thread.ts';
 import { type CallsPlan, callFor, callForSync } from '../../harness/timed-calls.ts';
 import { CorfuStore } from './corfu-store.ts';
 
@@ -52,4 +52,4 @@ async function open({ handle, keys, valueBytes, seed }: CorfuStoreData) {
   return { run, [Symbol.asyncDispose]: () => tango.close() };
 }
 
-void serveOrders<CorfuStoreRequest>(() => open(workerData as CorfuStoreData));
+void serveRequests<CorfuStoreRequest>(() => open(workerData as CorfuStoreData));

@@ -1,7 +1,7 @@
 /** A thread of the `waits` experiment. Executes each request and returns how long it had to wait. */
 import { workerData } from 'node:worker_threads';
 import { attach, type Tango, type TangoHandle, type TangoMap } from '../../../index.ts';
-import { serveOrders } from '../../harness/order-thread.ts';
+import { serveRequests } from '../../harness/request-thread.ts';
 
 /**
  * A request to repeat one call for `ms`. If `ms` is infinite, the calls continue until the thread is
@@ -91,7 +91,7 @@ function longestCallUntilSync(endMs: number, call: () => unknown): number {
   return longestMs;
 }
 
-void serveOrders<WaitRequest>(async () => {
+void serveRequests<WaitRequest>(async () => {
   const tango = await attach(workerData as TangoHandle);
   const timer = new WaitTimer(tango, await tango.map(ACCOUNTS));
   return {

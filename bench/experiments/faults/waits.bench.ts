@@ -26,7 +26,7 @@ import {
   type Result,
 } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
-import { OrderThread } from '../../harness/order-thread.ts';
+import { RequestThread } from '../../harness/request-thread.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
 import type { AttachingData, StepDurations } from './attaching-worker.ts';
 import { ACCOUNTS, type WaitRequest } from './waits-worker.ts';
@@ -213,7 +213,7 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
 /** A thread that makes transfers and can be killed at any point. */
 class BusyThread implements AsyncDisposable {
   readonly #tango: Tango;
-  #thread: OrderThread<WaitRequest, number> | undefined;
+  #thread: RequestThread<WaitRequest, number> | undefined;
 
   constructor(tango: Tango) {
     this.#tango = tango;
@@ -221,7 +221,7 @@ class BusyThread implements AsyncDisposable {
 
   /** Starts the thread if necessary, and has it make transfers for `ms`. Does not wait for them to finish. */
   async begin(ms: number): Promise<void> {
-    this.#thread ??= await OrderThread.start(WORKER, this.#tango.handle);
+    this.#thread ??= await RequestThread.start(WORKER, this.#tango.handle);
     // Ignore the result, and the rejection that follows if the thread is killed.
     this.#thread.run({ by: 'transact', ms }).catch(() => {});
   }

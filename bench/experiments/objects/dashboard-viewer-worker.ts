@@ -1,14 +1,14 @@
 /** A thread that subscribes to a dashboard for the duration given in each request. */
 import { get, type IncomingMessage } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
-import { serveOrders } from '../../harness/order-thread.ts';
+import { serveRequests } from '../../harness/request-thread.ts';
 
 export interface ViewerRequest {
   readonly url: string;
   readonly ms: number;
 }
 
-void serveOrders<ViewerRequest>(async () => ({
+void serveRequests<ViewerRequest>(async () => ({
   run: subscribe,
   async [Symbol.asyncDispose]() {},
 }));

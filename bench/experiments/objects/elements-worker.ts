@@ -1,7 +1,7 @@
 /** A thread that opens a large object from its checkpoint. */
 import { workerData } from 'node:worker_threads';
 import { attach, type TangoHandle } from '../../../index.ts';
-import { serveOrders } from '../../harness/order-thread.ts';
+import { serveRequests } from '../../harness/request-thread.ts';
 import { type Kind, openObject, timed } from './elements.ts';
 
 export interface OpenerData {
@@ -34,4 +34,4 @@ async function open({ handle, kind, elements }: OpenerData) {
   return { run, [Symbol.asyncDispose]: () => tango.close() };
 }
 
-void serveOrders<OpenerRequest>(() => open(workerData as OpenerData));
+void serveRequests<OpenerRequest>(() => open(workerData as OpenerData));

@@ -11,7 +11,7 @@ export type ClientData = ClientTask & {
 };
 
 /** A request that a client run one load. */
-export interface LoadOrder {
+export interface LoadRequest {
   /** The start of the load on the clock of `processMs()`. If absent, the load starts immediately. */
   readonly startMs?: number;
   /**
