@@ -132,7 +132,7 @@ class Points {
     if (workload === undefined) throw new Error(`unknown workload: workload=${spec.workload}`);
     const point = pointOf(workload, spec.knobs);
     try {
-      workload.check(point);
+      workload.check(point, spec.rate);
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
       const { message } = error;

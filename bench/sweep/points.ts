@@ -15,7 +15,7 @@ export interface Combinations {
 }
 
 /** Throws a UsageError if there are too many combinations or no valid one. */
-export function combineKnobs(workload: Workload, lists: KnobLists): Combinations {
+export function combineKnobs(workload: Workload, lists: KnobLists, rate?: number): Combinations {
   const count = Object.values(lists).reduce((product, { length }) => product * length, 1);
   if (count > POINTS_MAX) {
     throw new UsageError(
@@ -31,7 +31,7 @@ export function combineKnobs(workload: Workload, lists: KnobLists): Combinations
   for (const knobs of all) {
     const point = { workload: workload.name, knobs };
     try {
-      workload.check(point);
+      workload.check(point, rate);
       points.push(point);
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;

@@ -59,6 +59,14 @@ for (const [args, message] of [
   });
 }
 
+command('rejects --rate before anything runs if the workload cannot be paced', async () => {
+  const parts = ['startup', '--rate', '10'];
+  const bench = await sweepCommand(parts, () => {});
+  const error = await bench?.parseAsync(parts, { from: 'user' }).catch((thrown) => thrown);
+  assert.instance(error, UsageError);
+  assert.is(error.message, 'startup always runs at full speed: remove --rate');
+});
+
 command('lists the knobs with their defaults and ranges', async () => {
   const bench = await sweepCommand(['tiny', '--help'], () => {}, place);
   const words = bench?.helpInformation().replace(/\s+/g, ' ') ?? '';

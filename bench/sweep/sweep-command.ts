@@ -148,7 +148,7 @@ function workloadCommand(
     .addOption(new Option('--json <file>').argParser(rejectJson).hideHelp());
   return command.action(async (_name: string, flags: WorkloadFlags & KnobLists) => {
     const lists = Object.fromEntries(knobs.map((knob) => [knob.name, flags[knob.name]]));
-    const { points, leftOut } = combineKnobs(workload, lists);
+    const { points, leftOut } = combineKnobs(workload, lists, flags.rate);
     for (const reason of leftOut) console.error(`Left out: ${reason}`);
     const { rate, seed, out } = flags;
     const defaults = flags.quick ? QUICK_TRIALS : DEFAULT_TRIALS;

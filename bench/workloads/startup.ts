@@ -56,15 +56,15 @@ export const startup: Workload = {
   name: 'startup',
   summary: 'call a store from a newly started process or thread',
   knobs: KNOBS,
-  check(point) {
+  check(point, rate) {
     knob.checkKnobs(point, KNOBS);
+    if (rate !== undefined)
+      throw new UsageError('startup always runs at full speed: remove --rate');
     checkInstalled(wordOf(point, 'store'));
   },
   async run(trial) {
     const { point, seconds, rate } = trial;
-    startup.check(point);
-    if (rate !== undefined)
-      throw new UsageError('startup always runs at full speed: remove --rate');
+    startup.check(point, rate);
     const store = wordOf<(typeof STORES)[number]>(point, 'store');
     const isThread = wordOf(point, 'fresh') === 'thread';
     const isOwner = store === 'tangolog' && !isThread;

@@ -37,9 +37,10 @@ export interface Workload {
   readonly knobs: readonly KnobDefinition[];
   /**
    * Throws a UsageError with a one-line message if the knobs are incompatible or a store is not installed.
-   * Must be cheap, because it is called for every point BEFORE the first trial runs.
+   * Must be cheap, because it is called for every point BEFORE the first trial runs. `rate` is the
+   * target rate of the trials, if they have one.
    */
-  check(point: Point): void;
+  check(point: Point, rate?: number): void;
   /**
    * Runs one trial. Closes everything that it started, even if it rejects.
    * Tests and smoke runs pass `warmUpMs` to shorten the warm-up (see `WARM_UP` in measure-load.ts).
