@@ -77,7 +77,7 @@ export async function benchCommand(
     await writeFile(path, `${JSON.stringify(document, null, 2)}\n`);
   };
   const tasks = chosen.map((name): ExperimentTask => ({ name, quick: options.quick ?? false }));
-  const exitCode = await runAll(tasks, print, async (run) => {
+  const exitCode = await runAll(tasks, print, printError, async (run) => {
     runs.push(run);
     // A pipe cannot be rewritten, so it gets a single document at the end.
     if (json !== undefined && isFile) await write(json);
@@ -108,6 +108,7 @@ async function checkWritable(path: string): Promise<boolean> {
 async function runAll(
   tasks: readonly ExperimentTask[],
   print: (text: string) => void,
+  printError: (text: string) => void,
   onResult: (run: ExperimentRun) => Promise<void>,
 ): Promise<number> {
   // This process removes the experiments' temporary folders, because a killed experiment cannot.
@@ -135,7 +136,7 @@ async function runAll(
       // Run one experiment at a time, so that they do not disturb each other.
       const running = pool.run(task) as Promise<ExperimentRun>;
       const run = await running.catch((error: unknown) => {
-        if (!isInterrupted) print(`\n${task.name} failed: ${describeError(error)}`);
+        if (!isInterrupted) printError(`\n${task.name} failed: ${describeError(error)}`);
       });
       if (run === undefined) exitCode = 1;
       else {
