@@ -36,6 +36,9 @@ const WARM_UP_WINDOW = 16;
 const ONCE: Rounds = { warmUp: 0, rounds: 1 };
 /** The time for the cluster to settle after a member is killed or restarted. */
 const SETTLE_MS = 3000;
+/** How long to wait for the end of a pause that lasts longer than `SETTLE_MS`. */
+const PAUSE_MS_MAX = 60_000;
+const POLL_MS = 10;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'cluster',
@@ -135,6 +138,7 @@ async function measureGaps(
       for (const meter of [own, plain]) meter.longestMs = 0;
       await member.kill();
       await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
+      await Promise.all([own.nextSuccess(), plain.nextSuccess()]);
       const gap = { own: own.longestMs, plain: plain.longestMs };
       if (gap.plain > worst.plain) worst = gap;
       await member.start();
@@ -171,11 +175,22 @@ async function measureGaps(
 /** Repeats an operation and tracks the longest time between two successes. */
 class PauseMeter {
   longestMs = 0;
+  #successes = 0;
   #isOver = false;
   readonly #ended: Promise<void>;
 
   constructor(operation: () => Promise<unknown>) {
     this.#ended = this.#repeat(operation);
+  }
+
+  /** Resolves after the next success, when `longestMs` includes the pause that is now in progress. */
+  async nextSuccess(): Promise<void> {
+    const deadlineMs = performance.now() + PAUSE_MS_MAX;
+    for (const before = this.#successes; this.#successes === before; ) {
+      if (performance.now() > deadlineMs)
+        throw new Error(`a pause did not end: ms=${PAUSE_MS_MAX}`);
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    }
   }
 
   end(): Promise<void> {
@@ -193,6 +208,7 @@ class PauseMeter {
       if (!hasSucceeded) continue;
       const now = performance.now();
       this.longestMs = Math.max(this.longestMs, now - last);
+      this.#successes++;
       last = now;
     }
   }
