@@ -29,6 +29,12 @@ model('serves jobs at a station in sequence, and simultaneous events in order', 
   assert.is(time.now(), END_MS);
 });
 
+model('throws if an unlimited run has no more events before it is done', () => {
+  const time = new VirtualTime();
+  time.at(3, () => {});
+  assert.throws(() => time.run(Number.POSITIVE_INFINITY, () => false), /not done: nowMs=3$/);
+});
+
 model('is deterministic', () => {
   const load = { ...crossMapWrites(20, 2), units: 4 };
   assert.equal(transactionRates(load, TANGO), transactionRates(load, TANGO));

@@ -22,13 +22,19 @@ export class VirtualTime {
     this.at(this.#now + delayMs, action);
   }
 
-  /** Runs events until the time `untilMs`, or until `isDone()` returns true. */
+  /**
+   * Runs events until the time `untilMs`, or until `isDone()` returns true. Throws if `untilMs` is infinite
+   * and no event remains, because `isDone()` can then never become true.
+   */
   run(untilMs: number, isDone: () => boolean = () => false): void {
     while (!isDone()) {
       const next = this.#queue.nextTime;
       if (next > untilMs) {
         this.#now = Math.max(this.#now, untilMs);
         return;
+      }
+      if (next === Number.POSITIVE_INFINITY) {
+        throw new Error(`the model has no more events, but is not done: nowMs=${this.#now}`);
       }
       this.#now = next;
       this.#queue.pop()?.();
