@@ -38,6 +38,7 @@ import { experiment as growth } from './objects/growth.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
 import { experiment as size } from './objects/size.bench.ts';
+import { processes } from './process-experiments.ts';
 import { experiment as service } from './service/service.bench.ts';
 import {
   firstCalls,
@@ -64,6 +65,7 @@ export const experiments: readonly Experiment[] = [
   objectGet,
   objectSet,
   durableSet,
+  processes,
   cluster,
   objectIncrement,
   objectThreads,

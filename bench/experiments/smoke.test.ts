@@ -69,6 +69,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   'object-get': ['get', 'get, while another sets', 'set, meanwhile'],
   'object-set': ['set', 'set, then get'],
   'durable-set': ['set', 'set that does not wait'],
+  processes: ['warm', 'cold', 'longest call, warm', 'longest call, cold', 'RSS'],
   'co-location': ['append'],
   'unit-failure': ['append', 'append, longest gap', 'read', 'read, longest gap'],
   seal: ['seal', 'next projection'],

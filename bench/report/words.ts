@@ -9,6 +9,7 @@ const OPERATIONS: Readonly<Record<string, string>> = {
   playback: 'entries',
   transactions: 'transactions',
   startup: 'calls',
+  processes: 'calls',
   views: 'changes',
 };
 
@@ -59,12 +60,14 @@ const PHRASES: Readonly<Record<string, (value: string) => string>> = {
   fresh: (value) => `a fresh ${value}`,
   kill: (value) => KILLED[value] ?? `the ${value} killed`,
   burst: (value) => `bursts of ${value}`,
+  warmUpMs: (value) => `a warm-up of ${value} ms`,
   killEveryMs: (value) => `a kill every ${value} ms`,
 };
 
 /** Knobs that are counts, each with its singular noun. */
 const COUNTED: Readonly<Record<string, string>> = {
   clients: 'client',
+  processes: 'process',
   calls: 'call',
   replicas: 'replica',
   units: 'unit',

@@ -3,6 +3,7 @@ import { failover } from './failover.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
 import { namespace } from './namespace.ts';
 import { objects } from './objects.ts';
+import { processes } from './processes.ts';
 import { startup } from './startup.ts';
 import { transactions } from './transactions.ts';
 import { views } from './views.ts';
@@ -21,4 +22,5 @@ export const workloads: readonly Workload[] = [
   views,
   startup,
   failover,
+  processes,
 ];

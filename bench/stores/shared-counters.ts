@@ -1,0 +1,83 @@
+/**
+ * A table of counters in a directory that several processes open: the interface between the `processes`
+ * workload and tangolog, lmdb or SQLite.
+ */
+import { join } from 'node:path';
+import { coalesce } from './coalesce.ts';
+import { type FileStore, openFile } from './file-access.ts';
+
+export const SHARED_STORES = ['tangolog', 'lmdb', 'sqlite'] as const;
+
+export interface CountersLocation {
+  readonly store: (typeof SHARED_STORES)[number];
+  readonly directory: string;
+  /** True if an update completes only when it is durable. */
+  readonly isSynced: boolean;
+}
+
+export interface SharedCounters extends AsyncDisposable {
+  /** Sets the keys from 0 to `keys - 1` to zero. */
+  create(keys: number): Promise<void>;
+  /** Returns a value that includes every update that has completed in any process. */
+  get(key: number): unknown;
+  /** Increments a counter atomically, and blocks until that is committed. */
+  incrementSync(key: number): unknown;
+  /** Increments a counter atomically. Concurrent calls may share a commit. */
+  increment(key: number): Promise<unknown>;
+}
+
+export async function openCounters(location: CountersLocation): Promise<SharedCounters> {
+  const { store, directory, isSynced } = location;
+  if (store === 'tangolog') return await openTangolog(location);
+  const file = openFile({ store, path: join(directory, 'pairs'), isOnDisk: isSynced });
+  const { blocking, awaited, transact } = file;
+  return {
+    async create(keys) {
+      transact(() => {
+        for (let key = 0; key < keys; key++) blocking.put(key, 0);
+      });
+    },
+    get: blocking.get,
+    // lmdb's `addOne` opens its own write transaction. SQLite's is a single statement.
+    incrementSync:
+      store === 'lmdb' ? blocking.addOne : (key) => transact(() => blocking.addOne(key)),
+    increment: awaited ? (key) => awaited.addOne(key) as Promise<unknown> : groupCommit(file),
+    [Symbol.asyncDispose]: async () => await file[Symbol.asyncDispose](),
+  };
+}
+
+async function openTangolog({ directory, isSynced }: CountersLocation): Promise<SharedCounters> {
+  // Imported here, so that the library does not count towards the RSS of a peer's processes.
+  const { open } = await import('../../index.ts');
+  const tango = await open({
+    directory,
+    processes: true,
+    durability: isSynced ? 'commit' : 'later',
+  });
+  const map = await tango.map<number, number>('counters');
+  const addOne = (value = 0): number => value + 1;
+  return {
+    async create(keys) {
+      await Promise.all(Array.from({ length: keys }, (_, key) => map.set(key, 0)));
+    },
+    get: (key) => map.get(key),
+    incrementSync: (key) => map.updateSync(key, addOne),
+    increment: (key) => map.update(key, addOne),
+    [Symbol.asyncDispose]: () => tango.close(),
+  };
+}
+
+/** Returns an async increment for a blocking store. All waiting calls run in one transaction. */
+function groupCommit({ blocking, transact }: FileStore): SharedCounters['increment'] {
+  const waitingKeys: number[] = [];
+  const commit = coalesce(async () => {
+    const keys = waitingKeys.splice(0);
+    transact(() => {
+      for (const key of keys) blocking.addOne(key);
+    });
+  });
+  return (key) => {
+    waitingKeys.push(key);
+    return commit();
+  };
+}
