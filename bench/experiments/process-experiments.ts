@@ -29,8 +29,8 @@ export const processes = pointsExperiment({
     fewerProcesses: { quick: [], full: [1, 2] },
     windows: { quick: [1], full: [1, 64] },
     durabilities: { quick: ['later'], full: ['disk', 'later'] },
-    // Every trial also has the workload's warm-up of 11 s, so a single repeat already takes over 5 minutes.
-    seconds: { quick: 0.1, full: 4 },
+    // Every trial also has the workload's warm-up of 11 s, so a single repeat takes about 5 minutes.
+    seconds: { quick: 0.1, full: 3 },
     repeats: { quick: 1, full: 1 },
   },
   rows({ processes: count, fewerProcesses, windows, durabilities }) {
