@@ -185,6 +185,11 @@ export class MailboxLink {
     else queueMicrotask(task);
   }
 
+  /** Calls `task` after the event loop has run the I/O callbacks that are due. */
+  inNextTick(task: () => void): void {
+    setImmediate(task);
+  }
+
   run<T>(procedure: Procedure<T>): Promise<T> {
     const result = new Promise<T>((done, failed) => this.client.run(procedure, { done, failed }));
     this.kick();

@@ -50,10 +50,10 @@ export class CallQueue extends Queue<Item> {
     this.#resume();
   }
 
-  /** Like call(), but an idle queue starts the call only at the end of this event-loop tick. */
-  callAtTickEnd<T>(steps: CallSteps<T>, caller: Completion<T>): void {
+  /** Like call(), but an idle queue starts the call only in the next event-loop tick. */
+  callInNextTick<T>(steps: CallSteps<T>, caller: Completion<T>): void {
     this.add({ steps, caller });
-    this.#link.atTickEnd(() => this.#resume());
+    this.#link.inNextTick(() => this.#resume());
   }
 
   /**

@@ -2,18 +2,20 @@
  * Commits several async transactions of one thread in one entry, if processes share the store. Every append
  * costs several system calls there, so calls that are made in the same event-loop tick form a group.
  *
- *   reserve the next batch ──▶ catch up ──▶ run the functions on one snapshot ──▶ append at that snapshot
+ *   round:  catch up ──▶ run the functions on one snapshot ──▶ append at that snapshot
  *
  * A round ends before the first transaction that reads or changes something that an earlier transaction of
  * the round has changed. The transactions of a round are therefore independent, and running them on one
  * snapshot equals running them in order. The entry is appended at the snapshot's position or not at all, so
- * none of them can have a conflict. If a round achieves nothing, its first transaction takes the slow path.
+ * none of them can have a conflict. If another writer takes that position, the round is repeated with a
+ * reservation. If that achieves nothing either, the first transaction takes the slow path.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import {
   type Completion,
   type DurableResults,
+  pause,
   Queue,
   type SharedStoreCalls,
   TimeSlice,
@@ -30,6 +32,12 @@ import type { Transaction } from './transaction.ts';
 const [ROUND_TRANSACTIONS_MAX, ROUND_BYTES_MAX, ROUND_MS_MAX] = [256, 32 * 1024, 20];
 /** After a group or a round with a single transaction, this many transactions run without either. */
 const SOLO_TRANSACTIONS = 16;
+
+/**
+ * A thread that loses two rounds within CONTENDED_MS pauses before it reserves. The other writer can then run
+ * many rounds in a row, which the paused threads apply in bulk.
+ */
+const [CONTENDED_MS, CONTENDED_PAUSE_MS] = [20, +(process.env.PAUSE ?? 6)];
 
 /** A call of `transact`. */
 export interface GroupedCall {
@@ -63,6 +71,7 @@ export class TransactionGroups {
   /** The newest group, and its steps in the call queue. */
   #open: { readonly calls: Queue<GroupedCall>; readonly steps: CallSteps<void> } | undefined;
   #soloLeft = SOLO_TRANSACTIONS;
+  #lostRoundMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: ChangeContext, runner: TransactionRunner, store: SharedStoreCalls) {
     this.#context = context;
@@ -87,7 +96,7 @@ export class TransactionGroups {
         for (const { caller } of group.takeAll()) caller.failed(error);
       };
       this.#open = { calls: group, steps: this.#run(group) };
-      calls.callAtTickEnd(this.#open.steps, { done: () => {}, failed });
+      calls.callInNextTick(this.#open.steps, { done: () => {}, failed });
     }
     const { body, checked, generation, caller } = call;
     this.#open.calls.add({ body: () => scope.runInAsyncScope(body), checked, generation, caller });
@@ -121,33 +130,39 @@ export class TransactionGroups {
     complete(this.#runner.durableResults?.wrap(call.caller) ?? call.caller);
   }
 
-  /** Returns the number of transactions that the round has completed and removed from the group. */
+  /** Returns the number of transactions that a round has completed and removed from the group. */
   *#tryRound(group: Queue<GroupedCall>): CallSteps<number> {
-    const { client, playback, fastPath, outbox } = this.#context;
+    const { client, playback, fastPath } = this.#context;
     const store = this.#store;
     try {
-      // Catch up once BEFORE the reservation, so that the other processes wait for less.
       store.trySync();
       yield* caughtUp(client, playback);
       if (!fastPath.tryOpen()) return 0;
+      const completed = this.#runRound(group);
+      if (completed > 0) return completed;
+      if (client.context.now() - this.#lostRoundMs < CONTENDED_MS)
+        yield* runProcedure(client, pause(CONTENDED_PAUSE_MS));
+      this.#lostRoundMs = client.context.now();
+      // Catch up once BEFORE the reservation, so that the other processes wait for less.
+      store.trySync();
+      yield* caughtUp(client, playback);
       yield* runProcedure(client, store.reserve(ROUND_MS_MAX));
       yield* caughtUp(client, playback);
+      return this.#runRound(group);
     } catch (error) {
       // Report the error for one transaction. It is not run, so that it does not wait for the lock again.
-      store.cancelReservation();
       group.take()?.caller.failed(error);
       return 1;
-    }
-    try {
-      const isCurrent = store.trySync() && client.isTail(playback.position);
-      return isCurrent && outbox.isIdle && fastPath.tryOpen() ? this.#runRound(group) : 0;
     } finally {
       store.cancelReservation();
     }
   }
 
+  /** Runs a round if the views are up to date, and returns the number of transactions that it completed. */
   #runRound(group: Queue<GroupedCall>): number {
-    const { client, playback, outbox } = this.#context;
+    const { client, playback, outbox, fastPath } = this.#context;
+    const isCurrent = this.#store.trySync() && client.isTail(playback.position);
+    if (!isCurrent || !outbox.isIdle || !fastPath.tryOpen()) return 0;
     const runner = this.#runner;
     const snapshot = playback.position;
     const endMs = client.context.now() + ROUND_MS_MAX / 2;
