@@ -1,4 +1,4 @@
-/** Samples the dashboard's statistics from shared memory, without locks or messages. */
+/** Samples the dashboard's statistics from shared memory and the process files, without waiting. */
 import { hostIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { LatestProjection } from '../../actors/layout-store.ts';
 import { knowsTail, type LogMemory, tailOf } from '../../actors/log-memory.ts';
@@ -6,12 +6,14 @@ import { gatewayThread, journalThread } from '../../actors/placement.ts';
 import { NO_SEQUENCER, type ProjectionMap, type Range } from '../../actors/projection.ts';
 import type { ThreadCounter } from '../../actors/thread-counters.ts';
 import type { CounterValues } from '../../shared-memory/counters.ts';
+import { processOf } from '../../shared-memory/process-table.ts';
 import { unrefDelay } from '../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import type { ProcessStats } from '../journal/process-files.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import { isSealed } from '../recovery/repair.ts';
-import { difference, type UnitStats, unitStats } from '../stats/tango-stats.ts';
+import { difference, type TangoStats, type UnitStats, unitStats } from '../stats/tango-stats.ts';
 import { CHANGES_MAX, changesSince, describeRoles, type ThreadRoles } from './log-changes.ts';
 import { type LogSize, readLogSize } from './log-size.ts';
 import { readTape, type Tape } from './tape.ts';
@@ -40,6 +42,11 @@ export interface DashboardThread extends ThreadRoles {
   readonly isThis: boolean;
   /** Per second; `received` counts messages. Undefined in the thread's first sample. */
   readonly rates: Readonly<Record<'appends' | 'reads' | 'received', number>> | undefined;
+}
+
+export interface DashboardProcess extends ProcessStats {
+  /** Whether this process serves the dashboard. */
+  readonly isThis: boolean;
 }
 
 /** A row of the Events panel: a new epoch, or the exit of an actor thread. */
@@ -78,6 +85,8 @@ export interface DashboardStats {
   readonly threads: readonly DashboardThread[];
   /** The number of threads that `threads` omits. */
   readonly moreThreads: number;
+  /** Undefined unless the log was opened with `processes: true`. */
+  readonly processes?: readonly DashboardProcess[] | undefined;
   readonly totals: Readonly<Record<ThreadCounter, number>>;
   /** The rates of recent samples, oldest first. Empty in the first sample. */
   readonly history: readonly Rates[];
@@ -99,6 +108,7 @@ export interface StatsSource {
   readonly memory: LogMemory;
   readonly link: Pick<MailboxLink, 'thread'>;
   readonly clock: { now(): number };
+  readonly backendClient?: { stats(): Pick<TangoStats, 'processes'> };
 }
 
 /** Each read() takes a sample, and derives the rates and events from the previous sample. */
@@ -153,6 +163,7 @@ export class StatsReader {
       spareUnits: unitCount - units.length,
       threads: sample.tenants.slice(0, THREADS_MAX),
       moreThreads: Math.max(0, sample.tenants.length - THREADS_MAX),
+      processes: this.#processes(),
       totals: sample.totals,
       history: [...this.#history],
       changes: this.#changes.toReversed().map(({ ms, what }) => ({
@@ -160,6 +171,15 @@ export class StatsReader {
         what,
       })),
     };
+  }
+
+  #processes(): DashboardProcess[] | undefined {
+    const { memory, backendClient } = this.#source;
+    // Compare process numbers, because processes in different containers may have the same pid.
+    const own = processOf(memory.threads.lastIncarnation());
+    return backendClient
+      ?.stats()
+      .processes?.map((one) => ({ ...one, isThis: one.process === own }));
   }
 
   #sample(map: ProjectionMap, tail: number, ms: number): Sample {

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { Html, html } from './html.ts';
 import { STYLE } from './page-style.ts';
-import type { ObjectPanels, PanelId } from './panels.ts';
+import type { LogPanels, ObjectPanels } from './panels.ts';
 
 /**
  * The page's script. It disconnects while the page is hidden. A blocked server thread keeps its connection
@@ -61,7 +61,7 @@ export const PAGE_POLICY = [
   "frame-ancestors 'none'",
 ].join('; ');
 
-type Panels = Readonly<Record<PanelId, string>> & Partial<ObjectPanels>;
+type Panels = LogPanels & Partial<ObjectPanels>;
 
 const SECTIONS: readonly (readonly [id: keyof Panels, title: string, isWide: boolean])[] = [
   ['rates', 'Rates', true],
@@ -69,6 +69,7 @@ const SECTIONS: readonly (readonly [id: keyof Panels, title: string, isWide: boo
   ['jobs', 'Jobs', false],
   ['locks', 'Locks', false],
   ['tape', 'Log', true],
+  ['processes', 'Processes', true],
   ['chains', 'Chains', false],
   ['threads', 'Threads', false],
   ['changes', 'Events', true],

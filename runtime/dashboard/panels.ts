@@ -1,7 +1,7 @@
 /** Renders the live panels of the page as HTML, keyed by the id of their container element. */
 import type { Extent, Range } from '../../actors/projection.ts';
 import type { UnitStats } from '../stats/tango-stats.ts';
-import type { DashboardStats, DashboardThread } from './dashboard-stats.ts';
+import type { DashboardProcess, DashboardStats, DashboardThread } from './dashboard-stats.ts';
 import {
   COUNTS,
   describeSize,
@@ -23,8 +23,13 @@ export type PanelId = 'state' | 'rates' | 'tape' | 'chains' | 'threads' | 'chang
 /** These panels are rendered by tango-objects/, which knows the object classes. */
 export type ObjectPanels = Readonly<Record<'objects' | 'locks' | 'jobs', string>>;
 
-export function panels(statistics: DashboardStats): Record<PanelId, string> {
+/** The panel `processes` exists only for a log that was opened with `processes: true`. */
+export type LogPanels = Readonly<Record<PanelId, string>> & { readonly processes?: string };
+
+export function panels(statistics: DashboardStats): LogPanels {
+  const { processes } = statistics;
   return {
+    ...(processes && { processes: processesPanel(processes).text }),
     state: statePanel(statistics).text,
     rates: ratesPanel(statistics).text,
     tape: tapePanel(statistics).text,
@@ -42,9 +47,11 @@ function statePanel({ epoch, isReconfiguring, tail, streams }: DashboardStats): 
   return html`${state} epoch ${formatInteger(epoch)} · tail ${formatInteger(tail)} · ${streamCount}`;
 }
 
-function ratesPanel({ history, totals }: DashboardStats): Html {
+function ratesPanel({ history, totals, processes }: DashboardStats): Html {
   const now = history.at(-1);
-  const charts = RATES.map(({ title, name, show }) => {
+  // Appends to a shared store are not timed.
+  const rates = RATES.filter(({ name }) => processes === undefined || name !== 'appendNs');
+  const charts = rates.map(({ title, name, show }) => {
     const values = history.map((rates) => rates[name]);
     const value = now === undefined ? '–' : show(now[name]);
     return html`<div class="chart"><h3>${title}</h3><p><b>${value}</b></p>${chart(values)}
@@ -54,7 +61,12 @@ function ratesPanel({ history, totals }: DashboardStats): Html {
     const rate = now === undefined || now[name] === 0 ? '' : `${formatShort(now[name])}/s`;
     return html`<div><dt>${title}</dt><dd>${formatInteger(totals[name])} <i>${rate}</i></dd></div>`;
   });
-  return html`<div class="charts">${charts}</div><dl>${counts}</dl>`;
+  const scope =
+    processes === undefined
+      ? ''
+      : html`<p class="note"><small>Appends and Trimmed cover all processes. The other values cover only
+this process.</small></p>`;
+  return html`<div class="charts">${charts}</div><dl>${counts}</dl>${scope}`;
 }
 
 /** Draws a chart of the last 60 samples (x = 0 to 59), with the newest value on the right. */
@@ -132,6 +144,17 @@ function threadRow(statistics: DashboardThread): Html {
   const exited = isAlive ? '' : 'exited: ';
   return html`<tr class="${isAlive ? '' : 'dead'}"><td>${thread}</td><td>${exited}${roles}</td>
 ${cell(rates?.appends)}${cell(rates?.reads)}${cell(rates?.received)}</tr>`;
+}
+
+function processesPanel(processes: readonly DashboardProcess[]): Html {
+  const rows = processes.map(({ pid, process, openedAt, isFrozen, isThis }) => {
+    const opened = `${new Date(openedAt).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+    return html`<tr class="${isFrozen ? 'dead' : ''}"><td>${pid}${isThis ? ' (this process)' : ''}</td>
+<td>${process}</td><td>${opened}</td><td>${isFrozen ? 'frozen' : 'running'}</td></tr>`;
+  });
+  return html`<table class="named"><thead><tr><th>pid</th><th>process</th><th>opened</th><th>state</th>
+</tr></thead><tbody>${rows}</tbody></table>
+<p class="note"><small>The storage units, threads and events below belong to this process.</small></p>`;
 }
 
 function changesPanel({ changes }: DashboardStats): Html {

@@ -33,7 +33,7 @@ export function metricsText(
   const { labels = {} } = options;
   const common = checkLabels(labels, RESERVED_LABELS);
   context.openState.check();
-  const { memory, all, attached, disk } = stats;
+  const { memory, all, attached, disk, cluster, processes } = stats;
   const { jobs, elements } = objectSamples(context);
   const family = (suffix: string, help: string, values: number | readonly Sample[]): string => {
     const samples = typeof values === 'number' ? [{ labels: {}, value: values }] : values;
@@ -50,6 +50,11 @@ export function metricsText(
       all.conflicts,
     ),
     family('threads', 'Threads that are attached.', attached),
+    family(
+      'processes',
+      'Processes that have the log open.',
+      processes?.length ?? cluster?.processes ?? 1,
+    ),
     family('disk_behind', 'Log positions that are not yet on disk.', disk?.behind ?? 0),
     family('jobs', 'Jobs by their state.', jobs),
     family('object_elements', 'Elements of the largest open objects.', elements),
