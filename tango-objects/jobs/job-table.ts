@@ -182,11 +182,13 @@ export class JobTable<T> {
     this.set({ ...job, worker: undefined, failure: ++this.#failures });
   }
 
-  /** Call after setFailed(): removes the oldest failed job if there are too many. */
+  /** Call after setFailed(): removes the oldest failed jobs if there are too many. */
   limitFailed(): void {
-    if (this.#failed.size <= FAILED_MAX) return;
-    const [oldest] = this.list('failed');
-    this.delete(oldest.key);
+    // A store that an earlier version has imported may be over the limit by more than one job.
+    while (this.#failed.size > FAILED_MAX) {
+      const [oldest] = this.list('failed');
+      this.delete(oldest.key);
+    }
   }
 
   /** Returns whether the key had a job. */

@@ -51,7 +51,7 @@ export class Job<T = unknown> {
 
   /**
    * Finishes the job before its function returns. In a transaction, the job is finished if and only if the
-   * transaction commits, so the transaction's changes take effect exactly once.
+   * transaction commits, so the transaction's changes take effect at most once.
    *
    * @throws `ERR_SESSION_EXPIRED`, or the reason of {@link signal}, if this thread has lost the job or has
    *   already finished it. In a transaction the error is thrown synchronously, so the transaction fails and

@@ -45,7 +45,9 @@ export function putJob<T>(table: JobTable<T>, saved: SavedJob<T>): boolean {
   const created = table.create(key, { data: toStored(data), terms, dueAt });
   const isolation = saved.isIsolated ? NEW_ISOLATION : undefined;
   const job = { ...created, plannedAt, attempt, error, wasReleased, isolation, next };
-  if (saved.isFailed) table.setFailed(job);
-  else table.set(job);
+  if (saved.isFailed) {
+    table.setFailed(job);
+    table.limitFailed();
+  } else table.set(job);
   return true;
 }

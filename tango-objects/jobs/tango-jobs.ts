@@ -117,7 +117,7 @@ export interface WorkOptions {
 /**
  * A job queue that any thread of any process can work on. Open it with `tango.jobs(name)`.
  *
- * A job runs at least once, and the changes in the transaction that finishes it take effect exactly once. A
+ * A job runs at least once, and the changes in the transaction that finishes it take effect at most once. A
  * running job has no timeout and no lease to renew; {@link Job.signal} lists how a thread can lose it. If
  * the job's function throws or its thread dies, the job is retried after a backoff. A job that has used up
  * its retries fails permanently. The last 1,000 such jobs are retained, except where a repetition or a
