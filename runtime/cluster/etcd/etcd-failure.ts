@@ -93,6 +93,10 @@ export class EtcdFailure extends Error {
   toTangoError(): TangoError {
     const { message, outcome, cause = this } = this;
     if (cause instanceof TangoError && outcome !== 'unknown') return cause;
+    if (cause instanceof TangoError && cause.code === 'ERR_SESSION_EXPIRED') {
+      const text = 'the change may have been made before the lease expired';
+      return new TangoError('ERR_TIMEOUT', `${message}; ${text}`, { cause });
+    }
     if (outcome === 'unknown') {
       const text =
         'etcd did not respond in time; the change may have been made, or may still be made';

@@ -153,8 +153,8 @@ function checkTls({ ca, cert, key }: EtcdOptions): TlsPems {
 }
 
 /**
- * Returns `value` if it is PEM text, or else the contents of the file that it names. Errors show the path,
- * but never the file's contents.
+ * Returns `value` if it is PEM text, or else the contents of the file that it names. Errors never show the
+ * file's contents, and show `value` only if it names a file: otherwise it may be a key in another encoding.
  */
 function readPem(name: string, value: unknown): string {
   const what = `etcd.${name} must be PEM text or the path of a PEM file`;
@@ -163,8 +163,11 @@ function readPem(name: string, value: unknown): string {
   try {
     const text = readFileSync(value, 'latin1');
     if (text.includes('-----BEGIN ')) return text;
-  } catch (cause) {
-    throw new TangoError('ERR_INVALID_ARGUMENT', `${what}: ${(cause as Error).message}`, { cause });
+  } catch (error) {
+    // Do not pass the error on as the cause, because its message and its `path` contain the value.
+    const { code } = error as NodeJS.ErrnoException;
+    const text = `${what}, but it is not PEM text and names no readable file`;
+    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: code=${code}`);
   }
   throw new TangoError('ERR_INVALID_ARGUMENT', `${what}, but the file is not PEM: path=${value}`);
 }
