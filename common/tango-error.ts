@@ -66,6 +66,7 @@ const CODES = [
  * - `ERR_UNWRITTEN`: The position or the ledger entry has not been written.
  * - `ERR_TRIMMED`: The required entries were trimmed, or the ledger was deleted.
  * - `ERR_SEALED`: The ledger is sealed or has another writer, or a reconfiguration of the log timed out.
+ *   After such a timeout, if `position` is set, the change may be in the log.
  * - `ERR_WRITTEN`: Reserved; this version does not use it.
  *
  * Objects and transactions:

@@ -142,9 +142,9 @@ export class SharedLog {
    * `durability: 'commit'`, it also waits until the entry is durable. In a log in etcd, it waits until etcd
    * has stored the entry.
    *
-   * After `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` with a `position`, the entry may or may not be in the log:
-   * read that position to find out. docs/reference/errors.md lists all the errors after which the outcome is
-   * unknown.
+   * After `ERR_TIMEOUT`, `ERR_ACTOR_EXITED` or `ERR_SEALED` with a `position`, the entry may or may not be in
+   * the log: read that position to find out. docs/reference/errors.md lists all the errors after which the
+   * outcome is unknown.
    *
    * @param payload At most `entryBytesMax` bytes. They are copied before the call returns.
    * @returns The position of the entry.
@@ -156,6 +156,7 @@ export class SharedLog {
    * @throws `ERR_DISK_FAILED` if the disk has failed.
    * @throws `ERR_UNSUPPORTED` if the entry has streams and the log has no sequencer.
    * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if the log does not respond.
+   * @throws `ERR_SEALED` if a reconfiguration does not finish in time.
    * @throws `ERR_ABORTED` if the signal is aborted.
    * @throws `ERR_CLOSED` if the log is closed.
    */

@@ -39,9 +39,10 @@ export function diskError(reason: number, state: string): TangoError {
     const text = `the disk is full, ${state}; free some space, and writes will succeed again`;
     return new TangoError('ERR_DISK_FULL', text);
   }
+  const rescue = 'reads still work; to save the data, call backup()';
   const text =
     reason === STORE_REPLACED
-      ? `the store was deleted or replaced while it was open, ${state}; reads still work; close the log`
-      : `the disk has failed, ${state}; reads still work; close the log and check the disk`;
+      ? `the store was deleted or replaced while it was open, ${state}; ${rescue} before you close the log`
+      : `the disk has failed, ${state}; ${rescue} to another disk, then close the log and check the disk`;
   return new TangoError('ERR_DISK_FAILED', text);
 }

@@ -38,8 +38,8 @@ replacedStore.after.each(async () => {
   rmSync(folder, { recursive: true });
 });
 
-async function openStore(path = directory): Promise<Tango> {
-  const tango = await open({ directory: path, logBytes: 2 ** 20, entryBytesMax: 4096 });
+async function openStore(path = directory, processes = false): Promise<Tango> {
+  const tango = await open({ directory: path, processes, logBytes: 2 ** 20, entryBytesMax: 4096 });
   opened.push(tango);
   return tango;
 }
@@ -84,6 +84,29 @@ for (const [event, [happen, left]] of Object.entries(EVENTS)) {
       await tango.close();
       const next = await (await openStore()).map<string, string>('m');
       assert.is(next.get('key'), left);
+    });
+  }
+}
+
+for (const processes of [false, true]) {
+  for (const event of ['the directory is deleted', 'a backup takes the place of the directory']) {
+    const define = event === 'the directory is deleted' ? replacedStore : inLongRun(replacedStore);
+    define(`backup() saves the data once ${event}, with processes: ${processes}`, async () => {
+      const tango = await openStore(directory, processes);
+      const writer = processes ? await openStore(directory, true) : tango;
+      const map = await tango.map<string, string>('m');
+      await tango.backup(backup);
+      await (await writer.map('m')).set('key', 'last');
+      EVENTS[event][0]();
+      const error = await within(
+        DEADLINE_MS,
+        'an answer',
+        map.set('other', '').catch((one) => one),
+      );
+      assert.match(error.message, /call backup\(\) before you close the log/);
+      const rescued = join(folder, 'rescued');
+      await within(DEADLINE_MS, 'the backup', tango.backup(rescued));
+      assert.is((await (await openStore(rescued)).map('m')).get('key'), 'last');
     });
   }
 }
