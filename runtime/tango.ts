@@ -148,8 +148,8 @@ export class Tango implements AsyncDisposable {
   /** @internal This overload makes an async function a type error. */
   transact<T>(body: AsyncBody<T>, options?: TransactOptions): AsyncBodyRefused;
   /**
-   * Runs a function as a transaction, and resolves to the function's result. All of its changes, to any
-   * number of objects, take effect atomically, and only if nothing that it read has changed in the
+   * Runs a function as a transaction, and resolves to the function's result. All of its changes, to up to
+   * 32 objects, take effect atomically, and only if nothing that it read has changed in the
    * meantime. Transactions are strictly serializable. See docs/guides/transactions.md.
    *
    * The function sees one snapshot, which includes this thread's earlier changes, plus its own changes. It
@@ -337,7 +337,8 @@ export class Tango implements AsyncDisposable {
   /**
    * Copies the current contents of the log to a directory, which can then be opened as a store. A log in
    * memory can be backed up too. All threads can use the log during the backup. The directory contains no
-   * store until the copy is complete.
+   * store until the copy is complete. The copy includes every change that any process completed before the
+   * call.
    *
    * @returns The position up to which the copy covers the log, exclusive.
    * @throws `ERR_INVALID_ARGUMENT` if the directory cannot be used, or already contains a store.
@@ -345,6 +346,7 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_TRIMMED` if `log.trim`, `log.trimPrefix` or another process of the cluster keeps removing
    *   entries before they are copied.
    * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the copy cannot be written.
+   * @throws `ERR_CLUSTER` or `ERR_TIMEOUT` if the log is in etcd, and {@link sync} would fail.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
    * ```js
@@ -363,7 +365,9 @@ export class Tango implements AsyncDisposable {
     const to = checkDirectory(directory);
     return this.#trackMultiStep(async () => {
       await this.settled();
-      this.#views.syncStore();
+      // Fetch the entries of other processes. Do not play them: a damaged object must not prevent a backup.
+      const { gateway } = this.#parts.link.client;
+      if (gateway !== undefined) await this.#runStep(gateway.sync());
       const { backUp } = await inRootContext(() => import('./journal/backup.ts'));
       return backUp({ ...this.#copyContext(), backend: this.#parts.backendClient }, to);
     });
@@ -380,6 +384,7 @@ export class Tango implements AsyncDisposable {
    * @returns A new instance that is connected to the log in etcd.
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or the prefix is already in use.
    * @throws `ERR_UNSUPPORTED` in an attached thread, or if the log has no sequencer or is already in etcd.
+   * @throws `ERR_LOCKED` if the log was opened with `processes: true`, and another process has it open.
    * @throws `ERR_TRIMMED` if `log.trim` or `log.trimPrefix` runs during the migration.
    * @throws `ERR_CLUSTER`, `ERR_TIMEOUT` or `ERR_DISK_FULL` if etcd is unreachable, too slow or full.
    * @throws `ERR_CLOSED` if the log is closed, or has moved but could not be opened in etcd. To get a log
@@ -407,9 +412,17 @@ export class Tango implements AsyncDisposable {
     if (owner === undefined) throw notOwnerError();
     const { migrate } = await inRootContext(() => import('./cluster/migrate.ts'));
     const { backend } = owner;
-    const next = await this.#trackMultiStep(() =>
-      migrate(this.#copyContext(), backend.migrationOptions(), etcd),
-    );
+    const next = await this.#trackMultiStep(async () => {
+      const options = await inRootContext(() => backend.beginMigration());
+      try {
+        // Read what other processes have written AFTER they have been locked out.
+        this.#views.syncStore();
+        return await migrate(this.#copyContext(), options, etcd);
+      } catch (error) {
+        await backend.cancelMigration();
+        throw error;
+      }
+    });
     this.#hasLogEnded = true;
     // The migration holds the sequencer's lock to block appends. Make that lock permanent BEFORE this thread
     // leaves the log, because other threads may break the lock of a thread that has left.

@@ -77,10 +77,14 @@ export interface Backend {
   start(link: MailboxLink, log: FlushableLog): Promise<void>;
 
   /**
-   * Returns the options from which migrate() derives the options of the log in etcd. They include `directory`
-   * if there is a store to mark as moved. Throws ERR_UNSUPPORTED if the log cannot be migrated.
+   * Keeps other processes out of the log until cancelMigration() or close(). Resolves to the options from
+   * which migrate() derives the options of the log in etcd. They include `directory` if there is a store to
+   * mark as moved. Rejects with ERR_UNSUPPORTED or ERR_LOCKED if the log cannot be migrated.
    */
-  migrationOptions(): OpenOptions;
+  beginMigration(): Promise<OpenOptions>;
+
+  /** Undoes beginMigration() after the migration has failed. It must not reject. */
+  cancelMigration(): Promise<void>;
 
   /**
    * Starts any last appends. The drain waits for them like other operations, and their failure must not make

@@ -29,10 +29,9 @@ export async function openBackend(
   if (directory !== undefined) {
     processesOf(options);
     const { needsMigration } = await import('../cluster/migrate.ts');
-    if (needsMigration(directory, etcd)) {
-      const source = await openDiskToMigrate(directory, { ...withoutEtcd, processes: undefined });
-      return openEtcd(await migrateStore(source, etcd));
-    }
+    const isNeeded = (): boolean => needsMigration(directory, etcd);
+    const source = isNeeded() && (await openDiskToMigrate(directory, withoutEtcd, isNeeded));
+    if (source) return openEtcd(await migrateStore(source, etcd));
   }
   return openEtcd({
     ...options,

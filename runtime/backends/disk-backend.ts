@@ -6,6 +6,7 @@
  */
 import { isMainThread } from 'node:worker_threads';
 import type { LogMemory } from '../../actors/log-memory.ts';
+import { asSignal } from '../../common/arguments.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
@@ -43,11 +44,27 @@ export async function openDisk(directory: string, given: OpenOptions): Promise<B
 
 /**
  * Like openDisk(), for a store that is opened only to be migrated to etcd. The log gets no journal, so the
- * store stays unchanged if the migration fails.
+ * store stays unchanged if the migration fails. Resolves to undefined if `needsMigration` returns false once
+ * the directory is locked. With `processes: true`, it waits for another process that is migrating the store.
  */
-export async function openDiskToMigrate(directory: string, given: OpenOptions): Promise<Backend> {
-  const { DiskStore } = await import('../journal/disk-store.ts');
-  const store = await DiskStore.open(directory, given, true);
+export async function openDiskToMigrate(
+  directory: string,
+  { processes, ...given }: OpenOptions,
+  needsMigration: () => boolean,
+): Promise<Backend | undefined> {
+  const [{ DiskStore }, { lockClosedStore }] = await Promise.all([
+    import('../journal/disk-store.ts'),
+    import('../journal/migration-lock.ts'),
+  ]);
+  const waiting = { waits: processes === true, signal: asSignal(given.signal) };
+  const locked = await lockClosedStore(directory, needsMigration, waiting);
+  if (locked === undefined) return undefined;
+  const store = await DiskStore.open(directory, given, true, async () => locked).catch(
+    async (error: unknown) => {
+      await locked.lock.release();
+      throw error;
+    },
+  );
   return closeOnError(store, () => new ReadOnlyBackend(store, store.optionsFor(given)));
 }
 

@@ -56,7 +56,7 @@ class EtcdBackend extends MemoryBackend {
     return connectToEtcd(this.memory);
   }
 
-  override migrationOptions(): never {
+  override async beginMigration(): Promise<never> {
     throw new TangoError('ERR_UNSUPPORTED', 'cannot migrate a log that is already in etcd');
   }
 }

@@ -55,9 +55,11 @@ export class MemoryBackend implements Backend {
 
   async start(_link: MailboxLink, _log: FlushableLog): Promise<void> {}
 
-  migrationOptions(): OpenOptions {
+  async beginMigration(): Promise<OpenOptions> {
     return this.#given;
   }
+
+  async cancelMigration(): Promise<void> {}
 
   beginClose(_views: Views): void {}
 

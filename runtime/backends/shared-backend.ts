@@ -9,6 +9,7 @@ import { DISK_FAILED, DISK_FULL, STORE_REPLACED } from '../../actors/sequencer.t
 import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
+import type { DirectoryLock } from '../journal/directory-lock.ts';
 import type { Recovered } from '../journal/disk-store.ts';
 import type { ProcessStats } from '../journal/process-files.ts';
 import { unflushedChangesError } from '../log/disk-error.ts';
@@ -42,6 +43,8 @@ class SharedDiskBackend extends MemoryBackend {
   #recovered: Recovered | undefined;
   /** Set once start() has succeeded. */
   #log: FlushableLog | undefined;
+  /** The directory's lock, which this process holds while it migrates the store. */
+  #migrationLock: DirectoryLock | undefined;
 
   constructor(store: SharedStore, given: OpenOptions) {
     super(given);
@@ -75,6 +78,17 @@ class SharedDiskBackend extends MemoryBackend {
     this.#log = log;
   }
 
+  override async beginMigration(): Promise<OpenOptions> {
+    const { lockOpenStore } = await import('../journal/migration-lock.ts');
+    const { directory, process } = this.#location;
+    this.#migrationLock = (await lockOpenStore(directory, process)).lock;
+    return super.beginMigration();
+  }
+
+  override async cancelMigration(): Promise<void> {
+    await this.#migrationLock?.release();
+  }
+
   override beginClose(views: Views): void {
     prepareNextOpen(views);
   }
@@ -87,6 +101,7 @@ class SharedDiskBackend extends MemoryBackend {
     const { sequencer } = this.memory;
     const reason = sequencer.rejectReason();
     const failure = await this.#store.close(this.memory);
+    await this.#migrationLock?.release();
     if (this.#log === undefined || !this.#acknowledgesEarly) return;
     if (sequencer.durableMark() >= sequencer.tail() && reason !== STORE_REPLACED) return;
     const isFull = (failure as NodeJS.ErrnoException | undefined)?.code === 'ENOSPC';

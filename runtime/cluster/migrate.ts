@@ -7,6 +7,7 @@
  * migration fails. If it succeeds, the lock is never released.
  *
  * A log on disk also gets a marker file (StoreMove), which records that the copy may have become the log.
+ * The caller holds the directory's lock, so no other process has the store open (journal/migration-lock.ts).
  */
 import { randomUUID } from 'node:crypto';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
@@ -72,7 +73,7 @@ export function needsMigration(directory: string, etcd: EtcdOptions): boolean {
  */
 export async function migrate(
   log: LogToCopy,
-  { directory, durability, signal, ...options }: OpenOptions,
+  { directory, durability, processes, signal, ...options }: OpenOptions,
   etcd: EtcdOptions,
 ): Promise<OpenOptions> {
   const { client } = log;
@@ -80,12 +81,9 @@ export async function migrate(
   // Validate first, so that a log is never migrated with options that cannot open it.
   checkClustered(next);
   const marker = directory === undefined ? undefined : new StoreMove(directory, etcd.prefix);
-  // Another process may have migrated the store while this process waited for the directory's lock.
-  if (marker?.isOver !== true) {
-    checkSequencer(client);
-    await copyLog(etcd, marker?.name ?? randomUUID(), (copy) => copyAndComplete(log, copy, marker));
-    marker?.finish();
-  }
+  checkSequencer(client);
+  await copyLog(etcd, marker?.name ?? randomUUID(), (copy) => copyAndComplete(log, copy, marker));
+  marker?.finish();
   // Storage units may have been added since the log was opened.
   const storageUnits = client.map.active.extents.length * client.memory.sizes.replicas;
   return { ...next, storageUnits };
@@ -135,7 +133,9 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMo
       // The check scans the log while all writers wait, so it runs only if there has been a trim.
       if (counters.sum().trims !== trims) await log.run(checkNoneTrimmedSince(client, trimmed));
       const { entryBytesMax, backpointers } = sizes;
-      const processesBefore = processOf(threads.lastIncarnation());
+      // In a shared store, processes that joined after this one have used higher numbers.
+      const newest = client.memory.processes?.newest() ?? 0;
+      const processesBefore = Math.max(processOf(threads.lastIncarnation()), newest);
       const chains = client.map.active.extents.length;
       const shape = { logBytes, entryBytesMax, backpointers, chains, processesBefore };
       // A log that is closing releases its directory without waiting for etcd, so it must not start this

@@ -8,10 +8,10 @@ import { threadId } from 'node:worker_threads';
 import { TangoError } from '../../common/tango-error.ts';
 
 /**
- * Why a directory is locked: for an open log, while a backup or `tangolog import` writes a store, or while a
- * process opens a store with `processes: true` ('join').
+ * Why a directory is locked: for an open log, while a backup or `tangolog import` writes a store, while a
+ * process opens a store with `processes: true` ('join'), or while the store is migrated to etcd.
  */
-export type DirectoryUse = 'open' | 'backup' | 'import' | 'join';
+export type DirectoryUse = 'open' | 'backup' | 'import' | 'join' | 'migrate';
 
 /** Earlier versions write neither `pidNamespace`, `threadId` nor `use`. */
 export interface DirectoryHolder {
@@ -75,6 +75,7 @@ function stateOf({ pid, use }: DirectoryHolder, isOwn: boolean): string {
   const where = isOwn ? 'in this process' : 'in another process';
   if (use === 'backup') return `being written by a backup ${where}`;
   if (use === 'join') return `being opened with \`processes: true\` ${where}`;
+  if (use === 'migrate') return `being migrated to etcd ${where}`;
   if (use === 'import') return `being written by tangolog import ${where}`;
   return `${isOwn ? 'already open' : 'open'} ${where}`;
 }

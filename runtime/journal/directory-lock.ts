@@ -125,6 +125,13 @@ export class DirectoryLock {
     return { dev, ino };
   }
 
+  /** Changes the use that the lock file reports to other processes. */
+  setUse(use: DirectoryUse): void {
+    if (this.#lockFile === undefined) return;
+    ftruncateSync(this.#lockFile.fd);
+    writeHolder(this.#lockFile, use);
+  }
+
   /** Releases the lock. Other processes can take it once the promise resolves. Never rejects. */
   release(): Promise<void> {
     const storeFile = this.#storeFile;

@@ -86,6 +86,8 @@ export class AppendQueue {
       const position = yield* this.#turns.withLock(append, deadline);
       if (position !== DECLINED) return position;
       if (deadline.passed) throw timeoutError('the sequencer', 'nothing was appended');
+      if (backoff.wouldDeadlock)
+        throw timeoutError('the sequencer', 'this thread is blocked while it migrates the log');
     }
   }
 

@@ -61,6 +61,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/journal/directory-holder.ts',
   'runtime/journal/directory-lock.ts',
   'runtime/journal/folder-lock.ts',
+  'runtime/journal/migration-lock.ts',
   'runtime/journal/system-lock.ts',
   // Injects the real clock, randomness and storage into the runtime.
   'runtime/open.ts',
