@@ -1,6 +1,6 @@
 /**
- * Adapters for lmdb and SQLite, whose file all threads share. Writes are flushed (fsync) only if `isOnDisk`
- * is set. Otherwise the file is in a memory file system.
+ * Adapters for lmdb and SQLite. All threads open the same file. Writes are flushed (fsync) only if
+ * `isOnDisk` is set. Otherwise the file is in a memory file system.
  */
 import type { Distribution } from '../harness/random.ts';
 import {
@@ -8,7 +8,7 @@ import {
   type ObjectAccess,
   type ObjectKind,
   objectOf,
-  RANGE,
+  RANGE_ENTRIES,
 } from './keyed-calls.ts';
 import { loadPeer } from './peer-packages.ts';
 
@@ -22,6 +22,7 @@ export interface FileLocation {
 
 export interface FileStore extends AsyncDisposable {
   readonly blocking: KeyedCalls;
+  /** Calls whose writes return promises. SQLite has none. */
   readonly awaited?: KeyedCalls;
   /** Runs the blocking calls of `body` as one transaction. */
   readonly transact: (body: () => void) => void;
@@ -68,7 +69,7 @@ interface Lmdb {
   open(options: object): LmdbDatabase;
 }
 
-/** The size of the memory map. It only reserves address space until it is used. */
+/** The size of lmdb's memory map. The unused part occupies only address space. */
 const MAP_BYTES = 2 ** 33;
 /**
  * A reserved key, whose value is the key for the next push. The highest key cannot be looked up instead,
@@ -117,7 +118,8 @@ function openLmdb({ path, isOnDisk, distribution }: FileLocation): FileStore {
   const isEmpty = (): boolean => readLatest(firstPushed) === undefined;
   const reads = {
     get: (key: number) => readLatest(() => database.get(key)),
-    range: (key: number) => readLatest(() => [...database.getRange({ start: key, limit: RANGE })]),
+    range: (key: number) =>
+      readLatest(() => [...database.getRange({ start: key, limit: RANGE_ENTRIES })]),
   };
   return {
     blocking: {
@@ -185,7 +187,7 @@ function openSqlite({ path, isOnDisk, distribution }: FileLocation): FileStore {
     .prepare('DELETE FROM pairs WHERE key = (SELECT min(key) FROM pairs) RETURNING value')
     .pluck();
   const range = database.prepare(
-    `SELECT key, value FROM pairs WHERE key >= ? ORDER BY key LIMIT ${RANGE}`,
+    `SELECT key, value FROM pairs WHERE key >= ? ORDER BY key LIMIT ${RANGE_ENTRIES}`,
   );
   const transaction = database.transaction((inner) => inner());
   return {

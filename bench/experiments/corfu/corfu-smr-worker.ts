@@ -9,24 +9,24 @@ import { serveOrders } from '../../harness/order-thread.ts';
 
 export interface ReplicaData {
   readonly handle: TangoHandle;
-  /** Makes the commands of each replica different. */
+  /** Different for each replica, so that the replicas propose different commands. */
   readonly seed: number;
   readonly commandBytes: number;
   readonly commandsPerEntry: number;
 }
 
-export type ReplicaOrder =
-  /** Replicates for `ms`. The answer is the commands executed per second, including the final catch-up. */
-  | { readonly what: 'replicate'; readonly ms: number; readonly commandsPerSecond: number }
-  /** Executes all remaining commands. The answer is a digest of the state. */
-  | { readonly what: 'catch up' };
+export type ReplicaRequest =
+  /** Proposes and executes commands for `ms`. Returns the number of commands executed per second. */
+  | { readonly operation: 'replicate'; readonly ms: number; readonly commandsPerSecond: number }
+  /** Executes all remaining commands. Returns a digest of the state. */
+  | { readonly operation: 'catch up' };
 
 const COMMAND_STREAM = 1;
 const APPEND_OPTIONS = { streams: [COMMAND_STREAM] };
 const KEYS = 1000;
 /** The maximum number of entries to propose before executing commands again. */
 const BATCH_MAX = 16;
-/** The maximum number of proposals that are not yet awaited. */
+/** After this many appends, the replica waits for all of them to complete. */
 const PROPOSALS_MAX = 1000;
 const IDLE_MS = 1;
 
@@ -47,8 +47,9 @@ class Replica {
     this.#entry = new DataView(new ArrayBuffer(data.commandBytes * data.commandsPerEntry));
   }
 
-  run(order: ReplicaOrder): number | Promise<number> {
-    if (order.what === 'replicate') return this.#replicate(order.ms, order.commandsPerSecond);
+  run(request: ReplicaRequest): number | Promise<number> {
+    if (request.operation === 'replicate')
+      return this.#replicate(request.ms, request.commandsPerSecond);
     this.#execute();
     return this.#state.reduce((digest, value) => (Math.imul(digest, 31) + value) | 0, 0);
   }
@@ -110,6 +111,6 @@ class Replica {
 }
 
 const data = workerData as ReplicaData;
-void serveOrders<ReplicaOrder>(
+void serveOrders<ReplicaRequest>(
   async () => new Replica(await attach(data.handle, { link: 'direct' }), data),
 );

@@ -35,7 +35,8 @@ interface KnownEntry {
 
 interface Read {
   /**
-   * The read waits until all entries below this position are applied. Infinity until a sync starts for it.
+   * The read waits until all entries below this position are applied. It is Infinity until the next sync
+   * starts and sets it to the tail.
    */
   limit: Position;
   readonly done: () => void;
@@ -57,9 +58,10 @@ export class TangoNode {
   readonly #unapplied: KnownEntry[] = [];
   #reads: Read[] = [];
   /** The streams are synced up to this position. */
-  #limit: Position = 0;
+  #syncedTo: Position = 0;
   /**
-   * One past this node's last entry whose outcomes depend on playback. The streams must be synced to here.
+   * The position up to which the streams must be synced: one past the last entry of this node that needs
+   * playback to be decided.
    */
   #syncTarget: Position = 0;
   #isSyncing = false;
@@ -86,6 +88,7 @@ export class TangoNode {
     this.client.model.time.after(0, () => this.#syncStreams());
   }
 
+  /** Appends the batch to the streams of all objects that `commits` write. */
   #append(batch: Batch, commits: Iterable<Commit>): void {
     const streams = new Set<number>();
     for (const { writes } of commits) for (const { object } of writes) streams.add(object);
@@ -93,7 +96,7 @@ export class TangoNode {
     this.client.append(payload, [...streams], (position) => {
       if (!needsPlayback(batch)) return batch.done(batch.commits.map(() => true));
       // A sync has already found the entry, so playback will call `done`.
-      if (position < this.#limit) return;
+      if (position < this.#syncedTo) return;
       this.#own.set(position, batch);
       this.#syncTarget = Math.max(this.#syncTarget, position + 1);
       this.#syncStreams();
@@ -104,7 +107,7 @@ export class TangoNode {
   #syncStreams(): void {
     // If a commit is undecided, continue syncing until its decision record arrives.
     const isStuck = this.views.firstUndecided !== Number.POSITIVE_INFINITY;
-    const isNeeded = isStuck || this.#syncTarget > this.#limit || this.#reads.some(awaitsSync);
+    const isNeeded = isStuck || this.#syncTarget > this.#syncedTo || this.#reads.some(awaitsSync);
     if (this.#isSyncing || !isNeeded) return;
     this.#isSyncing = true;
     const newReads = this.#reads.filter(awaitsSync);
@@ -124,8 +127,9 @@ export class TangoNode {
     }
   }
 
+  /** Fetches the streams' new entries below `limit`, and applies them as they arrive. */
   #fetch(limit: Position): void {
-    this.#limit = limit;
+    this.#syncedTo = limit;
     const positions = new Set(this.#streams.flatMap((stream) => stream.takeKnown(limit)));
     for (const position of [...positions].sort((a, b) => a - b)) {
       const known: KnownEntry = { position, batch: this.#own.get(position) };
@@ -147,8 +151,8 @@ export class TangoNode {
   }
 
   /**
-   * Applies the fetched entries. `decisions` are applied out of order, because earlier commits wait for
-   * them.
+   * Applies the fetched entries in log order, and completes the reads that waited for them. `decisions` are
+   * applied first, ahead of their position in the log, because earlier commits wait for them.
    */
   #apply(decisions = NOTHING_DECIDED): void {
     const { views } = this;
@@ -158,14 +162,17 @@ export class TangoNode {
       this.#unapplied.shift();
       this.#work(() => this.#playEntry(position, batch));
     }
-    const applied = Math.min(this.#unapplied[0]?.position ?? this.#limit, views.firstUndecided);
+    const applied = Math.min(this.#unapplied[0]?.position ?? this.#syncedTo, views.firstUndecided);
     const reads = this.#reads.filter(({ limit }) => limit <= applied);
     if (reads.length === 0) return;
     this.#reads = this.#reads.filter(({ limit }) => limit > applied);
     this.#work(() => this.#callbacks.push(...reads.map(({ done }) => done)), reads.length);
   }
 
-  /** Runs `play`, charges the processor for its writes and for `reads`, and then delivers the results. */
+  /**
+   * Runs `play`, and charges the processor for the writes that it applied and for `reads` reads. Then appends
+   * the decisions and runs the callbacks that `play` produced.
+   */
   #work(play: () => void, reads = 0): void {
     const { changes } = this.views;
     const decided = new Map<Commit, boolean>();
@@ -214,7 +221,7 @@ function awaitsSync({ limit }: Read): boolean {
   return limit === Number.POSITIVE_INFINITY;
 }
 
-/** A commit without reads takes effect at any position, so it needs no playback. */
+/** Returns true if any commit has reads. A commit without reads always takes effect. */
 function needsPlayback({ commits }: Batch): boolean {
   return commits.some(({ reads }) => reads.length > 0);
 }
