@@ -1,7 +1,7 @@
 /**
- * Checks for features that Bun and Deno lack. A log relies on a guarantee of `worker.terminate()`: after
- * the `exit` event the thread no longer writes to shared memory, so its memory can be given to other
- * threads.
+ * Checks for features that Bun and Deno lack. A log relies on a guarantee of `worker.terminate()`: after the
+ * `exit` event the thread no longer writes to shared memory, so the shared memory that it was using can be
+ * given to other threads.
  */
 import { TangoError } from './tango-error.ts';
 

@@ -42,12 +42,13 @@ const CODES = [
  * - `ERR_UNSUPPORTED`: The call is not possible in this context or runtime, or the data has a newer format.
  * - `ERR_CLOSED`: The log or pool is closed.
  * - `ERR_ABORTED`: The call's signal was aborted. `cause` is the signal's reason.
- * - `ERR_TIMEOUT`: No reply arrived in time. If `position` is set, the change may be in the log. For the
- *   other cases in which a failed call may have taken effect, see docs/reference/errors.md.
+ * - `ERR_TIMEOUT`: No reply arrived in time. If `position` is set, the change may be in the log. See
+ *   docs/reference/errors.md for all the errors after which a call may have taken effect.
  * - `ERR_ACTOR_EXITED`: The threads that served the operation, or the thread of a pool's task, exited.
  *
  * Limits:
- * - `ERR_LOG_FULL`: The change would exceed the log's size limit, or no spare storage unit is left.
+ * - `ERR_LOG_FULL`: The change would exceed the log's size or the share of it that objects may use, or no
+ *   spare storage unit is left.
  * - `ERR_ENTRY_TOO_LARGE`: A payload or a change exceeds its maximum size.
  * - `ERR_TOO_MANY_STREAMS`: An entry, a transaction or the log has too many streams or objects.
  * - `ERR_TOO_MANY_THREADS`: No more threads can attach to the log.
@@ -116,8 +117,10 @@ export interface PlainTangoError extends TangoErrorDetails {
 }
 
 /**
- * The class of the errors that tangolog throws or rejects with. Use `code` to distinguish them. An error
- * that your own code throws, for example in a transaction function, is passed on unchanged.
+ * The class of the errors that tangolog throws or rejects with. Use `code` to distinguish them. An error that
+ * your own code throws, for example in a transaction function, is passed on unchanged. An error named
+ * `InvariantError` is not a `TangoError` and has no `code`: it indicates a bug in tangolog or corrupted
+ * memory.
  */
 export class TangoError extends Error {
   /** Always `'TangoError'`. */
@@ -172,8 +175,8 @@ export class TangoError extends Error {
    * 256 characters.
    *
    * @param value A TangoError, the result of its `toJSON()`, or a structured clone of it.
-   * @returns The restored error. Any other value is wrapped in an error with the code `ERR_ACTOR_EXITED`,
-   *   and becomes its `cause`.
+   * @returns The restored error. For any other value, a new error with the code `ERR_ACTOR_EXITED` and that
+   *   value as its `cause`.
    * @example
    * ```js
    * const sent = structuredClone(new TangoError('ERR_TRIMMED', 'the entry was trimmed', { position: 7 }));

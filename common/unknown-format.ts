@@ -15,7 +15,7 @@ export class UnknownFormatError extends TangoError {
  * Creates the error for unknown stored data.
  *
  * @param what The kind of data, such as "operation".
- * @param which Identifies the data by its type and code, in the form `name=value`.
+ * @param which Identifies the data as a list of `name=value` pairs.
  */
 export function unknownFormat(
   what: string,

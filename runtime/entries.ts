@@ -37,7 +37,7 @@ export interface EntriesOptions {
    */
   readonly streams?: readonly StreamId[] | undefined;
   /**
-   * Whether to wait for new entries at the end of the log. A live iteration runs until the loop is left,
+   * Whether to wait for new entries at the end of the log. A live iteration runs until you leave the loop,
    * the signal is aborted or the log is closed. It cannot be combined with `to`. In a log on disk, it returns
    * an entry only once the entry is durable.
    * @default `false`
@@ -166,7 +166,7 @@ class StreamSource implements FeedSource<DataEntry> {
 /** Throws ERR_TRIMMED if a prefix trim has removed the position. */
 function checkNotPrefixTrimmed(client: LogClient, position: Position, what: string): void {
   if (!isPrefixTrimmed(client, position)) return;
-  const text = `${what} was trimmed beyond the reader: position=${position}`;
+  const text = `${what} was trimmed past the next entry to read: position=${position}`;
   throw new TangoError('ERR_TRIMMED', text, { position });
 }
 

@@ -47,7 +47,9 @@ export interface AttachOptions {
   readonly link?: LinkKind | undefined;
 }
 
-/** A thread cannot use up a log of this size while the actor threads start. See startActorThreads(). */
+/**
+ * A log of at least this size cannot fill up before the actor threads have started. See startActorThreads().
+ */
 const LARGE_LOG_BYTES = 64 * 2 ** 20;
 
 /** Like the package's open(), but without the built-in objects. */
@@ -61,7 +63,8 @@ export async function openAs<T extends Tango>(Type: ClassOf<T>, options: OpenOpt
   const backend = await openBackend(options, async (source, etcd) => {
     const tango = await openWith(Type, source);
     try {
-      // The returned options have no signal: once the store has been migrated, it is too late to abort.
+      // moveTo() returns the options for opening the log in etcd. They have no signal: once the store has
+      // been migrated, it is too late to abort.
       return await tango.moveTo(etcd);
     } catch (error) {
       await tango.close();
@@ -151,7 +154,8 @@ interface OwnerContext {
 }
 
 /**
- * Starts the actor threads and waits for them. If the owner can begin without them, their start is deferred.
+ * Starts the actor threads and waits for them. If the owner can use the log without them, resolves at once
+ * and leaves the start to ActorSystem.startDeferred().
  */
 function startActorThreads(
   { buffers, memory, options, times, startsEmpty }: Backend,

@@ -26,7 +26,10 @@ export function hostOf({ link, system }: TangoParts, what: ServedBy) {
 }
 
 export function notOwnerError(): TangoError {
-  return new TangoError('ERR_UNSUPPORTED', 'only the thread that opened the log can do that');
+  return new TangoError(
+    'ERR_UNSUPPORTED',
+    'only the thread that opened the log can make this call',
+  );
 }
 
 function hostThreadOf({ map, memory }: LogAccess, what: ServedBy): ThreadIndex {
@@ -44,6 +47,6 @@ function hostThreadOf({ map, memory }: LogAccess, what: ServedBy): ThreadIndex {
     throw invalid('what', what, `${expected} that this log has`);
   }
   const thread = hosts.hostOf(hostIndexOf(actor));
-  if (thread < 0) throw invalid('what', what, 'served by a thread just now');
+  if (thread < 0) throw invalid('what', what, 'a component that a thread currently hosts');
   return thread;
 }

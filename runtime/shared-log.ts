@@ -250,7 +250,10 @@ export class SharedLog {
     return runTimeSliced(async () => this.tailSync(options));
   }
 
-  /** Returns the next free position. It only reads shared memory, and never blocks. See {@link tail}. */
+  /**
+   * Returns the next free position. It blocks only with `processes: true`, to catch up with the other
+   * processes. See {@link tail}.
+   */
   tailSync(options: TailOptions = {}): Position {
     this.#openState.check();
     checkKeys('tail', options, ['slow']);
@@ -305,12 +308,13 @@ export class SharedLog {
   }
 
   /**
-   * Removes every entry below a position, so that the space can be reused. Trimming the same prefix again,
-   * or a shorter prefix, has no effect.
+   * Removes every entry below a position, so that the space can be reused. Trimming the same prefix again, or
+   * a shorter prefix, has no effect. In a log in memory, the call also removes changes that objects still
+   * need, and those objects can then fail with `ERR_TRIMMED`. If the log has objects, use {@link
+   * Tango.forget} instead.
    *
    * @param position The end of the prefix, exclusive. It may be the tail.
    * @throws `ERR_UNSUPPORTED` if the log is on disk or in etcd, and the prefix holds changes of objects.
-   *   Use {@link Tango.forget} instead.
    * @throws `ERR_UNWRITTEN` if the position is beyond the tail.
    * @throws `ERR_INVALID_ARGUMENT` if the position is not an integer from 0 to 2^53 - 1.
    * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if a storage unit does not respond. The trim may be partly
@@ -415,7 +419,7 @@ export class SharedLog {
    * Adds or removes storage units, or replaces the sequencer, while the log is in use. Any number of
    * threads may reconfigure at the same time.
    *
-   * @returns The projection in which the change has taken effect.
+   * @returns A projection that includes the change.
    * @throws `ERR_INVALID_ARGUMENT` if the change is invalid, or would remove the last replica of a
    *   position.
    * @throws `ERR_LOG_FULL` if there are too few spare units to add (see {@link OpenOptions.spareUnits}), or
@@ -479,6 +483,7 @@ export class SharedLog {
     return trimBelow(client, position);
   }
 
+  /** If several processes share the store, blocks until this process has their latest entries. */
   #syncStore(): void {
     if (this.#link.client.sharedStore !== undefined)
       this.#openState.runSync(() => this.#link.syncStore());

@@ -57,7 +57,7 @@ export class Tango implements AsyncDisposable {
   protected readonly stateSizes: StateSizes;
   /** This connection's entry in the detection of waits that can never end (log/endless-waits.ts). */
   readonly #waitingClient: WaitingClient;
-  /** The counters left by earlier threads with this thread's index. stats() subtracts them. */
+  /** The counts of earlier threads that had this thread's index. stats() subtracts them. */
   readonly #counterBaseline: Readonly<Record<ThreadCounter, number>>;
   #closed: Promise<void> | undefined;
   /** Set if the owner has closed or migrated the log, so that pending operations cannot complete. */
@@ -126,9 +126,9 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Deletes an object of any type, for all threads. Its state no longer takes up space, and its name can be
-   * reused, even for another type. Locks have their own namespace, and need not be dropped: see
-   * {@link TangoLock}.
+   * Deletes an object of any type, for all threads. Its state no longer counts against the size limit, and
+   * its name can be reused, even for another type. The call does not affect locks, whose names are separate
+   * and which need not be dropped: see {@link TangoLock}.
    *
    * Later calls on the object, and calls that are waiting on it, fail with `ERR_DROPPED`. A change that was
    * in progress may still be reported as successful. Ephemeral nodes in the object are deleted with it.
@@ -226,7 +226,8 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Opens a read-only, consistent snapshot of all objects as they were at a position.
+   * Opens a read-only, consistent snapshot of all objects as they were at a position. If `historyBytes` is
+   * set, close the snapshot after use, because automatic trims retain the entries that it needs.
    *
    * @param position The snapshot includes the changes below this position. It may be the tail.
    * @throws `ERR_TRIMMED` if neither the log nor a checkpoint reaches back to the position.
@@ -244,7 +245,7 @@ export class Tango implements AsyncDisposable {
    *
    * The feed starts at the tail, or at `from`. To resume after a change, pass its `{ position, index: index
    * + 1 }` as `from`. If `from` is beyond the tail, the feed waits for the log to reach it. Without `to`,
-   * the feed runs until the loop is left, the signal is aborted or the log is closed. It keeps the thread
+   * the feed runs until you leave the loop, the signal is aborted or the log is closed. It keeps the thread
    * alive while it waits. If `historyBytes` is set, automatic trims retain the changes that an open feed has
    * yet to deliver, unless the log is running out of space.
    *
@@ -269,9 +270,10 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Writes a checkpoint of every object to the log, and then trims the history beyond `historyBytes`.
-   * Threads that open an object later start from the checkpoint, so the entries below it can be trimmed.
-   * The log writes checkpoints automatically unless it was opened with `compaction: false`.
+   * Writes a checkpoint of every object to the log. Threads that open an object later start from the
+   * checkpoint, so the entries below it can be trimmed. Unless the log was opened with `compaction: false`,
+   * checkpoints are also written automatically, and this call trims the history beyond `historyBytes`,
+   * including entries from `log.append`.
    *
    * The event loop keeps running during a checkpoint, except that the result of a custom object's
    * `checkpoint()` method is encoded in a single step.
@@ -286,9 +288,10 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Trims the log below a position, without removing anything that objects still need. The trim stops at
-   * the position that the last checkpoint covers, and at the oldest position that a running transaction or
-   * backup in any thread needs. Entries from `log.append` in the trimmed prefix are removed as well.
+   * Trims the log below a position, without removing anything that objects still need. The trim stops at the
+   * position that the last checkpoint covers, and at the oldest position that a running transaction or backup
+   * in any thread needs. Entries from `log.append` in the trimmed prefix are removed as well. If the log has
+   * no checkpoint, nothing is trimmed.
    *
    * @param position The end of the prefix to trim, exclusive.
    * @throws `ERR_UNWRITTEN` if the position is beyond the tail.
@@ -336,8 +339,8 @@ export class Tango implements AsyncDisposable {
 
   /**
    * Copies the current contents of the log to a directory, which can then be opened as a store. A log in
-   * memory can be backed up too. All threads can use the log during the backup. The directory contains no
-   * store until the copy is complete.
+   * memory can be backed up too. All threads can use the log during the backup. An interrupted backup leaves
+   * no store in the directory.
    *
    * @returns The position up to which the copy covers the log, exclusive.
    * @throws `ERR_INVALID_ARGUMENT` if the directory cannot be used, or already contains a store.
@@ -373,8 +376,8 @@ export class Tango implements AsyncDisposable {
    * Moves the log and all of its contents to an etcd cluster. Only the thread that opened the log can
    * migrate it. See docs/operations/etcd.md.
    *
-   * All threads can use the log during the migration. When it completes, this log is closed for all of
-   * them. If it fails, this log stays in use, except after `ERR_CLOSED`. If the process dies at any point,
+   * All threads can use the log during the migration. When it completes, this log is closed for all of them.
+   * If it fails with any error but `ERR_CLOSED`, this log remains open. If the process dies at any point,
    * exactly one of the two logs is authoritative.
    *
    * @returns A new instance that is connected to the log in etcd.
@@ -382,7 +385,7 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_UNSUPPORTED` in an attached thread, or if the log has no sequencer or is already in etcd.
    * @throws `ERR_TRIMMED` if `log.trim` or `log.trimPrefix` runs during the migration.
    * @throws `ERR_CLUSTER`, `ERR_TIMEOUT` or `ERR_DISK_FULL` if etcd is unreachable, too slow or full.
-   * @throws `ERR_CLOSED` if the log is closed, or has moved but could not be opened in etcd. To get a log
+   * @throws `ERR_CLOSED` if the log is closed, or has moved but could not be opened in etcd. To open a log
    *   that has moved, call {@link open} with `etcd`, and with `directory` if the log had one.
    */
   migrate(to: MigrateOptions): Promise<this> {
@@ -455,8 +458,8 @@ export class Tango implements AsyncDisposable {
    * Returns statistics about the log and this thread. They are read from shared memory, without waiting for
    * other threads. See docs/operations/metrics.md.
    *
-   * Reading `memory` or `states` from the result starts measuring the objects in the background. That read
-   * blocks for up to 100 ms. Measuring stops five minutes after the last such read.
+   * Reading `memory` or `states` from the result starts measuring the objects in the background. The first
+   * such read blocks for up to 100 ms, and measuring stops five minutes after the last.
    *
    * @example
    * ```js
@@ -557,13 +560,14 @@ export class Tango implements AsyncDisposable {
    * Closes this thread's connection to the log. If this thread opened the log, the log is closed for all
    * threads. It is safe to call `close()` more than once.
    *
-   * New operations fail with `ERR_CLOSED`, and operations in progress get up to 5 seconds to complete. The
-   * call also waits until changes made with `durability: 'later'` are on disk, however long that takes. The
-   * thread that opened the log waits for the changes of all threads. An attached thread waits for its own
-   * changes, unless the whole log is already closing.
+   * New operations fail with `ERR_CLOSED`, and operations in progress get up to 5 seconds to complete. After
+   * that they fail with `ERR_CLOSED`, although their changes may be in the log. The call also waits until
+   * changes made with `durability: 'later'` are on disk, however long that takes. The thread that opened the
+   * log waits for the changes of all threads. An attached thread waits for its own changes, unless the whole
+   * log is already closing.
    *
-   * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if those changes cannot be written. The log is still
-   *   closed.
+   * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if those changes cannot be written. The log is closed
+   *   regardless, and the changes may be lost.
    */
   close(): Promise<void> {
     if (this.#closed === undefined) {

@@ -15,6 +15,7 @@ export class Baton {
     this.#index = index;
   }
 
+  /** Sets the word to `turn`, and wakes the thread that waits for it. */
   pass(turn: number): void {
     // Publishes this thread's earlier writes. Pairs with the load in waitFor().
     Atomics.store(this.#words, this.#index, turn);
@@ -29,7 +30,7 @@ export class Baton {
       const woken = Atomics.wait(this.#words, this.#index, now, timeoutMs);
       assert(
         woken !== 'timed-out',
-        `the baton must be passed in time: turn=${turn}, timeoutMs=${timeoutMs}`,
+        `the other thread must pass the baton within the timeout: turn=${turn}, timeoutMs=${timeoutMs}`,
       );
     }
   }

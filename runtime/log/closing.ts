@@ -15,8 +15,9 @@ import type { LogAccess } from './log-access.ts';
 import type { MailboxLink } from './mailbox-link.ts';
 
 /**
- * For an attached thread: waits until its changes are durable. Resolves to an error if they may never be. If
- * the owner is closing the log, the owner's close() waits for them instead.
+ * Waits until the changes of an attached thread are durable, before the thread detaches. Does not reject: it
+ * resolves to the error for close() to throw if the changes may be lost, and otherwise to undefined. If the
+ * owner is closing the log, the owner's close() waits for the changes instead.
  */
 export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError | undefined> {
   const { client } = link;
@@ -42,8 +43,8 @@ export async function waitForWriteLock({ writeLock, threads }: LogMemory): Promi
 }
 
 /**
- * For the owner, after the journal has stopped. Makes the sequencer reject further appends, and throws if
- * acknowledged changes may be missing on disk.
+ * Makes the sequencer reject further appends, and throws if acknowledged changes may be missing on disk. The
+ * owner calls it as the last step of close(), AFTER the journal has stopped.
  */
 export function checkDurableEnd(client: LogAccess): void {
   const { sequencer, journalStats } = client.memory;

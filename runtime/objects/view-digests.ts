@@ -13,7 +13,7 @@ import type { ViewsLink } from './playback/thread-context.ts';
 import { type Position, type Procedure, TimeSlice } from './records/log.ts';
 import type { ObjectId } from './records/record.ts';
 
-/** Larger states are not compared, because encoding them would delay every thread. */
+/** States above this size are not compared, because encoding them would delay every thread. */
 const COMPARED_BYTES_MAX = 64 * 1024;
 /** How many marks are remembered. A checkpoint that completes does so soon after its mark. */
 const MARKS_MAX = 4;

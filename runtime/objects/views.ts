@@ -370,8 +370,8 @@ export class Views {
     // apply() sees the view as it is.
     if (this.playback.isApplying) return;
     this.openState.checkSampled();
-    // A read first completes this thread's pending changes, so it sees them even if they were not awaited. In
-    // a cluster it skips this and may miss them, because waiting for etcd would block the whole thread.
+    // A read first completes this thread's pending changes, so it sees them even if they were not awaited.
+    // With etcd it skips this and may miss them, because waiting for etcd would block the whole thread.
     const { client } = this;
     const { mayBePending } = this.#plain;
     if (mayBePending && !client.memory.capabilities.isRemote && !client.isMigrating)

@@ -32,8 +32,8 @@ export function allocateLogBuffers(sizes: LogSizes): LogBuffers {
 }
 
 /**
- * Returns the reduced reservation of a unit: SMALL_UNIT_BYTES, but at least enough for the log during a
- * checkpoint (1.5 times its nominal size), and at most four times that much.
+ * Returns the bytes of address space that a unit reserves on the second attempt: SMALL_UNIT_BYTES, clamped to
+ * between 1.5 and 6 times the log's nominal size. The log needs 1.5 times during a checkpoint.
  */
 function smallUnitBytes(sizes: LogSizes): number {
   const forLimit = 1.5 * nominalBytes(sizes);
@@ -49,8 +49,8 @@ function adviceFor(sizes: LogSizes): string {
   const wanted = `it needs ${Math.ceil((units + mailboxes) / MIB)} MiB`;
   if (mailboxes > units) {
     // Unlike the option, `sizes.actorThreads` includes the housekeeper's thread and the backend thread.
-    return `${wanted}, lower attachMax=${attachMax} or actorThreads=${hostingThreads(sizes)}`;
+    return `${wanted}; lower attachMax=${attachMax} or actorThreads=${hostingThreads(sizes)}`;
   }
   const each = `${storageUnits} storageUnits and ${spareUnits} spareUnits of that size`;
-  return `${wanted}, lower logBytes=${logBytes}, with ${each}`;
+  return `${wanted}; lower logBytes=${logBytes}, with ${each}`;
 }

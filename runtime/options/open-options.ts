@@ -58,19 +58,20 @@ export interface OpenOptions {
   /**
    * The number of threads that host the sequencer and the storage units, from 1 to 64. The log has one more
    * thread for housekeeping, and another for the disk or etcd.
-   * @default 1 on up to four cores, otherwise a quarter of the cores.
+   * @default One per four cores, rounded down, and at least 1.
    */
   readonly actorThreads?: number | undefined;
   /**
-   * The maximum size of the log for each chain of storage units: from 64 KiB to 2 GiB, or `Infinity`. See
-   * docs/operations/memory.md.
+   * The maximum size of the log in bytes, including its history, for each chain of storage units: from 64 KiB
+   * to 2 GiB, or `Infinity`. See docs/operations/memory.md.
    *
-   * The data of all objects may use 45 % of the limit. Beyond that, a change that adds data fails with
-   * `ERR_LOG_FULL`. The limit does not apply to deletions.
+   * The data of all objects may use 45 % of this size. Beyond that, a change that adds data fails with
+   * `ERR_LOG_FULL`, while deletions still succeed.
    *
-   * An existing store remembers a larger limit, and `Infinity` removes its limit. A smaller limit applies
-   * only until the log is closed, and is rejected if the store is far larger. In etcd, a larger value
-   * raises the limit of the existing log.
+   * A store records this option. If you reopen it with a value above the recorded one, including `Infinity`,
+   * the new value is recorded. A lower value applies only until the log is closed, and is rejected if the
+   * store's contents do not fit. A log in etcd also records a higher value, but rejects a value below its
+   * recorded limit.
    * @default No limit: a store grows until the disk is full, and a log in memory or in etcd grows to 2 GiB.
    */
   readonly logBytes?: number | undefined;
@@ -78,15 +79,15 @@ export interface OpenOptions {
    * How many bytes of past changes the log retains for snapshots, feeds and `log.read`: 0 or more, or
    * `Infinity`. It cannot be combined with `compaction: false`.
    *
-   * If it is set, the log also retains whatever open feeds and snapshots need. History is trimmed
-   * regardless when the log reaches its limit or the disk fills up. A store does not remember this option,
-   * so pass it on every open.
-   * @default 112 MiB, or 7/16 of `logBytes` if that is set.
+   * If it is set, the log also retains whatever open feeds and snapshots need. History is trimmed regardless
+   * when the log nears its maximum size or the disk fills up. A store does not remember this option, so pass
+   * it on every open.
+   * @default For each chain of storage units, 112 MiB, or 7/16 of `logBytes` if that is set.
    */
   readonly historyBytes?: number | undefined;
   /**
-   * The largest payload that `log.append` accepts, from 1 byte to 64 MiB. `logBytes` must have space for
-   * two such entries and their headers. For an existing store, it can only be raised, and is remembered.
+   * The largest payload that `log.append` accepts, from 1 byte to 64 MiB. `logBytes` must have space for two
+   * such entries and their headers. A store records this option: you can raise it later, but not lower it.
    * @default `65536`
    */
   readonly entryBytesMax?: number | undefined;
@@ -97,15 +98,15 @@ export interface OpenOptions {
    */
   readonly attachMax?: number | undefined;
   /**
-   * How long a reader waits for an unfinished entry before it fills the position, from 1 to 3,600,000
-   * milliseconds.
+   * How long a reader waits for an entry that is still being written, from 1 to 3,600,000 milliseconds. The
+   * reader then fills the position, as {@link SharedLog.fill} does.
    * @default `100`
    */
   readonly holeFillMs?: number | undefined;
   /**
-   * How long a thread's event loop may be blocked before the thread loses its locks and ephemeral nodes,
-   * from 100 to 3,600,000 milliseconds. If the thread closes the log or dies, they are released
-   * immediately. With `etcd` it is at least 1000, and also applies to a process that has died or lost its
+   * How long a thread's event loop may be blocked before the thread loses its locks and ephemeral nodes, from
+   * 100 to 3,600,000 milliseconds. If the thread closes the log or dies, they are released immediately. With
+   * `etcd`, the timeout must be at least 1000, and also applies to a process that has died or lost its
    * connection. See docs/guides/sessions.md.
    * @default `10000`
    */
@@ -121,16 +122,18 @@ export interface OpenOptions {
    * {@link Tango.checkpoint} and {@link Tango.forget} yourself. Automatic trims also remove entries from
    * `log.append`, but a log without objects is never trimmed automatically.
    *
-   * `trigger` sets the default of `historyBytes` as a fraction of `logBytes`, or of 256 MiB if there is no
-   * limit. It must be above 0 and below 1, and is then clamped to the range from 1/4 to 7/16.
+   * Despite its name, `trigger` does not determine when checkpoints are written. It only sets the default of
+   * `historyBytes`, as a fraction of `logBytes` (or of 256 MiB without `logBytes`). It must be above 0 and
+   * below 1, and is clamped to the range from 1/4 to 7/16.
    * @default `true`
    */
   readonly compaction?: boolean | { readonly trigger?: number | undefined } | undefined;
   /**
-   * Stores the log on disk in this directory, so that it survives a crash of the process or the machine.
-   * The directory is created if necessary, and an existing store is opened. Size options that you omit,
-   * except `historyBytes`, are taken from the store. While the store is open, another `open()` of it fails
-   * with `ERR_LOCKED`, even in the same process, unless both set `processes`. See docs/operations/durability.md.
+   * Stores the log on disk in this directory, so that it survives a crash of the process or the machine. The
+   * directory is created if necessary, and an existing store is opened. Size options that you omit, except
+   * `historyBytes`, are taken from the store. While the store is open, another `open()` of it fails with
+   * `ERR_LOCKED`, even in the same process, unless both calls set `processes`. See
+   * docs/operations/durability.md.
    * @default None: the log is in memory only.
    */
   readonly directory?: string | undefined;
@@ -173,7 +176,7 @@ export interface LogOptions extends LogSizes {
   readonly sessionTimeoutMs: number;
   readonly link: LinkKind;
   readonly sequencer: boolean;
-  /** The value of `compaction.trigger`, or 0 if compaction is off. */
+  /** `compaction.trigger` (the default history size as a share of the log), or 0 if compaction is off. */
   readonly compactAt: number;
   readonly directory: string | undefined;
   readonly durability: Durability;
@@ -271,14 +274,15 @@ export function directoryOf(options: OpenOptions): string | undefined {
   const { directory, etcd, sequencer } = options;
   if (directory !== undefined) checkDirectory(directory);
   if (sequencer !== false || (directory === undefined && etcd === undefined)) return directory;
-  throw new TangoError('ERR_UNSUPPORTED', 'a log that outlives its process needs its sequencer');
+  const text = '`sequencer: false` cannot be combined with `directory` or `etcd`';
+  throw new TangoError('ERR_UNSUPPORTED', text);
 }
 
-/** Validates and returns the `processes` option alone. Like `directory`, it selects the backend. */
+/** Validates and returns the `processes` option, which is needed first because it selects the backend. */
 export function processesOf({ processes = false, directory }: OpenOptions): boolean {
   if (typeof processes !== 'boolean') throw invalid('processes', processes, 'a boolean');
   if (processes && directory === undefined)
-    throw invalid('processes', processes, 'used with `directory`');
+    throw invalid('processes', processes, 'omitted unless `directory` is set');
   return processes;
 }
 
@@ -293,7 +297,7 @@ function durabilityOf(given: unknown, directory: string | undefined): Durability
   const durability = checkDurability(given);
   if (durability === undefined) return 'commit';
   if (directory !== undefined) return durability;
-  throw invalid('durability', durability, 'used with `directory`');
+  throw invalid('durability', durability, 'omitted unless `directory` is set');
 }
 
 /** Validates a `link` option. Returns 'direct' if it is undefined. */
@@ -312,7 +316,7 @@ function checkBytes(name: string, bytes: number, min: number, max: number): numb
 function checkHistory(bytes: number | undefined, compactAt: number): number | undefined {
   if (bytes === undefined) return undefined;
   if (compactAt > 0) return checkBytes('historyBytes', bytes, 0, Number.MAX_SAFE_INTEGER);
-  throw invalid('historyBytes', bytes, 'absent with `compaction: false`, which keeps all history');
+  throw invalid('historyBytes', bytes, 'omitted if `compaction` is false');
 }
 
 /** Validates the `compaction` option. Returns its `trigger`, or 0 if compaction is off. */

@@ -14,7 +14,7 @@ import { isRelocation, RecordKind, streamOf } from '../objects/records/record.ts
 /** The most positions that countChanges() reads. */
 const SAMPLES_MAX = 256;
 
-/** Returns each object's section, which is the part of the newest checkpoint that holds its state. */
+/** Returns each object's section in the newest checkpoint, which gives the size and location of its state. */
 export function* lastSections({ client, playback }: HistoryContext): Procedure<Sections> {
   for (let before: Position = -1; ; ) {
     const newest = yield* newestCheckpoint(client, playback.loader);

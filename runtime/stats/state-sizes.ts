@@ -50,7 +50,7 @@ export class StateSizes {
     return this.#sizes ?? { used: this.#views.client.memory.views.stateBytes(), bytes: new Map() };
   }
 
-  /** Returns the sizes, and keeps measuring in the background. Blocks only if it starts the polling. */
+  /** Returns the sizes, and keeps measuring in the background. Blocks only if polling was not running. */
   readSync(): Sizes {
     // Inside a transaction or apply(), the views do not correspond to a log position, and cannot be
     // measured.

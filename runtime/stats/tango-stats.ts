@@ -46,8 +46,8 @@ export interface TangoStats {
   /**
    * The encoded size of all objects in bytes, which is not their size on the heap. `used` is their size at
    * the latest measurement, without history. `limit` is the approximate size at which changes that add data
-   * begin to fail with `ERR_LOG_FULL` or `ERR_DISK_FULL`. Reading this field starts measuring the objects in
-   * the background, and the read that starts it blocks for up to 100 ms.
+   * begin to fail with `ERR_LOG_FULL` or `ERR_DISK_FULL`. The first read of this field blocks for up to 100
+   * ms, and starts measuring the objects in the background.
    */
   readonly memory: { readonly used: number; readonly limit: number };
   /** The same values as {@link memory}, under the names `bytes` and `bytesMax`. */
@@ -77,10 +77,10 @@ export interface TangoStats {
   readonly processes?: readonly ProcessStats[] | undefined;
 }
 
-/** How much of the log the states of all objects take up. */
+/** The encoded size of all objects: `tango.stats().states`. */
 export interface StatesStats {
   readonly bytes: number;
-  /** The size beyond which changes may fail with ERR_LOG_FULL. */
+  /** The approximate size at which changes that add data begin to fail. */
   readonly bytesMax: number;
 }
 
@@ -100,7 +100,7 @@ export interface DiskStats {
   readonly behind: number;
   /** The number of batches that have been written and synced since the log was opened. */
   readonly syncs: number;
-  /** The total size of those batches in bytes. */
+  /** The bytes that have been written and synced since the log was opened. */
   readonly bytes: number;
   /** The longest time that writing and syncing one batch has taken, in milliseconds. */
   readonly slowestSyncMs: number;

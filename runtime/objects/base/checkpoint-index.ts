@@ -1,6 +1,6 @@
 /**
  * The index stored in a checkpoint record (protocol.md#checkpoint). It lists the range that the checkpoint
- * covers, the location of each object's state, and the facts about earlier entries that are needed to
+ * covers, the location of each object's state, and the verdicts of earlier commits, which are needed to
  * decide later commits.
  *
  *                 limit             covered = mark + 1                     record

@@ -5,7 +5,7 @@ import { countOf } from '../values/count-of.ts';
 
 /** What a checkpoint record stores about the entries in [limit, covered), which stay in the log. */
 export interface CheckpointSummary {
-  /** The `limit` that earlier checkpoints had set for position `covered`. */
+  /** The highest `limit` of the checkpoint records below `covered`. */
   readonly limitBefore: Position;
   /**
    * The lowest position allowed as a transaction's snapshot. A commit that comes after this checkpoint record

@@ -6,8 +6,8 @@ import { type NewObject, newObject, type ObjectType } from './object-type.ts';
 import { running } from './running.ts';
 
 /**
- * Creates an object in its initial state. Its changes fail with ERR_UNSUPPORTED. Throws
- * like newObject() if the constructor fails.
+ * Creates an object in its initial state. Its changes fail with ERR_UNSUPPORTED. Throws like newObject() if
+ * the constructor fails.
  * @param updateAt Reads the update at a log reference. By default, every location counts as trimmed.
  */
 export function detachedObject<O>(
@@ -18,7 +18,7 @@ export function detachedObject<O>(
   updateAt: (at: LogReference) => Update | undefined = () => undefined,
 ): NewObject<O> {
   const throwReadOnly = (): never => {
-    const text = `this view is read-only: object=${name}`;
+    const text = `cannot change a read-only copy of an object: object=${name}`;
     throw new TangoError('ERR_UNSUPPORTED', text, { object: name });
   };
   const isInBody = (): boolean => running.length > 0;

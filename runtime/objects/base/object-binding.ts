@@ -68,7 +68,7 @@ export interface ObjectBinding {
    *   and errors must be thrown into it synchronously.
    */
   isInBody(): boolean;
-  /** @internal Plays the log if another thread has dropped an object. Changes do this automatically. */
+  /** @internal Plays the log if another thread has dropped an object. change() and changeSync() do so too. */
   learnDrops(): void;
   /**
    * @internal Appends an update. Resolves to its outcome, or to undefined if `asksResult` is false.
@@ -105,11 +105,13 @@ export interface ObjectBinding {
   turn(): Promise<void>;
   /** @internal Settles as `result` does, but yields to the event loop first if the time slice is over. */
   inTurns<T>(result: Promise<T>): Promise<T>;
-  /** @internal Same as Tango.sync. Undefined outside a cluster, where every read is up to date. */
+  /**
+   * @internal Same as Tango.sync. Undefined unless the log is in etcd: other logs need no sync before a read.
+   */
   readonly syncCluster: (() => Promise<unknown>) | undefined;
   /**
-   * @internal Sends this thread's pending changes without waiting for the event loop. Outside a cluster it
-   * blocks, as a read does, until other threads can see them. Does nothing in a transaction.
+   * @internal Sends this thread's pending changes without waiting for the event loop. Unless the log is in
+   *   etcd, it blocks, as a read does, until other threads can see them. Does nothing in a transaction.
    */
   sendNow(): void;
 }
@@ -119,5 +121,6 @@ export interface ObjectBinding {
  * @param what The start of the message, such as 'a lock is acquired'.
  */
 export function inTransactionError(what: string): TangoError {
-  return new TangoError('ERR_UNSUPPORTED', `${what} before a transaction, not inside it`);
+  const text = `${what} inside a transaction, which is not allowed; make the call before or after it`;
+  return new TangoError('ERR_UNSUPPORTED', text);
 }

@@ -50,8 +50,8 @@ export interface FrozenState {
    */
   readonly references?: Iterable<LogReference | undefined>;
   /**
-   * Releases the copy. Called once, when the copy is no longer needed. The returned iterable is run to its
-   * end, and the thread may do other work between its steps.
+   * Releases the copy. Called once, when the copy is no longer needed. The runtime iterates over the result
+   * to its end, and the thread may do other work between its steps.
    */
   thaw?(): Iterable<void>;
 }

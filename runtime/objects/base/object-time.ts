@@ -9,7 +9,7 @@ export interface Sweepable {
   readonly id: ObjectId;
   /** The instance, which distinguishes the thread's open view from another view with the same id. */
   readonly object: unknown;
-  /** Returns false if the object needs no more sweeps. It must then call watch() again to get any. */
+  /** Returns false if the object needs no more sweeps. To be swept again, it must call watch(). */
   keepsWatch(): boolean;
   /** Deletes one batch of expired entries. Resolves to true if it should be called again immediately. */
   sweep(): Promise<boolean>;

@@ -74,7 +74,7 @@ export function storesReferences(type: ObjectType<unknown>): boolean {
 export function checkObject(type: unknown, name: unknown): void {
   if (!isObjectType(type)) {
     const expected = isOfOtherCopy(type)
-      ? 'of the same copy of tangolog: two are loaded, see `npm ls tangolog`'
+      ? 'derived from this copy of tangolog (two copies are loaded; see `npm ls tangolog`)'
       : `a class that extends TangoObject and defines ${missingMethods(type).join(', ')}`;
     throw invalid('type', type, expected);
   }
@@ -147,7 +147,7 @@ export function newObject<O>(
 
 /**
  * Compares options by their own enumerable properties, recursively, and Maps, Sets, Dates and RegExps by
- * their contents. Two rules allow code that opens an object twice to create its options anew each time:
+ * their contents. Two rules let code that opens an object twice pass a newly built options object each time:
  *
  * - Functions are compared by source text.
  * - Within an option that has methods, such as a codec, the contents of Maps, Sets and Dates are ignored.
@@ -201,6 +201,6 @@ function hasMethods(value: object): boolean {
 /** Throws ERR_TYPE_MISMATCH if the requested type name differs from the stored one. */
 export function checkType(name: string, requested: string, type: string): void {
   if (requested === type) return;
-  const text = `the object is of another type: name=${name}, type=${type}`;
+  const text = `the object already exists with another type: name=${name}, type=${type}`;
   throw new TangoError('ERR_TYPE_MISMATCH', text, { object: name });
 }

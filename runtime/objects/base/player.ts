@@ -41,10 +41,12 @@ export interface Player {
    * do not call it in apply() or in a transaction.
    */
   growthOf?(update: Update, earlier?: EarlierRemovals): number | undefined;
-  /** Returns the number of elements in O(1), without catching up. Undefined if this is not a collection. */
+  /**
+   * Returns the number of elements in O(1), without catching up, or undefined if this is not a collection.
+   */
   count?(): number | undefined;
   /** The earliest expiry deadline in the view; Infinity if there is none. */
   nextDeadline?(): number;
-  /** Up to `count` updates, each of which expires one entry whose deadline is at most `now`. */
+  /** Returns up to `count` updates, each of which expires one entry whose deadline is at most `now`. */
   dueUpdates?(now: number, count: number): Update[];
 }

@@ -40,7 +40,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   #failure: TangoError | undefined;
   #isApplying = false;
   readonly #framesOf = (operation: unknown): number => this.framesOf(operation as Operation);
-  /** @internal True if operations are arrays that the object creates and never mutates, so need no copy. */
+  /** @internal True if operations need no copy: the object creates these arrays and never mutates them. */
   protected ownsOperations = false;
   /** True until the first change or restore. */
   #isFresh = true;
@@ -178,7 +178,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /**
-   * Starts to rebuild the state, and returns the object that receives the slices from {@link freeze}.
+   * Starts to rebuild the state, and returns the {@link Restoring} that receives the slices from {@link
+   * freeze}.
    *
    * @default The value from {@link checkpoint} is passed to {@link restore}.
    */
@@ -369,7 +370,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       const operation = (this.ownsOperations && update.operation) || operationOf(update);
       const result = this.apply(operation as Operation, at);
       if (typeof result === 'object' && types.isPromise(result))
-        throw new TypeError('apply() has returned a promise');
+        throw new TypeError('apply() must not return a promise');
       return result;
     } catch (cause) {
       if (isSpeculative) throw cause;
@@ -381,8 +382,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
   };
 
   /**
-   * Returns false only if the decoded operation has no effect: the caller's operation may contain objects
-   * that encoding changes. A failed view cannot decide, so it always returns true.
+   * Returns whether the update would change the view. A negative answer for the caller's `operation` is
+   * confirmed with the decoded operation, because encoding can change values. A failed view always returns
+   * true.
    */
   readonly #hasEffect = (update: Update, operation: unknown): boolean => {
     if (this.#failure !== undefined || this.hasEffect === undefined) return true;
@@ -405,8 +407,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /**
-   * Saves the initial state, BEFORE the first change or restore. A checkpoint may list only changes, which
-   * are replayed on it.
+   * Saves the initial state, BEFORE the first change or restore. A checkpoint may hold only a list of
+   * changes, which are then replayed on this state.
    */
   #saveInitialState(): void {
     if (!this.#isFresh) return;
@@ -414,7 +416,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     try {
       this.#initialState = this.#state();
     } catch {
-      // The next read of the object reports the failure.
+      // Only a later restore needs the initial state, and #restoreAll() then fails the view.
     }
   }
 
@@ -441,7 +443,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return { pieces, thaw: () => frozen.thaw?.() ?? [] };
   }
 
-  /** Captures the references. Returns undefined if there are none or on an error, which encoding reports. */
+  /**
+   * Captures the references. Returns undefined if the class has none, or if freeze() or references() throws.
+   */
   #frozenReferences(): FrozenReferences | undefined {
     if (this.references === undefined) return undefined;
     try {

@@ -17,7 +17,7 @@ export abstract class SlicedObject<Operation> extends ReplicatedObject<Operation
     // Checkpoints use freeze() and restoring(), so state that is added by overriding checkpoint() or
     // restore() would be lost.
     const text =
-      'a class that adds to the state of this one must override freeze() and restoring()';
+      'a subclass of this type must override freeze() and restoring(), not checkpoint() or restore()';
     throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name });
   }
 

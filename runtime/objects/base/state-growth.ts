@@ -17,7 +17,7 @@ export const ALWAYS_ALLOWED = -1;
 /** The growth of a bulk removal whose size is too expensive to compute. */
 export const FREES_UNKNOWN = Number.NEGATIVE_INFINITY;
 
-/** Stands in for a position in estimates, because a change has none yet. It is encoded in five bytes. */
+/** The position assumed for a change that has not been appended yet. It is encoded in five bytes. */
 export const TYPICAL_POSITION = 2 ** 20;
 
 /** The bytes of an update record with one key, excluding the key and the operation. */

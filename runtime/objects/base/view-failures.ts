@@ -9,7 +9,7 @@ export function applyFailedError(object: string, position: Position, cause: unkn
     const text = `${cause.message}, object=${object}, position=${position}`;
     return new UnknownFormatError(text, details);
   }
-  const text = `apply() of ${object} has failed: position=${position}`;
+  const text = `apply() of ${object} failed: position=${position}`;
   return new TangoError('ERR_CORRUPT', text, details);
 }
 
@@ -17,5 +17,5 @@ export function restoreFailedError(object: string, cause: unknown): TangoError {
   if (cause instanceof UnknownFormatError) {
     return new UnknownFormatError(`${cause.message}, object=${object}`, { object, cause });
   }
-  return new TangoError('ERR_CORRUPT', `restore() of ${object} has failed`, { object, cause });
+  return new TangoError('ERR_CORRUPT', `restore() of ${object} failed`, { object, cause });
 }

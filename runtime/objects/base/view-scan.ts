@@ -23,7 +23,7 @@ export class ViewScan {
 
   /**
    * @internal Use `Playback.startViewScan`.
-   * @param unfinished A set that contains this instance at least while it has unvisited views.
+   * @param unfinished The scans that playback notifies of changes. This scan adds and removes itself.
    * @param tryVisit Runs its argument if the views are not being changed, and returns whether it did.
    * @param visit The visitor, called once for each view.
    */

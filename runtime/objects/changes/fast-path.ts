@@ -21,7 +21,7 @@ import { encodeBatch } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { ChangeBatch } from './change-queue.ts';
 
-/** Larger entries use the slow path, whose overhead is small compared with copying them. */
+/** Entries above this size use the slow path, whose overhead is small compared with copying them. */
 const BYTES_MAX = 64 * 1024;
 /** Compares unequal to every notice count. */
 const INVALID = Number.NaN;

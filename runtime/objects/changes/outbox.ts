@@ -324,7 +324,7 @@ export class Outbox {
     try {
       const payload = encodeBatch(writer, number, entry.records, batch.isLarge ? 0 : batch.bytes);
       const request = { payload, streams: batch.streams, urgent: false, kind: EntryKind.OBJECTS };
-      // A shared store may make the append wait for long. Check the session again when its turn has come.
+      // With several processes, the append may wait a long time. Check the session again just before it runs.
       if (client.sharedStore)
         client.sharedStore.append(request, appended, () => this.#checkSession(batch));
       else client.append(payload, batch.streams, false, appended, EntryKind.OBJECTS);
@@ -373,7 +373,7 @@ export class Outbox {
   }
 }
 
-/** Runs `steps` to their end, resuming them each time that what they wait for is settled. */
+/** Runs `steps` to their end, resuming them whenever the Deferred that they have yielded settles. */
 function runSteps(steps: CallSteps<void>, ended = () => {}): void {
   const { done, value } = steps.next();
   if (done) ended();

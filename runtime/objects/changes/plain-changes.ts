@@ -46,7 +46,7 @@ export interface PlainChange {
   readonly durableResults: DurableResults | undefined;
 }
 
-/** A larger change does not share its promise with other changes. */
+/** A change of more than this many bytes does not share its promise with other changes. */
 const SHARED_BYTES_MAX = 4096;
 const IGNORED: ChangeCompletion = { done: () => {}, failed: () => {} };
 

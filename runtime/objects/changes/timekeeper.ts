@@ -1,6 +1,6 @@
 /**
- * Provides the time to the objects of a thread, and runs one timer that sweeps them: it deletes their expired
- * entries. The timer polls instead of sleeping until the next deadline, because the clock may jump and other
+ * Provides the time to the objects of a thread, and runs one timer that deletes their expired entries (a
+ * sweep). The timer polls instead of sleeping until the next deadline, because the clock may jump and other
  * threads may set earlier deadlines.
  */
 

@@ -95,7 +95,7 @@ export function checkMayAttempt(
   if (attempts <= retries) return;
   const text =
     trimmed === 0
-      ? `other transactions committed first each time: attempts=${attempts}`
+      ? `the transaction conflicted with other changes on every attempt: attempts=${attempts}`
       : `values were trimmed while the transaction read them: attempts=${attempts}, trimmed=${trimmed}`;
   throw new TangoError('ERR_CONFLICT', text);
 }
@@ -130,7 +130,7 @@ export interface AsyncBodyRefused {
 }
 
 /**
- * The type of a transaction function that returns a promise. Excludes `any` and functions that only throw.
+ * The type of a transaction function that returns a promise. It is `never` if T is `any` or `never`.
  */
 export type AsyncBody<T> = 0 extends 1 & T
   ? never

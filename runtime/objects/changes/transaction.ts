@@ -21,7 +21,7 @@ import {
 } from '../records/record.ts';
 import type { ObjectKey } from '../values/object-key.ts';
 
-/** `#firstEffect` while no change has an effect. Unlike Infinity, V8 stores it without an allocation. */
+/** The value of `#firstEffect` if no change has an effect. Infinity would cost an allocation in V8. */
 const NO_EFFECT = 2 ** 30 - 1;
 /** `#firstChangeIndexes` while only one object has been changed. It is shared to save an allocation. */
 const FIRST_ONLY = [0];
@@ -79,16 +79,16 @@ export class Transaction {
     this.#isStale = isStale;
   }
 
-  /** Whether a nested transaction is in progress. */
-  /** The reads and the changes so far, including changes that have no effect. */
   get reads(): readonly Read[] {
     return this.#reads;
   }
 
+  /** The changes so far, including changes that have no effect. */
   get changes(): readonly Update[] {
     return this.#changes;
   }
 
+  /** Whether a nested transaction is in progress. */
   get isInPart(): boolean {
     return this.#savepoints.length > 0;
   }
@@ -198,7 +198,7 @@ export class Transaction {
   #add(player: SpeculativePlayer, update: Update, hasEffect: boolean): void {
     const bytes = this.#bytes + 1 + update.end - update.head;
     if (bytes > this.#bytesMax) {
-      const text = `a transaction may change at most ${this.#bytesMax} bytes: divide it into several`;
+      const text = `a transaction may change at most ${this.#bytesMax} bytes; split it into several`;
       throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
     }
     const first = this.#changes.length;

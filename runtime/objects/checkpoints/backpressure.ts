@@ -11,7 +11,7 @@ import type { CheckpointContext } from './state-encoder.ts';
  * While a checkpoint is in progress or a hold prevents trimming, the log may exceed its limit by this factor.
  */
 export const OVERSHOOT = 1.5;
-/** Changes wait once the log uses this share of the positions that its memory has slots for. */
+/** Changes wait once the log occupies this share of the slots in its storage units. */
 const POSITIONS_SHARE_MAX = 7 / 8;
 const POLL_MS = 1;
 /** How long a change waits for another thread to release a hold, or for memory to be reclaimed. */
@@ -96,7 +96,7 @@ export class Backpressure {
       return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
     }
     const remedy = this.#compaction.isOn
-      ? 'end the transaction or backup that holds it'
+      ? 'end any long-running transaction or backup'
       : 'call checkpoint() and forget()';
     const text = `the log has reached its limit, ${space.describeLimit()}, and cannot be trimmed: ${sizes}`;
     return new TangoError('ERR_LOG_FULL', `${text}; ${remedy}, or ${space.adviceOnLimit()}`);

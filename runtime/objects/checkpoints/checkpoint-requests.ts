@@ -16,7 +16,9 @@ import { type LogClient, type Position, type Procedure, pause } from '../records
 
 /** Playing fewer entries than this is faster than writing a checkpoint. */
 const ENTRIES_MIN = 8192;
-/** How many entries a new thread plays per millisecond. It waits no longer than playing would take. */
+/**
+ * The assumed playback speed in entries per millisecond. A thread waits no longer than playing would take.
+ */
 const PLAYED_PER_MS = 500;
 /** How long a busy thread and an idle thread need to respond. An idle thread polls only every 100 ms. */
 const [BUSY_MS, IDLE_MS] = [3, 120];

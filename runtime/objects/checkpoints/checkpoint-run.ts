@@ -30,7 +30,7 @@ import { Relocation } from './relocation.ts';
 import type { CheckpointContext, StateEncoder } from './state-encoder.ts';
 import type { StateOffers } from './state-offers.ts';
 
-/** The most attempts to collect the states. One fails if an object is created just before its mark. */
+/** The most attempts to collect the states. An attempt fails if an object is created just before the mark. */
 const ATTEMPTS_MAX = 10;
 
 /** The components of the Checkpointer that outlive a run. */
@@ -125,7 +125,8 @@ export class CheckpointRun {
       const collected = yield* this.#tryCollect(attempt === 0 && mayRelocate);
       if (this.#isComplete(collected)) return collected;
     }
-    throw new TangoError('ERR_TIMEOUT', 'objects were created faster than a checkpoint is taken');
+    const text = 'cannot write a checkpoint, because objects were created during every attempt';
+    throw new TangoError('ERR_TIMEOUT', text);
   }
 
   *#tryCollect(relocates: boolean): Procedure<Collected> {

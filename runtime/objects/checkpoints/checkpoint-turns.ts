@@ -57,7 +57,7 @@ export class CheckpointTurns {
   *sendHeartbeats(isOver: () => boolean): Procedure<void> {
     const { context, memory, times } = this.#client;
     if (memory.processes === undefined) return;
-    // Register the thread, so that its process announces if it exits. That ends its turn.
+    // Register the thread, so that its process notifies the others when it exits, which ends its turn.
     memory.views.raiseUsers(this.#client.incarnation);
     for (let sentMs = context.now(); !isOver(); yield* pause(POLL_MS)) {
       if (context.now() - sentMs < times.sessionTimeoutMs / HEARTBEATS_PER_SESSION) continue;

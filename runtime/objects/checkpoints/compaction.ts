@@ -5,10 +5,10 @@
  *   checkpoint   when it would replace at least twice its own size, and at least 4 MiB (less in a small log)
  *   trim         up to the newest checkpoint that has `historyBytes` of changes after it (history-trimmer.ts)
  *
- * Both happen earlier if the log nears its limit or the disk fills up, and history is sacrificed first.
- * Checkpoints are exempt from the limit, and changes must leave space for the next one. Changes wait only if
- * they have outrun the checkpoints, or if a hold prevents trimming (backpressure.ts). log-garbage.ts defines
- * the terms cost and garbage.
+ * Both happen earlier if the log nears its limit or the disk fills up, in which case less than `historyBytes`
+ * is retained. Checkpoints are exempt from the limit, and changes must leave space for the next one. Changes
+ * wait only if they have outrun the checkpoints, or if a hold prevents trimming (backpressure.ts).
+ * log-garbage.ts defines the terms cost and garbage.
  */
 
 import { nominalBytes } from '../../../actors/log-memory.ts';
@@ -185,7 +185,8 @@ export class Compaction {
   }
 
   /**
-   * Implements `tango.checkpoint`. Throws ERR_LOG_FULL if compaction is off and the log far over its limit.
+   * Implements `tango.checkpoint`. Throws ERR_LOG_FULL if compaction is off and the log exceeds OVERSHOOT
+   * times its limit.
    */
   *checkpoint(): Procedure<Position> {
     const { checkpointer, client } = this.#context;

@@ -1,13 +1,13 @@
 /**
- * Enforces the limit on the data of all objects, which is a share of `logBytes` or of the disk's capacity.
- * The limit is a policy, so an estimate is sufficient. This limit never rejects a change that frees data,
- * although a full disk can. It does not apply if compaction is disabled.
+ * Enforces the quota: the limit on the data of all objects, which is a share of `logBytes` or of the disk's
+ * capacity. It leaves a margin, so an estimate of the data is sufficient. The quota never rejects a change
+ * that frees data, although a full disk can. It does not apply if compaction is disabled.
  *
- * Each checkpoint measures the data, except one that another thread has requested. Far from the limit, every
- * byte appended since then counts as growth, and changes are not examined. Near the limit, each change is
- * tracked: its object estimates its growth (growth.ts). The data is measured again only if too many untracked
- * bytes were appended, after a bulk removal such as clear(), or before a rejection if the estimate may be too
- * high.
+ * Each checkpoint measures the data, except one that another thread has requested. Well below the quota,
+ * every byte appended since then counts as growth, and changes are not examined. Near the quota, each change
+ * is tracked: its object estimates its growth (growth.ts). The data is measured again only if too many
+ * untracked bytes were appended, after a bulk removal such as clear(), or before a rejection if the estimate
+ * may be too high.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
@@ -29,7 +29,7 @@ const NEAR_SHARE = 0.8;
 const TOLERANCE = 1 / 64;
 /** After changes that amount to this share of dataBytesMax(), a rejection requires a new measurement. */
 const STALE_SHARE = 1 / 8;
-/** Measurements that could be put off use at most this share of the thread's time. */
+/** Optional measurements use at most this share of the thread's time. */
 const MEASURING_SHARE = 1 / 10;
 const RETRY_MS = 10;
 /**
@@ -70,7 +70,7 @@ export class DataQuota {
     this.#context = context;
   }
 
-  /** Whether the log is so near a limit that changes of `bytes` have to pass rejectionsOf(). */
+  /** Whether the quota or the log's capacity is so near that changes of `bytes` must pass rejectionsOf(). */
   isNear(bytes: number): boolean {
     const { client, compaction } = this.#context;
     if (compaction.backpressure.lacksSpace(bytes)) return true;
@@ -203,7 +203,7 @@ export class DataQuota {
     const { space } = this.#context.client;
     const sizes = `${describeSizes(needed, used, max)}, which is ${100 * DATA_SHARE} % of`;
     if (space.isBoundByDisk()) {
-      const text = `the disk is too full for more data: ${sizes} the space that the store can get`;
+      const text = `the disk is too full for more data: ${sizes} the space available to the store`;
       return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
     }
     const text = `the objects have reached their limit: ${sizes} ${space.describeLimit()}`;
@@ -225,7 +225,7 @@ export class DataQuota {
     const percent = Math.round((100 * used) / max);
     const text = `objects take up ${percent} % of their limit: bytes=${Math.floor(used)}, bytesMax=${max}`;
     const remedy = space.isBoundByDisk() ? 'free disk space' : space.adviceOnLimit();
-    const detail = `Changes that add data will be rejected: delete something, or ${remedy}.`;
+    const detail = `At 100 %, changes that add data are rejected: delete something, or ${remedy}.`;
     process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_NEARLY_FULL', detail });
   }
 }

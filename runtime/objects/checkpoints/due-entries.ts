@@ -11,7 +11,10 @@ const KEYS_PER_COMMIT = 128;
 /** A commit aborts if one of its keys changes meanwhile. A map is skipped after this many aborts in a row. */
 const ABORTS_MAX = 8;
 
-/** Expires what is due at `now`, and returns whether anything was. `playback` starts and ends at the tail. */
+/**
+ * Deletes the entries that have expired at `now`, and returns whether there were any. `playback` must be at
+ * the tail, and is left there.
+ */
 export function* expireDue(client: LogClient, playback: Playback, now: number): Procedure<boolean> {
   const appender = new RecordAppender(client);
   let wasDue = false;

@@ -1,4 +1,4 @@
-/** Estimates how much data changes would add, before they are appended. */
+/** Estimates the bytes that changes would add to the data, before the changes are appended. */
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { ALWAYS_ALLOWED, type EarlierRemovals, FREES_UNKNOWN } from '../base/state-growth.ts';
 import {
@@ -12,7 +12,7 @@ import {
 
 /**
  * If encoding the state after each change would exceed this many bytes in total, it is encoded only after the
- * last change, and the growth is divided equally.
+ * last change, and the growth is divided equally among the changes.
  */
 const ENCODED_BYTES_MAX = 16 * 1024 * 1024;
 

@@ -115,7 +115,7 @@ export class HistoryTrimmer {
     return replaced ?? 0;
   }
 
-  /** Returns the readable checkpoints. Damage must not stop trimming, which is what eventually removes it. */
+  /** Returns the readable checkpoints. Damaged ones are skipped, because only a trim can remove them. */
   *#table(): Procedure<CheckpointTable> {
     const { client, playback } = this.#context;
     for (;;) {

@@ -111,7 +111,9 @@ export class LogGarbage {
     return Math.min(this.#lastCheckpoint.cost * this.#remaining, this.costMax());
   }
 
-  /** Returns a likely upper bound for the next checkpoint: everything since the last one may be new data. */
+  /**
+   * Estimates an upper bound for the next checkpoint's size, counting all recent entries as new data.
+   */
   costMax(): number {
     const { memory, space } = this.#context.client;
     const { cost, dataBytes } = this.#lastCheckpoint;

@@ -51,7 +51,7 @@ export class RecordAppender {
     this.#client = client;
   }
 
-  /** The largest payload that wastes little of a chunk. */
+  /** The payload size at which ENTRIES_PER_CHUNK entries fill a chunk, but at most `entryBytesMax`. */
   get bytesMax(): number {
     const { map, memory } = this.#client;
     const { chunkBytes } = memory.unit(map.units()[0]).chunks;
@@ -127,7 +127,7 @@ export class RecordAppender {
   *record(record: BatchRecord, streams: readonly StreamId[]): Procedure<Position> {
     const { entryBytesMax } = this.#client.memory.sizes;
     const isSmall = recordBytes(record) + BATCH_HEADER_BYTES <= entryBytesMax;
-    // If parts are barely longer than their positions, the record that lists them would not be shorter.
+    // Splitting does not help if a part is barely larger than the 8 bytes needed to list its position.
     if (isSmall || this.bytesMax - PART_OVERHEAD_BYTES <= PART_BYTES_MIN) {
       return yield* this.append([record], streams);
     }

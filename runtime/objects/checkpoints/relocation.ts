@@ -33,7 +33,7 @@ type Step = Map<ObjectId, { readonly player: Player; readonly references: LogRef
 
 /** The references are divided into about this many steps, or more if the steps would be too large. */
 const STEPS = 16;
-/** A step is sorted without yielding. It is larger than this only if its references are close together. */
+/** A step is sorted without yielding. It exceeds this size only if one bucket has many references. */
 const STEP_REFERENCES_MAX = 8192;
 /** The references are first distributed over this many equal ranges of positions, then merged into steps. */
 const BUCKETS = 4096;
@@ -89,6 +89,7 @@ export class Relocation {
     return bytes;
   }
 
+  /** Appends the values at `references` again. Returns false if it has run out of space. */
   *#relocate(object: ObjectId, player: Player, references: LogReference[]): Procedure<boolean> {
     // Sort, so that references to the same entry are read together.
     references.sort((one, other) => one.position - other.position);

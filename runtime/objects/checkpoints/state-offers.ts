@@ -88,7 +88,7 @@ export class StateOffers {
     }
   }
 
-  /** Called when playback reaches another thread's mark. Freezes and offers the views that it requested. */
+  /** Called when playback reaches another thread's mark. Freezes and offers the requested views. */
   onMark(mark: Position, writer: number): void {
     const { views } = this.#context.client.memory;
     // A checkpoint that has already ended needs no states.
@@ -117,7 +117,7 @@ export class StateOffers {
   }
 
   *#offer(mark: Position): Procedure<void> {
-    // Leave the playback that reached the mark before doing any work.
+    // Yield first, so that the work does not run inside the playback pass that reached the mark.
     yield* pause(0);
     yield* this.#encoder.encode();
     const sections = yield* this.#appender.states(this.#encoder.states);

@@ -19,7 +19,9 @@ export class WriterWatch {
     this.#client = client;
   }
 
-  /** The live thread of this process that is writing a checkpoint, or 0 if there is none. */
+  /**
+   * The incarnation of the live thread of this process that is writing a checkpoint, or 0 if there is none.
+   */
   get incarnation(): number {
     const { memory, membership } = this.#client;
     const writer = memory.views.owner(AdvisoryLock.CHECKPOINT);

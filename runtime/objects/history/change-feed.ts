@@ -90,8 +90,8 @@ export interface ObjectChange<O = unknown> {
    * reports what `apply()` received, unless it defines {@link ObjectType.describe}.
    *
    * A change without effect, such as the deletion of an absent key, is normally not appended and so not
-   * reported. It can be reported if it shares an entry with other changes, or if it lost its effect because
-   * another thread's change came first.
+   * reported. It may still be reported if it shares an entry with other changes, or if it lost its effect
+   * because another thread's change came first.
    */
   readonly operation: O;
   /** The keys that the operation changes. An empty array means the whole object. */
@@ -334,7 +334,7 @@ class CommittedEntries {
       const from = Math.max(this.#position, since);
       const stream = streamOf(id);
       if (from >= trimmed || (yield* isUnchanged(this.#client, stream, from, trimmed))) continue;
-      const text = 'the log was trimmed beyond a change that the feed has not delivered';
+      const text = 'the log was trimmed, and the feed may have missed changes';
       const details = { position: this.#position, object: name };
       throw new TangoError('ERR_TRIMMED', `${text}: object=${name}`, details);
     }
@@ -366,7 +366,7 @@ class CommittedEntries {
 
 function checkNames(objects: unknown): void {
   const isNames = Array.isArray(objects) && objects.every((name) => typeof name === 'string');
-  if (!isNames) throw invalid('objects', objects, 'an array of names of objects');
+  if (!isNames) throw invalid('objects', objects, 'an array of object names');
 }
 
 function checkPlace(from: unknown): ChangePlace {

@@ -37,7 +37,7 @@ export type { HistoryContext };
 export interface ObjectsAt {
   readonly position: Position;
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O>;
-  /** Allows the log to be trimmed past the snapshot. Has an effect only if `historyBytes` is set. */
+  /** Releases the entries that the snapshot retains. It retains entries only if `historyBytes` is set. */
   close(): void;
   [Symbol.dispose](): void;
 }
@@ -169,8 +169,9 @@ export class Snapshot implements ObjectsAt {
 }
 
 /**
- * Returns true if pins apply to this process's copy of a cluster's log. The thread that trims the copy is
- * unaware of checkpoints, so a snapshot must pin the lowest position that it reads, not its own position.
+ * Returns true if several processes share the log, and pins apply to this process's copy. The thread that
+ * trims the copy is unaware of checkpoints, so a snapshot must pin the lowest position that it reads, not its
+ * own position.
  */
 function pinsClusterCopy(client: LogClient): boolean {
   return (

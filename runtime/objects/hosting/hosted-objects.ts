@@ -33,7 +33,7 @@ import type { Directory } from './directory.ts';
 
 /** How long open() waits before checking again whether the running call of Playback.playTo has finished. */
 const HOST_PAUSE_MS = 0.1;
-/** How often open() plays to the tail at most, if other threads keep appending many entries meanwhile. */
+/** The maximum number of times that open() plays to the tail while other threads keep appending. */
 const PASSES_MAX = 4;
 
 export interface HostedObject extends NewObject<unknown> {
@@ -239,7 +239,7 @@ export class HostedObjects {
 }
 
 function droppedError(name: string): TangoError {
-  const text = `the object was dropped: name=${name}; opening it again creates a new one`;
+  const text = `the object was dropped: name=${name}; open the name again to create a new object`;
   return new TangoError('ERR_DROPPED', text, { object: name });
 }
 

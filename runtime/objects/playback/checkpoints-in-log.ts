@@ -38,9 +38,8 @@ export class KnownCheckpoints {
   #end: Position = 0;
 
   /**
-   * Returns the checkpoints from `start()` on that were all untrimmed at one moment. `start()` must never
-   * decrease. Do not compare the result with a later trim mark: a newer checkpoint may have moved the mark
-   * past all of them.
+   * Returns the untrimmed checkpoints from `start()` on, as of one moment. `start()` must never decrease. Do
+   * not filter the result by a later trim mark: after a newer checkpoint, the mark may be above all of them.
    */
   *from(client: LogClient, loader: EntryLoader, start: () => Position): Procedure<CheckpointTable> {
     const lowest = (): Position => Math.max(client.memory.sequencer.trimMark(), start());

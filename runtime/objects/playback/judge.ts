@@ -88,13 +88,15 @@ export class Judge {
     this.#checkpoints.add({ ...verdicts, position });
   }
 
-  /** Returns the limit for a record at `position`: it aborts if its snapshot or first part is below that. */
+  /**
+   * Returns the checkpoint limit at `position`. A record there aborts if its snapshot or first part is lower.
+   */
   limitAt(position: Position): Position {
     return this.#checkpoints.limitAt(position);
   }
 
   /**
-   * Returns the records of an entry that abort, or undefined if the log has to be read first (see
+   * Returns the indexes of the entry's records that abort, or undefined if the log has to be read first (see
    * decide()).
    * @param isOwn Whether this thread has just appended the entry, and this playback hosts all its open
    *   objects.
@@ -124,7 +126,7 @@ export class Judge {
   }
 
   /**
-   * Returns the records of an entry that abort, reading the log as necessary. Pass the result of
+   * Returns the indexes of the entry's records that abort, reading the log as necessary. Pass the result of
    * reassemble(): a record that is still in parts aborts (large-record.ts). Throws ERR_TRIMMED if needed
    * entries are trimmed.
    */

@@ -154,7 +154,7 @@ export class Playback {
     }
   }
 
-  /** Plays to the tail. If that is far, first waits briefly for another thread to write a checkpoint. */
+  /** Plays to the tail. If many entries remain, first waits briefly for another thread's checkpoint. */
   *catchUp(): Procedure<void> {
     if (yield* this.isFarBehind()) yield* this.#listener.farBehind(this.position);
     yield* this.playTo(this.#client.tail());
@@ -238,7 +238,7 @@ export class Playback {
     const { map, memory } = this.#client;
     const entries = end - this.position;
     const farThreshold = Math.max(FAR, FAR_PER_STREAM * this.#streams.size);
-    // Reading from the file costs time in proportion to the bytes, so even a few positions can be far.
+    // Reading from the file costs time in proportion to the bytes, so even a few positions can be slow.
     const isInFile = this.#client.isEvicted(this.position);
     if ((entries < farThreshold && !isInFile) || map.sequencer === NO_SEQUENCER)
       return yield* this.#scan(end);
@@ -270,7 +270,7 @@ export class Playback {
     }
   }
 
-  /** Plays the next entries that need no further reads. Returns the number of their records. */
+  /** Plays the next entries that can be played without waiting. Returns the number of their records. */
   #playAvailable(end: Position): number {
     // Leave the flight once for all entries, instead of in each #applyEntry().
     if (this.#client.flight.depth > 0)

@@ -6,10 +6,10 @@
  * conflicts continue, the transaction gets priority over all threads, so that a large transaction can succeed
  * among small ones.
  *
- * Other threads never stop while a thread plays a long backlog, which may take hundreds of milliseconds. If
- * that thread cannot keep up, for example because its code is not compiled yet, they only slow down: each
- * of their changes waits briefly. Priority is advisory and never affects correctness, and every wait is
- * bounded.
+ * A thread with a long backlog does not get priority, because playing the backlog may take hundreds of
+ * milliseconds. If it cannot catch up, for example because the JIT has not optimized its code yet, it asks
+ * the other threads to slow down: each of their changes then waits briefly. Priority is advisory and never
+ * affects correctness, and every wait is bounded.
  *
  * AdvisoryLock.PRECEDENCE (view-table.ts) stores the incarnation of the thread that has priority. The value
  * is negated once the transaction has succeeded; from then on, a waiting thread revokes the priority after
@@ -35,7 +35,7 @@ const STREAM_WAIT_MS_MAX = 100;
 const EXCLUSIVE_WAIT_MS_MAX = 1000;
 /** How long a thread keeps its priority after succeeding. */
 const GRACE_MS = 2;
-/** How long each change waits for a thread that is catching up, and how many changes in a row do so. */
+/** How long each change waits for a thread that is catching up, and how many changes in a row wait. */
 const CATCH_UP_MS_MAX = 5;
 const CATCH_UP_CHANGES_MAX = 20;
 /** The polling interval while waiting. Playing each entry at once would slow the thread with priority. */

@@ -11,7 +11,8 @@ import {
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 
 /**
- * If the streams have more entries per position than this, scanning is faster than following backpointers.
+ * If the streams occupy more than this share of the positions, scanning is faster than following
+ * backpointers.
  */
 const DENSE_SHARE = 0.3;
 /** With this many entries to play, it is worth searching for a closer checkpoint. */

@@ -19,7 +19,7 @@ export async function untilFound<T>(
       // A promise would count as a result at once, whatever it resolves to.
       if (types.isPromise(found)) {
         found.catch(() => {});
-        throw invalid('read', read, 'a function that does not await');
+        throw invalid('read', read, 'a synchronous function');
       }
       if (found !== undefined) return found;
       endWait ??= beginWait(signal);

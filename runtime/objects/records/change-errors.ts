@@ -25,7 +25,7 @@ export function isCorrupt(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_CORRUPT';
 }
 
-/** The error for a change whose position now holds something else, so it is definitely not in the log. */
+/** The error for a failed append that is known to have left no change in the log. */
 export function notAppendedError(cause: unknown): TangoError {
   const text = 'the log did not respond in time, and the change was not appended';
   return new TangoError('ERR_TIMEOUT', text, { cause });

@@ -47,11 +47,11 @@ export function isSameLocation(a: LogReference, b: LogReference): boolean {
 }
 
 /**
- * The cache's limit, as the total length of the number arrays in its indexes. It covers several GB of log.
+ * The cache's capacity, in array elements of its offset indexes. That is enough for several GB of log.
  */
 const CACHE_SIZE_MAX = 2 ** 21;
 /**
- * What each cached index counts against that limit in addition to its arrays, for the objects around them.
+ * The fixed memory overhead of a cached index, in the same unit.
  */
 const INDEX_OVERHEAD = 64;
 

@@ -134,7 +134,7 @@ export class RecordReader {
 
   corrupt(what: string): TangoError {
     const { position } = this;
-    const text = `an entry with object records is damaged: position=${position}, ${what}`;
+    const text = `an entry with object records is damaged: position=${position}, field=${what}`;
     return new TangoError('ERR_CORRUPT', text, { position });
   }
 }

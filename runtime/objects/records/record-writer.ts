@@ -25,7 +25,7 @@ import { WHOLE_OBJECT, WIDE } from './record-bytes.ts';
 
 /** The minimum capacity of a buffer. */
 const BUFFER_BYTES_MIN = 16 * 1024;
-/** A larger entry buffer is not reused for small entries. */
+/** An entry buffer above this size is not reused for small entries. */
 const RETAINED_BYTES_MAX = 256 * 1024;
 /** The maximum number of bytes written between two capacity checks. */
 const FIXED_BYTES = 64;

@@ -213,7 +213,9 @@ function commitBytes({ reads, updates }: Commit): number {
   return bytes;
 }
 
-/** Throws ERR_CORRUPT if the payload is damaged, ERR_UNSUPPORTED for an unknown version or kind of record. */
+/**
+ * Decodes an entry's payload. Throws ERR_CORRUPT, or ERR_UNSUPPORTED for an unknown version or record kind.
+ */
 export function readBatch(from: RecordReader): RecordBatch {
   const { at: start, end, fields } = from;
   from.at = start + BATCH_HEADER_BYTES;
@@ -253,7 +255,7 @@ export function readRecord(from: RecordReader, kind = from.byte()): BatchRecord 
   }
 }
 
-/** A list of one element, the usual case, is built as a literal, because push() on [] allocates 17 slots. */
+/** Reads a commit. Lists of one element are built as literals, because push() on [] allocates 17 slots. */
 function readCommit(from: RecordReader): Commit {
   const snapshot = from.long();
   const readCount = from.listLength();

@@ -28,7 +28,7 @@ export type SessionId = number;
 /** The maximum number of successive sessions of one thread. */
 const SESSIONS_MAX = 2 ** 20;
 
-/** The generation of changes that a lost session does not prevent: releases, and work for all threads. */
+/** The session generation for changes that a lost session must not prevent, such as releases. */
 export const ANY_GENERATION = Number.POSITIVE_INFINITY;
 
 export class OwnSession {
@@ -105,7 +105,7 @@ export class OwnSession {
   }
 
   /**
-   * Whether `session` is this thread's current session. First processes a loss that has not been seen yet.
+   * Whether `session` is this thread's current session. First checks whether the current one was lost.
    */
   isLive(session: SessionId): boolean {
     this.#checkLiveness();
@@ -214,7 +214,7 @@ export class SessionHold {
     this.#isGone = isGone;
   }
 
-  /** Whether the session is live. Reading this getter has a side effect: it processes a pending loss. */
+  /** Whether the session is live. If the session has just been lost, reading this records the loss. */
   get isLive(): boolean {
     return this.#own.isLive(this.session);
   }
@@ -265,7 +265,7 @@ export function numberOf(session: SessionId): number {
 
 function expiredError(): TangoError {
   const text =
-    "this thread's locks and ephemeral nodes are lost: the log has ended, or the thread's event loop was " +
-    'blocked, or its process cut off from the cluster, for longer than sessionTimeoutMs';
+    "this thread's locks and ephemeral nodes are lost: its event loop was blocked or its process was " +
+    'disconnected for longer than sessionTimeoutMs, or the log was closed';
   return new TangoError('ERR_SESSION_EXPIRED', text);
 }

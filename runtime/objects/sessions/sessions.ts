@@ -38,7 +38,7 @@ export interface SessionHolder {
   endedSessions(): Iterable<SessionId>;
   /** Appends and plays the end of a session. `isDead` is true if its thread will append nothing more. */
   endSession(session: SessionId, isDead: boolean): Promise<void>;
-  /** Called periodically to release what the view shows this thread to hold, but no caller is using. */
+  /** Called periodically. Releases resources that this thread holds in the view but no caller is using. */
   giveBack?(): void;
   /** Releases whatever is not tied to a session. Called BEFORE close(), or after the log has ended. */
   leave?(): void;
@@ -252,7 +252,7 @@ export class Sessions {
     return this.#memory.views.isLive(thread, numberOf(session));
   }
 
-  /** Returns the session's status as published by the gateways, or undefined outside a cluster. */
+  /** Returns the session's status from the process table, or undefined if only one process uses the log. */
   #publishedStatusOf(session: SessionId): SessionState | undefined {
     return this.#memory.processes?.sessionState(incarnationOf(session), numberOf(session));
   }

@@ -313,7 +313,10 @@ codec('encoding an oversized change stops near the size limit', () => {
       encodeValue(['set', value], 'the change', Role.OPERATION);
     } catch (error) {
       assert.is((error as TangoError).code, 'ERR_ENTRY_TOO_LARGE');
-      assert.match((error as TangoError).message, /goes beyond 16777216 bytes, more than a change/);
+      assert.match(
+        (error as TangoError).message,
+        /exceeds the limit of 16777216 bytes for a change/,
+      );
       continue;
     }
     assert.unreachable();

@@ -2,7 +2,7 @@
  * Converts application values to bytes and back. It supports numbers, strings, booleans, null, undefined,
  * bigints, arrays (also sparse), plain objects with any property names, maps, sets, dates, regular
  * expressions, buffers, typed arrays and cycles, from any realm. Any other value, such as a function or an
- * instance of an application's class, is rejected. Of a plain object, the own enumerable properties are
+ * instance of an application's class, is rejected. Only the own enumerable properties of a plain object are
  * stored. Symbol keys are omitted, as in JSON, and each getter is read once.
  *
  * The format is custom (value-format.ts), because the bytes must depend on the value alone. The output of

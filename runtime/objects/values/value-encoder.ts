@@ -9,7 +9,7 @@ import { CHANGE, EncodeFailure, failureAt, KEY, type Limits, STATE } from './val
 const CHUNK_BYTES = 8192;
 /** An upper bound for the size of a value's tag and length. */
 const HEAD_BYTES = 16;
-/** A sparse array with more missing elements is rejected as a likely mistake, such as an id as an index. */
+/** The most missing elements in a sparse array. More suggest a mistake, such as an id used as an index. */
 const HOLES_MAX = 1 << 20;
 /** Up to this many objects, a linear search is faster than a Map. */
 const LINEAR_SEARCH_MAX = 16;
@@ -138,11 +138,7 @@ export class ValueEncoder {
     const { bytes, name, code } = this.#limits;
     // Do not count the byte reserved in front of the value.
     if (this.#at - this.#start - 1 + addedBytes <= bytes) return;
-    throw new EncodeFailure(
-      `goes beyond ${bytes} bytes, more than a ${name} may have`,
-      undefined,
-      code,
-    );
+    throw new EncodeFailure(`exceeds the limit of ${bytes} bytes for a ${name}`, undefined, code);
   }
 
   #byte(byte: number): void {
