@@ -338,7 +338,7 @@ codec('keys with equal content are equal', () => {
   assert.is(encodeKey(cycle), encodeKey(cycle));
   let many: unknown = {};
   for (let i = 0; i < 60; i++) many = [many, many];
-  assert.throws(() => encodeKey(many), /more than a key may have/);
+  assert.throws(() => encodeKey(many), /exceeds the limit of \d+ bytes for a key/);
 });
 
 codec('an element of a slice has the same bytes whatever it shares with others', () => {
