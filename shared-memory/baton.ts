@@ -25,11 +25,11 @@ export class Baton {
   /** Blocks until the word equals `turn`. Throws if a wait lasts longer than `timeoutMs`. */
   waitFor(turn: number, timeoutMs: number): void {
     for (;;) {
-      const now = Atomics.load(this.#words, this.#index);
-      if (now === turn) return;
-      const woken = Atomics.wait(this.#words, this.#index, now, timeoutMs);
+      const current = Atomics.load(this.#words, this.#index);
+      if (current === turn) return;
+      const waitResult = Atomics.wait(this.#words, this.#index, current, timeoutMs);
       assert(
-        woken !== 'timed-out',
+        waitResult !== 'timed-out',
         `the other thread must pass the baton within the timeout: turn=${turn}, timeoutMs=${timeoutMs}`,
       );
     }

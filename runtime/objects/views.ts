@@ -167,7 +167,7 @@ export class Views {
     const { client } = this;
     const hasNewEntries = (): boolean => !client.isTail(this.position);
     const next = (): Promise<void> =>
-      client.arrivals.next(hasNewEntries, signal, this.playback.news);
+      client.arrivals.next(hasNewEntries, signal, this.playback.wakeMask);
     return untilFound(read, signal, { sync: this.follow, next });
   }
 

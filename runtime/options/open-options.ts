@@ -186,7 +186,7 @@ export interface LogOptions extends LogSizes {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 /** The default of `compaction.trigger`. */
-const COMPACT_AT = 0.5;
+const TRIGGER_DEFAULT = 0.5;
 /** The upper bound of `holeFillMs` and `sessionTimeoutMs`: one hour. */
 const MS_MAX = 3_600_000;
 const ATTACH_MAX = 1024;
@@ -197,7 +197,8 @@ const HOUSEKEEPER_THREADS = 1;
 const BACKEND_THREADS = 1;
 const KEYS = (
   'link sequencer storageUnits spareUnits replicas actorThreads logBytes entryBytesMax attachMax ' +
-  'historyBytes holeFillMs sessionTimeoutMs backpointers compaction directory processes durability etcd signal'
+  'historyBytes holeFillMs sessionTimeoutMs backpointers compaction directory processes ' +
+  'durability etcd signal'
 ).split(' ');
 
 /** Validates the options and fills in defaults. Throws ERR_INVALID_ARGUMENT for an invalid option. */
@@ -321,12 +322,12 @@ function checkHistory(bytes: number | undefined, compactAt: number): number | un
 
 /** Validates the `compaction` option. Returns its `trigger`, or 0 if compaction is off. */
 function checkCompaction(compaction: unknown = true): number {
-  if (typeof compaction === 'boolean') return compaction ? COMPACT_AT : 0;
+  if (typeof compaction === 'boolean') return compaction ? TRIGGER_DEFAULT : 0;
   if (typeof compaction !== 'object' || compaction === null) {
     throw invalid('compaction', compaction, 'a boolean or { trigger }');
   }
   checkKeys('compaction', compaction, ['trigger']);
-  const { trigger = COMPACT_AT } = compaction as { trigger?: unknown };
+  const { trigger = TRIGGER_DEFAULT } = compaction as { trigger?: unknown };
   if (typeof trigger === 'number' && trigger > 0 && trigger < 1) return trigger;
   throw invalid('compaction.trigger', trigger, 'a number above 0 and below 1');
 }

@@ -145,8 +145,8 @@ export function withMemory(
     // The getter may run long after stats() returned, for example to compare two results. If this thread has
     // appended in between, report the size that was known when stats() was called.
     const hasChanged = client.counters.get(Counter.APPENDS) !== appends;
-    const now = sizes.readSync();
-    used = (hasChanged ? latest : now).used;
+    const current = sizes.readSync();
+    used = (hasChanged ? latest : current).used;
     return used;
   };
   const stats: TangoStats = {
@@ -197,12 +197,12 @@ export function countAttached(
   return attached;
 }
 
-/** Returns how much each counter has increased from `before` to `now`. */
+/** Returns how much each counter has increased from `before` to `after`. */
 export function difference(
-  now: Readonly<Record<ThreadCounter, number>>,
+  after: Readonly<Record<ThreadCounter, number>>,
   before: Readonly<Record<ThreadCounter, number>>,
 ): Record<ThreadCounter, number> {
-  const result = { ...now };
+  const result = { ...after };
   for (const name of THREAD_COUNTERS) result[name] -= before[name];
   return result;
 }

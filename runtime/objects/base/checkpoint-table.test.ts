@@ -10,7 +10,7 @@ import type { LogClient } from '../records/log.ts';
 import { RecordKind } from '../records/record.ts';
 import { encodeValue } from '../values/value-codec.ts';
 import { type CheckpointIndex, decodeSummary, encodeIndexPieces } from './checkpoint-index.ts';
-import { CheckpointTable, type PositionedVerdicts } from './checkpoint-table.ts';
+import { CheckpointTable, type PositionedSummary } from './checkpoint-table.ts';
 import { concatPieces } from './object-state.ts';
 
 const table = suite('checkpoint-table');
@@ -26,8 +26,8 @@ interface Written {
 }
 
 /** Builds realistic records. Each knows the limits below its mark, and may be written after a later one. */
-function recordsOf(written: readonly Written[]): PositionedVerdicts[] {
-  const records: PositionedVerdicts[] = [];
+function recordsOf(written: readonly Written[]): PositionedSummary[] {
+  const records: PositionedSummary[] = [];
   const taken = new Set<number>();
   const free = (from: number): number => {
     let position = from;
@@ -76,7 +76,7 @@ table('agrees with a linear scan, in whatever order the records were added', () 
         );
         const verdict = learnt.verdictOf(at, 0);
         assert.is(verdict === undefined, judges.length === 0);
-        const says = ({ aborted }: PositionedVerdicts): boolean =>
+        const says = ({ aborted }: PositionedSummary): boolean =>
           !aborted.some(([one]) => one === at);
         if (verdict !== undefined) assert.ok(judges.some((one) => says(one) === verdict));
       }
@@ -172,7 +172,7 @@ table(
     const checkpoints = new CheckpointTable();
     judge.learnAll(checkpoints);
     checkpoints.add({ position: 201, covered: 200, limit: 200, limitBefore: 0, aborted: [] });
-    assert.ok(judge.hasLearnt(201));
+    assert.ok(judge.hasCheckpointAt(201));
     const reads = [{ object: 1, key: 'a' }];
     const commit = { kind: RecordKind.COMMIT, snapshot: 199, reads, updates: [] };
     assert.equal(

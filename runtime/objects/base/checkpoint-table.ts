@@ -22,7 +22,7 @@ export interface CheckpointSummary {
 }
 
 /** The summary of a checkpoint, together with the position of its record. */
-export interface PositionedVerdicts extends CheckpointSummary {
+export interface PositionedSummary extends CheckpointSummary {
   /** The position of the checkpoint record. */
   readonly position: Position;
 }
@@ -35,10 +35,10 @@ export class CheckpointTable {
   /** The highest limit among the records that were trimmed. */
   #limitBefore: Position = 0;
   /** The records in position order. `#limits[i]` is the highest limit among records 0 to i. */
-  readonly #records: PositionedVerdicts[] = [];
+  readonly #records: PositionedSummary[] = [];
   readonly #limits: Position[] = [];
   /** The same records ordered by `covered`. The two orders differ if a slow thread writes its record late. */
-  readonly #byCovered: PositionedVerdicts[] = [];
+  readonly #byCovered: PositionedSummary[] = [];
   /** An upper bound for the limit at any position. Most commits can be checked against this alone. */
   highestLimit: Position = 0;
 
@@ -50,7 +50,7 @@ export class CheckpointTable {
     return this.#records[this.#countBelow(position)]?.position === position;
   }
 
-  add(record: PositionedVerdicts): void {
+  add(record: PositionedSummary): void {
     const records = this.#records;
     const at = this.#countBelow(record.position);
     if (records[at]?.position === record.position) return;
@@ -86,7 +86,7 @@ export class CheckpointTable {
   }
 
   /** Returns the checkpoint with the highest `covered` that does not exceed `coveredMax`. */
-  furthest(coveredMax: Position): PositionedVerdicts | undefined {
+  furthest(coveredMax: Position): PositionedSummary | undefined {
     return this.#byCovered[this.#countCovering(coveredMax) - 1];
   }
 

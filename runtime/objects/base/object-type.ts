@@ -73,7 +73,7 @@ export function storesReferences(type: ObjectType<unknown>): boolean {
 /** Validates an object class and an object name. Throws ERR_INVALID_ARGUMENT. */
 export function checkObject(type: unknown, name: unknown): void {
   if (!isObjectType(type)) {
-    const expected = isOfOtherCopy(type)
+    const expected = extendsOtherCopy(type)
       ? 'derived from this copy of tangolog (two copies are loaded; see `npm ls tangolog`)'
       : `a class that extends TangoObject and defines ${missingMethods(type).join(', ')}`;
     throw invalid('type', type, expected);
@@ -104,7 +104,7 @@ function isObjectType(type: unknown): type is ObjectType<unknown> {
 }
 
 /** Returns true if the class extends the TangoObject of another installed copy of tangolog. */
-function isOfOtherCopy(type: unknown): boolean {
+function extendsOtherCopy(type: unknown): boolean {
   if (typeof type !== 'function' || type.prototype instanceof ReplicatedObject) return false;
   for (let base = Object.getPrototypeOf(type); base !== null; base = Object.getPrototypeOf(base)) {
     if (base.name === ReplicatedObject.name) return true;

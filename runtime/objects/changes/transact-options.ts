@@ -71,7 +71,7 @@ export function checkTransact(body: unknown, options?: TransactOptions): Checked
   if (typeof body !== 'function') throw invalid('body', body, 'a function');
   // Reject functions that do not run to completion when called: 'AsyncFunction', 'GeneratorFunction' …
   const kind = (body as { [Symbol.toStringTag]?: unknown })[Symbol.toStringTag];
-  if (typeof kind === 'string' && kind.endsWith('Function')) throw asyncBody();
+  if (typeof kind === 'string' && kind.endsWith('Function')) throw asyncBodyError();
   if (options === undefined) return NO_OPTIONS;
   checkKeys('transact', options, KEYS);
   const { retries = RETRIES, readOnly = false, stale = false } = options;
@@ -105,7 +105,7 @@ export function checkResult<T>(result: T): T {
   if (result === undefined || result === null) return result;
   const { then } = result as { then?: unknown };
   if (typeof then !== 'function') return result;
-  const error = asyncBody();
+  const error = asyncBodyError();
   // The rest of the function is not part of the transaction. Warn if it fails, since no caller sees that
   // error.
   if (types.isPromise(result)) {
@@ -117,7 +117,7 @@ export function checkResult<T>(result: T): T {
   throw error;
 }
 
-function asyncBody(): TangoError {
+function asyncBodyError(): TangoError {
   const text =
     'a transaction function must not be async or return a promise, so nothing was changed; use Sync ' +
     'methods such as setSync() in it, and await other work before or after the transaction';

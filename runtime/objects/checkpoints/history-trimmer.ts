@@ -1,6 +1,6 @@
 /** Trims the log, automatically according to `historyBytes`, and on request for `tango.forget`. */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
-import type { CheckpointTable, PositionedVerdicts } from '../base/checkpoint-table.ts';
+import type { CheckpointTable, PositionedSummary } from '../base/checkpoint-table.ts';
 import { KnownCheckpoints, newestCheckpoint } from '../playback/checkpoints-in-log.ts';
 import { damagedPosition } from '../records/entry-loader.ts';
 import { type Position, type Procedure, trimPrefix } from '../records/log.ts';
@@ -63,10 +63,10 @@ export class HistoryTrimmer {
   #neededForHistory(
     table: CheckpointTable,
     trimMark: Position,
-  ): { needed: PositionedVerdicts[]; isComplete: boolean } {
+  ): { needed: PositionedSummary[]; isComplete: boolean } {
     const { space } = this.#context.client;
     const pin = this.lowestPin();
-    const needed: PositionedVerdicts[] = [];
+    const needed: PositionedSummary[] = [];
     let [history, after, isComplete] = [0, 0, false];
     let checkpoint = table.furthest(Number.POSITIVE_INFINITY);
     for (
@@ -103,7 +103,7 @@ export class HistoryTrimmer {
   }
 
   /** Returns the position below which the checkpoint replaces the log, or 0 if it is trimmed or damaged. */
-  *#replacedBy(checkpoint: PositionedVerdicts): Procedure<Position> {
+  *#replacedBy(checkpoint: PositionedSummary): Procedure<Position> {
     const { client, playback } = this.#context;
     let replaced = this.#replaced.get(checkpoint.position);
     try {

@@ -88,7 +88,7 @@ export class LogGarbage {
   /** Estimates deletions by comparing each view's element count with the saved count. Takes O(objects). */
   checkForRemovals(): void {
     const { directory, playback } = this.#context;
-    let [before, now] = [0, 0];
+    let [before, after] = [0, 0];
     for (const [object, bytes] of this.#sizes) {
       const [player, count] = [playback.players.get(object), this.#counts.get(object)];
       const isDropped =
@@ -96,9 +96,9 @@ export class LogGarbage {
         (directory.dropped.has(object) || directory.objectOf(object) === undefined);
       const share = count === undefined ? 1 : Math.min(1, (player?.count?.() ?? count) / count);
       before += bytes;
-      now += isDropped ? 0 : bytes * share;
+      after += isDropped ? 0 : bytes * share;
     }
-    this.#remaining = before === 0 ? 1 : now / before;
+    this.#remaining = before === 0 ? 1 : after / before;
   }
 
   /** The lowest position that the current state depends on. */

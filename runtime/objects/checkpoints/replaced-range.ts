@@ -1,5 +1,5 @@
 /** Determines which prefix of the log a checkpoint replaces. */
-import type { PositionedVerdicts } from '../base/checkpoint-table.ts';
+import type { PositionedSummary } from '../base/checkpoint-table.ts';
 import { lowestReferenceIn, newestCheckpoint, sectionsOf } from '../playback/checkpoints-in-log.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { lowestRequiredPosition } from '../records/large-record.ts';
@@ -31,7 +31,7 @@ function* replacedByNewest(client: LogClient, loader: EntryLoader): Procedure<Po
 export function* replacedBy(
   client: LogClient,
   loader: EntryLoader,
-  { covered, limit, position: end }: PositionedVerdicts,
+  { covered, limit, position: end }: PositionedSummary,
 ): Procedure<Position> {
   const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
   for (let position = covered; position < end; position++) {

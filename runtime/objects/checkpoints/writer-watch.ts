@@ -31,17 +31,20 @@ export class WriterWatch {
   /** Polls the heartbeat. Returns true if it has been silent too long for a checkpoint of about `bytes`. */
   isBlocked(bytes: number): boolean {
     const { context, memory } = this.#client;
-    const now = {
+    const observed = {
       writer: this.incarnation,
       beats: memory.views.checkpointBeats(),
       ms: context.now(),
     };
-    if (now.writer === 0) this.#factor = 1;
-    if (now.writer !== this.#lastObserved.writer || now.beats !== this.#lastObserved.beats)
-      this.#lastObserved = now;
+    if (observed.writer === 0) this.#factor = 1;
     if (
-      now.writer === 0 ||
-      now.ms - this.#lastObserved.ms <= this.#factor * (SILENT_MS + bytes / BYTES_PER_MS)
+      observed.writer !== this.#lastObserved.writer ||
+      observed.beats !== this.#lastObserved.beats
+    )
+      this.#lastObserved = observed;
+    if (
+      observed.writer === 0 ||
+      observed.ms - this.#lastObserved.ms <= this.#factor * (SILENT_MS + bytes / BYTES_PER_MS)
     )
       return false;
     this.#factor *= 2;

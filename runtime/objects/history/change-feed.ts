@@ -165,7 +165,7 @@ interface EntryChanges {
 }
 
 /** An object whose changes the feed may report. */
-interface ChosenObject extends Pick<DirectoryEntry, 'id' | 'since'> {
+interface ReportableObject extends Pick<DirectoryEntry, 'id' | 'since'> {
   readonly name: string;
 }
 
@@ -191,7 +191,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     return this.#entries.position;
   }
 
-  async next(reach: ReadLimit): Promise<Change | undefined> {
+  async next(readLimit: ReadLimit): Promise<Change | undefined> {
     for (;;) {
       const { position, records } = this.#entry;
       while (this.#next < records.length) {
@@ -201,8 +201,8 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
         if (changes.length > 0) return { position, index, updates: changes };
         if (isSliceOver()) await yieldToEventLoop();
       }
-      if (this.#entries.position >= reach.limit) return undefined;
-      const entry = await this.#nextEntry(reach);
+      if (this.#entries.position >= readLimit.limit) return undefined;
+      const entry = await this.#nextEntry(readLimit);
       if (entry === undefined) return undefined;
       await this.#learnNames(entry.position + 1);
       this.#entry = entry;
@@ -210,15 +210,15 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     }
   }
 
-  /** Returns the next entry within `reach`. Skips a trimmed range if it held none of this feed's changes. */
-  async #nextEntry(reach: ReadLimit): Promise<EntryChanges | undefined> {
+  /** Returns the next entry below `readLimit`. Skips a trimmed range that held no change for this feed. */
+  async #nextEntry(readLimit: ReadLimit): Promise<EntryChanges | undefined> {
     const { client, run } = this.#context;
     const entries = this.#entries;
     // Catch up first, so that the directory knows the current names before their entries are read.
     if (!entries.isInitialized) await this.#learnNames(entries.position);
     for (let skippedTo: Position = -1; ; ) {
       try {
-        return await run(entries.next(reach));
+        return await run(entries.next(readLimit));
       } catch (error) {
         const trimmed = client.memory.sequencer.trimMark();
         if (!isTrimmedError(error) || trimmed === skippedTo) throw error;
@@ -239,10 +239,10 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   }
 
   /** Returns all objects whose changes the feed may report, including dropped objects. */
-  #reportableObjects(): ChosenObject[] {
+  #reportableObjects(): ReportableObject[] {
     const { entries, dropped } = this.#context.directory;
     const names = this.#names;
-    const all: ChosenObject[] = [];
+    const all: ReportableObject[] = [];
     for (const [name, { id, since }] of entries) all.push({ name, id, since });
     for (const [id, { name }] of dropped) all.push({ name, id, since: 0 });
     if (names === undefined) return all;
@@ -301,8 +301,8 @@ class CommittedEntries {
     return this.#position;
   }
 
-  /** Returns the next entry within `reach` that has committed changes, or undefined if there is none yet. */
-  *next(reach: ReadLimit): Procedure<EntryChanges | undefined> {
+  /** Returns the next entry below `readLimit` that has committed changes, or undefined if there is none. */
+  *next(readLimit: ReadLimit): Procedure<EntryChanges | undefined> {
     if (!this.isInitialized) {
       // The judge needs the limits and verdicts of existing checkpoints to decide later commits.
       this.#judge.learnAll(yield* checkpointsInLog(this.#client, this.#loader, this.#position));
@@ -310,7 +310,7 @@ class CommittedEntries {
     }
     const timeSlice = new TimeSlice(this.#client.context, TimeSlice.SHORT_STEPS);
     for (;;) {
-      const { limit } = reach;
+      const { limit } = readLimit;
       if (this.#streams !== undefined) {
         const { sequencer } = this.#client.memory;
         this.#position = sequencer.nextCandidate(this.#streams, this.#position, limit);
@@ -329,7 +329,7 @@ class CommittedEntries {
    * Skips ahead to `trimmed` if none of the objects has an entry in the skipped range. Backpointers reveal
    * this even for trimmed entries. Throws ERR_TRIMMED if an object has, or may have, such an entry.
    */
-  *skipTrimmed(trimmed: Position, objects: Iterable<ChosenObject>): Procedure<void> {
+  *skipTrimmed(trimmed: Position, objects: Iterable<ReportableObject>): Procedure<void> {
     for (const { name, id, since } of objects) {
       const from = Math.max(this.#position, since);
       const stream = streamOf(id);

@@ -9,7 +9,7 @@ import {
   decodeSummary,
   type Section,
 } from '../base/checkpoint-index.ts';
-import { CheckpointTable, type PositionedVerdicts } from '../base/checkpoint-table.ts';
+import { CheckpointTable, type PositionedSummary } from '../base/checkpoint-table.ts';
 import {
   damagedPosition,
   type EntryLoader,
@@ -143,7 +143,7 @@ function* scanForCheckpoints(
 export function* newestCheckpoint(
   client: LogClient,
   loader: EntryLoader,
-): Procedure<PositionedVerdicts | undefined> {
+): Procedure<PositionedSummary | undefined> {
   const all = yield* checkpointsInLog(client, loader);
   return all.furthest(Number.POSITIVE_INFINITY);
 }

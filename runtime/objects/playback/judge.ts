@@ -77,7 +77,7 @@ export class Judge {
     this.recent.quietFrom = Number.POSITIVE_INFINITY;
   }
 
-  hasLearnt(position: Position): boolean {
+  hasCheckpointAt(position: Position): boolean {
     return this.#checkpoints.has(position);
   }
 
@@ -119,7 +119,7 @@ export class Judge {
       if (!isValid) aborted = (aborted ?? new Set()).add(index);
     }
     // Only the writer caches its verdict. Other threads would just contend for the same cache line.
-    if (isCompared && isOwn && !isOfOneObject(records)) {
+    if (isCompared && isOwn && !isSingleObjectCommit(records)) {
       this.#client.memory.verdicts.put(position, verdictsOf(records, aborted));
     }
     return aborted ?? NONE_ABORTED;
@@ -271,7 +271,7 @@ function conflictsWithAny(
 }
 
 /** Whether the entry is one commit on one object. Any thread that plays it can judge it without the cache. */
-function isOfOneObject(records: Records): boolean {
+function isSingleObjectCommit(records: Records): boolean {
   const [record] = records;
   if (records.length > 1 || record.kind !== RecordKind.COMMIT) return false;
   const { object } = record.reads[0];

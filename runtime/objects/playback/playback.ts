@@ -25,7 +25,7 @@ import {
   EntryLoader,
   isTrimmedError,
   type LoadedBatch,
-  recordsOf,
+  recordCountOf,
 } from '../records/entry-loader.ts';
 import { type LogClient, type Position, type Procedure, pause, TimeSlice } from '../records/log.ts';
 import {
@@ -41,8 +41,8 @@ import { Judge } from './judge.ts';
 import { type Aborted, EMPTY_ENTRY, NONE_ABORTED, retainedBytes } from './recent-entries.ts';
 import { readStates } from './state-restorer.ts';
 import {
-  hasMany,
-  isLong,
+  hasManyEntries,
+  isLongPlayback,
   isRestoreWorthwhile,
   ObjectStreams,
   positionsOf,
@@ -66,7 +66,7 @@ export class Playback {
   /** Every entry below this position has been played, and no other entry. Read-only outside this class. */
   position: Position = 0;
   /** A bit mask of the streams that are or were hosted. A waiting thread asks to be woken for these. */
-  news = 1 << (CHECKPOINTS_ID % WAKE_STREAM_BITS);
+  wakeMask = 1 << (CHECKPOINTS_ID % WAKE_STREAM_BITS);
   /** This playback ignores checkpoints that cover more than this position. */
   #coveredMax: Position = Number.POSITIVE_INFINITY;
   /** Whether a pass is running. A pass knows only the streams hosted at its start. Read-only outside. */
@@ -115,7 +115,7 @@ export class Playback {
   host(object: ObjectId, player: Player): void {
     if (!this.players.has(object)) this.#streams.add(streamOf(object));
     this.players.set(object, player);
-    this.news |= 1 << (streamOf(object) % WAKE_STREAM_BITS);
+    this.wakeMask |= 1 << (streamOf(object) % WAKE_STREAM_BITS);
   }
 
   unhost(object: ObjectId): void {
@@ -162,7 +162,7 @@ export class Playback {
 
   /** Returns whether many entries remain to be played. */
   isFarBehind(): Procedure<boolean> {
-    return hasMany(this.#client, this.#streams, this.position);
+    return hasManyEntries(this.#client, this.#streams, this.position);
   }
 
   /**
@@ -224,7 +224,7 @@ export class Playback {
 
   /** Whether it would take long to play everything below `end`. */
   isFarFrom(end: Position): boolean {
-    return isLong(this.#client, this.#streams, { from: this.position, limit: end });
+    return isLongPlayback(this.#client, this.#streams, { from: this.position, limit: end });
   }
 
   /** Skips the entries of other streams, as far as the sequencer's memory identifies them. */
@@ -280,7 +280,7 @@ export class Playback {
     for (const { position, batch } of loaded) {
       this.position = position;
       if (!this.#tryApplyEntry(batch)) return records;
-      records += recordsOf(batch);
+      records += recordCountOf(batch);
     }
     if (records > 0) this.#skipUnhosted(end);
     return records;
@@ -290,14 +290,14 @@ export class Playback {
   *#playNext(): Procedure<number> {
     const { position } = this;
     const batch = yield* this.loader.load(position, this.#streams);
-    if (this.#tryApplyEntry(batch) || typeof batch === 'string') return recordsOf(batch);
+    if (this.#tryApplyEntry(batch) || typeof batch === 'string') return recordCountOf(batch);
     // Do not reassemble a checkpoint record whose verdicts are known, since it may be very large.
-    const isKnown = this.#listener === NO_LISTENER && this.judge.hasLearnt(position);
+    const isKnown = this.#listener === NO_LISTENER && this.judge.hasCheckpointAt(position);
     const records = isKnown ? [] : yield* this.judge.reassemble(position, batch.records);
     const aborted = yield* this.judge.decide(position, records);
     const bytes = retainedBytes(records, batch.bytes);
     this.#listener.played(batch, this.#applyEntry({ ...batch, records, bytes }, aborted));
-    return recordsOf(batch);
+    return recordCountOf(batch);
   }
 
   /** Plays a loaded entry. Returns false if judging it requires reading the log. */

@@ -74,7 +74,7 @@ export function* positionsOf(
  * CHECKPOINT_SEARCH_ENTRIES_MIN entries or more from there on, or that part of the log is trimmed or is
  * history that would have to be read from the file.
  */
-export function* hasMany(
+export function* hasManyEntries(
   client: LogClient,
   streams: ObjectStreams,
   from: Position,
@@ -85,7 +85,7 @@ export function* hasMany(
   if (from < usage.stateStart() && client.isEvicted(from)) return true;
   if (tail - from < CHECKPOINT_SEARCH_ENTRIES_MIN) return false;
   if (sequencer.grantRingCovers(from) && from >= sequencer.trimMark()) {
-    return isLong(client, streams, { from, limit: tail }, CHECKPOINT_SEARCH_ENTRIES_MIN);
+    return isLongPlayback(client, streams, { from, limit: tail }, CHECKPOINT_SEARCH_ENTRIES_MIN);
   }
   return (
     (yield* unlessTrimmed(
@@ -100,7 +100,7 @@ export function isRestoreWorthwhile(bytes: number, entries: number): boolean {
 }
 
 /** Whether at least `countMin` positions in the range may belong to `streams`, according to the sequencer. */
-export function isLong(
+export function isLongPlayback(
   { memory }: LogClient,
   streams: ObjectStreams,
   { from, limit }: PositionRange,

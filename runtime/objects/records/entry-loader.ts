@@ -170,7 +170,7 @@ export class EntryLoader {
 }
 
 /** Returns the number of records in a batch, but at least 1. */
-export function recordsOf(batch: LoadedBatch): number {
+export function recordCountOf(batch: LoadedBatch): number {
   return typeof batch === 'object' ? Math.max(1, batch.records.length) : 1;
 }
 
