@@ -15,6 +15,7 @@ export class Baton {
     this.#index = index;
   }
 
+  /** Sets the word to `turn`, and wakes the thread that waits for it. */
   pass(turn: number): void {
     // Publishes this thread's earlier writes. Pairs with the load in waitFor().
     Atomics.store(this.#words, this.#index, turn);
@@ -24,12 +25,12 @@ export class Baton {
   /** Blocks until the word equals `turn`. Throws if a wait lasts longer than `timeoutMs`. */
   waitFor(turn: number, timeoutMs: number): void {
     for (;;) {
-      const now = Atomics.load(this.#words, this.#index);
-      if (now === turn) return;
-      const woken = Atomics.wait(this.#words, this.#index, now, timeoutMs);
+      const current = Atomics.load(this.#words, this.#index);
+      if (current === turn) return;
+      const waitResult = Atomics.wait(this.#words, this.#index, current, timeoutMs);
       assert(
-        woken !== 'timed-out',
-        `the baton must be passed in time: turn=${turn}, timeoutMs=${timeoutMs}`,
+        waitResult !== 'timed-out',
+        `the other thread must pass the baton within the timeout: turn=${turn}, timeoutMs=${timeoutMs}`,
       );
     }
   }

@@ -9,7 +9,7 @@ import {
   decodeSummary,
   type Section,
 } from '../base/checkpoint-index.ts';
-import { CheckpointTable, type PositionedVerdicts } from '../base/checkpoint-table.ts';
+import { CheckpointTable, type PositionedSummary } from '../base/checkpoint-table.ts';
 import {
   damagedPosition,
   type EntryLoader,
@@ -38,9 +38,8 @@ export class KnownCheckpoints {
   #end: Position = 0;
 
   /**
-   * Returns the checkpoints from `start()` on that were all untrimmed at one moment. `start()` must never
-   * decrease. Do not compare the result with a later trim mark: a newer checkpoint may have moved the mark
-   * past all of them.
+   * Returns the untrimmed checkpoints from `start()` on, as of one moment. `start()` must never decrease. Do
+   * not filter the result by a later trim mark: after a newer checkpoint, the mark may be above all of them.
    */
   *from(client: LogClient, loader: EntryLoader, start: () => Position): Procedure<CheckpointTable> {
     const lowest = (): Position => Math.max(client.memory.sequencer.trimMark(), start());
@@ -144,7 +143,7 @@ function* scanForCheckpoints(
 export function* newestCheckpoint(
   client: LogClient,
   loader: EntryLoader,
-): Procedure<PositionedVerdicts | undefined> {
+): Procedure<PositionedSummary | undefined> {
   const all = yield* checkpointsInLog(client, loader);
   return all.furthest(Number.POSITIVE_INFINITY);
 }

@@ -77,7 +77,7 @@ export class Judge {
     this.recent.quietFrom = Number.POSITIVE_INFINITY;
   }
 
-  hasLearnt(position: Position): boolean {
+  hasCheckpointAt(position: Position): boolean {
     return this.#checkpoints.has(position);
   }
 
@@ -88,13 +88,15 @@ export class Judge {
     this.#checkpoints.add({ ...verdicts, position });
   }
 
-  /** Returns the limit for a record at `position`: it aborts if its snapshot or first part is below that. */
+  /**
+   * Returns the checkpoint limit at `position`. A record there aborts if its snapshot or first part is lower.
+   */
   limitAt(position: Position): Position {
     return this.#checkpoints.limitAt(position);
   }
 
   /**
-   * Returns the records of an entry that abort, or undefined if the log has to be read first (see
+   * Returns the indexes of the entry's records that abort, or undefined if the log has to be read first (see
    * decide()).
    * @param isOwn Whether this thread has just appended the entry, and this playback hosts all its open
    *   objects.
@@ -117,14 +119,14 @@ export class Judge {
       if (!isValid) aborted = (aborted ?? new Set()).add(index);
     }
     // Only the writer caches its verdict. Other threads would just contend for the same cache line.
-    if (isCompared && isOwn && !isOfOneObject(records)) {
+    if (isCompared && isOwn && !isSingleObjectCommit(records)) {
       this.#client.memory.verdicts.put(position, verdictsOf(records, aborted));
     }
     return aborted ?? NONE_ABORTED;
   }
 
   /**
-   * Returns the records of an entry that abort, reading the log as necessary. Pass the result of
+   * Returns the indexes of the entry's records that abort, reading the log as necessary. Pass the result of
    * reassemble(): a record that is still in parts aborts (large-record.ts). Throws ERR_TRIMMED if needed
    * entries are trimmed.
    */
@@ -269,7 +271,7 @@ function conflictsWithAny(
 }
 
 /** Whether the entry is one commit on one object. Any thread that plays it can judge it without the cache. */
-function isOfOneObject(records: Records): boolean {
+function isSingleObjectCommit(records: Records): boolean {
   const [record] = records;
   if (records.length > 1 || record.kind !== RecordKind.COMMIT) return false;
   const { object } = record.reads[0];

@@ -11,7 +11,8 @@ import {
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 
 /**
- * If the streams have more entries per position than this, scanning is faster than following backpointers.
+ * If the streams occupy more than this share of the positions, scanning is faster than following
+ * backpointers.
  */
 const DENSE_SHARE = 0.3;
 /** With this many entries to play, it is worth searching for a closer checkpoint. */
@@ -73,7 +74,7 @@ export function* positionsOf(
  * CHECKPOINT_SEARCH_ENTRIES_MIN entries or more from there on, or that part of the log is trimmed or is
  * history that would have to be read from the file.
  */
-export function* hasMany(
+export function* hasManyEntries(
   client: LogClient,
   streams: ObjectStreams,
   from: Position,
@@ -84,7 +85,7 @@ export function* hasMany(
   if (from < usage.stateStart() && client.isEvicted(from)) return true;
   if (tail - from < CHECKPOINT_SEARCH_ENTRIES_MIN) return false;
   if (sequencer.grantRingCovers(from) && from >= sequencer.trimMark()) {
-    return isLong(client, streams, { from, limit: tail }, CHECKPOINT_SEARCH_ENTRIES_MIN);
+    return isLongPlayback(client, streams, { from, limit: tail }, CHECKPOINT_SEARCH_ENTRIES_MIN);
   }
   return (
     (yield* unlessTrimmed(
@@ -99,7 +100,7 @@ export function isRestoreWorthwhile(bytes: number, entries: number): boolean {
 }
 
 /** Whether at least `countMin` positions in the range may belong to `streams`, according to the sequencer. */
-export function isLong(
+export function isLongPlayback(
   { memory }: LogClient,
   streams: ObjectStreams,
   { from, limit }: PositionRange,

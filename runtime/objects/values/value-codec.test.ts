@@ -313,7 +313,10 @@ codec('encoding an oversized change stops near the size limit', () => {
       encodeValue(['set', value], 'the change', Role.OPERATION);
     } catch (error) {
       assert.is((error as TangoError).code, 'ERR_ENTRY_TOO_LARGE');
-      assert.match((error as TangoError).message, /goes beyond 16777216 bytes, more than a change/);
+      assert.match(
+        (error as TangoError).message,
+        /exceeds the limit of 16777216 bytes for a change/,
+      );
       continue;
     }
     assert.unreachable();
@@ -335,7 +338,7 @@ codec('keys with equal content are equal', () => {
   assert.is(encodeKey(cycle), encodeKey(cycle));
   let many: unknown = {};
   for (let i = 0; i < 60; i++) many = [many, many];
-  assert.throws(() => encodeKey(many), /more than a key may have/);
+  assert.throws(() => encodeKey(many), /exceeds the limit of \d+ bytes for a key/);
 });
 
 codec('an element of a slice has the same bytes whatever it shares with others', () => {
