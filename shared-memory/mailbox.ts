@@ -56,7 +56,7 @@ abstract class MailboxEnd {
 export class MailboxSender extends MailboxEnd {
   #next = Atomics.load(this.words, this.published);
   /** The value that this sender last published. */
-  #publishedNow = this.#next;
+  #lastPublished = this.#next;
   /** A cached copy of the receiver's counter. It is reloaded only if the ring seems full. */
   #consumedSeen = Atomics.load(this.words, this.consumed);
 
@@ -85,12 +85,12 @@ export class MailboxSender extends MailboxEnd {
 
   /** True if a record was claimed since the last publish(). */
   get unpublished(): boolean {
-    return this.#next !== this.#publishedNow;
+    return this.#next !== this.#lastPublished;
   }
 
   /** Makes all claimed records visible to the receiver, with a single store. */
   publish(): void {
-    this.#publishedNow = this.#next;
+    this.#lastPublished = this.#next;
     // Publishes the records; pairs with the load in MailboxReceiver.next().
     Atomics.store(this.words, this.published, this.#next);
   }
@@ -99,7 +99,7 @@ export class MailboxSender extends MailboxEnd {
 export class MailboxReceiver extends MailboxEnd {
   #next = Atomics.load(this.words, this.consumed);
   /** The value that this receiver last released. */
-  #consumedNow = this.#next;
+  #lastReleased = this.#next;
   /** A cached copy of the sender's counter. It is reloaded only if the ring seems empty. */
   #publishedSeen = this.#next;
 
@@ -127,8 +127,8 @@ export class MailboxReceiver extends MailboxEnd {
 
   /** Lets the sender reuse the space of all records read so far. Returns true if any space was released. */
   release(): boolean {
-    if (this.#consumedNow === this.#next) return false;
-    this.#consumedNow = this.#next;
+    if (this.#lastReleased === this.#next) return false;
+    this.#lastReleased = this.#next;
     // Pairs with the load in MailboxSender.claim(): the records have been read.
     Atomics.store(this.words, this.consumed, this.#next);
     return true;

@@ -32,18 +32,18 @@ export class Arrivals {
    */
   async next(hasArrived: () => boolean, signal?: AbortSignal, wakeMask?: number): Promise<void> {
     // Register the wait BEFORE the check, so that any append after the check sends a notification.
-    const version = this.#table.prepareToWait(wakeMask);
+    const wakeCount = this.#table.prepareToWait(wakeMask);
     this.#sharedStore?.watch();
     this.#sharedStore?.trySync();
     // Yield even if entries have arrived: a caller that always finds new entries must not monopolize the
     // thread.
     if (hasArrived()) return yieldToEventLoop();
-    this.#pendingWait ??= this.#wait(version);
+    this.#pendingWait ??= this.#wait(wakeCount);
     return unlessAborted(this.#pendingWait, signal);
   }
 
-  async #wait(version: number): Promise<void> {
-    await this.#table.waitAsync(version, this.#recheckMs);
+  async #wait(wakeCount: number): Promise<void> {
+    await this.#table.waitAsync(wakeCount, this.#recheckMs);
     this.#pendingWait = undefined;
   }
 }

@@ -85,20 +85,20 @@ export function* applyProjectionChange(
   change: ProjectionChange,
 ): Procedure<Projection> {
   const { remove, add, sequencer } = change;
-  const asked = true;
+  const isRequested = true;
   if (remove !== undefined) {
     const lost = new Set([remove]);
     yield* reconfigure(client, ({ map }) => {
       if (!map.has(remove)) return undefined;
       checkRemovable(client, remove);
-      return { lost, asked };
+      return { lost, isRequested };
     });
   }
-  if (add !== undefined) yield* reconfigure(client, () => ({ add, asked }));
+  if (add !== undefined) yield* reconfigure(client, () => ({ add, isRequested }));
   if (sequencer !== undefined) {
     yield* reconfigure(client, ({ map }) => {
       const isAlreadyDone = sequencer === 'none' && map.sequencer === NO_SEQUENCER;
-      return isAlreadyDone ? undefined : { sequencer, asked };
+      return isAlreadyDone ? undefined : { sequencer, isRequested };
     });
   }
   return client.map.projection;

@@ -54,7 +54,7 @@ export interface Change {
   readonly joined?: Rebuild;
   readonly sequencer?: 'replace' | 'none';
   /** Set if the application requested the change, as opposed to a repair. */
-  readonly asked?: true;
+  readonly isRequested?: true;
 }
 
 /** Returns the change that is still needed, or undefined if there is none. It is called for each attempt. */
@@ -137,7 +137,7 @@ function checkCapacity({ map, memory }: LogAccess, change: Change, spares: numbe
     const text = `too few spare storage units: add=${change.add}, spare=${spares}; raise spareUnits`;
     throw new TangoError('ERR_LOG_FULL', text);
   }
-  if (change.asked && memory.layoutStore.isNearlyFull()) {
+  if (change.isRequested && memory.layoutStore.isNearlyFull()) {
     const text = `the layout store is nearly full: epoch=${map.epoch}`;
     throw new TangoError('ERR_LOG_FULL', text);
   }
@@ -176,9 +176,9 @@ function unitsToSeal({ memory }: LogAccess, map: ProjectionMap, change: Change):
   const changing = all.filter((chain) => chain.some(isLost));
   if (refill) changing.push(...active.filter(({ length }) => length < memory.sizes.replicas));
   const losesActiveChain = lost !== undefined && active.some((chain) => chain.every(isLost));
-  const rollsForward = !lost && !revived && !refill && !add && !rebuilt;
+  const changesNoUnit = !lost && !revived && !refill && !add && !rebuilt;
   const addsWithoutSequencer = map.sequencer === NO_SEQUENCER && add !== undefined;
-  if (sequencer !== undefined || losesActiveChain || rollsForward || addsWithoutSequencer)
+  if (sequencer !== undefined || losesActiveChain || changesNoUnit || addsWithoutSequencer)
     changing.push(...active);
   return new Set([...(revived ?? []), ...changing.flat()]);
 }
