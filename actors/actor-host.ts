@@ -23,7 +23,7 @@ import { Timers } from './timers.ts';
 const BATCH_MESSAGES_MAX = 256;
 /** Outgoing messages are published after this many incoming ones, without waiting for poll() to finish. */
 const PUBLISH_EVERY = 16;
-/** Timers are checked once in this many calls of poll(). A call takes well under a microsecond. */
+/** Timers are checked once in this many calls of poll(). An idle call takes well under a microsecond. */
 const POLLS_PER_CLOCK_READ = 16;
 /** The number of possible actor ids, which have 16 bits. */
 const ACTOR_IDS = 0x1_0000;
@@ -227,8 +227,8 @@ export class ActorHost {
   }
 
   #spill(peer: Peer, message: Message): void {
-    // UNIT_RECLAIM has no reply to limit its rate. One queued request per unit is enough, because it reclaims
-    // whatever is trimmed by the time it arrives.
+    // UNIT_RECLAIM has no reply, so its sender never waits, and could fill the queue. One queued request per
+    // unit is enough, because it reclaims whatever is trimmed by the time it arrives.
     if (message.type === MessageType.UNIT_RECLAIM) {
       if (peer.reclaims.has(message.to)) return;
       peer.reclaims.add(message.to);

@@ -8,8 +8,9 @@ import type { ActorId } from './message.ts';
 export type UnitId = number;
 
 /**
- * The maximum number of buffers for storage units, including spares. It must be a power of two. A unit's id
- * is the index of its buffer ("memory") + UNIT_MEMORIES_MAX × the number of times that it was wiped.
+ * The maximum number of buffers for storage units, including spares. It must be a power of two. Such a buffer
+ * is called a "memory". A unit's id is the index of its memory + UNIT_MEMORIES_MAX × the number of times that
+ * the memory has been wiped.
  */
 export const UNIT_MEMORIES_MAX = 128;
 /** The number of actor ids for sequencers. A replacement's id is derived from its epoch, modulo this. */
@@ -38,8 +39,8 @@ export function unitTenancy(unit: UnitId): number {
 }
 
 /**
- * Returns the actor of a unit's memory. Successive units in one memory share the actor id, because it has too
- * few bits for the tenancy.
+ * Returns the actor of a unit's memory. Successive units in one memory share the actor id, because an actor
+ * id has too few bits to include the tenancy.
  */
 export function unitActor(unit: UnitId): ActorId {
   return FIRST_UNIT + unitIndex(unit);

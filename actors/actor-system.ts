@@ -151,7 +151,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     return found;
   }
 
-  /** Asks all threads to stop, and terminates any that exceeds STOP_MS_MAX, except the journal's. */
+  /** Asks all threads to stop. Terminates any thread but the journal's that takes longer than STOP_MS_MAX. */
   async close(): Promise<void> {
     await this.#cancelStarts();
     // Stop the journal FIRST. The monitor seals the log when a thread exits, and the journal could then no

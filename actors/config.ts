@@ -25,8 +25,8 @@ export const SPILL_MESSAGES_MAX = 64 * 1024;
 /** The maximum number of positions that the hole filler examines in one round. */
 export const FILL_ROUND_POSITIONS_MAX = 65_536;
 /**
- * The first and the longest interval at which a reconfiguration or a reclaim polls for earlier flights to
- * end.
+ * A reconfiguration or a reclaim polls until earlier flights have ended. The interval starts at
+ * DRAIN_CHECK_MS and doubles up to DRAIN_CHECK_MS_MAX.
  */
 export const DRAIN_CHECK_MS = 0.005;
 export const DRAIN_CHECK_MS_MAX = 1;

@@ -9,12 +9,12 @@ import { allocateRegisters } from '../shared-memory/write-once-registers.ts';
 import { checkProjection, type Projection, ProjectionMap } from './projection.ts';
 
 /**
- * The capacity of the store. It is virtual memory: each epoch uses only a few hundred bytes of physical
- * memory.
+ * The capacity of the layout store. It only reserves virtual memory: each epoch uses a few hundred bytes of
+ * physical memory.
  */
 const EPOCHS_MAX = 1024 * 1024;
 const AREA_BYTES = 256 * 1024 * 1024;
-/** The fraction of the capacity that only repairs may use. Requested reconfigurations may not. */
+/** The fraction of the capacity that is reserved for repairs, so that `log.reconfigure()` cannot use it. */
 const RESERVE = 1 / 64;
 
 export function allocateLayoutStore(): SharedArrayBuffer {
@@ -42,7 +42,7 @@ export class LayoutStore {
     return this.#registers.write(projection.epoch, JSON.stringify(projection));
   }
 
-  /** Returns true if only the reserve of epochs or of bytes is left. */
+  /** Returns true if the free epochs or the free bytes have fallen below RESERVE. */
   isNearlyFull(): boolean {
     const { count, areaBytes, bytesLeft } = this.#registers;
     const epochsLeft = count - this.newestEpoch();

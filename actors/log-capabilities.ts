@@ -7,13 +7,13 @@ export interface LogCapabilities {
   /** The log is still there after this process has exited, and another process may continue it. */
   readonly outlivesProcess: boolean;
   /**
-   * An entry is visible in memory before it is durable. The sequencer's durable mark says how far the log has
-   * been flushed. Without this capability the mark is meaningless, and there is nothing to wait for.
+   * An entry is visible in memory before it is durable. The sequencer's durable mark records how far the log
+   * has been flushed. If false, the mark is meaningless, and there is nothing to wait for.
    */
   readonly hasDurableMark: boolean;
   /**
-   * This process assigns the positions, so an append waits for no other process. If false, etcd assigns them,
-   * and every append must go through the gateway.
+   * This process alone assigns the positions, so an append waits for no other process. If false, the log is
+   * in etcd or in a shared store, and every append must go through the gateway.
    */
   readonly appendsLocally: boolean;
   /** Other processes use the log too, and the storage units hold this process's copy of it. */

@@ -45,7 +45,7 @@ interface Refilled {
   readonly taken: UnitId[];
 }
 
-/** A pending copy: rows of an extent that are missing from a unit that later joined the same chain. */
+/** A pending rebuild: the rows of an extent that are missing from a unit that later joined the same chain. */
 export interface Rebuild {
   readonly unit: UnitId;
   /** The index of the range in the projection; `extent` is the index of the extent in that range. */
@@ -116,7 +116,7 @@ export function withAddedChains(
   return withRanges(current, [...earlier, ...ended, { from: at, extents: [...alive, ...added] }]);
 }
 
-/** Returns the first pending copy, ordered by range and then by chain, or undefined if there is none. */
+/** Returns the first pending rebuild, ordered by range and then by chain, or undefined if there is none. */
 export function rebuildOf({ ranges }: Projection): Rebuild | undefined {
   for (const [r, range] of ranges.entries()) {
     for (const [e, { chain, start }] of range.extents.entries()) {
@@ -131,7 +131,8 @@ export function rebuildOf({ ranges }: Projection): Rebuild | undefined {
 }
 
 /**
- * Adds the rebuilt unit to the END of its extent's chain. `rebuild` is the completed `rebuildOf(current)`.
+ * Adds the rebuilt unit to the END of its extent's chain. `rebuild` must be the result of
+ * `rebuildOf(current)`, and all its rows must have been copied.
  */
 export function joined(current: Projection, rebuild: Rebuild): Projection {
   const { unit, range: r, extent: e } = rebuild;
@@ -191,7 +192,7 @@ function refilledRanges(
 
   // If an extent has no survivor, what it held is unknown. It may have held any position below the log's
   // tail, and a spare must not report such a position as unwritten. So query all extents, and also use the
-  // known tail: the extent may have lost its units, and with them their limits, in an earlier epoch.
+  // known tail: if the extent lost its units in an earlier epoch, they can no longer be queried.
   const isUnknown = extents.some(({ chain }, i) => affected[i] && chain.length === 0);
   const slowTail = affectedTail(current, affected, isUnknown, writtenLimitOf);
   const tail = isUnknown ? Math.max(slowTail, knownTail) : slowTail;
@@ -245,8 +246,8 @@ interface Rows {
 }
 
 /**
- * Returns the first unit that a later range adds to `chain`, and that stores nothing at the addresses `rows`.
- * `r` is the index of the chain's range.
+ * Returns the first unit that a later range adds to `chain`, and to which no range assigns the addresses
+ * `rows`. `r` is the index of the chain's range.
  */
 function missingFrom(
   ranges: readonly Range[],

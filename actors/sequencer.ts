@@ -34,14 +34,14 @@ export const JOURNAL_ENDED = 36;
 export const STORE_REPLACED = 37;
 
 /**
- * A `value` for SEQUENCER_NEXT: the entry is needed to free space, so it is accepted even if the disk is
- * full.
+ * The `value` of a SEQUENCER_NEXT message whose entry is needed to free space. It is accepted even if the
+ * disk is full.
  */
 export const URGENT = 1;
 
 /**
- * A `value` for SEQUENCER_SEAL: the sequencer is being replaced, so requests in later epochs get
- * SEQUENCER_BUSY until its state has been built.
+ * The `value` of a SEQUENCER_SEAL message if the sequencer is being replaced. Requests in later epochs then
+ * get SEQUENCER_BUSY until the new state has been built.
  */
 export const REPLACED = 1;
 

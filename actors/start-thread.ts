@@ -30,7 +30,7 @@ export function startThread(entry: URL, options: WorkerOptions): Worker {
     return new Worker(entry, { ...options, env, execArgv: [...execArgv, ...cwdFallback()] });
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    if (code === 'ERR_ACCESS_DENIED') throw unsupported('may start no threads', error);
+    if (code === 'ERR_ACCESS_DENIED') throw unsupported('is not permitted to start them', error);
     if (code !== 'ERR_WORKER_INVALID_EXEC_ARGV') throw error;
     // Workers inherit process-wide options and reject them in execArgv. Drop those that the error lists.
     const accepted = execArgv.filter((one) => !message.includes(one));
@@ -43,7 +43,8 @@ export function startThread(entry: URL, options: WorkerOptions): Worker {
 /** Returns the option that lets a thread start if the working directory was deleted, or [] if it exists. */
 function cwdFallback(): string[] {
   try {
-    // Do not use process.cwd(): it may return a cached path, where a new directory may have been created.
+    // Do not use process.cwd(): it may return the cached path of a directory that has been deleted, and
+    // perhaps recreated.
     realpathSync.native('.');
     return [];
   } catch {

@@ -15,8 +15,8 @@ interface StorageUnitOptions {
   readonly memory: UnitMemory;
   readonly quiescence: Quiescence;
   /**
-   * Identifies the unit's placement on this thread, or returns 0 if it is elsewhere. Only the unit's current
-   * host thread reclaims its memory.
+   * Returns a number that changes each time the unit moves to this thread, or 0 if it is hosted elsewhere.
+   * Only the unit's current host thread reclaims its memory.
    */
   readonly placement: () => number;
 }

@@ -8,8 +8,8 @@
  *
  * K is the number of backpointers per stream. The records are captured one by one while grants continue, so
  * each is exact for some moment at or after the base. A new sequencer therefore also scans the log from the
- * base, which finds every position granted since then unless it became junk. A position that is both in a
- * record and in the scan belongs to the same grant.
+ * base, which finds every position granted since then unless it became junk. If a position appears both in a
+ * record and in the scan, both refer to the same grant, so the two lists can be merged.
  */
 
 /** Identifies a payload as a part of a checkpoint. */

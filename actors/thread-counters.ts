@@ -3,7 +3,10 @@
  * other threads see it even if this thread blocks or is killed immediately afterwards.
  */
 
-/** Only one in this many appends is timed. Reading the clock for each would cost more than a few percent. */
+/**
+ * Only one in this many appends is timed. Reading the clock for each would slow appends down by more than a
+ * few percent.
+ */
 export const APPENDS_PER_TIMED = 64;
 
 export const THREAD_COUNTERS = [
@@ -74,7 +77,7 @@ export const { APPENDS, APPENDED_BYTES } = Counter;
  */
 export type ThreadCounter = (typeof THREAD_COUNTERS)[number];
 
-/** The counters of one log client or actor host. They start at 0. */
+/** The counters of one log client or actor host. It counts for itself, from 0, and also for its thread. */
 export class Tally {
   /** The counts of this tally alone. */
   readonly own: Float64Array = new Float64Array(THREAD_COUNTERS.length);

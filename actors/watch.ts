@@ -80,8 +80,8 @@ function parse(line: string): Introduction | undefined {
 /** A thread's connection to the monitor. It reconnects automatically until leave() is called. */
 export class MonitorConnection {
   /**
-   * Resolves once this thread's death is guaranteed to be detected, or after leave(). Before then, a monitor
-   * that is still starting would miss the death, and the owner would notice it only if its event loop is
+   * Resolves once this thread's death is guaranteed to be detected, or after leave(). If the thread dies
+   * earlier, the monitor misses the death, and the owner notices it only while the owner's event loop is
    * running. The promise does not keep the thread alive.
    */
   readonly introduced: Promise<void>;

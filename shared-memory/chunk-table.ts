@@ -49,7 +49,7 @@ export const NO_CHUNK = -1;
 
 const RECLAIMS = RECLAIMS_OFFSET / WORD_BYTES;
 const ALLOCATED = ALLOCATED_CHUNKS_OFFSET / WORD_BYTES;
-/** The buffer grows geometrically, because each growth makes threads create new typed arrays. */
+/** The buffer grows geometrically, because threads must create new typed arrays whenever it grows. */
 const GROWTH_FACTOR = 1.5;
 /** Array indexes of the fields in the first chunk record. */
 const STATE = (UNIT_HEADER_BYTES + CHUNK_STATE_OFFSET) / WORD_BYTES;
@@ -99,6 +99,7 @@ export class ChunkTable {
     return Math.floor((offset - this.#areaOffset) / this.chunkBytes);
   }
 
+  /** Returns the number of bytes at the start of the chunk that may hold entries. */
   used(chunk: number): number {
     return Atomics.load(this.#words, USED + chunk * RECORD_WORDS);
   }
@@ -107,6 +108,7 @@ export class ChunkTable {
     Atomics.store(this.#words, USED + chunk * RECORD_WORDS, bytes);
   }
 
+  /** Returns an address above the address of every entry in the chunk, or 0 if none was published. */
   usedLimit(chunk: number): number {
     return loadLong(this.#longs, USED_LIMIT + chunk * RECORD_LONGS);
   }
@@ -137,7 +139,7 @@ export class ChunkTable {
     }
   }
 
-  /** Ends the lease of a chunk. Its remaining space can be leased again. */
+  /** Ends the lease of a chunk, whose entries stay readable. Its remaining space can be leased again. */
   retire(chunk: number): void {
     Atomics.store(this.#words, STATE + chunk * RECORD_WORDS, ChunkState.PARTIAL);
   }

@@ -33,8 +33,8 @@ import { STREAM_MASK } from './stream-header.ts';
 import { joinWords, TWO_TO_32, WORD_BYTES } from './words.ts';
 
 /**
- * The retries that locate() allows. A race with a writer ends after a retry, so repeated failures mean that
- * the slot is corrupt.
+ * The maximum number of retries in locate(). One retry resolves a race with a writer, so repeated failures
+ * mean that the slot is corrupt.
  */
 const ATTEMPTS_MAX = 3;
 
@@ -78,8 +78,9 @@ export class EntryReader {
    * `position`.
    *
    * If the memory's tenancy differs from `tenancy`, the memory now belongs to another unit, and the result is
-   * UNWRITTEN. A wipe during the call can have the same result. The caller must then look up the entry's
-   * current location. Throws InvariantError if the slot holds a different entry.
+   * UNWRITTEN. The result can also be UNWRITTEN if the memory is wiped during the call. In both cases, the
+   * caller must look up the entry's current location. Throws InvariantError if the slot holds a different
+   * entry.
    */
   locate(address: number, position: number, tenancy?: number): SlotOutcome {
     // Loaded FIRST: a wipe starts by incrementing the tenancy, and confirm() compares it again.

@@ -1,7 +1,7 @@
 /**
  * The idle strategy of a thread: how it waits for work. A thread waits on its doorbell, a word in the thread
  * table that other threads notify after sending it work. Every wait has a timeout, because a sender can die
- * between those two steps.
+ * after sending the work but before notifying the doorbell.
  *
  *   work ──▶ spin ──▶ doze ──▶ sleep
  *
@@ -100,7 +100,8 @@ export class Idle {
 
   /**
    * Polls once more, and returns true if there was work. Otherwise blocks until the doorbell is notified, a
-   * timer is due or the clock reaches `untilMs`. A dozing thread still counts as active.
+   * timer is due or the clock reaches `untilMs`. With `dozes`, the thread remains marked as active in the
+   * thread table.
    */
   #block(task: PollTask, done: () => boolean, untilMs: number, dozes: boolean): boolean {
     const doorbellValue = this.#threads.prepareToSleep(this.#thread);

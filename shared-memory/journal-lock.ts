@@ -22,8 +22,9 @@ import { WRITE_LOCK_OFFSET } from './sequencer-layout.ts';
 import { LONG_BYTES } from './words.ts';
 
 /**
- * The states of the lock other than a holder's incarnation, which is at least 1. After DROPPED or a caller's
- * death, the end of the file that is stored here is invalid, and the journal recovers it from the file.
+ * The special values of the lock word. Any positive value is the incarnation of a holder. After DROPPED or a
+ * caller's death, the end of the file that is stored here is invalid, and the journal recovers it from the
+ * file.
  */
 export const WriteLockState = {
   JOURNAL: 0,
@@ -85,7 +86,7 @@ export class WriteLock {
     return this.holder() === WriteLockState.FREE && Atomics.load(this.#words, WANTED) === 0;
   }
 
-  // The members below use plain accesses, so the caller must hold the lock.
+  // The members below use plain accesses, so only the holder of the lock may use them.
 
   get end(): BatchEnd {
     const { 0: offset, 1: number, 2: checksum, 3: last, 4: mark, 5: trimMark } = this.#end;

@@ -38,11 +38,11 @@ const MEASURED_TOTAL = 11;
 /** The number of 64-bit words before the ring. */
 const FIELDS = 16;
 
-/** The default ring size. */
+/** The default number of samples in the ring. */
 const SAMPLES = 2 ** 16;
 /**
- * The ring size for a log whose limit is absent or can be raised. It covers 1 TiB at the usual step size.
- * Its pages use memory only once they are written.
+ * The number of samples for a log whose size limit is absent or can be raised. They cover 1 TiB at
+ * STEP_DEFAULT. The ring's pages use memory only once they are written.
  */
 export const SAMPLES_UNBOUNDED = 2 ** 22;
 /**
@@ -55,7 +55,7 @@ const STEPS_PER_LIMIT = 256;
 /** The ring should cover this many times `historyBytes`, because checkpoints also occupy the log. */
 const HISTORIES_PER_RING = 8;
 
-/** `limit` and `historyBytes` may be Infinity. */
+/** Allocates the buffer of a LogUsage. `limit` is the `logBytes` option. Both sizes may be Infinity. */
 export function allocateUsage(
   limit: number,
   historyBytes = 0,
@@ -72,7 +72,7 @@ export function allocateUsage(
   return buffer;
 }
 
-/** A snapshot of the counters, taken at the moment that a measurement of the data refers to. */
+/** The values of the counters at one moment. setMeasured() relates a measurement of the data to them. */
 export interface UsageSnapshot {
   readonly total: number;
   readonly growth: number;
@@ -92,7 +92,7 @@ export interface DataEstimate {
 }
 
 export class LogUsage {
-  /** The resolution of bytesSince(). */
+  /** The step size in bytes, which is the resolution of bytesSince(). */
   readonly step: number;
   readonly #longs: BigInt64Array;
   readonly #samples: number;

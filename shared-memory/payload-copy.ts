@@ -3,8 +3,8 @@ import { ENTRY_ALIGNMENT } from './entry-layout.ts';
 import type { EntryReader } from './entry-reader.ts';
 
 /**
- * The minimum size of the buffers that payloads are loaded into. retain() leaves a payload there only if it
- * is at most a quarter of this size.
+ * The minimum size of the buffers that payloads are loaded into. retain() moves a payload that exceeds a
+ * quarter of this size to a buffer of its own.
  */
 const BUFFER_BYTES = 8192;
 
@@ -41,7 +41,7 @@ export class PayloadCopy {
   /**
    * Copies the payload of the entry that `reader` has located, or its part within [start, end). The copy is
    * valid only if the reader's confirm() succeeds afterwards, or a flight protects the read. Returns false if
-   * the payload's length is impossibly large, which means that the memory has been reclaimed.
+   * the payload's length exceeds `bytesMax`, which means that the memory has been reclaimed.
    */
   load(reader: EntryReader, start = 0, end = Number.POSITIVE_INFINITY): boolean {
     const { payloadBytes, payloadOffset } = reader;

@@ -1,7 +1,8 @@
 /**
- * The live processes of a log that processes share, and the live threads and sessions that each process has
- * reported. One thread of this process writes the table: the gateway with etcd, and the housekeeper with a
- * shared store. Its other threads read it.
+ * Lists the live processes that share a log, and the live threads and sessions that each process has
+ * reported. The log is either in etcd or in a "shared store": a directory that several processes have open.
+ * One thread of this process writes the table: the gateway with etcd, and the housekeeper with a shared
+ * store. The other threads read it.
  *
  *    0 +-----------------------------------------------------------------+
  *      | the time until which no other process can consider this one     |
@@ -77,8 +78,8 @@ export function processOf(incarnation: number): number {
 
 /**
  * Returns the number that a process uses in its incarnations. `process` is its number in this cluster, and
- * `earlier` is how many process numbers the log had used before it moved here. The result wraps, and is never
- * 0.
+ * `earlier` is how many process numbers the log had used before it was migrated to this cluster. The result
+ * wraps around, and is never 0.
  */
 export function processAfter(earlier: number, process: number): number {
   return ((earlier + process - 1) % (PROCESS_NUMBERS - 1)) + 1;
@@ -127,7 +128,8 @@ export class ProcessTable {
   }
 
   /**
-   * Publishes the live processes and their reports. A report that does not fit is treated as absent.
+   * Publishes the live processes and their reports. A report that would take the list beyond THREADS_MAX
+   * threads is omitted, so all threads of its process count as alive.
    * @param newest The value of newest() BEFORE the processes were listed. Later processes count as alive.
    */
   setLiveProcesses(processes: ReadonlyMap<number, LivenessReport | undefined>, newest = 0): void {
@@ -148,7 +150,7 @@ export class ProcessTable {
     Atomics.store(this.#words, LISTED_NEWEST, newest);
   }
 
-  /** Returns the number of the process that has joined a shared store last, or 0 for a log in etcd. */
+  /** Returns the number of the last process that joined the shared store, or 0 for a log in etcd. */
   newest(): number {
     return loadLong(this.#longs, NEWEST_LONG) % PROCESS_NUMBERS;
   }
@@ -169,8 +171,8 @@ export class ProcessTable {
   }
 
   /**
-   * Records the time until which this process's etcd lease cannot expire, in monotonicMs() time. Only the
-   * gateway may call it.
+   * Records the monotonicMs() time until which this process's lease cannot expire. Only the thread that
+   * writes the table may call it.
    */
   setSafeUntil(ms: number): void {
     storeLong(this.#longs, 0, Math.floor(ms * 1000));

@@ -49,10 +49,13 @@ export class SharedFile {
     return this.#words[SEGMENT_BYTES];
   }
 
-  /** Records that the durable batches up to `number` may record trims of single positions below `first`. */
+  /**
+   * Notes that the batches up to `number`, which are durable, may contain trims of single positions. All
+   * those positions are below `first`.
+   */
   recordTrims(number: number, first: number): void {
     raiseLong(this.#longs, TRIMS_BATCH, number);
-    // Stored LAST, because readers load the position first.
+    // Stored LAST, because readers load trimsEnd() before trimsBatch().
     raiseLong(this.#longs, TRIMS_END, first);
   }
 

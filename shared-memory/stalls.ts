@@ -10,8 +10,9 @@ import { hasHeartbeat, type ViewTable } from './view-table.ts';
 const SESSION_POLL_MS_MAX = 50;
 const POLLS_PER_SESSION = 20;
 /**
- * An actor thread has stalled after this many polls without a new heartbeat. The second limit applies until
- * the detector first sees the heartbeat change, because a busy machine can take seconds to start a thread.
+ * An actor thread has stalled after this many polls without a new heartbeat. MISSED_POLLS_AT_START_MAX
+ * applies instead until the detector first sees the heartbeat change, because a busy machine can take seconds
+ * to start a thread.
  */
 const MISSED_POLLS_MAX = 6;
 const MISSED_POLLS_AT_START_MAX = 60;

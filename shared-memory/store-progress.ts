@@ -1,11 +1,12 @@
 /**
- * What the threads of one process know about a store that processes share (runtime/processes/). Any thread
- * may write any field, and dying at any point only leaves a field out of date.
+ * One process's progress through a shared store, that is, a store that several processes have open
+ * (runtime/processes/). Any thread may write any field. If it dies at any point, a field is at worst out of
+ * date.
  *
  *    0 +---------------------------------------------------------------+
  *      | the fields below, 64 bits each                                |
  *  128 +---------------------------------------------------------------+
- *      | the current holding of the write lock, or 0 (32 bit)          |
+ *      | id of the current acquisition of the write lock (32 bit)      |
  *      +---------------------------------------------------------------+
  */
 import { LONG_BYTES, loadLong, raiseLong, storeLong, WORD_BYTES } from './words.ts';
@@ -91,8 +92,8 @@ export class StoreProgress {
   }
 
   /**
-   * Returns 0 if no thread of this process holds the write lock. Otherwise it returns a value that differs
-   * between holdings, so that a long holding can be detected.
+   * Returns 0 if no thread of this process holds the write lock. Otherwise it returns a value that identifies
+   * the acquisition, so that a caller can detect that the lock has been held for a long time.
    */
   holding(): number {
     return Atomics.load(this.#holding, 0);

@@ -18,7 +18,7 @@ import {
 import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, WORD_BYTES } from './words.ts';
 
 export const UNIT_BYTES_MIN = 64 * 1024;
-/** The largest unit in which the byte offset of every entry fits in 31 bits. */
+/** The maximum size of a unit, chosen so that the byte offset of every entry fits in 31 bits. */
 export const UNIT_BYTES_MAX = 2 ** 31;
 /**
  * The preferred chunk size. A small unit uses smaller chunks, so that it has about CHUNKS_DEFAULT of them.
@@ -62,7 +62,8 @@ export function fitsUnit(unitBytes: number, footprintMax: number): boolean {
 
 function divideUnit(unitBytes: number, footprintMax: number) {
   const preferred = Math.min(CHUNK_BYTES_DEFAULT, ceilPowerOfTwo(unitBytes / CHUNKS_DEFAULT));
-  // Round up so that smaller entries can share a chunk, unless that would leave too few chunks.
+  // Round up to a power of two, which leaves space for other entries next to the largest entry, unless that
+  // would leave too few chunks.
   const rounded = ceilPowerOfTwo(footprintMax);
   const minimum = 2 * rounded > unitBytes / 2 ? alignUp(footprintMax, CACHE_LINE_BYTES) : rounded;
   const chunkBytes = Math.max(minimum, preferred);
@@ -71,8 +72,7 @@ function divideUnit(unitBytes: number, footprintMax: number) {
 }
 
 /**
- * Returns the sizes of a unit that has `slotCount` slots, the chunk size of `sizes`, and can grow to
- * `bytesMax`.
+ * Returns `sizes` with `slotCount` slots, and with as many chunks as fit in `bytesMax` (at most CHUNKS_MAX).
  */
 export function growableSizes(sizes: UnitSizes, slotCount: number, bytesMax: number): UnitSizes {
   const chunkCount = Math.min(CHUNKS_MAX, chunksIn(bytesMax, slotCount, sizes.chunkBytes));
@@ -168,7 +168,7 @@ export class UnitMemory {
     for (let i = first; i < last; i += PAGE_WORDS) Atomics.compareExchange(this.words, i, 0, 0);
   }
 
-  /** Returns how often the memory has been wiped. This distinguishes the units that have occupied it. */
+  /** Returns how many times the memory has been wiped. This distinguishes the units that have occupied it. */
   tenancy(): number {
     return Atomics.load(this.words, TENANCY);
   }

@@ -1,7 +1,7 @@
 /**
- * A shared cache of verdicts, that is, of whether commit records committed or aborted. It serves threads
- * that have not played the entries that decide a commit. A verdict follows from the log alone, so all
- * threads compute the same result, and a missing verdict can be recomputed.
+ * A shared cache of verdicts, that is, of whether commit records committed or aborted. It saves a thread from
+ * playing all the entries on which a verdict depends. A verdict follows from the log alone, so all threads
+ * compute the same result, and a missing verdict can be recomputed.
  *
  *   slot of an entry (position mod SLOTS):  position + 1 (43 bits) · one bit per record (10 bits)
  *

@@ -48,8 +48,8 @@ export function highWord(value: number): number {
 
 /**
  * Combines the results of lowWord() and highWord(). It avoids the multiplication for small values, because
- * V8 would represent the product as a double, and objects whose field mixes doubles and small integers are
- * converted on each access.
+ * V8 would represent the product as a double, and V8 slows down access to a field that holds both doubles and
+ * small integers.
  */
 export function joinWords(low: number, high: number): number {
   return high === 0 ? low >>> 0 : high * TWO_TO_32 + (low >>> 0);

@@ -40,7 +40,10 @@ export function checkStreams(streams: unknown): readonly number[] {
   }
   for (let i = 0; i < streams.length; i++) {
     checkInteger('stream', streams[i], 0, STREAM_ID_MAX);
-    if (streams.indexOf(streams[i]) !== i) throw invalid('streams', streams[i], 'distinct');
+    if (streams.indexOf(streams[i]) !== i) {
+      const text = `streams must be distinct: duplicate=${streams[i]}`;
+      throw new TangoError('ERR_INVALID_ARGUMENT', text);
+    }
   }
   return streams;
 }

@@ -13,8 +13,8 @@ const POLL_MS = 0.05;
 const CONCURRENCY_MAX = 64;
 
 /**
- * Runs a series of appends. With etcd they run concurrently, so their positions may be in a different order
- * than the calls.
+ * Runs a series of appends. With etcd they run concurrently, so the entries may not be in the order of the
+ * calls.
  */
 export class EntryAppends {
   readonly #client: LogAccess;

@@ -32,7 +32,7 @@ export class AppendLimit {
     const [max, used] = [this.#bytesMax(), this.#used()];
     const sizes =
       used + bytes > max
-        ? `${describeSizes(bytes, used, max)}, which is 15/16 of it`
+        ? `${describeSizes(bytes, used, max)} (log.append may use 15/16 of the limit)`
         : `positions=${this.#client.tail() - this.#start}, max=${this.#positionsMax()}`;
     const text = `the log has reached its limit, ${space.describeLimit()}: ${sizes}`;
     return new TangoError('ERR_LOG_FULL', `${text}; trim the log, or ${space.adviceOnLimit()}`);

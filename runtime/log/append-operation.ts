@@ -32,7 +32,7 @@ export interface Interruption {
   readonly outcome: number;
   /** The epoch in which the request was sent. */
   readonly epoch: number;
-  /** The position of a token that arrived after its epoch had ended, and so cannot be used. */
+  /** A granted position that cannot be used, because the token arrived after its epoch had ended. */
   readonly unused?: number | undefined;
 }
 
@@ -78,7 +78,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   readonly #offsets: number[] = new Array(REPLICAS_MAX).fill(0);
   /** The number of replicas in which the entry is staged. */
   #staged = 0;
-  /** A private copy of the payload, for when it is not staged yet or has to be staged again. */
+  /** A private copy of the payload. It is set if the payload is not staged yet, or has to be staged again. */
   #copy: Uint8Array | undefined;
   #headersWords = 0;
   #completion: Completion<number> | undefined;

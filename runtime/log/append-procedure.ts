@@ -39,8 +39,8 @@ import { lostError } from './position-reader.ts';
 import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
 /**
- * 'done': every replica holds the entry. 'lost': the append has lost this position, which does not hold its
- * entry and never will, so it needs a new token.
+ * 'done': every replica holds the entry. 'lost': this position does not hold the entry and never will, so the
+ * append needs a new token. No data is lost.
  */
 type WriteOutcome = 'done' | 'lost';
 
@@ -131,7 +131,7 @@ function* handleTokenRejection(
         'the log has reached the maximum number of streams',
       );
     case NO_ANSWER:
-      if (deadline.passed) throw timeoutError('a token', 'nothing was appended');
+      if (deadline.passed) throw timeoutError('the sequencer', 'nothing was appended');
   }
 }
 
@@ -152,7 +152,10 @@ function pickNextPosition(client: LogAccess, append: AppendOperation): void {
 
 function stagingError(append: AppendOperation): TangoError {
   return append.isStagingGone
-    ? new TangoError('ERR_ACTOR_EXITED', 'the storage units that held the entry are gone')
+    ? new TangoError(
+        'ERR_ACTOR_EXITED',
+        'the entry was not appended, because the storage units that held it have been removed',
+      )
     : new TangoError('ERR_LOG_FULL', 'the log has no space for the entry');
 }
 
@@ -193,7 +196,7 @@ function* writeChain(
         append.index++;
         break;
       case SlotOutcome.WRITTEN:
-        // After the head, the entry can only be this append's: another thread has copied it down the chain.
+        // A later replica can hold only this append's entry, which another thread has copied from the head.
         if (atHead && !(yield* isOurs(client, append))) return 'lost';
         append.index++;
         break;
@@ -201,8 +204,8 @@ function* writeChain(
         assert(atHead, 'a replica must not hold junk if its head holds an entry');
         return 'lost';
       case SlotOutcome.TRIMMED:
-        // After the head, this means that another thread has completed the entry and it was then trimmed: the
-        // append succeeded.
+        // At a later replica, the append has succeeded: another thread completed the entry, which was then
+        // trimmed.
         if (!atHead) append.index++;
         else if (!uncertain) return 'lost';
         else if (client.isEvicted(position)) return yield* resolveOutcome(client, append, deadline);
@@ -217,7 +220,8 @@ function* writeChain(
         yield* waitForNewProjection(client, deadline, epoch, position);
         return yield* resolveOutcome(client, append, deadline);
       case SlotOutcome.FULL:
-        if (atHead) throw new TangoError('ERR_LOG_FULL', 'the position is outside the memory');
+        if (atHead)
+          throw new TangoError('ERR_LOG_FULL', 'the log has no free position; trim the log');
         if (deadline.passed) throw unknownOutcomeError(append, 'a storage unit has no slot for it');
         yield* finishPrefixTrim(client, chain, append.index, epoch);
         yield* pause(1);

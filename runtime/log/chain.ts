@@ -83,7 +83,7 @@ type RequestContext = Pick<Chain, 'client' | 'position' | 'deadline'>;
 
 /**
  * Retries `request` until the unit replies, and returns the outcome. Returns undefined if the epoch has
- * changed. `what` and `state` go into the message of ERR_TIMEOUT.
+ * changed. At the deadline, it throws timeoutError(what, state).
  */
 function* requestFromUnit(
   { client, position, deadline }: RequestContext,
@@ -129,7 +129,7 @@ function* fillInUnits(client: LogAccess, position: Position): Procedure<LogEntry
     }
     const entry = yield* followHead(chain, atHead);
     if (entry !== undefined && chain.isCurrent) return entry;
-    if (chain.deadline.passed) throw timeoutError('filling a position', 'try again', position);
+    if (chain.deadline.passed) throw timeoutError('a hole to be filled', 'try again', position);
   }
 }
 
@@ -139,7 +139,8 @@ export function* completePosition(client: LogAccess, position: Position): Proced
     const atHead = chain.slotState(0);
     const isDone = atHead === SlotOutcome.UNWRITTEN || (yield* followHead(chain, atHead));
     if (isDone && chain.isCurrent) return;
-    if (chain.deadline.passed) throw timeoutError('completing an entry', 'try again', position);
+    if (chain.deadline.passed)
+      throw timeoutError('an entry to reach all replicas', 'try again', position);
   }
 }
 
@@ -322,7 +323,8 @@ function rebuildTargetsOf(map: ProjectionMap, chain: readonly UnitId[]): Set<Uni
 
 /**
  * Trims the positions below `end` on every replica. `end` must not exceed the tail. Positions at or above
- * `lowestHold()` are retained. With etcd, the gateway performs the trim in every process.
+ * `lowestHold()` are retained. If other processes share the log, the gateway performs the trim in every
+ * process.
  */
 export function* trimPrefix(
   client: LogAccess,
@@ -394,6 +396,6 @@ export function* finishPrefixTrim(
 }
 
 function noSlotError(position: Position): TangoError {
-  const text = `the position is outside the memory of its chain: position=${position}`;
+  const text = `a storage unit has no slot for the position: position=${position}; trim the log`;
   return new TangoError('ERR_LOG_FULL', text, { position });
 }

@@ -57,7 +57,8 @@ export class RepairBackoff {
       throw new TangoError('ERR_ACTOR_EXITED', 'the log was closed before the operation completed');
     }
     if (this.#client.context.now() >= this.#endMs) {
-      // Extend the time FIRST, so that other threads get another chance during and after this repair.
+      // Postpone the next repair FIRST, so that other threads get another chance during and after this
+      // repair.
       this.#endMs = this.#client.context.now() + 2 * this.#client.times.takeoverMs;
       try {
         yield* this.#client.repair();
@@ -120,7 +121,8 @@ export function* waitBeforeRetry(
   if (outcome !== ACTOR_EXITED)
     return yield* waitForNewProjection(client, deadline, epoch, position);
   if (client.map.epoch <= epoch && !client.refreshProjection()) {
-    if (deadline.passed) throw timeoutError('an actor', 'its threads keep exiting', position);
+    if (deadline.passed)
+      throw timeoutError('an actor', 'the threads that host it keep exiting', position);
     // Pause at least once. LogClient.leave() answers every request with ACTOR_EXITED, and can stop a
     // procedure only while it pauses.
     yield* pause(FIRST_PAUSE_MS);
@@ -140,11 +142,11 @@ export function* waitForSequencer(deadline: Deadline, backoff: RepairBackoff): P
   yield* backoff.pause();
 }
 
-/** Returns an ERR_TIMEOUT error. `what` took too long, and `state` explains why or what to do. */
+/** Returns the ERR_TIMEOUT error for a wait for `what`. `state` gives the cause, the effect or the remedy. */
 export function timeoutError(what: string, state: string, position?: number): TangoError {
   const where = position === undefined ? '' : `: position=${position}`;
   const details = position === undefined ? {} : { position };
-  return new TangoError('ERR_TIMEOUT', `${what} took too long, ${state}${where}`, details);
+  return new TangoError('ERR_TIMEOUT', `timed out waiting for ${what}${where}; ${state}`, details);
 }
 
 export function noSequencerError(): TangoError {

@@ -3,14 +3,17 @@ import { DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer
 import { TangoError } from '../../common/tango-error.ts';
 
 /**
- * Returns whether `error` is ERR_DISK_FULL. From a change, that error means that nothing was changed. It must
- * be reported without waiting for the disk, because the caller may be the one to free space.
+ * Returns whether `error` is ERR_DISK_FULL. A change that fails with that error has had no effect. The error
+ * must be reported without waiting for the disk, because the disk may stay full until the caller frees space.
  */
 export function isDiskFullError(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_DISK_FULL';
 }
 
-/** The error for a blocked owner whose journal has died. Only the owner's event loop can restart it. */
+/**
+ * The error for a blocking call of the owner after the journal's thread has died. Only the owner's event loop
+ * can restart that thread.
+ */
 export function journalDownError(state: string): TangoError {
   const text =
     "the journal's thread has exited, and cannot be restarted while this thread is blocked";

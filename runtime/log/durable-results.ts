@@ -24,8 +24,8 @@ const JOURNAL_RESTART_MS = 5;
 const INLINE_SYNC_MS_MAX = 1;
 /**
  * An inline sync normally waits for the next event-loop tick, so that other callers can share it. After this
- * many consecutive results with no other caller, the thread syncs in the same tick instead. One in this many
- * results still waits, to detect new callers.
+ * many consecutive results with no other caller, the thread syncs in the same tick instead. Even then, one in
+ * this many results waits for the next tick, to detect new callers.
  */
 const SOLO_STREAK_MAX = 16;
 const MAY_BE_LOST = 'the latest changes may be lost';
@@ -65,8 +65,8 @@ export function* untilDurableOrRejected(client: LogAccess, position: Position): 
 }
 
 /**
- * Throws ERR_ACTOR_EXITED if the journal's thread has died and the owner is blocked. Only the owner's event
- * loop can start another thread, so the owner would wait for itself.
+ * Throws ERR_ACTOR_EXITED if the journal's thread has died, and this thread is the owner and is in a blocking
+ * call. Only the owner's event loop can restart the journal, so waiting would deadlock.
  */
 function checkJournal(client: LogAccess): void {
   if (client.membership.blocksJournalRestart?.()) throw journalDownError(MAY_BE_LOST);
@@ -120,8 +120,8 @@ function* requestFromJournal(
 }
 
 /**
- * Returns the position below which entries may be sent out of the process: the end of the durable prefix for
- * a log on disk, and otherwise the tail.
+ * Returns the end of the durable prefix for a log on disk, and otherwise the tail. Only entries below it may
+ * be passed on outside the process, because a crash can lose the others.
  */
 export function durableTail(client: LogAccess): Position {
   const { sequencer, capabilities } = client.memory;
@@ -166,9 +166,9 @@ export interface DurableResultsHost {
 }
 
 /**
- * Holds back the results of this thread's calls until the log is durable up to where its tail was when the
- * result became available. Callers share syncs (group commit). A lone caller on a fast disk syncs the file
- * itself, which saves waking the journal's thread.
+ * Delays the result of each of this thread's calls until every position that was granted before the result
+ * became available is durable. Callers share syncs (group commit). A lone caller on a fast disk syncs the
+ * file itself, which saves waking the journal's thread.
  */
 export class DurableResults {
   readonly #client: LogAccess;

@@ -1,7 +1,7 @@
 /**
- * Keeps a thread alive while one of its calls waits for a change, and warns about waits that no thread is
- * left to end, such as a forgotten take() in a test. The main thread warns once, and includes the stack of
- * the call if the call is its own.
+ * Keeps a thread alive while one of its calls waits for a change, and warns if no thread is left that could
+ * make that change, as with a forgotten take() in a test. The main thread warns once. If the waiting call is
+ * on the main thread, the warning includes its stack.
  *
  * A worker records in the thread table that only a wait keeps it alive (it is "held", which is unrelated to
  * holds on positions). Once all workers have been held for a while, the main thread unrefs its timer, and

@@ -66,7 +66,10 @@ export interface FeedIterable<T> extends AsyncIterable<T> {
   return(): Promise<IteratorReturnResult<undefined>>;
 }
 
-/** Returns an iterable whose iterators are feeds. It pins the log at `from` until the first feed exists. */
+/**
+ * Returns an iterable that creates a Feed for each iteration. It pins the log at `from` until it creates the
+ * first Feed, which has a pin of its own.
+ */
 export function feedIterable<T>(
   client: LogClient,
   bounds: FeedBounds,
@@ -76,8 +79,8 @@ export function feedIterable<T>(
   // Weak references, so that an abandoned iterator can be garbage-collected, which releases its pin.
   let feeds: WeakRef<Feed<T>>[] = [];
   let hasEnded = false;
-  // The pin lasts until this function is garbage-collected, because a caller may retain the function without
-  // the iterable.
+  // If no Feed is ever created, the pin lasts until this function is garbage-collected. It is not tied to the
+  // iterable, because a caller may retain only the function.
   const newFeed = (): Feed<T> => {
     const feed = new Feed(client, bounds, newSource());
     pin.release();

@@ -20,8 +20,8 @@ import type { FastAppender, LogAccess } from './log-access.ts';
 import { ENTRY_BYTES } from './log-space.ts';
 
 /**
- * Larger payloads do not use the lane, which copies a payload after its position is granted. Readers would
- * wait for the copy, and might fill the position first.
+ * The largest payload that uses the lane. The lane copies a payload after its position is granted, so readers
+ * would have to wait for a long copy, and might fill the position first.
  */
 const PAYLOAD_BYTES_MAX = 64 * 1024;
 
@@ -81,7 +81,8 @@ export class LaneManager implements FastAppender {
     shared[APPENDS]++;
     own[APPENDED_BYTES] += length;
     shared[APPENDED_BYTES] += length;
-    // This is LogSpace.add(), inlined: two more calls are measurable while this code is cold.
+    // This is LogSpace.add(), inlined: two more calls measurably slow down appends until V8 has optimized
+    // this code.
     space.pending += ENTRY_BYTES + streams.length * space.streamBytes + length;
     if (space.pending >= space.flushBytes) space.flush();
     if (startMs !== undefined) {

@@ -19,7 +19,10 @@ import { publish } from './events.ts';
 import { LogSpace } from './log-space.ts';
 import { fillRequest, type Procedure } from './procedure.ts';
 
-/** Once a unit has used this much memory, the actor threads are started so that they can reclaim it. */
+/**
+ * Once a unit has used this much memory, any deferred actor threads are started, because only they reclaim
+ * memory.
+ */
 const START_ACTORS_BYTES = 4 * 1024 * 1024;
 
 /** An entry to append. Its fields have been validated. */
@@ -39,7 +42,7 @@ export interface AppendRequest {
  * runtime/cluster/gateway-calls.ts for etcd, and runtime/processes/store-gateway.ts for a shared store.
  */
 export interface GatewayCalls {
-  /** The further calls of a shared store. */
+  /** The additional calls that only a shared store supports. */
   readonly sharedStore?: SharedStoreCalls;
   /** Appends an entry, like LogAccess.append. */
   append(entry: AppendRequest, completion: Completion<number>): void;
@@ -50,11 +53,14 @@ export interface GatewayCalls {
   trim(position: number, lowestHold?: () => number): Procedure<void>;
   /** Trims one position in every process. Returns once this process has trimmed it. */
   trimOne(position: number): Procedure<void>;
-  /** Waits until this process has every entry appended anywhere before the call, and returns their end. */
+  /**
+   * Waits until this process has every entry appended anywhere before the call, and returns the position
+   * after those entries.
+   */
   sync(): Procedure<number>;
 }
 
-/** Appends an entry within the caller's own call: a LaneManager, or the gateway of a shared store. */
+/** Appends an entry synchronously. LaneManager and the gateway of a shared store implement it. */
 export interface FastAppender {
   /** Returns the entry's position, or DECLINED if nothing was appended. */
   tryAppend(
@@ -65,9 +71,12 @@ export interface FastAppender {
   ): number;
 }
 
-/** What a thread can do without waiting if the log is in a directory that processes share. */
+/** The calls that are specific to a shared store: a directory that several processes have open. */
 export interface SharedStoreCalls extends FastAppender {
-  /** Set while a read waits for this thread's earlier changes, so that they do not wait long for the lock. */
+  /**
+   * Set while a read waits for this thread's earlier changes. Those changes then time out early if a process
+   * is frozen (runtime/processes/write-turns.ts).
+   */
   isReadWaiting: boolean;
   /** Like GatewayCalls.sync(), but returns false instead of waiting. */
   trySync(): boolean;
@@ -80,7 +89,7 @@ export interface SharedStoreCalls extends FastAppender {
   reserve(ms: number): Procedure<void>;
   /** Ends the reservation if this thread has not used it. */
   cancelReservation(): void;
-  /** Call it BEFORE the last check of a thread that waits, so that other processes' entries wake it too. */
+  /** Makes other processes' entries wake this thread. Call it BEFORE the last check that precedes a wait. */
   watch(): void;
   /** Starts making the entries below the tail durable, and wakes the waiting threads when they are. */
   syncInBackground(): void;

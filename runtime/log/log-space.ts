@@ -29,7 +29,7 @@ interface SpaceClient {
   readonly map: ProjectionMap;
 }
 
-/** Formats the sizes for an error about a limit. `used` and `free` add up to `max`, unless it is exceeded. */
+/** Formats the sizes for an error about a limit. `free` is `max` minus `used`, and at least 0. */
 export function describeSizes(needed: number, used: number, max: number): string {
   const [usedBytes, maxBytes] = [Math.floor(used), Math.max(0, Math.floor(max))];
   const free = Math.max(0, maxBytes - usedBytes);
@@ -97,7 +97,10 @@ export class LogSpace {
     return Math.min(usage.limit(), sizes.hasWindow ? Infinity : UNIT_BYTES_MAX) * this.chains;
   }
 
-  /** Returns the most that the log can hold: its limit, or less if memory or disk space is smaller. */
+  /**
+   * Returns the number of bytes that the log can hold: its limit, or less if there is not enough memory or
+   * disk space.
+   */
   capacity(): number {
     const { memory } = this.#client;
     if (memory.sizes.hasWindow) return Math.min(this.limit, this.used() + this.free());
@@ -119,14 +122,17 @@ export class LogSpace {
     const logBytes = this.#client.memory.usage.limit();
     const each = Number.isFinite(logBytes)
       ? `logBytes=${logBytes}`
-      : `the ${this.capacity() / this.chains} bytes that a log in memory can have`;
+      : `the ${this.capacity() / this.chains} bytes that a log in memory or in etcd can hold`;
     return this.chains === 1 ? each : `${each} for each of ${this.chains} chains`;
   }
 
+  /** Returns advice on how to raise the limit, for an error message. */
   adviceOnLimit(): string {
     const { sizes, usage } = this.#client.memory;
     if (usage.limit() < UNIT_BYTES_MAX) return 'raise logBytes';
-    return sizes.hasWindow ? 'open with logBytes: Infinity' : 'use a directory without logBytes';
+    return sizes.hasWindow
+      ? 'open with logBytes: Infinity'
+      : 'use a log on disk, which has no size limit by default';
   }
 
   /** The number of positions that the log can hold at once. */
@@ -140,7 +146,7 @@ export class LogSpace {
     return this.#client.memory.usage.bytesSince(position) + this.pending;
   }
 
-  /** Returns the free space in memory or on disk, regardless of the limit. */
+  /** Returns the free bytes in memory or on disk, regardless of the limit. */
   free(): number {
     const { memory, map } = this.#client;
     if (memory.sizes.hasWindow) {

@@ -125,7 +125,8 @@ export class MailboxLink {
       shouldContinue: () => this.#isBusy(),
       msUntilTimer: () => this.#host.msUntilTimer(),
       yieldsAfterWork: () => this.client.settled !== settled,
-      // Replies from etcd take milliseconds, so the event loop must not block to wait for them.
+      // Replies from etcd or other processes take milliseconds, so the event loop must not block to wait for
+      // them.
       servesIo: !memory.capabilities.appendsLocally,
       onSleepChange: (isAsleep) => {
         if (isAsleep) this.client.counters.add(Counter.SLEEPS);
@@ -133,7 +134,7 @@ export class MailboxLink {
     };
   }
 
-  /** Called each time the idle timer fires, which is once per startIdleTimer() that starts it. */
+  /** Called when the idle timer fires. The timer does not repeat; see startIdleTimer(). */
   onIdle = (): void => {};
 
   /**
@@ -191,7 +192,9 @@ export class MailboxLink {
     return result;
   }
 
-  /** If processes share the store, blocks until this process has every entry that is in the store now. */
+  /**
+   * Blocks until this process has every entry that is in the shared store now. Does nothing for other logs.
+   */
   syncStore(): void {
     const { gateway, sharedStore } = this.client;
     if (sharedStore?.trySync() === false && gateway !== undefined) this.runSync(gateway.sync());

@@ -56,8 +56,9 @@ export class OpenState {
   }
 
   /**
-   * Like check(), but it may notice a few calls late that the owner has closed the log. It is for reads of
-   * this thread's own views, where checking shared memory would take a quarter of the time.
+   * Like check(), but it may succeed up to 31 more times after the owner has closed the log. It is for reads
+   * of this thread's own views, where checking shared memory would account for a quarter of a read's
+   * duration.
    */
   checkSampled(): void {
     if (this.#isClosedHere || (++this.#calls & CHECK_MASK) === 0) this.check();

@@ -116,7 +116,7 @@ export class PositionReader {
 /** The error for a position whose replicas are all gone. It is never reported as junk or as trimmed. */
 export function lostError({ map }: LogAccess, position: Position): TangoError {
   const { from, to = 'the tail' } = map.rangeOf(position);
-  const lost = `position=${position}, lost among positions [${from}, ${to})`;
+  const lost = `position=${position}, range=[${from}, ${to})`;
   const text = `every replica of the position is lost: ${lost}`;
   return new TangoError('ERR_CORRUPT', text, { position, epoch: map.epoch });
 }

@@ -49,8 +49,8 @@ export class Window {
   leave(operation: Operation): void {
     if (operation.inWindow) this.#freeCapacity += operation.size;
     operation.inWindow = false;
-    // If an operation completes inside its begin(), the outer loop starts the next. Recursion could overflow
-    // the stack.
+    // If an operation completes inside its begin(), return to the loop below, which started it. Starting the
+    // next operation recursively could overflow the stack.
     if (this.#waiting.length === 0 || operation === this.#admitted) return;
     const outer = this.#admitted;
     try {

@@ -45,7 +45,7 @@ export function* trimBelow(client: LogAccess, position: Position): Procedure<voi
   yield* untilTrimsDurable(client);
 }
 
-/** Throws if the entry holds changes of objects. Without the entry, views would differ between threads. */
+/** Throws if the entry holds changes of objects. Trimming it would make the views of threads diverge. */
 function rejectObjectEntry(client: LogAccess, position: Position): void {
   if (new PositionReader(client).read(position, ({ kind }) => kind) !== EntryKind.OBJECTS) return;
   const text = `cannot trim an entry with changes of objects: position=${position}; use tango.forget()`;

@@ -254,8 +254,9 @@ export class StreamReader {
   }
 
   /**
-   * Returns true if another process has trimmed `position`, but this process retains it. A writer knows
-   * nothing about the positions that it has trimmed, so a pointer to one of them cannot be trusted.
+   * Returns true if another process has trimmed `position`, but this process retains it. The other process
+   * may have written backpointers without knowing the entries that it had trimmed, so a pointer to such a
+   * position may skip entries.
    */
   #isTrimmedElsewhere(position: Position): boolean {
     const { storeProgress, sequencer } = this.#client.memory;
@@ -266,7 +267,7 @@ export class StreamReader {
     );
   }
 
-  /** Finds the stream's entries among the positions that only this process retains, by reading all of them. */
+  /** Finds the stream's entries by reading every position that only this process retains. */
   *#scanTrimmedElsewhere(lowest: Position, found: Position[], slice: TimeSlice): Procedure<void> {
     let position = Math.min(lowest, this.#client.memory.storeProgress?.trimMark() ?? 0);
     while (position >= 0) position = yield* this.#scanDown(position, found, slice);
@@ -335,6 +336,6 @@ export class StreamReader {
 }
 
 function trimmedError(stream: StreamId, position: Position): TangoError {
-  const text = `the stream was trimmed beyond the reader: stream=${stream}, position=${position}`;
+  const text = `unread entries of the stream have been trimmed: stream=${stream}, position=${position}`;
   return new TangoError('ERR_TRIMMED', text, { position });
 }

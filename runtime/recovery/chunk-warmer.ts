@@ -27,7 +27,7 @@ export class ChunkWarmer {
 
   *round(): Procedure<void> {
     const { map, memory } = this.#client;
-    // A log on disk keeps only a window in memory, and reuses the same few chunks.
+    // A log on disk holds only its newest entries in memory, and reuses the same few chunks.
     if (memory.sizes.hasWindow) return;
     for (const unit of map.units()) {
       const { chunks } = memory.unit(unit);

@@ -1,7 +1,7 @@
 /**
  * Fills the holes that were below the tail one round ago, advances the decided mark, and finishes interrupted
  * trims. If its thread dies, the decided mark and the units' watermarks lag behind until the thread is
- * replaced. Readers fill the holes that they meet themselves.
+ * replaced. Readers do not depend on it, because they fill any hole that they encounter.
  */
 import { unitActor } from '../../actors/actor-ids.ts';
 import { FILL_ROUND_POSITIONS_MAX } from '../../actors/config.ts';

@@ -76,7 +76,8 @@ export class Housekeeper implements Actor {
       { everyMs: MONITOR_MS, round: () => monitor.round() },
       { everyMs: RESTORE_MS, round: () => restore(client) },
       { everyMs: client.times.holeFillMs, round: () => filler.round() },
-      // The keeper of a shared store writes the checkpoints, and its memory is too small to need warming.
+      // With a shared store, StoreKeeper writes the checkpoints, and the units hold too few entries to need
+      // warming.
       ...(client.memory.sizes.isShared
         ? []
         : [
@@ -108,8 +109,8 @@ export class Housekeeper implements Actor {
   }
 
   /**
-   * Checkpoints the stream state if that is due. After the first checkpoint, it also calls warmUpScan() once:
-   * a log with fewer entries has so little to scan that warming up is not worthwhile.
+   * Checkpoints the stream state if that is due. After the first checkpoint, it also calls warmUpScan() once.
+   * Until then, the log has so few entries to scan that warming up is not worthwhile.
    */
   *#checkpoint(): Procedure<void> {
     yield* checkpointStreams(this.#client);

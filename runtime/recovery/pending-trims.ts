@@ -1,6 +1,7 @@
 /**
  * Decides how far a process applies the trims of a log that other processes share. Holds and pins exist only
- * in the memory of their own process, so each process defers the trims that would remove them.
+ * in the memory of their own process, so each process defers the trims that would remove its held or pinned
+ * positions.
  */
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
@@ -11,7 +12,10 @@ import { Queue } from '../log/queue.ts';
 const PINNED_SHARE_MAX = 7 / 8;
 
 export class PendingTrims {
-  /** The highest trim so far. Read-only outside this class. */
+  /**
+   * The highest trim position so far. A trim removes the entries below its position. Read-only outside this
+   * class.
+   */
   end: Position = 0;
   readonly #client: LogAccess;
   /** The trims that a pin still prevents, in ascending order. */
@@ -29,8 +33,8 @@ export class PendingTrims {
   }
 
   /**
-   * Returns the highest trim at or below the lowest pin, or the highest of all if the log is nearly full. The
-   * log must not be trimmed to the pin itself, because commits above the pin may depend on entries below it.
+   * Returns the highest trim position at or below the lowest pin, or `end` if the log is nearly full. The log
+   * must not be trimmed to the pin itself, because commits above the pin may depend on entries below it.
    */
   unpinnedEnd(): Position {
     const { memory, space } = this.#client;

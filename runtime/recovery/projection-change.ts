@@ -39,7 +39,7 @@ export function checkChange(client: LogAccess, change: ProjectionChange): void {
   checkKeys('reconfigure', change, KEYS);
   const { remove, add, sequencer } = change;
   if (remove === undefined && add === undefined && sequencer === undefined) {
-    throw invalid('change', change, `one of ${KEYS.join(', ')}`);
+    throw invalid('change', change, `an object with at least one of ${KEYS.join(', ')}`);
   }
   if (sequencer !== undefined && sequencer !== 'replace' && sequencer !== 'none') {
     throw invalid('sequencer', sequencer, "'replace' or 'none'");
@@ -48,13 +48,12 @@ export function checkChange(client: LogAccess, change: ProjectionChange): void {
   // Only the sequencer can limit how far the tail runs ahead of the disk (protocol.md#durable), and a gateway
   // needs the sequencer to place entries.
   if (sequencer === 'none' && outlivesProcess) {
-    throw invalid('sequencer', sequencer, "'replace' for a log on disk or in a cluster");
+    throw invalid('sequencer', sequencer, "'replace' for a log on disk or in etcd");
   }
   if (add !== undefined) {
     const { replicas } = client.memory.sizes;
     if (hasOtherProcesses) {
-      const text =
-        'cannot add storage units in a cluster: the log must fit the memory of each process';
+      const text = 'cannot add storage units to a log that several processes can share';
       throw new TangoError('ERR_UNSUPPORTED', text);
     }
     checkInteger('add', add, 1, STORAGE_UNITS_MAX);

@@ -106,7 +106,10 @@ function* attempt(client: LogAccess, change: Change, deadline: Deadline): Proced
     assignHostThreads(client, next, change, taken);
     const outcome = propose(client, next, change);
     if (outcome === 'full') {
-      throw new TangoError('ERR_LOG_FULL', `the layout store is full: epoch=${next.epoch}`);
+      throw new TangoError(
+        'ERR_LOG_FULL',
+        `the log has reached its maximum number of reconfigurations: epoch=${next.epoch}`,
+      );
     }
     client.refreshProjection();
     return outcome === 'written';
@@ -138,7 +141,7 @@ function checkCapacity({ map, memory }: LogAccess, change: Change, spares: numbe
     throw new TangoError('ERR_LOG_FULL', text);
   }
   if (change.isRequested && memory.layoutStore.isNearlyFull()) {
-    const text = `the layout store is nearly full: epoch=${map.epoch}`;
+    const text = `the log has been reconfigured too many times: epoch=${map.epoch}`;
     throw new TangoError('ERR_LOG_FULL', text);
   }
 }
@@ -260,8 +263,8 @@ function withSequencerOf(projection: Projection, change: Change): Projection {
 }
 
 /**
- * Drops the ranges whose positions are all trimmed or evicted to the file. This keeps projections short, and
- * turns units that only those ranges used into spares.
+ * Drops the ranges whose positions are all trimmed or evicted to the file. This keeps projections short. A
+ * unit that only those ranges used becomes a spare.
  */
 function withoutTrimmed({ memory }: LogAccess, projection: Projection): Projection {
   return { ...projection, ranges: forgetRanges(projection.ranges, memory.sequencer.memoryMark()) };

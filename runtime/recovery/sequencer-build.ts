@@ -118,7 +118,7 @@ function* scanStreams(client: LogAccess, tail: Position): Procedure<StreamState>
 
 /**
  * Scans the newest entries and discards the result, so that V8 compiles the scan before a failover needs it.
- * No thread can append during that scan, and it takes several times as long in cold code.
+ * No thread can append during a failover's scan, which takes several times as long if it is not compiled yet.
  */
 export function warmUpScan(client: LogAccess): void {
   const scan = new Scan(client);

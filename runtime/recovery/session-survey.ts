@@ -51,7 +51,7 @@ export class SessionSurvey {
     const living: [number, number][] = [];
     for (let thread = 0; thread < threads.count; thread++) {
       const session = views.session(thread);
-      // AFTER reading the session, which therefore belongs to this incarnation or to an earlier one.
+      // Read the incarnation AFTER the session, so that the session belongs to it or to an earlier one.
       const incarnation = threads.tenant(thread);
       if (incarnation > 0 && incarnation <= upTo) living.push([incarnation, session]);
     }

@@ -6,8 +6,8 @@ import { type Procedure, pause } from '../log/procedure.ts';
 
 /**
  * A checkpoint is due after INTERVAL_POSITIONS_MIN new positions, or after POSITIONS_PER_STREAM for each
- * known stream if that is more. A checkpoint has a record for each stream, so the interval grows with its
- * size.
+ * known stream if that is more. A checkpoint has a record for each stream, so larger checkpoints are written
+ * less often.
  */
 const INTERVAL_POSITIONS_MIN = 4096;
 const POSITIONS_PER_STREAM = 4;
@@ -27,7 +27,7 @@ export function* checkpointStreams(
   positionsMin = INTERVAL_POSITIONS_MIN,
 ): Procedure<void> {
   const { sequencer, capabilities, usage } = client.memory;
-  // If other processes share the log, only a thread that can append to a shared store writes checkpoints.
+  // Write no checkpoints to etcd. With a shared store, only a client that has a gateway writes them.
   if (!capabilities.appendsLocally && client.gateway?.sharedStore === undefined) return;
   const intervalPositions = Math.max(positionsMin, POSITIONS_PER_STREAM * sequencer.streamsKnown);
   const base = sequencer.tail();

@@ -30,7 +30,8 @@ interface ActorThreads {
 }
 
 /**
- * How often the owner checks the monitor's heartbeat. It is long, so that an idle log costs almost nothing.
+ * The interval at which the owner checks the monitor's heartbeat. It is long, so that an idle log uses almost
+ * no CPU time.
  */
 const HEARTBEAT_POLL_MS = 500;
 /** How often the owner checks the progress of a repair. */

@@ -45,7 +45,7 @@ settings('open() explains the failure when Node forbids threads', async () => {
   const { allowedNodeEnvironmentFlags: known } = process;
   const flag = known.has('--permission') ? '--permission' : '--experimental-permission';
   const denied = await opened(['--no-warnings', flag, '--allow-fs-read=*']);
-  assert.match(denied, /^TangoError ERR_UNSUPPORTED: .*may start no threads/);
+  assert.match(denied, /^TangoError ERR_UNSUPPORTED: .*is not permitted to start them/);
 });
 
 const ENTER_DIRECTORY = `const fs = require('node:fs');
