@@ -54,7 +54,7 @@ export interface Change {
   readonly joined?: Rebuild;
   readonly sequencer?: 'replace' | 'none';
   /** Set if the application requested the change, as opposed to a repair. */
-  readonly asked?: true;
+  readonly isRequested?: true;
 }
 
 /** Returns the change that is still needed, or undefined if there is none. It is called for each attempt. */
@@ -106,7 +106,10 @@ function* attempt(client: LogAccess, change: Change, deadline: Deadline): Proced
     assignHostThreads(client, next, change, taken);
     const outcome = propose(client, next, change);
     if (outcome === 'full') {
-      throw new TangoError('ERR_LOG_FULL', `the layout store is full: epoch=${next.epoch}`);
+      throw new TangoError(
+        'ERR_LOG_FULL',
+        `the log has reached its maximum number of reconfigurations: epoch=${next.epoch}`,
+      );
     }
     client.refreshProjection();
     return outcome === 'written';
@@ -137,8 +140,8 @@ function checkCapacity({ map, memory }: LogAccess, change: Change, spares: numbe
     const text = `too few spare storage units: add=${change.add}, spare=${spares}; raise spareUnits`;
     throw new TangoError('ERR_LOG_FULL', text);
   }
-  if (change.asked && memory.layoutStore.isNearlyFull()) {
-    const text = `the layout store is nearly full: epoch=${map.epoch}`;
+  if (change.isRequested && memory.layoutStore.isNearlyFull()) {
+    const text = `the log has been reconfigured too many times: epoch=${map.epoch}`;
     throw new TangoError('ERR_LOG_FULL', text);
   }
 }
@@ -176,9 +179,9 @@ function unitsToSeal({ memory }: LogAccess, map: ProjectionMap, change: Change):
   const changing = all.filter((chain) => chain.some(isLost));
   if (refill) changing.push(...active.filter(({ length }) => length < memory.sizes.replicas));
   const losesActiveChain = lost !== undefined && active.some((chain) => chain.every(isLost));
-  const rollsForward = !lost && !revived && !refill && !add && !rebuilt;
+  const changesNoUnit = !lost && !revived && !refill && !add && !rebuilt;
   const addsWithoutSequencer = map.sequencer === NO_SEQUENCER && add !== undefined;
-  if (sequencer !== undefined || losesActiveChain || rollsForward || addsWithoutSequencer)
+  if (sequencer !== undefined || losesActiveChain || changesNoUnit || addsWithoutSequencer)
     changing.push(...active);
   return new Set([...(revived ?? []), ...changing.flat()]);
 }
@@ -260,8 +263,8 @@ function withSequencerOf(projection: Projection, change: Change): Projection {
 }
 
 /**
- * Drops the ranges whose positions are all trimmed or evicted to the file. This keeps projections short, and
- * turns units that only those ranges used into spares.
+ * Drops the ranges whose positions are all trimmed or evicted to the file. This keeps projections short. A
+ * unit that only those ranges used becomes a spare.
  */
 function withoutTrimmed({ memory }: LogAccess, projection: Projection): Projection {
   return { ...projection, ranges: forgetRanges(projection.ranges, memory.sequencer.memoryMark()) };
