@@ -130,6 +130,8 @@ export class SharedLog {
   readonly #link: MailboxLink;
   readonly #openState: OpenState;
   #pending = new PendingAppends();
+  /** Resolves once the appends that were made before those in `#pending` have completed. */
+  #earlier: Promise<void> | undefined;
 
   /** @internal Use `open` or `attach`. */
   constructor(link: MailboxLink, openState: OpenState) {
@@ -193,11 +195,14 @@ export class SharedLog {
   /** @internal Resolves once every earlier append() has completed, whether or not it was awaited. */
   async settled(): Promise<void> {
     const before = this.#pending;
-    if (before.count === 0) return;
-    this.#pending = new PendingAppends();
-    await new Promise<void>((resolve) => {
-      before.onEnd = resolve;
-    });
+    if (before.count > 0) {
+      this.#pending = new PendingAppends();
+      const ended = new Promise<void>((resolve) => {
+        before.onEnd = resolve;
+      });
+      this.#earlier = this.#earlier?.then(() => ended) ?? ended;
+    }
+    await this.#earlier;
   }
 
   /** Appends an entry, and blocks the thread until the entry is in the log. See {@link append}. */

@@ -340,7 +340,8 @@ export class Tango implements AsyncDisposable {
   /**
    * Copies the current contents of the log to a directory, which can then be opened as a store. A log in
    * memory can be backed up too. All threads can use the log during the backup. An interrupted backup leaves
-   * no store in the directory.
+   * no store in the directory. The copy includes every change that any process completed before the call,
+   * unless the log is in etcd and {@link sync} fails.
    *
    * @returns The position up to which the copy covers the log, exclusive.
    * @throws `ERR_INVALID_ARGUMENT` if the directory cannot be used, or already contains a store.
@@ -348,7 +349,6 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_TRIMMED` if `log.trim`, `log.trimPrefix` or another process of the cluster keeps removing
    *   entries before they are copied.
    * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the copy cannot be written.
-   * @throws `ERR_CLUSTER` or `ERR_TIMEOUT` if the log is in etcd, and {@link sync} would fail.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
    * ```js
@@ -368,8 +368,10 @@ export class Tango implements AsyncDisposable {
     return this.#trackMultiStep(async () => {
       await this.settled();
       // Fetch the entries of other processes. Do not play them: a damaged object must not prevent a backup.
-      const { gateway } = this.#parts.link.client;
-      if (gateway !== undefined) await this.#runStep(gateway.sync());
+      const { gateway, sharedStore } = this.#parts.link.client;
+      const synced = gateway && this.#runStep(gateway.sync());
+      // If etcd is lost, this process's copy may be the only one, so it must still be possible to save it.
+      await (sharedStore ? synced : synced?.catch(() => {}));
       const { backUp } = await inRootContext(() => import('./journal/backup.ts'));
       return backUp({ ...this.#copyContext(), backend: this.#parts.backendClient }, to);
     });

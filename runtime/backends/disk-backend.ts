@@ -13,7 +13,7 @@ import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import type { DiskStore, Recovered } from '../journal/disk-store.ts';
-import { checkDurableEnd, flushBeforeLeaving, waitForWriteLock } from '../log/closing.ts';
+import { rejectAppendsAndCheckFlushed, flushBeforeDetach, waitForWriteLock } from '../log/closing.ts';
 import { untilDurable } from '../log/durable-results.ts';
 import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -141,7 +141,7 @@ class DiskBackend extends MemoryBackend {
 
   override async close(): Promise<void> {
     await this.#store.close();
-    if (this.#started !== undefined) checkDurableEnd(this.#started.link.client);
+    if (this.#started !== undefined) rejectAppendsAndCheckFlushed(this.#started.link.client);
   }
 
   /** Returns where the store's file is, and whether calls wait for it by default. */
@@ -191,6 +191,6 @@ export class DiskBackendClient extends MemoryBackendClient {
   }
 
   override beforeDetach(link: MailboxLink): Promise<TangoError | undefined> {
-    return flushBeforeLeaving(link);
+    return flushBeforeDetach(link);
   }
 }

@@ -19,7 +19,7 @@ import type { MailboxLink } from './mailbox-link.ts';
  * resolves to the error for close() to throw if the changes may be lost, and otherwise to undefined. If the
  * owner is closing the log, the owner's close() waits for the changes instead.
  */
-export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError | undefined> {
+export async function flushBeforeDetach(link: MailboxLink): Promise<TangoError | undefined> {
   const { client } = link;
   if (!link.acknowledgesEarly || client.counters.get(Counter.APPENDS) === 0) return undefined;
   const { sequencer, threads } = client.memory;
@@ -46,7 +46,7 @@ export async function waitForWriteLock({ writeLock, threads }: LogMemory): Promi
  * Makes the sequencer reject further appends, and throws if acknowledged changes may be missing on disk. The
  * owner calls it as the last step of close(), AFTER the journal has stopped.
  */
-export function checkDurableEnd(client: LogAccess): void {
+export function rejectAppendsAndCheckFlushed(client: LogAccess): void {
   const { sequencer, journalStats } = client.memory;
   // The journal may have died before it could tell the sequencer to reject further appends.
   sequencer.setRejectReason(JOURNAL_ENDED);

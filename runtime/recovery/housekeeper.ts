@@ -45,6 +45,8 @@ interface PeriodicTask {
   isRunning?: boolean;
   /** Set if the task was triggered while it was running. The next round then starts immediately. */
   isTriggered?: boolean;
+  /** Whether the task's timer is pending. A round that was triggered early must not start a second one. */
+  hasTimer?: boolean;
 }
 
 /** Creates the housekeeper and its log client. */
@@ -89,7 +91,7 @@ export class Housekeeper implements Actor {
 
   start(context: ActorContext): void {
     this.#client.start(context);
-    for (const [index, { everyMs }] of this.#tasks.entries()) context.after(everyMs, -1 - index);
+    for (const task of this.#tasks) this.#schedule(task);
   }
 
   receive(message: Message): void {
@@ -98,8 +100,10 @@ export class Housekeeper implements Actor {
 
   /** Negative timer numbers belong to the periodic tasks, and the other numbers to the client. */
   onTimer(timer: number): void {
-    if (timer >= 0) this.#client.onTimer(timer);
-    else this.#run(this.#tasks[-1 - timer]);
+    if (timer >= 0) return this.#client.onTimer(timer);
+    const task = this.#tasks[-1 - timer];
+    task.hasTimer = false;
+    this.#run(task);
   }
 
   /** Called when threads have joined or exited. Runs the monitor immediately. */
@@ -119,14 +123,19 @@ export class Housekeeper implements Actor {
     warmUpScan(this.#client);
   }
 
+  #schedule(task: PeriodicTask): void {
+    task.hasTimer = true;
+    this.#client.context.after(task.everyMs, -1 - this.#tasks.indexOf(task));
+  }
+
   #run(task: PeriodicTask): void {
     task.isTriggered = task.isRunning === true;
     if (task.isTriggered) return;
     task.isRunning = true;
     const ended = (): void => {
       task.isRunning = false;
-      const delayMs = task.isTriggered ? 0 : task.everyMs;
-      this.#client.context.after(delayMs, -1 - this.#tasks.indexOf(task));
+      if (task.isTriggered) this.#run(task);
+      else if (!task.hasTimer) this.#schedule(task);
     };
     this.#client.run(task.round(), {
       done: ended,

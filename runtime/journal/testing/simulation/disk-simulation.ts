@@ -108,7 +108,7 @@ class Seed {
     if (isCalm) this.#endAll(world, clients, logDisk);
     if (closes) {
       const isClosed = logDisk.finish();
-      if (isClosed && !fails) checkDurableEnd(log);
+      if (isClosed && !fails) rejectAppendsAndCheckFlushed(log);
       end(isClosed && isCalm);
       if (isClosed) {
         world.mark(isCalm ? 'log closed' : 'log closed while it was used');
@@ -145,7 +145,7 @@ class Seed {
 }
 
 /** During a reconfiguration the journal cannot fill holes, and close() rejects instead. */
-function checkDurableEnd({ memory, tail }: SimulatedLog): void {
+function rejectAppendsAndCheckFlushed({ memory, tail }: SimulatedLog): void {
   const map = new LatestProjection(memory.layoutStore).map();
   if (map.epoch > 1 || isSealed({ map, memory })) return;
   assert(memory.sequencer.durableMark() >= tail, 'a closed log is durable up to its tail');
