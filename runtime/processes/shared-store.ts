@@ -13,18 +13,13 @@ import { mkdirSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
-import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
-import { WriteLockState } from '../../shared-memory/journal-lock.ts';
-import { JournalStat } from '../../shared-memory/journal-stats.ts';
-import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
 import { monotonicMs, performance, setTimeout } from '../../shared-memory/real-time.ts';
-import { BatchCursor, NO_VISITOR } from '../journal/batch-cursor.ts';
+import type { FoundBatch } from '../journal/batch.ts';
 import { holderOf, isShared, lockHolderOf } from '../journal/directory-lock.ts';
 import { DiskStore, type Recovered } from '../journal/disk-store.ts';
-import { contentsOf, damagedError, type JournalContents } from '../journal/journal-reader.ts';
 import {
   listProcesses,
   PROCESSES_NAME,
@@ -32,24 +27,20 @@ import {
   processFilePath,
   WRITE_LOCK_NAME,
 } from '../journal/process-files.ts';
-import { segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
-import { segmentOffset } from '../journal/segments.ts';
 import {
   acquireDirectory,
   directoryError,
   type StoreDirectory,
 } from '../journal/store-directory.ts';
-import { STORE_NAME, type StoreFile } from '../journal/store-file.ts';
+import type { StoreFile } from '../journal/store-file.ts';
 import { tryLock, unlock, unlockAndClose } from '../journal/system-lock.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { heartbeatMsOf, ProcessWatch } from './process-watch.ts';
 import { lockShared, type SharedStoreLocation } from './store-access.ts';
-import { StoreWriter } from './store-writer.ts';
+import { nextProcessNumber, StoreMember, setProcessNumber } from './store-member.ts';
 import { blockedError } from './write-turns.ts';
 
-/** The highest process number. It leaves 67 million incarnations to a process that has the store alone. */
-export const PROCESS_MAX = 2 ** 15 - 2 ** 10;
 /** How long to wait for other processes to finish opening the store. The first one has to verify it. */
 const JOIN_MS_MAX = 60_000;
 const JOIN_POLL_MS = 2;
@@ -67,8 +58,8 @@ export class SharedStore {
   #processFile: FileHandle | undefined;
   /** This process's number, and the index of its file. */
   #own: { readonly process: number; readonly index: number } | undefined;
-  /** Set once this process has joined. */
-  #joined: { readonly cursor: BatchCursor; readonly writer: StoreWriter } | undefined;
+  /** Set once this process has begun to join. */
+  #member: StoreMember | undefined;
 
   private constructor(disk: DiskStore, directory: StoreDirectory, isFirst: boolean) {
     this.#disk = disk;
@@ -119,9 +110,7 @@ export class SharedStore {
       const { process, index } = this.#registered();
       assert(file !== undefined, 'the store has been read');
       this.location = { directory: path, file, process, index };
-      memory.threads.setLastIncarnation(firstIncarnation(process));
-      memory.processes?.raiseNewest(this.#joined?.cursor.last.number ?? 0, process);
-      memory.storeProgress?.raiseTrimMark(memory.sequencer.trimMark());
+      setProcessNumber(memory, process, this.#joined?.cursor.last.number ?? 0);
       // Fill the process table now, because the first objects may be opened before the housekeeper runs.
       const watch = new ProcessWatch(
         { memory, times: { ...DEFAULT_TIMES, ...options } },
@@ -149,13 +138,8 @@ export class SharedStore {
     } catch (error) {
       throw directoryError(this.#directory.path, error);
     }
-    const { cursor } = this.#joined ?? {};
-    assert(cursor !== undefined, 'the process has joined');
-    memory.journalStats[JournalStat.FILE_BYTES] = this.#store.file.size();
-    // Positions are granted under the write lock, and any thread may sync at any time.
-    memory.sequencer.raiseGrantLimit(Number.MAX_SAFE_INTEGER);
-    memory.writeLock.transfer(WriteLockState.JOURNAL, WriteLockState.FREE);
-    memory.storeProgress?.setCursor(cursor.offset);
+    assert(this.#joined !== undefined, 'the process has joined');
+    this.#joined.start();
     await this.#directory.lock.releaseDirectory();
   }
 
@@ -166,19 +150,22 @@ export class SharedStore {
   async close(memory?: LogMemory): Promise<unknown> {
     let failure: unknown;
     try {
-      if (memory !== undefined && this.#joined !== undefined)
-        await this.#leave(memory, this.#joined);
+      if (memory !== undefined && this.#joined !== undefined) await this.#leave(this.#joined);
     } catch (error) {
       failure = error;
     }
     // Unlock in one tick, so that the next process does not find the store shared but without processes.
     const handles = [this.#processFile, this.#writeLock];
-    [this.#joined, this.#processFile, this.#writeLock] = [undefined, undefined, undefined];
+    [this.#member, this.#processFile, this.#writeLock] = [undefined, undefined, undefined];
     await Promise.allSettled([
       ...handles.map((file) => file && unlockAndClose(file)),
       this.#disk.close(),
     ]);
     return failure;
+  }
+
+  get #joined(): StoreMember | undefined {
+    return this.#member?.hasJoined ? this.#member : undefined;
   }
 
   get #store(): StoreFile {
@@ -195,7 +182,7 @@ export class SharedStore {
   /** Makes the first process's first writes to the store. */
   async #commit(memory: LogMemory): Promise<void> {
     this.#disk.commit(memory);
-    await this.#join(memory, this.#cursorAtEnd(), () => this.#registered().process);
+    await this.#join(memory, () => this.#registered().process);
   }
 
   async #loadAsFirst(memory: LogMemory, options: LogOptions): Promise<Recovered> {
@@ -210,10 +197,9 @@ export class SharedStore {
 
   async #loadAsLater(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const index = await this.#takeProcessFile();
-    const cursor = this.#cursorAtEnd();
     // Write the record with the lock, so that no segment above its trim mark is reused from then on.
-    await this.#join(memory, cursor, () => this.#register(index, options, cursor.last));
-    return this.#disk.fill(memory, options, this.#contentsAt(cursor));
+    const member = await this.#join(memory, (last) => this.#register(index, options, last));
+    return this.#disk.fill(memory, options, member.contents());
   }
 
   /** Locks the first process file that is not in use, creating it if necessary, and returns its index. */
@@ -242,9 +228,7 @@ export class SharedStore {
   ): number {
     const { path } = this.#directory;
     const taken = new Set(listProcesses(path).map(({ process }) => process));
-    let number = processOf(last.threads);
-    do number = number >= PROCESS_MAX ? 1 : number + 1;
-    while (taken.has(number));
+    const number = nextProcessNumber(last.threads, taken);
     // A lease starts at the last heartbeat. Add one interval, so that it never ends before the timeout.
     const leaseMs = sessionTimeoutMs + heartbeatMsOf(sessionTimeoutMs);
     const now = Date.now();
@@ -268,79 +252,33 @@ export class SharedStore {
   }
 
   /** Writes and syncs the batch that records this process's number, which `numberOf` returns with the lock. */
-  async #join(memory: LogMemory, cursor: BatchCursor, numberOf: () => number): Promise<void> {
-    const writer = new StoreWriter({
-      store: this.#store,
-      cursor,
-      memory,
-      isCurrentFile: () => true,
-      now: monotonicMs,
-    });
-    const hasJoined = await this.#tryWithLock(cursor, DEFAULT_TIMES.operationMs, () => {
-      const threads = firstIncarnation(numberOf() + 1) - 1;
-      writer.writeEmpty({ threads, hasNoTrims: cursor.last.hasNoTrims === true });
-    });
-    if (!hasJoined) throw blockedError(listProcesses(this.#directory.path));
-    this.#joined = { cursor, writer };
-    // Sync BEFORE this process grants a position. The last durable batch may record a clean close.
-    writer.sync();
+  async #join(memory: LogMemory, numberOf: (last: FoundBatch) => number): Promise<StoreMember> {
+    const handle = this.#writeLock;
+    assert(handle !== undefined, 'the process has opened its files');
+    const writeLock = { tryLock: () => tryLock(handle), unlock: () => unlock(handle) };
+    const member = new StoreMember({ store: this.#store, memory, writeLock, now: monotonicMs });
+    this.#member = member;
+    const tryJoin = (): boolean => member.tryJoin(() => numberOf(member.cursor.last));
+    if (await retryFor(DEFAULT_TIMES.operationMs, tryJoin)) return member;
+    throw blockedError(listProcesses(this.#directory.path));
   }
 
-  async #leave(
-    memory: LogMemory,
-    { cursor, writer }: { cursor: BatchCursor; writer: StoreWriter },
-  ): Promise<void> {
-    const { sequencer } = memory;
-    const reason = sequencer.rejectReason();
-    // FIRST, so that an attached thread that takes the write lock after this one appends nothing.
-    sequencer.setRejectReason(JOURNAL_ENDED);
-    if (reason !== 0 && reason !== JOURNAL_ENDED) return;
+  async #leave(member: StoreMember): Promise<void> {
+    if (!member.beginLeaving()) return;
     const { process } = this.#registered();
-    cursor.tryJump(memory.storeProgress?.cursor() ?? 0, Number.POSITIVE_INFINITY);
-    await this.#tryWithLock(cursor, CLOSE_LOCK_MS, () => {
-      if (listProcesses(this.#directory.path).some((other) => other.process !== process)) return;
-      writer.sync();
-      writer.writeEmpty({ window: 0, hasNoTrims: cursor.last.hasNoTrims === true });
-    });
-    writer.sync();
+    const hasOtherProcesses = (): boolean =>
+      listProcesses(this.#directory.path).some((other) => other.process !== process);
+    await retryFor(CLOSE_LOCK_MS, () => member.tryLeave(hasOtherProcesses));
+    member.sync();
   }
+}
 
-  /** Follows the file and calls `action`, with the write lock. Resolves to false if `ms` pass without it. */
-  async #tryWithLock(cursor: BatchCursor, ms: number, action: () => void): Promise<boolean> {
-    const writeLock = this.#writeLock;
-    assert(writeLock !== undefined, 'the process has opened its files');
-    for (const endMs = performance.now() + ms; ; await sleep(0)) {
-      while (!cursor.advance(NO_VISITOR));
-      if (tryLock(writeLock)) break;
-      if (performance.now() >= endMs) return false;
-    }
-    try {
-      while (!cursor.advance(NO_VISITOR));
-      action();
-      return true;
-    } finally {
-      unlock(writeLock);
-    }
+/** Calls `attempt` until it returns true. Resolves to false if `ms` pass first. */
+async function retryFor(ms: number, attempt: () => boolean): Promise<boolean> {
+  for (const endMs = performance.now() + ms; !attempt(); await sleep(0)) {
+    if (performance.now() >= endMs) return false;
   }
-
-  /** Returns a cursor at the start of the newest segment. */
-  #cursorAtEnd(): BatchCursor {
-    const { file, shape } = this.#store;
-    const cursor = new BatchCursor(file, shape);
-    const newest = cursor.segments.read().at(-1);
-    if (newest === undefined) throw damagedError(STORE_NAME, segmentOffset(0, 0));
-    cursor.enter(newest);
-    return cursor;
-  }
-
-  /** Describes the store up to the cursor. Its grant window does not count: the other processes are alive. */
-  #contentsAt({ segments, last, offset }: BatchCursor): JournalContents {
-    const started = withoutOriginals(segments.read()).filter(({ number }) => number <= last.number);
-    return {
-      ...contentsOf(this.#store.shape, segmentsFrom(started, last.trimMark), last, offset),
-      window: 0,
-    };
-  }
+  return true;
 }
 
 /** Locks the directory. Waits for processes that are opening the store, but not for an exclusive holder. */
