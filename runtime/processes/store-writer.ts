@@ -32,6 +32,8 @@ import type { StoreFile } from '../journal/store-file.ts';
 
 /** The grant window of a shared store. A batch has at most one position. It must not exceed UNSYNCED_MAX. */
 export const WINDOW = 8000;
+/** Recovery turns the window into junk in memory, so it is also limited to this share of the slots. */
+const WINDOW_SLOTS_SHARE = 1 / 8;
 const NO_END_MARK = new Uint8Array(END_MARK_BYTES);
 
 /** The header fields that differ from those of the last batch. */
@@ -50,6 +52,7 @@ export class StoreWriter {
   readonly batch: BatchWriter;
   readonly #parts: WriterParts;
   readonly #progress: StoreProgress;
+  readonly #window: number;
   /** A writer for the current segment. It does not know which other segments are free by now. */
   #inSegment: JournalWriter | undefined;
 
@@ -58,6 +61,7 @@ export class StoreWriter {
     assert(storeProgress !== undefined, 'a shared store must have a progress record');
     this.#parts = parts;
     this.#progress = storeProgress;
+    this.#window = Math.min(WINDOW, WINDOW_SLOTS_SHARE * parts.memory.unit(0).slots.count);
     this.batch = new BatchWriter(BATCH_HEADER_BYTES + footprintMax(sizes));
   }
 
@@ -184,14 +188,14 @@ export class StoreWriter {
     const { store, cursor, memory } = this.#parts;
     const { last } = cursor;
     let unsynced = this.#unsynced();
-    if (unsynced >= WINDOW - 1) {
+    if (unsynced >= this.#window - 1) {
       this.sync();
       unsynced = 0;
     }
     const {
       trimMark = last.trimMark,
       threads = last.threads,
-      window = WINDOW,
+      window = this.#window,
       isTrimForced = false,
     } = changes;
     const { hasNoTrims = last.hasNoTrims === true || memory.sharedFile.trimsEnd() <= trimMark } =
