@@ -109,9 +109,12 @@ function* requestFromUnit(
  * entry wins.
  */
 export function* fillPosition(client: LogAccess, position: Position): Procedure<LogEntry> {
-  const entry = yield* fillInUnits(client, position);
-  // Check for eviction AFTER asking the units: they also report an evicted position as trimmed.
-  if (entry.kind !== 'trimmed' || !client.isEvicted(position)) return entry;
+  // In a shared store, the units may never have had an evicted position, and may have no slot for it.
+  if (!client.isEvicted(position)) {
+    const entry = yield* fillInUnits(client, position);
+    // Check for eviction AFTER asking the units: they also report an evicted position as trimmed.
+    if (entry.kind !== 'trimmed' || !client.isEvicted(position)) return entry;
+  }
   const found = new PositionReader(client).read(position, copyEntry);
   assert(found !== 'undecided', 'a position in the file must be decided');
   return typeof found === 'string' ? { kind: found, position } : found;
