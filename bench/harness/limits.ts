@@ -1,6 +1,6 @@
 /**
- * Measures the raw speed of this machine. These measurements serve as the `limit` of results, which shows
- * how much an optimization could gain at most.
+ * Measures the raw speed of this machine. Experiments report these speeds as `Result.limit`, to show how
+ * much an optimization could gain at most.
  */
 
 import { allocateUnit, UnitMemory, unitSizes } from '../../shared-memory/unit-memory.ts';
@@ -51,11 +51,11 @@ export async function measureCheckedGets(
     }
     return order.length;
   };
-  return keepAlive((await measureRate(getMany, rounds)).median, sum);
+  return preventElimination((await measureRate(getMany, rounds)).median, sum);
 }
 
 /** Returns `value`. Uses `sum`, so that the compiler cannot eliminate the work that computed it. */
-function keepAlive(value: number, sum: number): number {
+function preventElimination(value: number, sum: number): number {
   return Number.isNaN(sum) ? Number.NaN : value;
 }
 

@@ -8,7 +8,7 @@ import { parseKnob } from './knob-options.ts';
 import { combineKnobs, labelOf, POINTS_MAX, varyingKnobs } from './points.ts';
 import { sweepCommand } from './sweep-command.ts';
 import { SweepProgress } from './sweep-progress.ts';
-import { introduceSweep } from './sweep-summary.ts';
+import { formatSweepPlan } from './sweep-summary.ts';
 import { workloads } from './testing/tiny-workloads.ts';
 import { mergeNotes } from './trial-notes.ts';
 import { orderTrials } from './trial-order.ts';
@@ -42,7 +42,7 @@ for (const [args, message] of [
   ['--seconds 0', '--seconds must be a number from 0.01 to 3600: --seconds=0'],
   ['--repeat x', '--repeat must be an integer from 1 to 1000: --repeat=x'],
   ['--rate -5', '--rate must be a number from 1 to 1000000000: --rate=-5'],
-  ['--json x', '--json is for experiments: a sweep writes run.json into the folder of --out'],
+  ['--json x', 'a sweep does not accept --json: use --out, which writes run.json'],
   ['--out /', '--out must be a new or an empty folder: --out=/'],
 ] as const) {
   command(`rejects ${args} before anything runs`, async () => {
@@ -62,9 +62,9 @@ for (const [args, message] of [
 command('lists the knobs with their defaults and ranges', async () => {
   const bench = await sweepCommand(['tiny', '--help'], () => {}, place);
   const words = bench?.helpInformation().replace(/\s+/g, ' ') ?? '';
-  assert.match(words, /--units <list> units, from 1 to 64 \(default: 2\)/);
-  assert.match(words, /--entry-bytes <list> payload, from 1 to 1MiB \(default: 64\)/);
-  assert.match(words, /--fate <list> how it ends, well or fail or .* \(default: well\)/);
+  assert.match(words, /--units <list> units \[from 1 to 64\] \(default: 2\)/);
+  assert.match(words, /--entry-bytes <list> payload \[from 1 to 1MiB\] \(default: 64\)/);
+  assert.match(words, /--fate <list> how it ends \[well or fail or .*\] \(default: well\)/);
 });
 
 command("offers the same options for the papers' experiments", async () => {
@@ -76,9 +76,9 @@ command("offers the same options for the papers' experiments", async () => {
 
 command('notes when there are more clients than cores', () => {
   const { file } = syntheticRun({ workload: 'append', knobs: { clients: [1, 4] }, repeats: 1 });
-  assert.match(introduceSweep(file, 1), /^Up to 4 clients compete for 2 cores\.$/m);
+  assert.match(formatSweepPlan(file, 1), /^Up to 4 clients compete for 2 cores\.$/m);
   const few = file.points.slice(0, 1);
-  assert.not.match(introduceSweep({ ...file, points: few }, 1), 'compete for');
+  assert.not.match(formatSweepPlan({ ...file, points: few }, 1), 'compete for');
 });
 
 for (const args of [
