@@ -11,9 +11,11 @@
  */
 
 import { TangoError } from '../../common/tango-error.ts';
+import { WORD_BYTES } from '../../shared-memory/words.ts';
 import {
   BATCH_HEADER_BYTES,
   BatchReader,
+  BYTES,
   type FoundBatch,
   follows,
   type RecordVisitor,
@@ -21,6 +23,7 @@ import {
 import { type JournalFile, writeFully } from './journal-folder.ts';
 import { EMPTY, type JournalEnd } from './journal-writer.ts';
 import {
+  copiesIn,
   SegmentList,
   type StartedSegment,
   segmentsFrom,
@@ -108,16 +111,13 @@ export class JournalReader {
     if (last === undefined) {
       return { end: EMPTY, threads: 0, window: 0, cutBytes, recordBytes: [], mayHaveTrims: false };
     }
-    const copies = all
-      .filter(({ number }, i) => number === all[i + 1]?.number)
-      .map(({ index }) => index);
     const { end, ...contents } = contentsOf(
       this.#shape,
       segments,
       last.batch,
       this.#fileOffsetOf(last.segment, last.at),
     );
-    return { ...contents, end: { ...end, copies }, cutBytes };
+    return { ...contents, end: { ...end, copies: copiesIn(all) }, cutBytes };
   }
 
   #deliver(segments: readonly StartedSegment[], trimMark: number, visitor: JournalVisitor): void {
@@ -219,6 +219,7 @@ export function contentsOf(
       last,
       mark: batch.first + batch.positions,
       trimMark: batch.trimMark,
+      unsynced: batch.unsynced ?? 0,
     },
     threads: batch.threads,
     window: batch.window,
@@ -228,23 +229,36 @@ export function contentsOf(
   };
 }
 
-/**
- * Makes the recovered state durable. It rewrites the last batch and the headers of moved segments before it
- * syncs, because after a failed sync they may exist only in the page cache, marked as clean.
- */
+/** Makes the recovered state durable. */
 export function syncRecovered(file: JournalFile, shape: StoreShape, end: JournalEnd): void {
+  rewriteUnsynced(file, shape, end);
+  file.sync();
+}
+
+/**
+ * Rewrites the batches that may be unsynced, and the headers of moved segments, so that the next sync covers
+ * them. After another process's failed sync they may exist only in the page cache, marked as clean.
+ */
+export function rewriteUnsynced(file: JournalFile, shape: StoreShape, end: JournalEnd): void {
   for (const index of end.copies ?? []) {
     const header = new Uint8Array(BATCH_HEADER_BYTES);
     file.read(header, segmentOffset(index, shape.segmentBytes));
     writeFully(file, header, segmentOffset(index, shape.segmentBytes));
   }
   const segment = end.segments.at(-1);
-  if (segment !== undefined) {
-    const batch = new Uint8Array(
-      segmentOffset(segment.index, shape.segmentBytes) + end.offset - end.last,
-    );
-    file.read(batch, end.last);
-    writeFully(file, batch, end.last);
+  if (segment === undefined) return;
+  const { unsynced = 0 } = end;
+  // Only the last segment can have unsynced batches. Find them by the sizes of all its batches.
+  const segmentStart = segmentOffset(segment.index, shape.segmentBytes);
+  const start = unsynced === 0 ? end.last : segmentStart;
+  const bytes = new Uint8Array(segmentStart + end.offset - start);
+  file.read(bytes, start);
+  const words = new Int32Array(bytes.buffer);
+  const offsets: number[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    offsets.push(at);
+    at += Math.max(BATCH_HEADER_BYTES, words[at / WORD_BYTES + BYTES]);
   }
-  file.sync();
+  const first = offsets.at(-1 - unsynced) ?? 0;
+  writeFully(file, bytes.subarray(first), start + first);
 }

@@ -15,6 +15,8 @@ export interface JournalEnd extends BatchEnd {
   readonly segments: readonly Segment[];
   /** The indexes of moved segments whose original is still in the file. */
   readonly copies?: readonly number[];
+  /** See BatchHead.unsynced, for the last batch. */
+  readonly unsynced?: number;
 }
 
 /** The header fields that JournalWriter does not determine itself. */

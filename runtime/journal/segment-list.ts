@@ -58,6 +58,13 @@ export function withoutOriginals(segments: readonly StartedSegment[]): StartedSe
   return segments.filter(({ number }, i) => number !== segments[i - 1]?.number);
 }
 
+/** Returns the indexes of the moved segments in the result of SegmentList.read() that still have an original. */
+export function copiesIn(segments: readonly StartedSegment[]): number[] {
+  return segments
+    .filter(({ number }, i) => number === segments[i + 1]?.number)
+    .map(({ index }) => index);
+}
+
 /** Drops the segments that lie entirely below `position`. The last segment always remains. */
 export function segmentsFrom(
   segments: readonly StartedSegment[],

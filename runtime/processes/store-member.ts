@@ -8,8 +8,13 @@ import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
 import { BatchCursor, NO_VISITOR } from '../journal/batch-cursor.ts';
-import { contentsOf, damagedError, type JournalContents } from '../journal/journal-reader.ts';
-import { segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
+import {
+  contentsOf,
+  damagedError,
+  type JournalContents,
+  rewriteUnsynced,
+} from '../journal/journal-reader.ts';
+import { copiesIn, segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
 import { segmentOffset } from '../journal/segments.ts';
 import { STORE_NAME, type StoreFile } from '../journal/store-file.ts';
 import type { StoreAccess } from './store-access.ts';
@@ -49,7 +54,11 @@ export class StoreMember {
    * @param numberOf Returns the number. It is called with the lock, and with the cursor at the store's end.
    */
   tryJoin(numberOf: () => number): boolean {
+    const { file, shape } = this.#parts.store;
     this.hasJoined = this.#tryWithLock(() => {
+      // A sync does not report a failure from before this process opened the file.
+      const copies = copiesIn(this.cursor.segments.read());
+      rewriteUnsynced(file, shape, { ...this.contents().end, copies });
       const threads = firstIncarnation(numberOf() + 1) - 1;
       this.#writer.writeEmpty({ threads, hasNoTrims: this.cursor.last.hasNoTrims === true });
     });
