@@ -202,10 +202,10 @@ export class BatchCursor {
     }
     // A segment is reused only below the trim mark that its new first batch records.
     const trimMark = segments.reduce((most, { batch }) => Math.max(most, batch.trimMark), 0);
-    if (isInPlace && (!isRepeated || trimMark <= this.mark)) return 'unclear';
+    if (isInPlace && !isRepeated) return 'unclear';
     const tail = visitor.tail();
     const start = segments.findLast(({ first }) => first <= Math.max(tail, trimMark));
-    if (start === undefined) return 'unclear';
+    if (start === undefined || (isInPlace && start.number <= last.number)) return 'unclear';
     if (trimMark > tail && !visitor.skipTo(trimMark)) return 'blocked';
     this.enter(start);
     return 'moved';
