@@ -200,13 +200,19 @@ export class BatchCursor {
       this.reservedMs = undefined;
       return this.#isNextDamaged() ? 'unclear' : 'at end';
     }
-    // A segment is reused only below the trim mark that its new first batch records.
-    const trimMark = segments.reduce((most, { batch }) => Math.max(most, batch.trimMark), 0);
     if (isInPlace && !isRepeated) return 'unclear';
     const tail = visitor.tail();
-    const start = segments.findLast(({ first }) => first <= Math.max(tail, trimMark));
-    if (start === undefined || (isInPlace && start.number <= last.number)) return 'unclear';
-    if (trimMark > tail && !visitor.skipTo(trimMark)) return 'blocked';
+    const startFor = (position: number): StartedSegment | undefined =>
+      segments.findLast((one) => one.first <= position && (!isInPlace || one.number > last.number));
+    // Skip nothing while a segment may have the tail: this process may retain what the store has trimmed.
+    let start = startFor(tail);
+    if (start === undefined) {
+      // A segment is reused only below the trim mark that its new first batch records.
+      const trimMark = segments.reduce((most, { batch }) => Math.max(most, batch.trimMark), 0);
+      start = startFor(trimMark);
+      if (start === undefined) return 'unclear';
+      if (!visitor.skipTo(trimMark)) return 'blocked';
+    }
     this.enter(start);
     return 'moved';
   }
