@@ -87,4 +87,32 @@ processTable('all threads of a process count as alive if its report does not fit
   assert.equal([lifeOf(1, 1), lifeOf(2, 1), lifeOf(3, 1)], ['dead', 'alive', 'dead']);
 });
 
+processTable(
+  'counts the processes that have joined since the listing as alive, across the wrap',
+  () => {
+    const numbers = [HIGHEST - 2, HIGHEST - 1, HIGHEST, 1, 2, 3];
+    for (const [i, listed] of numbers.entries()) {
+      const table = new ProcessTable(allocateProcessTable());
+      table.raiseNewest(1, listed);
+      table.setLiveProcesses(new Map(), table.newest());
+      const alive = () =>
+        numbers.filter((one) => table.sessionState(firstIncarnation(one) + 1, 0) === 'alive');
+      for (let newest = i; newest < numbers.length; newest++) {
+        table.raiseNewest(1 + newest - i, numbers[newest]);
+        assert.equal(alive(), numbers.slice(i + 1, newest + 1));
+      }
+      table.setLiveProcesses(new Map([[1, undefined]]), table.newest());
+      assert.equal(alive(), [1]);
+    }
+  },
+);
+
+processTable('orders processes by the batch in which they joined, not by their number', () => {
+  const table = new ProcessTable(allocateProcessTable());
+  table.raiseNewest(2 ** 33, HIGHEST);
+  table.raiseNewest(2 ** 33 + 2, 1);
+  table.raiseNewest(2 ** 33 + 1, HIGHEST - 1);
+  assert.is(table.newest(), 1);
+});
+
 processTable.run();

@@ -1,0 +1,76 @@
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Flight } from '../../shared-memory/flight.ts';
+import { DEFAULT_TIMES } from '../log/client-options.ts';
+import { clientOn } from '../log/thread-client.ts';
+import { smallLog } from '../testing/simulation/small-log.ts';
+import { PendingTrims } from './pending-trims.ts';
+
+const pendingTrims = suite('pending trims');
+
+const LOG_BYTES = 8000;
+/** The indexes of the thread that applies the trims, and of two threads that hold and pin. */
+const [OWN, A, B] = [0, 1, 2];
+
+function setUp() {
+  const sizes = { storageUnits: 1, replicas: 1, actorThreads: 1, attachMax: 2 };
+  const { memory } = smallLog({ ...sizes, logBytes: LOG_BYTES });
+  const { threads, views } = memory;
+  for (const thread of [OWN, A, B]) threads.claim(thread, thread + 1);
+  const flight = new Flight(threads, OWN);
+  const client = clientOn({ memory, flight, thread: OWN, times: DEFAULT_TIMES });
+  const exit = (thread: number) => threads.markExited(thread, threads.incarnation(thread));
+  return { trims: new PendingTrims(client), views, space: client.space, exit };
+}
+
+pendingTrims('applies the highest trim if nothing is pinned', () => {
+  const { trims } = setUp();
+  assert.is(trims.unpinnedEnd(), 0);
+  for (const position of [10, 30, 20]) trims.add(position);
+  assert.equal([trims.end, trims.unpinnedEnd(), trims.unpinnedEnd()], [30, 30, 30]);
+});
+
+pendingTrims('stops at the highest trim at or below the lowest pin, not at the pin', () => {
+  const { trims, views } = setUp();
+  for (const position of [10, 20, 30]) trims.add(position);
+  views.pin(B, 29);
+  const ends = [9, 19, 20, Infinity, 0].map((pin) => {
+    views.pin(A, pin);
+    return trims.unpinnedEnd();
+  });
+  assert.equal(ends, [0, 10, 20, 20, 20]);
+});
+
+pendingTrims('ignores the pins and holds of a thread that has exited', () => {
+  const { trims, views, exit } = setUp();
+  trims.add(10);
+  views.pin(A, 5);
+  views.hold(A, 3);
+  views.hold(B, 7);
+  assert.equal([trims.unpinnedEnd(), trims.lowestHold()], [0, 3]);
+  exit(A);
+  assert.equal([trims.unpinnedEnd(), trims.lowestHold()], [10, 7]);
+  views.release(B);
+  assert.is(trims.lowestHold(), Infinity);
+});
+
+pendingTrims('ignores pins once the log is more than seven eighths full', () => {
+  const { trims, views, space } = setUp();
+  trims.add(10);
+  views.pin(A, 5);
+  space.pending = (7 / 8) * LOG_BYTES;
+  assert.is(trims.unpinnedEnd(), 0);
+  space.pending++;
+  assert.is(trims.unpinnedEnd(), 10);
+});
+
+pendingTrims('applies the trims before ignorePins(), and still defers later trims', () => {
+  const { trims, views } = setUp();
+  views.pin(A, 15);
+  for (const position of [10, 20]) trims.add(position);
+  trims.ignorePins();
+  trims.add(30);
+  assert.is(trims.unpinnedEnd(), 20);
+});
+
+pendingTrims.run();
