@@ -123,6 +123,15 @@ export class StoreWriter {
   /** Runs one step of shrinking the file, and returns true if it was the last. Throws like write(). */
   shrink(): boolean {
     const writer = this.#syncedWriter();
+    const started = withoutOriginals(this.#parts.cursor.segments.read());
+    // A process that is behind reads the trim mark only from the first batches of segments. So one of them
+    // must record the trim BEFORE a segment that it has freed is overwritten or cut off.
+    const recorded = started.at(-1)?.batch.trimMark ?? 0;
+    if (segmentsFrom(started, recorded).length > writer.segments.usedCount) {
+      this.begin();
+      this.#write(writer, {}, true);
+      return false;
+    }
     return shrinkStep(writer, {
       writeEmpty: (beginsSegment) => {
         this.begin();
