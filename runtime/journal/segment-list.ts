@@ -58,7 +58,7 @@ export function withoutOriginals(segments: readonly StartedSegment[]): StartedSe
   return segments.filter(({ number }, i) => number !== segments[i - 1]?.number);
 }
 
-/** Returns the indexes of the moved segments in the result of SegmentList.read() that still have an original. */
+/** Returns the indexes of the moved segments in a result of SegmentList.read() whose original is listed. */
 export function copiesIn(segments: readonly StartedSegment[]): number[] {
   return segments
     .filter(({ number }, i) => number === segments[i + 1]?.number)

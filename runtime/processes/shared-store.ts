@@ -251,7 +251,7 @@ export class SharedStore {
     return number;
   }
 
-  /** Writes and syncs the batch that records this process's number, which `numberOf` returns with the lock. */
+  /** Waits for the write lock, and joins the store. See StoreMember.tryJoin(). */
   async #join(memory: LogMemory, numberOf: (last: FoundBatch) => number): Promise<StoreMember> {
     const handle = this.#writeLock;
     assert(handle !== undefined, 'the process has opened its files');

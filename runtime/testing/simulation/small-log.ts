@@ -9,7 +9,9 @@ import { allocateCounters } from '../../../shared-memory/counters.ts';
 import { streamHeaderWords } from '../../../shared-memory/entry-layout.ts';
 import { allocateHostTable } from '../../../shared-memory/host-table.ts';
 import { allocateUsage } from '../../../shared-memory/log-usage.ts';
+import { allocateProcessTable } from '../../../shared-memory/process-table.ts';
 import { allocateSequencer } from '../../../shared-memory/sequencer-sizes.ts';
+import { allocateStoreProgress } from '../../../shared-memory/store-progress.ts';
 import { allocateThreadTable } from '../../../shared-memory/thread-table.ts';
 import { allocateUnit } from '../../../shared-memory/unit-memory.ts';
 import { allocateViewTable } from '../../../shared-memory/view-table.ts';
@@ -34,6 +36,8 @@ export interface SmallSizes {
   readonly verdicts: number;
   /** Whether the log is on disk, in which case one actor thread runs the journal. */
   readonly isKept: boolean;
+  /** Whether other processes may share the log's store. Needs `isKept`. */
+  readonly isShared: boolean;
   readonly hasSequencer: boolean;
   /** Explorers set these low, because they copy the memory at each step. */
   readonly epochsMax: number;
@@ -89,6 +93,7 @@ function smallBuffers(sizes: GivenSizes): LogBuffers {
       actorThreads: sizes.actorThreads,
       attachMax: sizes.attachMax,
       isKept,
+      ...(sizes.isShared && { isShared: true }),
     },
     units: Array.from({ length: storageUnits + spareUnits }, () => allocateUnit(unit)),
     sequencer: allocateSequencer({
@@ -104,5 +109,9 @@ function smallBuffers(sizes: GivenSizes): LogBuffers {
     views: allocateViewTable(threads),
     usage: allocateUsage(Math.min(logBytes, chunks * chunkBytes), 0, USAGE_SAMPLES),
     verdicts: new SharedArrayBuffer(verdicts * LONG_BYTES),
+    ...(sizes.isShared && {
+      processes: allocateProcessTable(),
+      storeProgress: allocateStoreProgress(),
+    }),
   };
 }

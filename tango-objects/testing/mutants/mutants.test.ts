@@ -1,6 +1,7 @@
 /** Mutation tests: each mutant breaks one rule in a copy of the compiled code, and a test must catch it. */
 import { suite } from 'uvu';
 import { JOURNAL_MUTANTS } from '../../../runtime/journal/testing/journal-mutants.ts';
+import { PROCESS_MUTANTS } from '../../../runtime/processes/testing/process-mutants.ts';
 import { LOG_MUTANTS } from '../../../runtime/testing/log-mutants.ts';
 import { RECOVERY_MUTANTS } from '../../../runtime/testing/recovery-mutants.ts';
 import { testMutants } from '../../../runtime/testing/simulation/mutant-copy.ts';
@@ -17,6 +18,7 @@ testMutants(mutants, [
   ...RECOVERY_MUTANTS,
   ...ANOMALY_MUTANTS,
   ...JOURNAL_MUTANTS,
+  ...PROCESS_MUTANTS,
   ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,
   ...MONITORING_MUTANTS,

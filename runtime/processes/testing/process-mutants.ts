@@ -1,0 +1,127 @@
+import type { CatchingTest, Mutant } from '../../testing/simulation/mutant-copy.ts';
+
+const WRITER = 'runtime/processes/store-writer';
+const FOLLOWER = 'runtime/processes/store-follower';
+const MEMBER = 'runtime/processes/store-member';
+const CURSOR = 'runtime/journal/batch-cursor';
+const RECOVERY = 'runtime/journal/journal-reader';
+const REGRESSIONS = 'runtime/processes/testing/simulation/regressions';
+const DAMAGED = /the store is damaged/;
+const GRANT = 'const granted = sequencer.grantNext(streams, streams.length, this.#grantedHeaders);';
+
+/** The simulation, from a seed that catches the mutant with this message. */
+function simulation(message: RegExp, firstSeed: number): CatchingTest {
+  const test = 'runtime/processes/testing/simulation/shared-simulation';
+  return [test, message, { FIRST_SEED: `${firstSeed}` }];
+}
+
+export const PROCESS_MUTANTS: readonly Mutant[] = [
+  {
+    what: 'a shared store begins a segment without a sync',
+    file: WRITER,
+    edits: [['this.sync();\n        this.#inSegment = undefined;', 'this.#inSegment = undefined;']],
+    seenBy: simulation(DAMAGED, 7),
+  },
+  {
+    what: 'the end mark stays when a new segment begins',
+    file: WRITER,
+    edits: [['beginsSegment && cursor.bytesLeft > 0', 'false']],
+    seenBy: simulation(/a read sees every append|no position is granted twice/, 1),
+  },
+  {
+    what: 'a header claims that all earlier batches are synced',
+    file: WRITER,
+    edits: [['hasNoTrims, unsynced, isTrimForced };', 'hasNoTrims, unsynced: 0, isTrimForced };']],
+    seenBy: simulation(DAMAGED, 59),
+  },
+  {
+    what: 'a header counts synced batches as unsynced',
+    file: WRITER,
+    edits: [['number - this.#progress.durableBatch()', 'number']],
+    seenBy: simulation(/damage to a durable batch is detected/, 5),
+  },
+  {
+    what: 'recovery takes an unsynced batch for durable',
+    file: 'runtime/journal/batch',
+    edits: [['later.number - (later.unsynced ?? 0) > number', 'true']],
+    seenBy: simulation(DAMAGED, 59),
+  },
+  {
+    what: 'recovery takes a durable batch for unsynced',
+    file: 'runtime/journal/batch',
+    edits: [['(later.unsynced ?? 0) > number', '(later.unsynced ?? 0) > number + 1']],
+    seenBy: simulation(/damage to a durable batch is detected/, 4),
+  },
+  {
+    what: 'more batches are unsynced than the grant window allows',
+    file: WRITER,
+    edits: [['unsynced >= this.#window - 1', 'false']],
+    seenBy: simulation(/no position is granted twice/, 51),
+  },
+  {
+    what: 'a segment is reused although another process retains it',
+    file: WRITER,
+    edits: [['Math.min(last.trimMark, this.#progress.retainedFrom())', 'last.trimMark']],
+    seenBy: simulation(/a held position stays readable/, 37),
+  },
+  {
+    what: 'a cursor does not check that its last batch is still in place',
+    file: CURSOR,
+    edits: [['const isInPlace = ', 'const isInPlace = true || ']],
+    seenBy: [CURSOR, 'in the copy of a segment'],
+  },
+  {
+    what: 'a shared store shrinks before the first batch of a segment records the trim',
+    file: WRITER,
+    edits: [['segmentsFrom(started, recorded).length > writer.segments.usedCount', 'false']],
+    seenBy: [REGRESSIONS, DAMAGED],
+  },
+  {
+    what: 'the tail passes an entry before the window mark does',
+    file: FOLLOWER,
+    edits: [
+      [
+        'if (!lanes.place(position, entry, streamHeaders))\n            this.#evictBelow(position + 1);',
+        'const isPlaced = lanes.place(position, entry, streamHeaders);',
+      ],
+      [GRANT, `${GRANT} if (!isPlaced) this.#evictBelow(position + 1);`],
+    ],
+    seenBy: simulation(/there are no holes below the tail|only recovery writes junk/, 15),
+  },
+  {
+    what: 'a stream reader trusts a pointer that another process has trimmed',
+    file: 'runtime/log/stream-reader',
+    edits: [['if (this.#isTrimmedElsewhere(position))', 'if (false)']],
+    seenBy: [REGRESSIONS, /a stream matches a scan/],
+  },
+  {
+    what: 'a process that has joined since the last listing counts as dead',
+    file: 'shared-memory/process-table',
+    edits: [['isBetween(listedNewest, process, this.newest())', 'false']],
+    seenBy: simulation(/a live writer counts as alive/, 2),
+  },
+  {
+    what: 'a follower does not record that a process has joined',
+    file: FOLLOWER,
+    edits: [['batch.threads !== previous.threads', 'false']],
+    seenBy: simulation(/a live writer counts as alive/, 2),
+  },
+  {
+    what: 'a process does not sync after joining',
+    file: MEMBER,
+    edits: [['if (this.hasJoined)', 'if (false)']],
+    seenBy: simulation(/nothing that was synced is lost/, 2),
+  },
+  {
+    what: 'a joining process trusts the page cache after a failed sync',
+    file: MEMBER,
+    edits: [['rewriteUnsynced(file, shape,', 'void (file, shape,']],
+    seenBy: [REGRESSIONS, DAMAGED],
+  },
+  {
+    what: 'recovery rewrites only the last of several unsynced batches',
+    file: RECOVERY,
+    edits: [['const { unsynced = 0 } = end;', 'const unsynced = 0;']],
+    seenBy: [REGRESSIONS, DAMAGED],
+  },
+];

@@ -1,0 +1,111 @@
+/** Scripted runs of simulated processes, for situations that few seeds reach. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Random } from '../../../../actors/testing/simulation/random.ts';
+import { EntryKind } from '../../../../shared-memory/entry-layout.ts';
+import { JournalReader } from '../../../journal/journal-reader.ts';
+import { openStore, STORE_NAME } from '../../../journal/store-file.ts';
+import { SimulatedDisk } from '../../../journal/testing/simulated-disk.ts';
+import { createStore, smallShape } from '../../../journal/testing/store-entries.ts';
+import { StreamReader } from '../../../log/stream-reader.ts';
+import { SimulatedMachine } from './simulated-machine.ts';
+import { type ProcessSetup, SimulatedProcess } from './simulated-process.ts';
+import { TRIMMED } from './store-history.ts';
+import { contentAt } from './store-operations.ts';
+
+const regressions = suite('regressions of a shared store');
+
+const STREAM = 11;
+
+function newSetup(segmentBytes: number): ProcessSetup {
+  const [disk, shape] = [new SimulatedDisk(), smallShape(segmentBytes)];
+  createStore(disk, shape);
+  const machine = new SimulatedMachine(disk, new Random(1), { trace() {}, mark() {} });
+  const sizes = { storageUnits: 1, replicas: 1, actorThreads: 3, attachMax: 2, isKept: true };
+  return { machine, shape, sizes, processes: new Set() };
+}
+
+/** Opens the store in a new process, whose keeper never runs. */
+function opened(setup: ProcessSetup): SimulatedProcess {
+  const process = new SimulatedProcess(setup, 'process');
+  process.open(1);
+  return process;
+}
+
+for (const way of ['joins', 'recovers']) {
+  regressions(`a process that ${way} after a failed sync makes the earlier batches durable`, () => {
+    const setup = newSetup(4096);
+    const { machine, shape } = setup;
+    const first = opened(setup);
+    const { gateway } = first.threads[1];
+    for (let i = 0; i < 6; i++)
+      gateway.tryAppend(new Uint8Array(128).fill(1), [], EntryKind.APPLICATION);
+    machine.faults.failedSync = 1;
+    gateway.tryWrite();
+    machine.faults.failedSync = 0;
+    if (way === 'recovers') first.kill();
+    const durable = opened(setup).memory.sequencer.durableMark();
+    assert.ok(durable >= 6);
+    for (let seed = 1; seed <= 10; seed++) {
+      const store = openStore(machine.disk.crashed(new Random(seed)));
+      assert.ok(store);
+      assert.is(new JournalReader(store.file, STORE_NAME, shape).scan().end.mark, durable);
+    }
+  });
+}
+
+regressions('a frozen process learns of the trim that has let the file shrink', () => {
+  const setup = newSetup(512);
+  const [active, frozen] = [opened(setup), opened(setup)];
+  const [{ gateway }, reader] = [active.threads[1], frozen.threads[1]];
+  const { cursor, writer } = gateway;
+  const appendUntilSegment = (index: number): void => {
+    while (cursor.segmentIndex !== index)
+      assert.ok(gateway.tryAppend(new Uint8Array(64), [], EntryKind.APPLICATION) >= 0);
+  };
+  const trim = (trimMark: number): void => {
+    assert.ok(gateway.tryWithLock(() => writer.writeEmpty({ trimMark })));
+    active.memory.sequencer.raiseTrimMark(trimMark);
+    active.watch();
+  };
+  appendUntilSegment(1);
+  const firstTrim = cursor.mark;
+  appendUntilSegment(6);
+  reader.gateway.trySync();
+  reader.client.memory.sequencer.raiseWindowMark(cursor.mark);
+  const position = cursor.mark - 1;
+  frozen.isFrozen = true;
+  appendUntilSegment(9);
+  trim(firstTrim);
+  // The second trim is then recorded only in the middle of the lowest segment.
+  appendUntilSegment(0);
+  trim(cursor.mark);
+  for (let isDone = false; !isDone; )
+    assert.ok(gateway.tryWithLock(() => (isDone = writer.shrink())));
+  assert.is(cursor.last.segments, 3);
+  assert.is(contentAt(reader.client, position)[0], TRIMMED);
+  assert.ok(reader.gateway.trySync());
+  assert.is(reader.client.tail(), cursor.mark);
+});
+
+regressions('a stream has the retained entries that a later process has never seen', () => {
+  const setup = newSetup(4096);
+  const append = ({ threads }: SimulatedProcess, ...streams: number[]): number =>
+    threads[1].gateway.tryAppend(new Uint8Array(8), streams, EntryKind.APPLICATION);
+  const [retaining, trimming] = [opened(setup), opened(setup)];
+  const positions = [append(retaining, STREAM), append(retaining, STREAM)];
+  const trimMark = append(trimming) + 1;
+  trimming.threads[1].gateway.tryWithLock(() =>
+    trimming.threads[1].gateway.writer.writeEmpty({ trimMark }),
+  );
+  const later = opened(setup);
+  for (let i = 0; i < later.memory.sizes.backpointers; i++) positions.push(append(later, STREAM));
+  const { client, gateway } = retaining.threads[1];
+  const reader = new StreamReader(client, STREAM, 0);
+  gateway.trySync();
+  client.run(reader.sync(), { done: () => {}, failed: (error) => assert.unreachable(`${error}`) });
+  const found = reader.takeKnown(Number.POSITIVE_INFINITY);
+  assert.equal(found, positions, 'a stream matches a scan');
+});
+
+regressions.run();

@@ -1,0 +1,48 @@
+/** Runs the simulation of a shared store. SEED=n repeats one seed, and SEEDS=n sets the number of seeds. */
+import { suite } from 'uvu';
+import { runSeeds } from '../../../../actors/testing/simulation/simulate-seeds.ts';
+import { amount, IS_LONG } from '../../../../shared-memory/testing/amounts.ts';
+import { simulateSharedStore } from './shared-simulation.ts';
+
+const SEEDS = amount('SEEDS', { short: 20, long: 300 });
+const HAPPENED = [
+  'process joined',
+  'process left',
+  'power failed',
+  'all processes exited',
+  'store recovered with processes',
+  'store recovered without processes',
+  'unsynced entries lost',
+  'damage detected',
+  'batch reserved',
+  'position trimmed',
+  'interrupted at read',
+  'interrupted at the rest of a write',
+  'interrupted at a new segment',
+  "thread died with the sequencer's lock",
+];
+/** The situations that only the long run has enough seeds for. */
+const RARELY_HAPPENED = [
+  'died at the rest of a write',
+  'died at a new segment',
+  'died at truncate',
+  'file shrunk',
+  'sync failed',
+  'failed: ERR_DISK_FULL',
+  'failed: ERR_DISK_FAILED',
+  'stream read where another process has trimmed',
+];
+
+const simulation = suite('simulation of a shared store');
+
+simulation(`upholds its guarantees in ${SEEDS} seeds`, () => {
+  const run = {
+    name: 'shared store',
+    count: SEEDS,
+    file: import.meta.url,
+    run: simulateSharedStore,
+  };
+  runSeeds(run).expectMarks(IS_LONG ? [...HAPPENED, ...RARELY_HAPPENED] : HAPPENED);
+});
+
+simulation.run();

@@ -1,0 +1,197 @@
+/**
+ * The machine on which simulated processes share a store: a clock, a scheduler, the write lock, and each
+ * thread's descriptor of the file. It lasts until the power fails or the run ends.
+ *
+ * All threads share one stack. At each *point*, such as a file call, other threads may run nested inside the
+ * current thread, which may also die there. A dead thread unwinds by an exception, and changes nothing more.
+ */
+import type { Random } from '../../../../actors/testing/simulation/random.ts';
+import { assert } from '../../../../shared-memory/assert.ts';
+import type { JournalFile } from '../../../journal/journal-folder.ts';
+import { STORE_NAME } from '../../../journal/store-file.ts';
+import type { SimulatedDisk } from '../../../journal/testing/simulated-disk.ts';
+
+/** How many threads can be interrupted at once. */
+const DEPTH_MAX = 3;
+const KILLED = new Error('the simulated thread has died');
+
+/** Receives the steps of a seed for its trace, and the situations that the test expects to occur. */
+export interface Recorder {
+  trace(line: string): void;
+  mark(name: string): void;
+}
+
+export class MachineThread {
+  readonly name: string;
+  isDead = false;
+  /** Whether the thread is running, or is interrupted by the thread that is running. */
+  isOnStack = false;
+  /** Whether the thread's next sync reports a failure that another descriptor has reported already. */
+  hasSyncError = false;
+  readonly #machine: SimulatedMachine;
+  #events: { readonly atMs: number; readonly run: () => void }[] = [];
+
+  constructor(machine: SimulatedMachine, name: string) {
+    this.#machine = machine;
+    this.name = name;
+  }
+
+  after(delayMs: number, run: () => void): void {
+    this.#events.push({ atMs: this.#machine.nowMs + delayMs, run });
+  }
+
+  /** Runs the timers and messages that are due. */
+  runEvents(): void {
+    const { nowMs } = this.#machine;
+    const due = this.#events.filter(({ atMs }) => atMs <= nowMs);
+    this.#events = this.#events.filter(({ atMs }) => atMs > nowMs);
+    for (const { run } of due) this.act(run);
+  }
+
+  /** Runs `body` on this thread, unless the thread is dead. */
+  act(body: () => void): void {
+    if (this.isDead) return;
+    assert(!this.isOnStack, 'a thread does one thing at a time');
+    this.isOnStack = true;
+    try {
+      body();
+    } catch (error) {
+      if (error !== KILLED) throw error;
+    } finally {
+      this.isOnStack = false;
+    }
+  }
+
+  /** Unwinds the stack if the thread has died. */
+  checkAlive(): void {
+    if (this.isDead) throw KILLED;
+  }
+}
+
+export class SimulatedMachine {
+  readonly disk: SimulatedDisk;
+  readonly recorder: Recorder;
+  readonly random: Random;
+  nowMs = 0;
+  /** The size beyond which the file cannot grow. */
+  fileBytesMax = Number.POSITIVE_INFINITY;
+  /** The probabilities that a write stops early, that a write fails, and that a sync fails. */
+  faults = { shortWrite: 0, failedWrite: 0, failedSync: 0 };
+  /** Whether a write or sync has failed. */
+  hasFailed = false;
+  /** Called at each point. It may run other threads, kill any thread, or cut the power. */
+  onPoint: (thread: MachineThread, point: string) => void = () => {};
+  readonly #threads: MachineThread[] = [];
+  #lockHolder: MachineThread | undefined;
+  #depth = 0;
+
+  constructor(disk: SimulatedDisk, random: Random, recorder: Recorder) {
+    this.disk = disk;
+    this.random = random;
+    this.recorder = recorder;
+  }
+
+  newThread(name: string): MachineThread {
+    const thread = new MachineThread(this, name);
+    this.#threads.push(thread);
+    return thread;
+  }
+
+  point(thread: MachineThread, name: string): void {
+    thread.checkAlive();
+    if (this.#depth === DEPTH_MAX) return;
+    this.#depth++;
+    try {
+      this.onPoint(thread, name);
+    } finally {
+      this.#depth--;
+    }
+    thread.checkAlive();
+  }
+
+  holdsLock(thread: MachineThread): boolean {
+    return this.#lockHolder === thread;
+  }
+
+  /** Returns the thread's calls for the write lock. The system releases the lock of a dead thread. */
+  writeLockOf(thread: MachineThread): { tryLock(): boolean; unlock(): void } {
+    return {
+      tryLock: () => {
+        this.point(thread, 'lock');
+        if (this.#lockHolder?.isDead === false) return false;
+        this.#lockHolder = thread;
+        return true;
+      },
+      unlock: () => {
+        if (this.#lockHolder === thread) this.#lockHolder = undefined;
+      },
+    };
+  }
+
+  /** Opens the store's file for `thread`. */
+  fileOf(thread: MachineThread): JournalFile & { growTo(bytes: number): void } {
+    const file = this.disk.open(STORE_NAME);
+    assert(file !== undefined, 'the store exists');
+    const at = <T>(point: string, call: () => T): T => {
+      this.point(thread, point);
+      return call();
+    };
+    // The point of a write depends on the previous write, so that a fault can aim at the gap between them.
+    let nextWrite = 'write';
+    return {
+      size: () => at('size', () => file.size()),
+      read: (bytes, offset) => at('read', () => file.read(bytes, offset)),
+      write: (bytes, offset) => {
+        this.point(thread, nextWrite);
+        nextWrite = 'write';
+        const count = this.#write(thread, file, bytes, offset);
+        if (count < bytes.length) nextWrite = 'the rest of a write';
+        else if (count === 8 && bytes.every((byte) => byte === 0)) nextWrite = 'a new segment';
+        return count;
+      },
+      sync: () => {
+        at('sync', () => this.#sync(thread, file));
+        this.point(thread, 'the return of a sync');
+      },
+      truncate: (size) => {
+        at('truncate', () => file.truncate(size));
+        this.recorder.mark('file shrunk');
+      },
+      growTo: (size) => {
+        while (at('size', () => file.size()) < size)
+          this.#write(thread, file, new Uint8Array(size - file.size()), file.size());
+      },
+      close: () => file.close(),
+    };
+  }
+
+  #write(thread: MachineThread, file: JournalFile, bytes: Uint8Array, offset: number): number {
+    const { random, faults, disk } = this;
+    const wanted = random.chance(faults.shortWrite) ? 1 + random.below(bytes.length) : bytes.length;
+    const count = Math.min(wanted, Math.max(this.fileBytesMax, file.size()) - offset);
+    if (count <= 0 || random.chance(faults.failedWrite)) {
+      const code = count <= 0 || random.chance(0.8) ? 'ENOSPC' : 'EIO';
+      this.hasFailed = true;
+      this.recorder.trace(`${thread.name}: ${code} at ${offset}`);
+      disk.calls.fail({ code, call: 1, calls: ['write'] });
+    } else this.recorder.trace(`${thread.name}: writes ${count} of ${bytes.length} at ${offset}`);
+    return file.write(bytes.subarray(0, count), offset);
+  }
+
+  /** As in Linux, each descriptor that is open when a sync fails reports the failure once. */
+  #sync(thread: MachineThread, file: JournalFile): void {
+    const { hasSyncError } = thread;
+    const fails = hasSyncError || this.random.chance(this.faults.failedSync);
+    this.recorder.trace(`${thread.name}: ${fails ? 'fails to sync' : 'syncs'}`);
+    if (fails && !hasSyncError) {
+      for (const other of this.#threads) other.hasSyncError = true;
+      this.hasFailed = true;
+      this.recorder.mark('sync failed');
+      this.disk.calls.fail({ code: 'EIO', call: 1, calls: ['sync'] });
+    }
+    thread.hasSyncError = false;
+    file.sync();
+    if (fails)
+      throw Object.assign(new Error('EIO: simulated'), { code: 'EIO', syscall: 'fdatasync' });
+  }
+}

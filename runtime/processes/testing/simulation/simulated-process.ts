@@ -1,0 +1,302 @@
+/**
+ * A process of the simulated machine: its own memory, an owner that joins and leaves, a keeper, storage units
+ * and clients. All of them run the production code. Only watch() is a model, of process-watch.ts.
+ */
+import type { Actor } from '../../../../actors/actor.ts';
+import { clientActor, hostIndexOf, unitActor } from '../../../../actors/actor-ids.ts';
+import { placementOf } from '../../../../actors/adoption.ts';
+import { LatestProjection } from '../../../../actors/layout-store.ts';
+import { LogMemory, retireChunksOf } from '../../../../actors/log-memory.ts';
+import { type ActorId, Message } from '../../../../actors/message.ts';
+import { journalThread } from '../../../../actors/placement.ts';
+import { StorageUnit } from '../../../../actors/storage-unit.ts';
+import { assert } from '../../../../shared-memory/assert.ts';
+import { Flight } from '../../../../shared-memory/flight.ts';
+import { Quiescence } from '../../../../shared-memory/quiescence.ts';
+import { beginAppends, fillFrom } from '../../../journal/disk-store.ts';
+import { FileReader } from '../../../journal/file-reader.ts';
+import type { StoreShape } from '../../../journal/store-shape.ts';
+import { DEFAULT_TIMES } from '../../../log/client-options.ts';
+import { Deadline } from '../../../log/deadline.ts';
+import type { LogClient } from '../../../log/log-client.ts';
+import { clientOn } from '../../../log/thread-client.ts';
+import { repair } from '../../../recovery/repair.ts';
+import { buildSequencer } from '../../../recovery/sequencer-build.ts';
+import { replace } from '../../../testing/simulation/simulated-memory.ts';
+import { type GivenSizes, smallLog } from '../../../testing/simulation/small-log.ts';
+import type { StoreAccess } from '../../store-access.ts';
+import { StoreGateway } from '../../store-gateway.ts';
+import { StoreKeeper } from '../../store-keeper.ts';
+import { nextProcessNumber, StoreMember, setProcessNumber } from '../../store-member.ts';
+import type { MachineThread, SimulatedMachine } from './simulated-machine.ts';
+
+/** The sequencer's methods that are points, both before and after the call. */
+const SEQUENCER_POINTS = ['grantNext', 'raiseWindowMark', 'setTail'];
+/** The sequencer's methods that `finally` blocks call. A dead thread must not run them while it unwinds. */
+const SEQUENCER_CLEANUPS = ['unlock', 'recover'];
+
+export interface ProcessSetup {
+  readonly machine: SimulatedMachine;
+  readonly shape: StoreShape;
+  readonly sizes: GivenSizes;
+  /** The processes that have the store open, or are opening it. */
+  readonly processes: Set<SimulatedProcess>;
+}
+
+/** A thread with a log client: the keeper's thread, or a thread of the application. */
+export interface ClientThread {
+  readonly thread: MachineThread;
+  readonly client: LogClient;
+  readonly gateway: StoreGateway;
+  isBusy: boolean;
+  /** The position that the thread holds. */
+  hold: number | undefined;
+}
+
+export class SimulatedProcess {
+  readonly name: string;
+  readonly memory: LogMemory;
+  readonly owner: MachineThread;
+  /** The keeper's thread, followed by the application's threads. Empty until the process has joined. */
+  readonly threads: ClientThread[] = [];
+  /** The fields of the process's record. The number is 0 until the record has been written. */
+  readonly record = { process: 0, trimMark: 0 };
+  isOpen = false;
+  /** Whether the process is frozen and its lease has expired, and whether that has ever happened. */
+  isFrozen = false;
+  wasFrozen = false;
+  readonly #setup: ProcessSetup;
+  readonly #buffers;
+  readonly #actors = new Map<ActorId, { thread: MachineThread; receive(message: Message): void }>();
+  #member: StoreMember | undefined;
+  #ownerFlight: Flight | undefined;
+
+  constructor(setup: ProcessSetup, name: string) {
+    this.#setup = setup;
+    this.name = name;
+    ({ memory: this.memory, buffers: this.#buffers } = smallLog({
+      ...setup.sizes,
+      isShared: true,
+    }));
+    this.memory.usage.setLimit(Number.POSITIVE_INFINITY);
+    this.owner = setup.machine.newThread(`${name}.owner`);
+  }
+
+  get isOnStack(): boolean {
+    return this.owner.isOnStack || this.threads.some(({ thread }) => thread.isOnStack);
+  }
+
+  /** Opens the store in the order of shared-store.ts. Call it on the owner's thread. */
+  open(clients: number): void {
+    const { machine, shape, processes } = this.#setup;
+    const { memory, owner, record } = this;
+    const store = { file: machine.fileOf(owner), shape };
+    const parts = {
+      store,
+      memory,
+      writeLock: machine.writeLockOf(owner),
+      now: () => machine.nowMs,
+    };
+    const register = (threads: number, trimMark: number): number => {
+      const taken = new Set([...processes].map((other) => other.record.process));
+      return Object.assign(record, { process: nextProcessNumber(threads, taken), trimMark })
+        .process;
+    };
+    const isFirst = processes.size === 0;
+    processes.add(this);
+    if (isFirst) {
+      const contents = fillFrom(store, memory);
+      register(contents.threads, contents.end.trimMark);
+      beginAppends(store, contents, memory);
+    }
+    const member = new StoreMember(parts);
+    const { cursor } = member;
+    const numberOf = () => record.process || register(cursor.last.threads, cursor.last.trimMark);
+    // The holder of the lock is interrupted by this thread, so waiting would be in vain.
+    if (!member.tryJoin(numberOf)) return this.kill();
+    if (!isFirst) fillFrom(store, memory, member.contents());
+    setProcessNumber(memory, record.process, isFirst ? 0 : cursor.last.number);
+    this.#member = member;
+    this.watch();
+    this.#startThreads(clients);
+    member.start();
+    this.isOpen = true;
+  }
+
+  /** Stops the threads and leaves the store. Call it on the owner's thread. */
+  close(): void {
+    const member = this.#member;
+    assert(member !== undefined, 'the process has joined');
+    this.isOpen = false;
+    for (const { thread } of this.threads) thread.isDead = true;
+    if (!member.beginLeaving()) return;
+    member.tryLeave(() =>
+      [...this.#setup.processes].some((p) => p !== this && p.record.process > 0),
+    );
+    member.sync();
+  }
+
+  kill(): void {
+    this.isOpen = false;
+    this.owner.isDead = true;
+    for (const { thread } of this.threads) thread.isDead = true;
+    this.#setup.processes.delete(this);
+  }
+
+  /** Cleans up after a dead thread, as the owner does, and starts a new thread in its place. */
+  replaceThread(dead: ClientThread): void {
+    const { threads } = this.memory;
+    const { flight, incarnation } = dead.client;
+    assert(this.#ownerFlight !== undefined, 'the threads have been started');
+    threads.markExited(flight.thread, incarnation);
+    retireChunksOf(this.memory, this.#ownerFlight, incarnation);
+    threads.release(flight.thread);
+    this.memory.views.release(flight.thread);
+    const started = this.#startClient(flight.thread);
+    this.threads[this.threads.indexOf(dead)] = started;
+    // Assume that the new descriptor does not hide a failed sync from this process.
+    started.thread.hasSyncError = this.owner.hasSyncError;
+  }
+
+  /** Publishes this process's trim mark, and reads the records of the other processes. */
+  watch(): void {
+    const { processes: table, sequencer, storeProgress } = this.memory;
+    this.record.trimMark = sequencer.trimMark();
+    const records = [...this.#setup.processes]
+      .filter(({ record, isFrozen }) => record.process > 0 && !isFrozen)
+      .map(({ record }) => record);
+    const marks = records.map(({ trimMark }) => trimMark);
+    storeProgress?.setRetainedFrom(Math.min(this.record.trimMark, ...marks));
+    table?.setLiveProcesses(
+      new Map(records.map(({ process }) => [process, undefined])),
+      table.newest(),
+    );
+  }
+
+  #startThreads(clients: number): void {
+    const { memory, owner } = this;
+    const { actorThreads, storageUnits } = memory.sizes;
+    const keeperIndex = journalThread(memory.sizes);
+    for (let index = 0; index <= actorThreads; index++)
+      if (index !== keeperIndex) this.#claim(index);
+    this.#ownerFlight = new Flight(memory.threads, actorThreads);
+    // The storage units only reclaim memory, because clients use the direct link.
+    for (let unit = 0; unit < storageUnits; unit++) {
+      const id = unitActor(unit);
+      const latest = new LatestProjection(memory.layoutStore);
+      const placement = placementOf(memory, latest, id, memory.hosts.hostOf(hostIndexOf(id)));
+      const quiescence = new Quiescence(memory.threads);
+      this.#host(id, new StorageUnit({ memory: memory.unit(unit), quiescence, placement }), owner);
+    }
+    memory.file = new FileReader(memory, this.#setup.machine.fileOf(owner));
+    const builder = clientOn({
+      memory,
+      flight: this.#ownerFlight,
+      thread: actorThreads,
+      times: DEFAULT_TIMES,
+    });
+    this.#host(clientActor(actorThreads), builder, owner);
+    builder.run(buildSequencer(builder, new Deadline(builder)), {
+      done: () => {},
+      failed: (error) => {
+        throw error;
+      },
+    });
+    this.threads.push(this.#startClient(keeperIndex));
+    for (let i = 1; i <= clients; i++) this.threads.push(this.#startClient(actorThreads + i));
+  }
+
+  #claim(index: number): void {
+    const { threads } = this.memory;
+    assert(threads.claim(index, index + 1) === index, 'the index is free');
+    threads.setActive(index, true);
+  }
+
+  #startClient(index: number): ClientThread {
+    const { machine } = this.#setup;
+    const isKeeper = index === journalThread(this.memory.sizes);
+    const thread = machine.newThread(`${this.name}.${isKeeper ? 'keeper' : index}`);
+    const access = this.#accessOf(thread);
+    const memory = new LogMemory(this.#buffers);
+    memory.file = new FileReader(memory, access.store.file);
+    this.#claim(index);
+    const flight = new Flight(memory.threads, index);
+    this.#addPoints(thread, memory, flight);
+    const client = clientOn({
+      ...{ memory, flight, thread: index, times: DEFAULT_TIMES, repair },
+      gateway: (own) => new StoreGateway(own, access),
+    });
+    const gateway = client.gateway as StoreGateway;
+    const actor = isKeeper ? new StoreKeeper(client, gateway, access) : client;
+    this.#host(clientActor(index), actor, thread);
+    return { thread, client, gateway, isBusy: false, hold: undefined };
+  }
+
+  #addPoints(thread: MachineThread, memory: LogMemory, flight: Flight): void {
+    const { machine } = this.#setup;
+    for (const name of SEQUENCER_POINTS) {
+      replace(memory.sequencer, name, (method) => (...values) => {
+        machine.point(thread, name);
+        const result = method(...values);
+        machine.point(thread, name);
+        return result;
+      });
+    }
+    const skipIfDead = (target: object, name: string): void =>
+      replace(
+        target,
+        name,
+        (method) =>
+          (...values) =>
+            thread.isDead ? undefined : method(...values),
+      );
+    for (const name of SEQUENCER_CLEANUPS) skipIfDead(memory.sequencer, name);
+    skipIfDead(flight, 'leave');
+    replace(flight, 'runOutside', (runOutside) => (body) => {
+      try {
+        return runOutside(body);
+      } finally {
+        if (thread.isDead) flight.detach();
+      }
+    });
+  }
+
+  #accessOf(thread: MachineThread): StoreAccess {
+    const { machine, shape } = this.#setup;
+    const file = machine.fileOf(thread);
+    return {
+      store: { file, shape },
+      isCurrentFile: () => true,
+      ...machine.writeLockOf(thread),
+      nap: (ms) => {
+        machine.nowMs += ms;
+      },
+      syncAsync: async () => file.sync(),
+      growTo: file.growTo,
+      watch: () => undefined,
+      processes: () => [],
+      close: () => file.close(),
+    };
+  }
+
+  #host(self: ActorId, actor: Actor, thread: MachineThread): void {
+    const { machine } = this.#setup;
+    const context = {
+      self,
+      now: () => machine.nowMs,
+      random: () => machine.random.next(),
+      after: (ms: number, timer: number) => thread.after(ms, () => actor.onTimer?.(timer, context)),
+      send: (message: Message) => {
+        const copy = Object.assign(new Message(), message, {
+          from: self,
+          extra: message.extra.slice(),
+        });
+        const receiver = this.#actors.get(message.to);
+        receiver?.thread.after(0, () => receiver.receive(copy));
+      },
+    };
+    this.#actors.set(self, { thread, receive: (message) => actor.receive(message, context) });
+    if (actor.role === 'journal') thread.after(0, () => actor.start?.(context));
+    else actor.start?.(context);
+  }
+}
