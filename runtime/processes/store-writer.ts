@@ -32,6 +32,8 @@ import type { StoreFile } from '../journal/store-file.ts';
 
 /** The grant window of a shared store. A batch has at most one position. It must not exceed UNSYNCED_MAX. */
 export const WINDOW = 8000;
+/** Recovery turns the window into junk in memory, so it is also limited to this share of the slots. */
+const WINDOW_SLOTS_SHARE = 1 / 8;
 const NO_END_MARK = new Uint8Array(END_MARK_BYTES);
 
 /** The header fields that differ from those of the last batch. */
@@ -50,6 +52,7 @@ export class StoreWriter {
   readonly batch: BatchWriter;
   readonly #parts: WriterParts;
   readonly #progress: StoreProgress;
+  readonly #window: number;
   /** A writer for the current segment. It does not know which other segments are free by now. */
   #inSegment: JournalWriter | undefined;
 
@@ -58,6 +61,7 @@ export class StoreWriter {
     assert(storeProgress !== undefined, 'a shared store must have a progress record');
     this.#parts = parts;
     this.#progress = storeProgress;
+    this.#window = Math.min(WINDOW, WINDOW_SLOTS_SHARE * parts.memory.unit(0).slots.count);
     this.batch = new BatchWriter(BATCH_HEADER_BYTES + footprintMax(sizes));
   }
 
@@ -119,6 +123,15 @@ export class StoreWriter {
   /** Runs one step of shrinking the file, and returns true if it was the last. Throws like write(). */
   shrink(): boolean {
     const writer = this.#syncedWriter();
+    const started = withoutOriginals(this.#parts.cursor.segments.read());
+    // A process that is behind reads the trim mark only from the first batches of segments. So one of them
+    // must record the trim BEFORE a segment that it has freed is overwritten or cut off.
+    const recorded = started.at(-1)?.batch.trimMark ?? 0;
+    if (segmentsFrom(started, recorded).length > writer.segments.usedCount) {
+      this.begin();
+      this.#write(writer, {}, true);
+      return false;
+    }
     return shrinkStep(writer, {
       writeEmpty: (beginsSegment) => {
         this.begin();
@@ -184,14 +197,14 @@ export class StoreWriter {
     const { store, cursor, memory } = this.#parts;
     const { last } = cursor;
     let unsynced = this.#unsynced();
-    if (unsynced >= WINDOW - 1) {
+    if (unsynced >= this.#window - 1) {
       this.sync();
       unsynced = 0;
     }
     const {
       trimMark = last.trimMark,
       threads = last.threads,
-      window = WINDOW,
+      window = this.#window,
       isTrimForced = false,
     } = changes;
     const { hasNoTrims = last.hasNoTrims === true || memory.sharedFile.trimsEnd() <= trimMark } =
