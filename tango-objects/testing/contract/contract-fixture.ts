@@ -27,13 +27,13 @@ export class ContractFixture {
   /** @param place Options that select where the log is stored. The default is in memory. */
   static async open(place: OpenOptions = {}): Promise<ContractFixture> {
     const logs = new OpenedLogs();
-    const tango = await logs.open({
-      ...place,
-      logBytes: LOG_BYTES,
-      compaction: false,
-      link: 'direct',
-    });
-    const other = logs.add(await attach(tango.handle, { link: LINKS.at(-1) }));
+    const options = { ...place, logBytes: LOG_BYTES, compaction: false };
+    const tango = await logs.open({ ...options, link: 'direct' });
+    const link = LINKS.at(-1);
+    // A second owner of a shared directory shares only the files with the first, as another process would.
+    const other = place.processes
+      ? await logs.open({ ...options, link })
+      : logs.add(await attach(tango.handle, { link }));
     return new ContractFixture(logs, tango, other, await tango.counter('witness'));
   }
 

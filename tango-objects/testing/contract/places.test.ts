@@ -58,13 +58,13 @@ all.after.each(() => logs.close());
 all.after(() => places.close());
 
 /**
- * Opens one client on each link. Over etcd the clients have separate owners, as if they were in two
- * processes.
+ * Opens one client on each link. Over etcd and in a shared directory, the clients have separate owners, as if
+ * they were in two processes.
  */
 async function twoClients(place: string): Promise<Tango[]> {
   const options = await places.newLog(place);
   const tango = await logs.openWithThreads(options);
-  if (options.etcd === undefined)
+  if (options.etcd === undefined && options.processes !== true)
     return [tango, logs.add(await attach(tango.handle, { link: 'mailbox' }))];
   return [tango, await logs.openWithThreads({ ...options, link: 'mailbox' })];
 }

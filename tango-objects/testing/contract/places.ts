@@ -8,6 +8,7 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 export const LOCATIONS = [
   'in memory',
   'on disk',
+  'in a shared directory',
   ...(ETCD_VERSION === undefined ? [] : ['over etcd']),
 ];
 
@@ -19,6 +20,8 @@ export class LogLocations {
   async newLog(place: string): Promise<OpenOptions> {
     if (place === 'in memory') return {};
     if (place === 'on disk') return { directory: this.newDirectory() };
+    if (place === 'in a shared directory')
+      return { directory: this.newDirectory(), processes: true };
     this.#etcd ??= await EtcdCluster.start();
     return { etcd: { endpoints: this.#etcd.endpoints, prefix: `log${++this.#logs}` } };
   }

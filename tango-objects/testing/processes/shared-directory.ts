@@ -1,0 +1,104 @@
+/** The fixture of this folder: a new directory for each test, and the logs and peers that use it. */
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { open as openFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { extname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { suite, type Test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { WRITE_LOCK_NAME } from '../../../runtime/journal/process-files.ts';
+import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
+import { tryLock, unlockAndClose } from '../../../runtime/journal/system-lock.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
+import { open, type Tango } from '../../tango.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
+import { Peer } from './peer.ts';
+
+export const WAIT_MS_MAX = 30_000;
+const COMMAND = new URL(`../../../bench/tangolog${extname(import.meta.url)}`, import.meta.url);
+
+export class SharedDirectory {
+  /** Holds the store's directory, and any other files of the test. */
+  folder = '';
+  readonly #logs: Tango[] = [];
+  readonly #peers: Peer[] = [];
+
+  /** Returns a suite in which each test gets a new directory. `CASE=words` selects tests by name. */
+  suite(name: string): Test {
+    const tests = withCaseFilter(suite(name));
+    tests.before.each(() => {
+      this.folder = mkdtempSync(join(tmpdir(), 'tangolog-processes-'));
+    });
+    tests.after.each(async () => {
+      await Promise.all(this.#peers.splice(0).map((peer) => peer.kill()));
+      for (const tango of this.#logs.splice(0)) await tango.close();
+      rmSync(this.folder, { recursive: true });
+    });
+    return tests;
+  }
+
+  get directory(): string {
+    return join(this.folder, 'store');
+  }
+
+  get fileBytes(): number {
+    return statSync(join(this.directory, STORE_NAME)).size;
+  }
+
+  options(more: OpenOptions = {}): OpenOptions {
+    return { directory: this.directory, processes: true, ...more };
+  }
+
+  /** Opens the store in the test's own process. */
+  async open(more?: OpenOptions): Promise<Tango> {
+    const tango = await open(this.options(more));
+    this.#logs.push(tango);
+    return tango;
+  }
+
+  /** Opens the store in a new process. */
+  openPeer(more?: OpenOptions): Promise<Peer> {
+    return this.add(Peer.inProcess()).open(this.options(more));
+  }
+
+  /** Opens the store in the test's own process and in a new process. */
+  openBoth(more?: OpenOptions): Promise<[Tango, Peer]> {
+    return Promise.all([this.open(more), this.openPeer(more)]);
+  }
+
+  /** Kills `peer` after the test. */
+  add(peer: Peer): Peer {
+    this.#peers.push(peer);
+    return peer;
+  }
+
+  /** Stops a process at a moment when it does not hold the write lock. */
+  async stopOutsideWrite(peer: Peer): Promise<void> {
+    const writeLock = await openFile(join(this.directory, WRITE_LOCK_NAME), 'r+');
+    try {
+      await until('the write lock is free', () => tryLock(writeLock));
+      await peer.stop();
+    } finally {
+      await unlockAndClose(writeLock);
+    }
+  }
+
+  /** Asserts that `tangolog verify` accepts the store. */
+  async verify(): Promise<void> {
+    const args = [fileURLToPath(COMMAND), 'verify', this.directory];
+    const verified = promisify(execFile)(process.execPath, args);
+    assert.match((await within(WAIT_MS_MAX, 'tangolog verify', verified)).stdout, /^ok: /);
+  }
+}
+
+/** Resolves to the code and the message of the error with which `call` rejects, or to 'none'. */
+export function failureOf(call: Promise<unknown>): Promise<string> {
+  const failure = call.then(
+    () => 'none',
+    ({ code, message }) => `${code}: ${message}`,
+  );
+  return within(WAIT_MS_MAX, 'the end of a call', failure);
+}
