@@ -2,18 +2,20 @@
 import { existsSync, readdirSync, readlinkSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { sequencerActor } from '../../../actors/actor-ids.ts';
 import { allocateLog, LogMemory } from '../../../actors/log-memory.ts';
+import { firstProjection } from '../../../actors/projection.ts';
 import { PROCESSES_NAME } from '../../../runtime/journal/process-files.ts';
 import { checkOpenOptions, type OpenOptions } from '../../../runtime/options/open-options.ts';
 import { PROCESS_MAX, SharedStore } from '../../../runtime/processes/shared-store.ts';
 import { firstIncarnation } from '../../../shared-memory/process-table.ts';
-import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open } from '../../tango.ts';
 import { Peer } from './peer.ts';
 import { failureOf, SharedDirectory, WAIT_MS_MAX } from './shared-directory.ts';
 
-const OPENS = amount('OPENS', { short: 20, long: 200 });
+const OPENS = Number(process.env.OPENS ?? 200);
 const OPENS_PER_REPORT = 5000;
 const SMALL = { logBytes: 2 ** 18, entryBytesMax: 4096, storageUnits: 1, replicas: 1 };
 const DESCRIPTORS = '/proc/self/fd';
@@ -187,6 +189,7 @@ async function openAndClose(): Promise<number | undefined> {
   const store = await SharedStore.open(shared.directory, given);
   const options = checkOpenOptions(store.optionsFor(given));
   const memory = new LogMemory(allocateLog(options, { streamsMax: 16 }));
+  memory.layoutStore.propose(firstProjection(1, 1, sequencerActor(0)));
   await store.load(memory, options);
   await store.start(memory);
   assert.is(await store.close(memory), undefined);

@@ -103,7 +103,11 @@ test('logBytes limits the data of all processes together, but not overwrites', a
   const size = await peers[0].run(async ({ tango }) => (await tango.map('map')).size);
   assert.ok(size > 100 && size * VALUE_BYTES < options.logBytes, `keys: ${size}`);
   await peers[0].run(async ({ tango }) => (await tango.map('map')).clear());
-  await write(peers[1], 100);
+  // A process learns of the free space by measuring the data, which it does only at intervals.
+  await until(
+    'the data is measured',
+    async () => (await failureOf(write(peers[1], 100))) === 'none',
+  );
   assert.is(await read(peers[0], 99), 99);
 });
 
