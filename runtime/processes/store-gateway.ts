@@ -12,7 +12,7 @@
 
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
-import { Counter } from '../../actors/thread-counters.ts';
+import { APPENDS_PER_TIMED, Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
@@ -342,6 +342,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
     follower.publish();
     client.counters.add(Counter.APPENDS);
     client.counters.add(Counter.APPENDED_BYTES, payload.length);
+    if (client.sequence % APPENDS_PER_TIMED === 0) client.onTimedAppend();
     return position;
   }
 }
