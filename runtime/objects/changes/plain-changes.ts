@@ -70,7 +70,7 @@ export class PlainChanges {
     let bytes: number;
     try {
       // Another process may have dropped the object.
-      client.sharedStore?.trySync();
+      if (client.sharedStore !== undefined) this.#context.syncStore();
       if (!fastPath.isOpen) this.#check(change.player);
       this.mayBePending = true;
       if (!this.#sharesEntry && this.#seemsNoOp(change, generation)) {
