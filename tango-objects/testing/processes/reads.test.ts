@@ -196,6 +196,20 @@ inLongRun(test)('trims, drops and expiry take effect in every process', async ()
   assert.equal([value.updates[0].operation, map.size], [{ delete: 'key', expired: true }, 0]);
 });
 
+inLongRun(test)('rejects a change to an object whose drop follows a large backlog', async () => {
+  const [tango, peer] = await shared.openBoth({ durability: 'later' });
+  const map = await tango.map('dropped');
+  await map.set('key', 0);
+  // Keep this process from following the file in the background.
+  const stalled = tango.stall('journal', 1000);
+  await peer.run(({ tango }) => {
+    for (let i = 0; i < 50; i++) tango.log.appendSync(new Uint8Array(60_000));
+    return tango.drop('dropped');
+  });
+  assert.match(await failureOf(map.set('late', 0)), /^ERR_DROPPED/);
+  await stalled;
+});
+
 inLongRun(test)('flush() and backup() include the changes of another process', async () => {
   const [tango, peer] = await shared.openBoth({ durability: 'later' });
   for (let value = 1; value <= 2; value++) {

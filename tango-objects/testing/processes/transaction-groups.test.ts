@@ -72,7 +72,10 @@ groups('results that depend on the state are not repeated', async () => {
   await Promise.all(times((i) => first.transact(() => queue.pushSync(i))));
   const values = await Promise.all(times(() => first.transact(() => counter.addSync(1))));
   const items = await Promise.all(times(() => first.transact(() => queue.shiftSync())));
-  assert.equal(values, times((i) => i + 1));
+  assert.equal(
+    values,
+    times((i) => i + 1),
+  );
   assert.equal(items, times(Number));
 });
 
@@ -109,14 +112,19 @@ groups('plain changes and reads keep their place among the transactions', async 
   const set = map.set('n', 1000);
   const later = times(() => map.update('n', increment));
   assert.is(map.get('n'), 1000 + CALLS);
-  assert.equal(await Promise.all(updates), times((i) => i + 1));
+  assert.equal(
+    await Promise.all(updates),
+    times((i) => i + 1),
+  );
   await Promise.all([set, ...later]);
 });
 
 groups('each function runs in the async context of its call', async () => {
   const map = await first.map<number, unknown>('contexts');
   const storage = new AsyncLocalStorage<number>();
-  await Promise.all(times((key) => storage.run(key, () => map.update(key, () => storage.getStore()))));
+  await Promise.all(
+    times((key) => storage.run(key, () => map.update(key, () => storage.getStore()))),
+  );
   assert.equal([...map.values()], times(Number));
 });
 
