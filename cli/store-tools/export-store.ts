@@ -1,7 +1,7 @@
 /** Exports the objects of a store, except its locks, as JSON lines (docs/reference/format.md#exports). */
 import { TangoError } from '../../common/tango-error.ts';
+import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { limitOf } from '../../runtime/journal/store-shape.ts';
-import { DIRECTORY_ID } from '../../runtime/objects/base/checkpoint-index.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { SharedLog } from '../../runtime/shared-log.ts';
 import { exportLines } from '../../tango-objects/export/export-lines.ts';
@@ -17,7 +17,7 @@ export interface Exported {
   readonly objects: number;
   /** One message for each object that could not be exported. */
   readonly missing: readonly string[];
-  /** The number of entries in application streams. They belong to no object, and are not exported. */
+  /** The number of entries from `log.append`. They belong to no object, and are not exported. */
   readonly otherEntries: number;
   /** Set if older entries are corrupt. `otherEntries` then counts only the entries before the damage. */
   readonly historyDamage?: TangoError;
@@ -29,9 +29,11 @@ export function exportStore(
   write: (text: string) => Promise<void>,
   report?: ReportProgress,
 ): Promise<Exported> {
+  let hasWritten = false;
   return withReadOnlyStore(
     directory,
-    async (snapshot, tango, { shape }) => {
+    async (snapshot, tango, store) => {
+      const { shape } = store;
       const objects = snapshot.named().filter((object) => !isLockTable(object));
       const missing: string[] = [];
       const onSkipped = ({ name, type }: NamedObject, { message }: Error): void => {
@@ -44,6 +46,7 @@ export function exportStore(
       for await (const line of lines) {
         // Flush BEFORE concatenating: two lines together may exceed the maximum string length.
         if (chunk.length + line.length > CHUNK_LENGTH) {
+          hasWritten = true;
           await write(chunk);
           chunk = '';
           report?.(() => `exported ${count(written, 'line')}`);
@@ -51,25 +54,27 @@ export function exportStore(
         written++;
         chunk += line;
       }
+      const others = await countOtherEntries(tango.log, store);
+      hasWritten = true;
       await write(chunk);
-      const others = await countOtherEntries(tango.log);
       return { objects: objects.length - missing.length, missing, ...others };
     },
-    { report },
+    { report, mayRepeat: () => !hasWritten },
   );
 }
 
 /**
- * Counts the entries in application streams, whose ids are below DIRECTORY_ID, by reading the whole log. The
- * objects do not depend on old entries, so corruption there is returned instead of failing the export.
+ * Counts the entries from `log.append`, by reading the whole log. The objects do not depend on old entries,
+ * so corruption there is returned instead of failing the export.
  */
 async function countOtherEntries(
   log: SharedLog,
+  store: ReadOnlyStore,
 ): Promise<Pick<Exported, 'otherEntries' | 'historyDamage'>> {
   let otherEntries = 0;
   try {
-    for await (const { streams } of log.entries()) {
-      if (streams.some((stream) => stream < DIRECTORY_ID)) otherEntries++;
+    for await (const { position } of log.entries()) {
+      if (store.isApplicationEntry(position)) otherEntries++;
     }
   } catch (error) {
     if (!(error instanceof TangoError) || error.code !== 'ERR_CORRUPT') throw error;

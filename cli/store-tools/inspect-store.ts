@@ -1,11 +1,12 @@
 /** `tangolog inspect`: reports a store's contents, as data and as text. */
+
 import type { DirectoryHolder } from '../../runtime/journal/directory-holder.ts';
 import { holderOf } from '../../runtime/journal/directory-lock.ts';
-import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
+import { listProcesses, type ProcessStats, statsOf } from '../../runtime/journal/process-files.ts';
 import { limitOf, type StoreShape } from '../../runtime/journal/store-shape.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
-import { grouped } from '../text/counts.ts';
+import { count, grouped } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { showBytes } from '../text/option-values.ts';
 import { textTable } from '../text/table.ts';
@@ -19,10 +20,12 @@ export interface StoreReport {
   readonly shape: StoreShape;
   /** The stored `logBytes`, or null if the store has no limit. */
   readonly limit: number | null;
-  /** The process that has the store open, or null. `log` and `objects` are present only if this is null. */
+  /** The process that has the store open, or null. For a shared store, it is the first of `processes`. */
   readonly openIn: Pick<DirectoryHolder, 'pid' | 'host' | 'since'> | null;
-  readonly log?: LogReport;
-  readonly objects?: readonly ObjectReport[];
+  /** The processes that have the store open with `processes: true`, oldest first. */
+  readonly processes: readonly ProcessStats[];
+  readonly log: LogReport;
+  readonly objects: readonly ObjectReport[];
 }
 
 export interface LogReport {
@@ -47,33 +50,15 @@ export interface ObjectReport {
   readonly bytes: number | null;
 }
 
-/**
- * Inspects a store. Rejects like withReadOnlyStore, except that a store that another process has open
- * yields a report without `log` and `objects`.
- */
-export async function inspectStore(
-  directory: string,
-  report?: ReportProgress,
-): Promise<StoreReport> {
-  using store = new ReadOnlyStore(directory);
-  const { format, shape, bytes: fileBytes } = store;
-  const limit = Number.isFinite(limitOf(shape)) ? limitOf(shape) : null;
-  const facts = { directory: store.directory, format, fileBytes, shape, limit };
-  const holder = await holderOf(store.directory);
-  if (holder === undefined)
-    return { ...facts, openIn: null, ...(await contentsOf(directory, report)) };
-  const { pid, host, since } = holder;
-  const openIn = { ...(pid && { pid }), ...(host && { host }), ...(since && { since }) };
-  return { ...facts, openIn };
-}
-
-function contentsOf(
-  directory: string,
-  report?: ReportProgress,
-): Promise<Pick<StoreReport, 'log' | 'objects'>> {
+/** Inspects a store. Rejects like withReadOnlyStore. */
+export function inspectStore(directory: string, report?: ReportProgress): Promise<StoreReport> {
   return withReadOnlyStore(
     directory,
     async (snapshot, _tango, store) => {
+      const { format, shape, bytes: fileBytes } = store;
+      const limit = Number.isFinite(limitOf(shape)) ? limitOf(shape) : null;
+      const facts = { directory: store.directory, format, fileBytes, shape, limit };
+      const users = await usersOf(store.directory);
       const { end, window, cutBytes } = store.contents;
       const log: LogReport = {
         first: end.trimMark,
@@ -87,17 +72,30 @@ function contentsOf(
       for (const object of snapshot.named()) {
         if (isLockTable(object)) continue;
         const { name, type } = object;
-        const { count, bytes } = await classOfObject(object).inspect(snapshot, object);
-        objects.push({ name, class: type, elements: count ?? null, bytes: bytes ?? null });
+        const { count: elements, bytes } = await classOfObject(object).inspect(snapshot, object);
+        objects.push({ name, class: type, elements: elements ?? null, bytes: bytes ?? null });
       }
-      return { log, objects };
+      return { ...facts, ...users, log, objects };
     },
     { report },
   );
 }
 
+async function usersOf(directory: string): Promise<Pick<StoreReport, 'openIn' | 'processes'>> {
+  const processes = listProcesses(directory).map(statsOf);
+  if (processes.length > 0) {
+    const [{ pid, openedAt }] = processes;
+    return { openIn: { pid, since: new Date(openedAt).toISOString() }, processes };
+  }
+  const holder = await holderOf(directory);
+  if (holder === undefined) return { openIn: null, processes };
+  const { pid, host, since } = holder;
+  const openIn = { ...(pid && { pid }), ...(host && { host }), ...(since && { since }) };
+  return { openIn, processes };
+}
+
 export function describeStore(report: StoreReport): string {
-  const { shape, limit, log, openIn } = report;
+  const { shape, limit } = report;
   const { entryBytesMax, storageUnits, replicas } = shape;
   const logBytes = limit === null ? 'no limit' : `logBytes ${showBytes(limit)}`;
   const rows = [
@@ -108,23 +106,35 @@ export function describeStore(report: StoreReport): string {
       `${logBytes}, entryBytesMax ${showBytes(entryBytesMax)}, ` +
         `storageUnits ${storageUnits}, replicas ${replicas}`,
     ],
+    ...openRows(report),
+    ...logRows(report.log),
   ];
-  if (openIn !== null) {
-    const { pid = 'unknown', host = 'unknown', since = 'unknown' } = openIn;
-    rows.push(['open', `in process ${pid} on ${host} since ${since}`]);
-    return `${formatRows(rows)}\n\nThe contents are not shown, because they change while the store is open.`;
-  }
-  if (log !== undefined) rows.push(...logRows(log));
-  return `${formatRows(rows)}\n\n${objectTable(report.objects ?? [])}`;
+  return `${formatRows(rows)}\n\n${objectTable(report.objects)}`;
 }
 
-function logRows({ first, tail, closed, lastBatch, cutBytes }: LogReport): string[][] {
+function openRows({ openIn, processes, log: { closed, cutBytes } }: StoreReport): string[][] {
+  if (processes.length > 0) {
+    const rows = processes.map(({ pid, openedAt, isFrozen }) => [
+      'process',
+      `${pid} since ${new Date(openedAt).toISOString()}${isFrozen ? ', frozen' : ''}`,
+    ]);
+    return [['open', `shared by ${count(processes.length, 'process', 'processes')}`], ...rows];
+  }
+  if (openIn !== null) {
+    const { pid = 'unknown', host = 'unknown', since = 'unknown' } = openIn;
+    return [['open', `in process ${pid} on ${host} since ${since}`]];
+  }
   const cut = `; ${grouped(cutBytes)} bytes of an incomplete change are ignored`;
-  const { number, offset } = lastBatch;
-  const end = offset === null ? 'none' : `number ${grouped(number)}, ends at offset ${offset}`;
   return [
     ['open', 'no'],
     ['closed', (closed ? 'yes' : 'no: its process exited first') + (cutBytes > 0 ? cut : '')],
+  ];
+}
+
+function logRows({ first, tail, lastBatch }: LogReport): string[][] {
+  const { number, offset } = lastBatch;
+  const end = offset === null ? 'none' : `number ${grouped(number)}, ends at offset ${offset}`;
+  return [
     ['positions', `${grouped(tail - first)} live, ${grouped(first)} trimmed`],
     ['last batch', end],
   ];

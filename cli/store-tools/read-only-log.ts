@@ -1,5 +1,6 @@
 /** Opens a store read-only, as a log that is private to this process. */
 
+import { TangoError } from '../../common/tango-error.ts';
 import { ReadOnlyBackend } from '../../runtime/backends/read-only-backend.ts';
 import { shortBytes } from '../../runtime/dashboard/format.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
@@ -13,30 +14,54 @@ export interface ReadOnlyOptions {
   readonly report?: ReportProgress | undefined;
   /** Whether to verify all history first. Otherwise only the parts that are read are verified. */
   readonly verifiesAll?: boolean;
+  /** Whether `use` may be called again, after a process has opened the store meanwhile. By default it may. */
+  readonly mayRepeat?: () => boolean;
 }
 
+type UseStore<T> = (snapshot: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>;
+
 /**
- * Calls `use` with a snapshot of the store's latest state.
+ * Calls `use` with a snapshot of the store's latest state. A closed store is read in place, and an open
+ * store through a temporary copy.
  *
- * Rejects with any error from `use`, with ERR_LOCKED if the store is open elsewhere, with ERR_CORRUPT
- * (naming the file and offset), with ERR_UNSUPPORTED, or with ERR_INVALID_ARGUMENT if there is no store.
+ * Rejects with any error from `use`, with ERR_CORRUPT (naming the file and offset), with ERR_UNSUPPORTED,
+ * with ERR_INVALID_ARGUMENT if there is no store, or like ReadOnlyStore.switchToCopy(). Rejects with
+ * ERR_LOCKED if it would have to call `use` again, but may not.
  */
 export async function withReadOnlyStore<T>(
   directory: string,
-  use: (snapshot: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>,
-  { report, verifiesAll = false }: ReadOnlyOptions = {},
+  use: UseStore<T>,
+  { report, verifiesAll = false, mayRepeat = () => true }: ReadOnlyOptions = {},
 ): Promise<T> {
-  const onRead = (bytes: number): void =>
-    report?.(() => `reading the store, ${shortBytes(bytes)} so far`);
-  using store = new ReadOnlyStore(directory, { verifiesAll, onRead });
-  await store.checkUnmodified();
-  await using tango = await openReadOnly(store).catch(async (error: unknown) => {
-    // Apparent damage may be another process's write in progress.
-    await store.checkUnmodified();
-    throw error;
-  });
-  // Another process may have opened the store while it was being read.
-  await store.checkUnmodified();
+  const options = { verifiesAll, onRead: reportReads(report) };
+  using inPlace = new ReadOnlyStore(directory, options);
+  if (!(await inPlace.mayHaveChanged())) {
+    try {
+      const result = await readStore(inPlace, use);
+      // Entries are verified as they are read, but a write in progress looks like an incomplete last batch.
+      if (inPlace.contents.cutBytes === 0 || !mayRepeat() || !(await inPlace.mayHaveChanged()))
+        return result;
+    } catch (error) {
+      // Apparent damage may be the work of a process that has opened the store meanwhile.
+      if (!(error instanceof TangoError) || !(await inPlace.mayHaveChanged())) throw error;
+      if (!mayRepeat()) {
+        const text = 'the store was opened for writing while it was read: try again';
+        throw new TangoError('ERR_LOCKED', `${text}: directory=${inPlace.directory}`);
+      }
+    }
+  }
+  using copied = new ReadOnlyStore(directory, options);
+  copied.switchToCopy();
+  return await readStore(copied, use);
+}
+
+/** Returns a function for the option `onRead` of ReadOnlyStore. */
+export function reportReads(report: ReportProgress | undefined): (bytes: number) => void {
+  return (bytes) => report?.(() => `reading the store, ${shortBytes(bytes)} so far`);
+}
+
+async function readStore<T>(store: ReadOnlyStore, use: UseStore<T>): Promise<T> {
+  await using tango = await openReadOnly(store);
   const snapshot = await tango.at(tango.log.tailSync());
   assert(snapshot instanceof Snapshot, 'a log has snapshots');
   return await use(snapshot, tango, store);

@@ -1,4 +1,5 @@
-/** Tests `tangolog inspect`, `verify`, `export` and `import` through the command line. */
+/** Tests `tangolog inspect`, `verify`, `backup`, `export` and `import` through the command line. */
+
 import { spawn, spawnSync } from 'node:child_process';
 import {
   copyFileSync,
@@ -18,6 +19,8 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { ApplyContext } from '../../runtime/objects/base/player.ts';
+import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { runCommands as tangolog } from '../commands.ts';
@@ -113,39 +116,90 @@ commands('inspect, verify and export report the contents, and change nothing', a
   assert.equal(stateOf(store), before);
 });
 
-commands(
-  'inspect shows only the size of an open store, and the objects of a crashed store',
-  async () => {
-    const crashed = join(folder, 'crashed');
-    await inStore(store, async (tango) => {
-      await (await tango.map('crashed')).set('carol', 3);
-      await tango.flush();
-      mkdirSync(crashed);
-      for (const name of ['log', 'lock']) copyFileSync(join(store, name), join(crashed, name));
-      await tango.drop('crashed');
-      const { code, out } = await run('inspect', store);
-      assert.is(code, 0);
-      assert.match(out, new RegExp(`^open {8}in process ${process.pid} on `, 'm'));
-      assert.not.match(out, 'accounts');
-      for (const command of ['verify', 'export']) {
-        const rejected = await run(command, store);
-        assert.is(rejected.code, 1);
-        assert.is(rejected.out, '');
-        assert.match(
-          rejected.err,
-          /^ERR_LOCKED: the directory of a log is already open in this process: /,
-        );
-        const remedy = command === 'export' ? 'call tango.export()' : 'verify a copy';
-        assert.match(rejected.err, `; close the store first, or ${remedy}`);
-      }
-    });
-    const before = stateOf(crashed);
-    const { out } = await run('inspect', crashed);
-    assert.match(out, /^closed {6}no: its process exited first$/m);
-    assert.match(out, /^crashed +map +1 +\d+$/m);
-    assert.equal(stateOf(crashed), before, 'the lock of the dead process is there as well');
-  },
-);
+commands('reads an open store and a crashed store, and changes neither', async () => {
+  const crashed = join(folder, 'crashed');
+  await inStore(store, async (tango) => {
+    await (await tango.map('crashed')).set('carol', 3);
+    await tango.flush();
+    mkdirSync(crashed);
+    for (const name of ['log', 'lock']) copyFileSync(join(store, name), join(crashed, name));
+    await tango.drop('crashed');
+    await tango.flush();
+    const { code, out } = await run('inspect', store);
+    assert.is(code, 0);
+    assert.match(out, new RegExp(`^open {8}in process ${process.pid} on `, 'm'));
+    assert.match(out, /^accounts +map +2 +\d+$/m);
+    assert.match((await run('verify', store)).out, /^ok: \d+ positions, 2 objects, 3 elements\n$/);
+    assert.equal(await run('export', store), { code: 0, out: EXPORT, err: '' });
+  });
+  const before = stateOf(crashed);
+  const { out } = await run('inspect', crashed);
+  assert.match(out, /^closed {6}no: its process exited first$/m);
+  assert.match(out, /^crashed +map +1 +\d+$/m);
+  const restored = join(folder, 'restored');
+  assert.match((await run('backup', crashed, restored)).out, /^copied \d+ positions to /);
+  assert.match((await run('inspect', restored)).out, /^closed {6}yes$/m);
+  assert.is(await inStore(restored, async (copy) => (await copy.map('crashed')).get('carol')), 3);
+  assert.equal(stateOf(crashed), before, 'the lock of the dead process is there as well');
+});
+
+commands('backup copies a closed store, and never writes to a directory with a store', async () => {
+  const copy = join(folder, 'backups', 'monday');
+  const before = stateOf(store);
+  assert.is((await run('backup', store, copy)).code, 0);
+  assert.equal(readdirSync(copy), ['log']);
+  assert.equal(await run('verify', copy), await run('verify', store));
+  assert.is((await run('export', copy)).out, EXPORT);
+  for (const from of [copy, store]) {
+    const { code, err } = await run('backup', from, store);
+    assert.is(code, 1);
+    assert.match(err, /^ERR_INVALID_ARGUMENT: .* already contains a store/);
+  }
+  assert.equal(stateOf(store), before);
+});
+
+commands('export counts the entries from log.append, with or without streams', async () => {
+  const raw = join(folder, 'raw');
+  await inStore(raw, async (tango) => {
+    await (await tango.map('map')).set(1, 1);
+    await tango.checkpoint();
+    await tango.log.append(Uint8Array.of(1));
+    await tango.log.append(Uint8Array.of(2), { streams: [7] });
+  });
+  const { code, err } = await run('export', raw);
+  assert.equal([code, err], [0, 'not exported: 2 entries from log.append, outside any object\n']);
+});
+
+/** A custom object that cannot be exported, because it defines references(). */
+class Places extends TangoObject<number> {
+  static readonly typeName = 'places';
+  protected apply(): void {}
+  protected checkpoint(): null {
+    return null;
+  }
+  protected restore(): void {}
+  protected override references(): Iterable<ApplyContext> {
+    return [];
+  }
+  protected override relocation(): undefined {}
+  add(): Promise<unknown> {
+    return this.update(1);
+  }
+}
+
+commands('an export that skips an object does not replace a file', async () => {
+  const [places, file] = [join(folder, 'places'), join(folder, 'places.jsonl')];
+  await inStore(places, async (tango) => (await tango.object(Places, 'places')).add());
+  assert.is((await run('export', places, file)).code, 1);
+  assert.match(readFileSync(file, 'utf8'), '"end":true', 'a new file gets the other objects');
+  writeFileSync(file, 'an older one');
+  const before = readdirSync(folder);
+  const { code, out, err } = await run('export', places, file);
+  assert.equal([code, out], [1, '']);
+  assert.match(err, /^not exported: "places".*\nERR_UNSUPPORTED: an incomplete export does not/);
+  assert.is(readFileSync(file, 'utf8'), 'an older one');
+  assert.equal(readdirSync(folder), before);
+});
 
 commands('import explains the order of its arguments if they are swapped', async () => {
   const [file, target] = [join(folder, 'swapped.jsonl'), join(folder, 'swapped')];
@@ -179,6 +233,8 @@ commands('verify reports the location of damage, and changes nothing', async () 
   assert.equal(stateOf(damaged), before);
   assert.is((await run('export', damaged, join(folder, 'none'))).code, 1);
   assert.not(existsSync(join(folder, 'none')), 'a failed export leaves no file');
+  assert.equal(await run('backup', damaged, join(folder, 'no-backup')), { code, out: '', err });
+  assert.equal(readdirSync(join(folder, 'no-backup')), []);
 });
 
 commands('import reads UTF-16 from standard input, and export writes a file', async () => {
@@ -300,9 +356,10 @@ commands(
 commands('a missing store or file is an error, and nothing is created', async () => {
   const before = readdirSync(folder);
   const none = join(folder, 'none');
-  for (const command of ['inspect', 'verify', 'export']) {
+  for (const command of ['inspect', 'verify', 'export', 'backup', 'shell']) {
     for (const directory of [none, folder]) {
-      const { code, err } = await run(command, directory);
+      const to = command === 'backup' ? [join(folder, 'to')] : [];
+      const { code, err } = await run(command, directory, ...to);
       assert.is(code, 1);
       assert.match(err, 'ERR_INVALID_ARGUMENT: there is no such directory, or no store in it: ');
     }

@@ -1,5 +1,5 @@
-/** The commands `tangolog inspect`, `verify`, `export` and `import`: options, output and exit codes. */
-import { statSync } from 'node:fs';
+/** The commands for stores on disk, such as `tangolog inspect`: options, output and exit codes. */
+import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
 import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
@@ -10,21 +10,35 @@ import { bytesOption, UsageError } from '../text/option-values.ts';
 
 const DIRECTORY_HELP = 'directory of a store, as given to open({ directory })';
 const OPENING = 'opening the store';
+const OPEN_HELP =
+  'The store may be open. It is then read through a temporary copy in TMPDIR, and\n' +
+  'its writers are not blocked.';
+const SHELL_HELP = `
+The shell opens the store with processes: true. It joins the processes that share
+the store, and fails if one has it open without that option. It never trims
+history by itself. Piped input is evaluated line by line, up to the first error:
+
+  echo "(await tango.map('users')).size" | tangolog shell data
+`;
 const EXIT_HELP = 'Exit: 0 success, 1 failure, 2 usage error.';
 
 /** The remedies that a command appends to its error messages. */
 type Remedies = Partial<Record<TangoErrorCode, string>>;
 
-const VERIFY_REMEDIES: Remedies = {
-  ERR_LOCKED: 'close the store first, or verify a copy made with tango.backup()',
-};
-const EXPORT_REMEDIES: Remedies = {
-  ERR_LOCKED: 'close the store first, or call tango.export() in the process that has it open',
+const SHELL_REMEDIES: Remedies = {
+  ERR_LOCKED: 'or run the shell on a copy made with tangolog backup',
 };
 const IMPORT_REMEDIES: Remedies = { ERR_LOG_FULL: 'import with a larger --log-bytes' };
 
 export function storeCommands(onExit: (code: number) => void): Command[] {
-  return [inspectCommand(), verifyCommand(), exportCommand(onExit), importCommand()];
+  return [
+    inspectCommand(),
+    verifyCommand(),
+    backupCommand(),
+    exportCommand(onExit),
+    importCommand(),
+    shellCommand(onExit),
+  ];
 }
 
 function inspectCommand(): Command {
@@ -33,10 +47,7 @@ function inspectCommand(): Command {
     .description('shows the contents of a store on disk, without modifying it')
     .argument('<dir>', DIRECTORY_HELP, directoryOf)
     .option('--json', 'print the report as JSON')
-    .addHelpText(
-      'after',
-      `\nIf a process has the store open, only its size and that process are shown.\n${EXIT_HELP}`,
-    )
+    .addHelpText('after', `\n${OPEN_HELP}\n${EXIT_HELP}`)
     .action((directory: string, { json }: { json?: boolean }) =>
       withErrorCode(async () => {
         const { describeStore, inspectStore } = await import('./inspect-store.ts');
@@ -51,12 +62,37 @@ function verifyCommand(): Command {
     .summary('check a store for damage')
     .description('reads a whole store on disk and replays its objects, without modifying it')
     .argument('<dir>', DIRECTORY_HELP, directoryOf)
-    .addHelpText('after', '\nExit: 0 intact, 1 damaged or in use, 2 usage error.')
+    .addHelpText('after', `\n${OPEN_HELP}\nExit: 0 intact, 1 damaged or unreadable, 2 usage error.`)
     .action((directory: string) =>
       withErrorCode(async () => {
         const { verifyStore } = await import('./verify-store.ts');
         print(await withProgress(OPENING, (report) => verifyStore(directory, report)));
-      }, VERIFY_REMEDIES),
+      }),
+    );
+}
+
+function backupCommand(): Command {
+  return new Command('backup')
+    .summary('copy a store, even while it is open')
+    .description(
+      'writes a verified copy of a store on disk, atomically, without modifying the store',
+    )
+    .argument('<dir>', DIRECTORY_HELP, directoryOf)
+    .argument(
+      '<to>',
+      'directory for the backup, created if necessary; must not contain a store',
+      directoryOf,
+    )
+    .addHelpText('after', `\nThe store may be open. Its writers are not blocked.\n${EXIT_HELP}`)
+    .action((directory: string, to: string) =>
+      withErrorCode(async () => {
+        const { backUpStore } = await import('./backup-store.ts');
+        const { end, cutBytes } = await withProgress(OPENING, (report) =>
+          backUpStore(directory, to, report),
+        );
+        if (cutBytes > 0) console.error('note: the last change is incomplete and was ignored');
+        print(`copied ${count(end.mark - end.trimMark, 'position')} to ${to}`);
+      }),
     );
 }
 
@@ -67,14 +103,21 @@ function exportCommand(onExit: (code: number) => void): Command {
     .argument('<dir>', DIRECTORY_HELP, directoryOf)
     .argument('[file]', 'output file, written atomically; standard output if omitted or -')
     .option('--gzip', 'compress the output (implied by a file name that ends in .gz)')
-    .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT_HELP}`)
+    .addHelpText(
+      'after',
+      `\n${OPEN_HELP}\nThe format is described in docs/reference/format.md.\n${EXIT_HELP}`,
+    )
     .action((directory: string, file: string | undefined, { gzip }: { gzip?: boolean }) =>
       withErrorCode(async () => {
         const { exportStore } = await import('./export-store.ts');
         const { exportTarget } = await import('./export-target.ts');
         const toTarget = exportTarget(directory, isStandardStream(file) ? undefined : file, gzip);
         const run = (report?: ReportProgress) =>
-          toTarget((write) => exportStore(directory, write, report));
+          toTarget(async (write) => {
+            const exported = await exportStore(directory, write, report);
+            if (!isStandardStream(file)) checkMayReplace(file, exported.missing);
+            return exported;
+          });
         // On a terminal, the progress line would overwrite the exported lines.
         const isOnTerminal = isStandardStream(file) && process.stdout.isTTY;
         const exported = await (isOnTerminal ? run() : withProgress(OPENING, run));
@@ -82,9 +125,7 @@ function exportCommand(onExit: (code: number) => void): Command {
         for (const message of missing) console.error(`not exported: ${message}`);
         if (otherEntries > 0) {
           const entries = count(otherEntries, 'entry', 'entries');
-          console.error(
-            `not exported: ${entries} in log.append streams, which belong to no object`,
-          );
+          console.error(`not exported: ${entries} from log.append, outside any object`);
         }
         if (historyDamage !== undefined) {
           const text = 'entries of log.append were counted only up to damage in older history';
@@ -92,8 +133,16 @@ function exportCommand(onExit: (code: number) => void): Command {
         }
         if (!isStandardStream(file)) print(`exported ${count(objects, 'object')} to ${file}`);
         if (missing.length > 0) onExit(1);
-      }, EXPORT_REMEDIES),
+      }),
     );
+}
+
+/** Throws if an export that lacks objects would replace a file, which may be a complete export. */
+function checkMayReplace(file: string, missing: readonly string[]): void {
+  if (missing.length === 0 || !existsSync(file) || !statSync(file).isFile()) return;
+  const lines = missing.map((message) => `not exported: ${message}\n`).join('');
+  const text = `an incomplete export does not replace a file: file=${file}; export to a new file`;
+  throw new Error(`${lines}ERR_UNSUPPORTED: ${text}`);
 }
 
 interface ImportFlags {
@@ -141,6 +190,22 @@ function importCommand(): Command {
     );
 }
 
+function shellCommand(onExit: (code: number) => void): Command {
+  return new Command('shell')
+    .summary('open a REPL on a store')
+    .description('opens a Node REPL, with top-level await, in which `tango` is the log of a store')
+    .argument('<dir>', DIRECTORY_HELP, directoryOf)
+    .addHelpText('after', `${SHELL_HELP}\n${EXIT_HELP}`)
+    .action((directory: string) =>
+      withErrorCode(async () => {
+        const { runShell } = await import('./store-shell.ts');
+        if (!(await runShell(directory))) onExit(1);
+        // Exit once the output is written, even if the user's code has left a timer or a server behind.
+        process.stdout.write('', () => setImmediate(() => process.exit()).unref());
+      }, SHELL_REMEDIES),
+    );
+}
+
 /**
  * Rejects an empty path instead of using the current directory: `"$DATA"` is empty if a script forgot to
  * set it.
@@ -176,11 +241,11 @@ async function withErrorCode(run: () => Promise<void>, remedies: Remedies = {}):
   try {
     await run();
   } catch (error) {
-    if (error instanceof TangoError) {
-      const remedy = remedies[error.code];
-      throw new Error(`${error.code}: ${error.message}${remedy ? `; ${remedy}` : ''}`);
-    }
-    throw error;
+    // Compare the name, because the shell uses the package's bundle, which has its own class.
+    if (!(error instanceof Error) || error.name !== 'TangoError') throw error;
+    const { code, message } = error as TangoError;
+    const remedy = remedies[code];
+    throw new Error(`${code}: ${message}${remedy ? `; ${remedy}` : ''}`);
   }
 }
 

@@ -1,18 +1,32 @@
 /**
- * Reads a store without locking it. checkUnmodified() detects whether another process opened it meanwhile.
+ * Reads a store without locking or writing it. A store that another process may be writing has to be read
+ * through a copy: see mayHaveChanged() and switchToCopy().
  */
+
+import { randomUUID } from 'node:crypto';
+import { openSync, unlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
-import { lockedError } from './directory-holder.ts';
+import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { holderOf } from './directory-lock.ts';
-import { DiskFolder, modifiedMs, sharedDiskFile, unlessMissing } from './disk-folder.ts';
+import {
+  DiskFolder,
+  diskFileOn,
+  modifiedMs,
+  sharedDiskFile,
+  unlessMissing,
+} from './disk-folder.ts';
 import { FileReader } from './file-reader.ts';
 import type { JournalFile, ReadableFile } from './journal-folder.ts';
 import { type JournalContents, JournalReader, type JournalVisitor } from './journal-reader.ts';
 import type { JournalEnd } from './journal-writer.ts';
+import { listProcesses } from './process-files.ts';
 import { segmentOffset } from './segments.ts';
+import { copyStore, type StoreCopy } from './store-copy.ts';
+import { directoryError } from './store-directory.ts';
 import { STORE_NAME } from './store-file.ts';
 import { readHeader, type StoreShape } from './store-shape.ts';
 import { openWindow } from './window.ts';
@@ -43,6 +57,7 @@ export class ReadOnlyStore implements Disposable {
   readonly #writtenMs: number | undefined;
   readonly #options: ReadOptions;
   #bytesRead = 0;
+  #copy: StoreCopy | undefined;
   #contents: JournalContents | undefined;
   #memory: LogMemory | undefined;
 
@@ -63,16 +78,31 @@ export class ReadOnlyStore implements Disposable {
     }
   }
 
-  /**
-   * Rejects with ERR_LOCKED if the store is open, or was written after this object was created. The caller
-   * must then discard what it has read.
-   */
-  async checkUnmodified(): Promise<void> {
-    const holder = await holderOf(this.directory);
-    if (holder !== undefined) throw lockedError(holder, this.directory);
-    if (this.#lastWrittenMs() === this.#writtenMs) return;
-    const text = 'the store was opened for writing while it was read: try again';
-    throw new TangoError('ERR_LOCKED', `${text}: directory=${this.directory}`);
+  /** Resolves to true if the store is open, or was written after this object was created. */
+  async mayHaveChanged(): Promise<boolean> {
+    if (listProcesses(this.directory).length > 0) return true;
+    if ((await holderOf(this.directory)) !== undefined) return true;
+    return this.#lastWrittenMs() !== this.#writtenMs;
+  }
+
+  /** Copies the store to `target`. See copyStore(). */
+  copyTo(target: JournalFile): StoreCopy {
+    return copyStore({ file: this.#counted(this.#file), shape: this.shape }, target);
+  }
+
+  /** Copies the store to a temporary file, which fill() then reads instead. Throws like copyStore(). */
+  switchToCopy(): void {
+    let file: JournalFile | undefined;
+    try {
+      file = createUnnamedFile();
+      this.#copy = this.copyTo(file);
+    } catch (error) {
+      file?.close();
+      if (error instanceof TangoError) throw error;
+      const { code, message } = directoryError(tmpdir(), error);
+      const text = `an open store is read through a temporary copy, but ${message}`;
+      throw new TangoError(code, `${text}; set TMPDIR to another directory`, { cause: error });
+    }
   }
 
   /** Returns the file offset at which the last batch ends, or undefined if there is no batch. */
@@ -83,31 +113,41 @@ export class ReadOnlyStore implements Disposable {
 
   /** Initializes a log from the store. No other thread may have the log's memory yet. Throws ERR_CORRUPT. */
   fill(memory: LogMemory): undefined {
-    const reader = new JournalReader(
-      { ...NO_WRITES, ...this.#counted(this.#file) },
-      STORE_NAME,
-      this.shape,
-    );
-    this.#contents = reader.scan(this.#options.verifiesAll ? DISCARDING_VISITOR : undefined);
-    openWindow(memory, { file: this.#file, shape: this.shape }, this.#contents, 0);
+    const store = this.#copy ?? { file: this.#file, shape: this.shape };
+    const reader = new JournalReader(this.#counted(store.file), STORE_NAME, store.shape);
+    // A copy has only batches that were verified.
+    const verifiesAll = this.#options.verifiesAll && this.#copy === undefined;
+    const contents = reader.scan(verifiesAll ? DISCARDING_VISITOR : undefined);
+    // In an open store, an incomplete last batch is a write in progress.
+    this.#contents = this.#copy ? { ...this.#copy.source, cutBytes: 0 } : contents;
+    openWindow(memory, store, contents, 0);
     const shared = sharedDiskFile(() => memory.sharedFile.descriptor());
     memory.file = new FileReader(memory, this.#counted(shared));
     this.#memory = memory;
   }
 
+  /** What fill() has found. The offsets refer to the store's own file, even if fill() has read a copy. */
   get contents(): JournalContents {
     assert(this.#contents !== undefined, 'fill() must be called first');
     return this.#contents;
   }
 
+  /** Returns true if `position` holds an entry from `log.append`. Call it AFTER fill(). */
+  isApplicationEntry(position: number): boolean {
+    const file = this.#memory?.file;
+    return file?.at(position) === 'entry' && file.reader.kind === EntryKind.APPLICATION;
+  }
+
   [Symbol.dispose](): void {
     this.#memory?.sharedFile.close();
+    this.#copy?.file.close();
     this.#file.close();
   }
 
-  /** Wraps `file` so that its reads are reported to `onRead`. */
-  #counted(file: ReadableFile): ReadableFile {
+  /** Wraps `file` so that its reads are reported to `onRead`, and its writes throw. */
+  #counted(file: ReadableFile): JournalFile {
     return {
+      ...NO_WRITES,
       size: () => file.size(),
       read: (bytes, at) => {
         const count = file.read(bytes, at);
@@ -125,6 +165,14 @@ export class ReadOnlyStore implements Disposable {
 
 function throwReadOnly(): never {
   throw new Error('a read-only store cannot be written');
+}
+
+/** Creates a private file and unlinks it at once, so that even a killed process leaves nothing behind. */
+function createUnnamedFile(): JournalFile {
+  const path = join(tmpdir(), `tangolog-${randomUUID()}`);
+  const descriptor = openSync(path, 'wx+', 0o600);
+  unlinkSync(path);
+  return diskFileOn(descriptor, tmpdir());
 }
 
 function openForReading(directory: string): JournalFile {

@@ -1,4 +1,4 @@
-/** Copies a store into a new file, when a log is reopened with larger sizes. */
+/** Copies a store into a new file, when a log is reopened with larger sizes, and for copyStore(). */
 import type { Absent } from './batch.ts';
 import { BatchWriter } from './batch-writer.ts';
 import type { JournalContents, JournalVisitor } from './journal-reader.ts';

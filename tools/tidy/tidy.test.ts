@@ -69,6 +69,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Stores a journal in files.
   'runtime/journal/disk-folder.ts',
   'runtime/journal/disk-store.ts',
+  'runtime/journal/read-only-store.ts',
   'runtime/journal/store-directory.ts',
   'tango-objects/testing/support/opened-logs.ts',
   'tango-objects/testing/disk/refused-opens.ts',

@@ -1,0 +1,51 @@
+/** `tangolog backup`: copies a store, whether it is open or not, into a new store. */
+import { resolve } from 'node:path';
+import type { JournalContents } from '../../runtime/journal/journal-reader.ts';
+import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
+import {
+  acquireDirectory,
+  directoryError,
+  hasStore,
+} from '../../runtime/journal/store-directory.ts';
+import { installStore, NEW_NAME, removeTemporaryStore } from '../../runtime/journal/store-file.ts';
+import type { ReportProgress } from '../text/delayed-progress.ts';
+import { reportReads } from './read-only-log.ts';
+
+/**
+ * Writes a backup of the store in `directory` to the directory `to`, and resolves to the contents of the
+ * source. After a failure, `to` has no store. Rejects like withReadOnlyStore, or with ERR_LOCKED if `to` is
+ * in use.
+ */
+export async function backUpStore(
+  directory: string,
+  to: string,
+  report?: ReportProgress,
+): Promise<JournalContents> {
+  using store = new ReadOnlyStore(directory, { onRead: reportReads(report) });
+  // Check BEFORE locking, which writes to the directory: the arguments may be swapped or equal.
+  checkHasNoStore(resolve(to));
+  const { path, lock, folder } = await acquireDirectory(to, 'backup');
+  try {
+    checkHasNoStore(path);
+    const file = folder.create(NEW_NAME);
+    try {
+      const { source } = store.copyTo(file);
+      file.sync();
+      installStore(folder);
+      // In an open store, an incomplete last batch is a write in progress.
+      return (await store.mayHaveChanged()) ? { ...source, cutBytes: 0 } : source;
+    } finally {
+      file.close();
+      removeTemporaryStore(folder);
+    }
+  } catch (error) {
+    throw directoryError(path, error);
+  } finally {
+    await lock.release();
+  }
+}
+
+function checkHasNoStore(path: string): void {
+  if (hasStore(path))
+    throw directoryError(path, new Error('the directory already contains a store'));
+}

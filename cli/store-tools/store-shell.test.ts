@@ -1,0 +1,109 @@
+/** Tests `tangolog shell` with piped input. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { extname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { open } from '../../index.ts';
+import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { until, within } from '../../shared-memory/testing/within.ts';
+import { inStore } from '../../tango-objects/testing/support/any-store.ts';
+import { inspectStore } from './inspect-store.ts';
+
+const CLI = fileURLToPath(
+  new URL(`../../bench/tangolog${extname(import.meta.url)}`, import.meta.url),
+);
+const RUN_MS_MAX = 20_000;
+
+let directory: string;
+
+const shell = suite('store shell');
+
+shell.before.each(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'tangolog-'));
+  await inStore(directory, async (tango) => (await tango.map('users')).set('ann', 1));
+});
+
+shell.after.each(() => rmSync(directory, { recursive: true, force: true }));
+
+function startShell() {
+  const child = spawn(process.execPath, [CLI, 'shell', directory]);
+  const output = { out: '', err: '' };
+  child.stdout.on('data', (text) => (output.out += text));
+  child.stderr.on('data', (text) => (output.err += text));
+  const result = within(RUN_MS_MAX, 'the exit of the shell', once(child, 'close'))
+    .then(([code]) => ({ code, ...output }))
+    .finally(() => child.kill('SIGKILL'));
+  return { child, output, result };
+}
+
+function runShell(...lines: string[]) {
+  const { child, result } = startShell();
+  child.stdin.end(lines.join('\n'));
+  return result;
+}
+
+shell('evaluates lines in order, lets a service join, and closes the log', async () => {
+  const { child, output, result } = startShell();
+  child.stdin.write("const users = await tango.map('users')\nusers.get('ann')\n");
+  await until('the first result', () => output.out === '1\n');
+  {
+    await using service = await open({ directory, processes: true });
+    await (await service.map('users')).set('bob', 2);
+  }
+  child.stdin.write(
+    "void await users.set('cid',\n  new Date(users.get('bob')))\nusers.get('cid')\n",
+  );
+  child.stdin.end('void setInterval(() => {}, 1)');
+  assert.equal(await result, { code: 0, out: '1\n1970-01-01T00:00:00.002Z\n', err: '' });
+  assert.ok((await inspectStore(directory)).log.closed);
+});
+
+shell('joins a shared store, and stops at the first error', async () => {
+  await using service = await open({ directory, processes: true });
+  const { code, out } = await runShell(
+    "void await (await tango.map('users')).set('before', 1)",
+    "await tango.queue('users')",
+    "await (await tango.map('users')).set('after', 1)",
+  );
+  assert.is(code, 1);
+  assert.match(out, /^Uncaught/);
+  assert.equal([...(await service.map('users')).keys()], ['ann', 'before']);
+});
+
+shell('rejects a store that is open without `processes`', async () => {
+  const { code, err } = await inStore(directory, () => runShell());
+  assert.is(code, 1);
+  assert.match(err, /^ERR_LOCKED: .*`processes: true` in every process; .* tangolog backup\n$/);
+});
+
+inLongRun(shell)('fails if the input is incomplete', async () => {
+  const { code, err } = await runShell('if (true) {');
+  assert.equal([code, err], [1, 'the input ends in the middle of a statement\n']);
+});
+
+inLongRun(shell)('closes the log on a signal', async () => {
+  const { child, output, result } = startShell();
+  child.stdin.write("1\nawait (await tango.queue('empty')).take()\n");
+  await until('the first result', () => output.out === '1\n');
+  child.kill('SIGTERM');
+  assert.is((await result).code, 1);
+  assert.ok((await inspectStore(directory)).log.closed);
+});
+
+inLongRun(shell)('neither trims history nor changes the sizes', async () => {
+  const { shape } = await inspectStore(directory);
+  // With compaction, these changes would exceed the default history of this small store.
+  const { code, out } = await runShell(
+    "const users = await tango.map('users')",
+    "for (let i = 0; i < 70; i++) void await users.set('ann', 'x'.repeat(3000))",
+  );
+  assert.is(code, 0, out);
+  const after = await inspectStore(directory);
+  assert.equal([after.log.first, after.shape], [0, shape]);
+});
+
+shell.run();

@@ -1,0 +1,112 @@
+/**
+ * Copies a store that other processes may be writing, trimming and shrinking, without locking or writing it.
+ * An attempt finds the end of the store as recovery does. It then verifies and copies the batches from the
+ * trim mark up to that end, oldest first, because the writers reuse the oldest segments first.
+ *
+ * A concurrent write can look like damage, and so can a segment that is reused before it has been copied.
+ * The copy then starts again. Unlike real damage, such a failure does not recur at the same batch.
+ */
+import { randomInt } from 'node:crypto';
+import { TangoError } from '../../common/tango-error.ts';
+import { BatchCursor, type BatchVisitor } from './batch-cursor.ts';
+import { type JournalFile, writeFully } from './journal-folder.ts';
+import { damagedError, type JournalContents, JournalReader } from './journal-reader.ts';
+import { segmentsFrom, withoutOriginals } from './segment-list.ts';
+import { STORE_NAME, type StoreFile } from './store-file.ts';
+import { StoreRewriter } from './store-rewriter.ts';
+import { encodeShape, ID_END } from './store-shape.ts';
+
+const ATTEMPTS_MAX = 100;
+/** Damage is reported once this many consecutive attempts have failed at the same batch. */
+const REPEATS_MAX = 3;
+
+export interface StoreCopy extends StoreFile {
+  /** What the source contained at the moment that the copy shows. */
+  readonly source: JournalContents;
+}
+
+/**
+ * Writes a closed store to `target`, without syncing it. The store has every batch that was complete in
+ * `source` when the call began. Throws ERR_CORRUPT with the offset in `source`, ERR_TRIMMED if the writers
+ * overtake every attempt, and system errors.
+ */
+export function copyStore(source: StoreFile, target: JournalFile): StoreCopy {
+  const shape = { ...source.shape, id: randomInt(ID_END) };
+  let [lastFailure, repeats] = ['', 0];
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const cursor = new BatchCursor(source.file, source.shape);
+    target.truncate(0);
+    writeFully(target, encodeShape(shape), 0);
+    const rewriter = new StoreRewriter({ file: withoutSync(target), shape });
+    try {
+      return { file: target, shape, source: copyOnce(source, cursor, rewriter) };
+    } catch (error) {
+      if (!(error instanceof TangoError) || error.code !== 'ERR_CORRUPT') throw error;
+      // Offsets recur as segments are reused, but batch numbers do not.
+      const batch = cursor.last.number || cursor.segments.read().at(-1)?.number;
+      const failure = `${batch} ${error.message}`;
+      repeats = failure === lastFailure ? repeats + 1 : 1;
+      lastFailure = failure;
+      if (repeats === REPEATS_MAX) throw error;
+    }
+  }
+  const text = `the store is trimmed faster than it can be copied: attempts=${ATTEMPTS_MAX}`;
+  throw new TangoError('ERR_TRIMMED', `${text}; try again when it is less busy`);
+}
+
+/** Makes one attempt. Throws ERR_CORRUPT if a batch is invalid or missing, for whatever reason. */
+function copyOnce(
+  { file, shape }: StoreFile,
+  cursor: BatchCursor,
+  rewriter: StoreRewriter,
+): JournalContents {
+  const contents = new JournalReader(file, STORE_NAME, shape).scan();
+  rewriter.begin(contents.end.trimMark);
+  if (contents.end.number > 0) copyBatches(cursor, contents, rewriter);
+  // The grant window is 0 because the copy has never granted a position beyond its end.
+  rewriter.end({ ...contents, window: 0 });
+  return contents;
+}
+
+function copyBatches(cursor: BatchCursor, { end }: JournalContents, rewriter: StoreRewriter): void {
+  const started = withoutOriginals(cursor.segments.read());
+  const [oldest] = segmentsFrom(
+    started.filter(({ number }) => number <= end.number),
+    end.trimMark,
+  );
+  const missing = (): TangoError => damagedError(STORE_NAME, cursor.endOffset);
+  if (oldest === undefined) throw missing();
+  cursor.enter(oldest);
+  if (oldest.first > end.trimMark) throw missing();
+  let copied = cursor.last;
+  const visitor: BatchVisitor = {
+    tail: () => copied.first + copied.positions,
+    visit: (batch, reader, at) => {
+      if (copied.number === end.number) return false;
+      // After a segment has moved, the cursor reads it again from its start.
+      if (batch.number <= copied.number) return true;
+      if (batch.before !== copied.checksum) throw missing();
+      reader.records(at, batch, rewriter);
+      copied = batch;
+      return true;
+    },
+    skipTo: () => {
+      if (copied.number < end.number) throw missing();
+      return false;
+    },
+  };
+  while (copied.number < end.number && !cursor.advance(visitor));
+  if (copied.checksum !== end.checksum) throw missing();
+}
+
+/** Syncing each batch of the copy would give the writers more time to overtake it. */
+function withoutSync(file: JournalFile): JournalFile {
+  return {
+    size: () => file.size(),
+    read: (bytes, at) => file.read(bytes, at),
+    write: (bytes, at) => file.write(bytes, at),
+    sync: () => {},
+    truncate: (size) => file.truncate(size),
+    close: () => file.close(),
+  };
+}
