@@ -1,11 +1,11 @@
 /**
- * Measures CORFU-SMR, the paper's replicated state machine: how many commands per second each replica
+ * Measures CORFU-SMR, a replicated state machine: how many commands per second each replica
  * executes, by the number of replicas (CORFU, NSDI 2012, figure 10). A replica is a copy of the state
  * machine here, not a storage unit.
  *
  *   replica ── 7 commands per entry, paced ──▶ log ──▶ every replica executes all commands
  *
- * In the paper, each replica proposes 7,000 commands per second of 512 + 64 bytes. With n replicas, each
+ * In the paper, each replica proposes 7,000 commands of 576 bytes per second. With n replicas, each
  * executes 7,000 × n commands per second up to n = 10, and about 70,000 beyond that, which is what one
  * client can play. The paper's replicas have their own machines; here they are threads that compete for
  * cores. After each round, the experiment checks that all replicas have the same state.
@@ -17,7 +17,7 @@ import { MIB } from '../../harness/bench-log.ts';
 import { type Experiment, noteCoreContention } from '../../harness/experiment.ts';
 import { type Rate, type Rounds, rateResult, spreadOf } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
-import type { ReplicaData, ReplicaOrder } from './corfu-smr-worker.ts';
+import type { ReplicaData, ReplicaRequest } from './corfu-smr-worker.ts';
 
 const WORKER = new URL(
   `./corfu-smr-worker${extname(fileURLToPath(import.meta.url))}`,
@@ -60,8 +60,8 @@ export const experiment: Experiment<typeof parameters> = {
     noteCoreContention(report, Math.max(...values.replicas));
     report.note(
       'Rates are per replica: the median, minimum and maximum over all replicas and rounds. ' +
-        'The limit is the total proposed rate. The paper: 7,000 per replica up to ten replicas, ' +
-        'then about 70,000 in total (CORFU, NSDI 2012, figure 10).',
+        'The limit is the total proposed rate. In the CORFU paper (figure 10), each of n replicas ' +
+        'executes 7,000 × n commands per second up to n = 10, and about 70,000 beyond that.',
     );
   },
 };
@@ -78,13 +78,13 @@ async function measureReplicas(
     return { handle, seed: 1 + i, commandBytes, commandsPerEntry };
   };
   const data = Array.from({ length: replicas }, dataOf);
-  await using threads = await RoundThreads.start<ReplicaOrder>(WORKER, data);
+  await using threads = await RoundThreads.start<ReplicaRequest>(WORKER, data);
   const rates: number[] = [];
   for (let round = 0; round < warmUp + rounds; round++) {
     const executed = await threads.ask(
-      data.map(() => ({ what: 'replicate', ms, commandsPerSecond }) as const),
+      data.map(() => ({ operation: 'replicate', ms, commandsPerSecond }) as const),
     );
-    const digests = await threads.ask(data.map(() => ({ what: 'catch up' }) as const));
+    const digests = await threads.ask(data.map(() => ({ operation: 'catch up' }) as const));
     if (new Set(digests).size > 1) throw new Error('the states of the replicas differ');
     await log.trimPrefix(log.tailSync());
     if (round >= warmUp) rates.push(...executed);

@@ -4,9 +4,7 @@
  *   multi-get of k keys: k reads of the log          multi-put of k keys: k + 1 appends
  *
  * In the paper, the rate of gets falls as 1/k while the rate of log reads stays constant. Puts are limited
- * by commit records up to four keys, and by log appends beyond that. With 32 drives and 44 clients, its
- * plot shows 416,000 gets and 54,000 puts per second for one key, and 52,000 and 22,000 for eight keys.
- * Values are 4 KiB, as in the paper.
+ * by commit records up to four keys, and by log appends beyond that. Values are 4 KiB, as in the paper.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,14 +13,14 @@ import { MIB } from '../../harness/bench-log.ts';
 import type { Experiment, Report } from '../../harness/experiment.ts';
 import { type Rounds, rateResult } from '../../harness/measure.ts';
 import { measureThreads, RoundThreads } from '../../harness/round-threads.ts';
-import type { CorfuStoreData, CorfuStoreOrder } from './corfu-store-worker.ts';
+import type { CorfuStoreData, CorfuStoreRequest } from './corfu-store-worker.ts';
 
 const WORKER = new URL(
   `./corfu-store-worker${extname(fileURLToPath(import.meta.url))}`,
   import.meta.url,
 );
 /** The fraction of the log that the puts of one round may fill. */
-const ROUND_SHARE = 1 / 4;
+const LOG_FRACTION_PER_ROUND = 1 / 4;
 
 const parameters = {
   logMib: { quick: 32, full: 512 },
@@ -58,32 +56,32 @@ export const experiment: Experiment<typeof parameters> = {
       return { handle, keys, valueBytes, seed: 1 + i };
     };
     const data = Array.from({ length: Math.max(...values.threads) }, dataOf);
-    await using threads = await RoundThreads.start<CorfuStoreOrder>(WORKER, data);
-    const preload = { what: 'preload', keysPerCall: 1, ms: Number.POSITIVE_INFINITY } as const;
+    await using threads = await RoundThreads.start<CorfuStoreRequest>(WORKER, data);
+    const preload = { operation: 'preload', keysPerCall: 1, ms: Number.POSITIVE_INFINITY } as const;
     await threads.ask([preload]);
     await reportGets(threads, values, report);
     await reportPuts(threads, values, report, async () => {
       // Every thread must play the entries BEFORE they are trimmed.
-      await threads.ask(data.map(() => ({ what: 'play', keysPerCall: 0, ms: 0 }) as const));
+      await threads.ask(data.map(() => ({ operation: 'play', keysPerCall: 0, ms: 0 }) as const));
       await log.trimPrefix(log.tailSync());
     });
     report.note(
-      'The paper, 44 clients and 32 drives (CORFU, NSDI 2012, figure 9), in thousands per second: ' +
-        'multi-gets of 1 to 8 keys 416, 208, 139, 104, 84, 70, 60, 52; ' +
-        'multi-puts 54, 48, 42, 37.5, 32, 28, 24, 22.',
+      'With 44 clients and 32 drives, the CORFU paper (figure 9) reports these rates for 1 to 8 keys, ' +
+        'in thousands per second. Multi-gets: 416, 208, 139, 104, 84, 70, 60, 52. ' +
+        'Multi-puts: 54, 48, 42, 37.5, 32, 28, 24, 22.',
     );
   },
 };
 
 async function reportGets(
-  threads: RoundThreads<CorfuStoreOrder>,
+  threads: RoundThreads<CorfuStoreRequest>,
   plan: Plan,
   report: Report,
 ): Promise<void> {
   for (const count of plan.threads) {
     for (const keysPerCall of plan.keysPerCall) {
-      const order: CorfuStoreOrder = { what: 'multi-get', keysPerCall, ms: plan.roundMs };
-      const rate = await measureThreads(threads, Array(count).fill(order), plan);
+      const request: CorfuStoreRequest = { operation: 'multi-get', keysPerCall, ms: plan.roundMs };
+      const rate = await measureThreads(threads, Array(count).fill(request), plan);
       const labels = { threads: count, keysPerCall };
       report.add(rateResult('multi-get', 'gets/s', rate, labels));
       const value = rate.median * keysPerCall;
@@ -93,7 +91,7 @@ async function reportGets(
 }
 
 async function reportPuts(
-  threads: RoundThreads<CorfuStoreOrder>,
+  threads: RoundThreads<CorfuStoreRequest>,
   plan: Plan,
   report: Report,
   afterEach: () => Promise<void>,
@@ -102,9 +100,15 @@ async function reportPuts(
   for (const count of plan.threads) {
     for (const keysPerCall of plan.keysPerCall) {
       const putBytes = count * keysPerCall * valueBytes;
-      const callsMax = Math.floor((logMib * MIB * ROUND_SHARE) / putBytes);
-      const order: CorfuStoreOrder = { what: 'multi-put', keysPerCall, ms, window, callsMax };
-      const rate = await measureThreads(threads, Array(count).fill(order), plan, afterEach);
+      const callsMax = Math.floor((logMib * MIB * LOG_FRACTION_PER_ROUND) / putBytes);
+      const request: CorfuStoreRequest = {
+        operation: 'multi-put',
+        keysPerCall,
+        ms,
+        window,
+        callsMax,
+      };
+      const rate = await measureThreads(threads, Array(count).fill(request), plan, afterEach);
       const labels = { threads: count, keysPerCall };
       report.add(rateResult('multi-put', 'puts/s', rate, labels));
       const value = rate.median * (keysPerCall + 1);

@@ -1,7 +1,8 @@
 /**
- * Measures a log that is shared through an etcd on the local machine. Map sets are compared with plain etcd
- * transactions of the same size, sent one at a time as batches are. Then etcd members are killed, and the
- * pause is compared with the pause of a plain client that runs at the same time.
+ * Measures a log in an etcd cluster on the local machine. tangolog sends map sets to etcd in batches, one
+ * batch at a time, so their limit is derived from the rate of sequential etcd puts of the same size as a
+ * batch. Then etcd members are killed, and the pause in sets is compared with the pause that a plain etcd
+ * client sees at the same time.
  */
 import { open } from '../../../index.ts';
 import { EtcdClient } from '../../../runtime/cluster/etcd/etcd-client.ts';
@@ -26,12 +27,12 @@ const parameters = {
   ms: { quick: 100, full: 2000 },
   warmUp: { quick: 0, full: 3 },
   rounds: { quick: 1, full: 5 },
-  /** Each repetition kills every member once, and therefore the leader at least once. */
+  /** The number of rounds of kills. A round kills each member in turn, and therefore also the leader. */
   failures: { quick: 0, full: 5 },
 } as const;
 
 const KEYS = 10_000;
-const WARM_WINDOW = 16;
+const WARM_UP_WINDOW = 16;
 const ONCE: Rounds = { warmUp: 0, rounds: 1 };
 /** The time for the cluster to settle after a member is killed or restarted. */
 const SETTLE_MS = 3000;
@@ -44,7 +45,7 @@ export const experiment: Experiment<typeof parameters> = {
   async run(values, report) {
     if (ETCD_VERSION === undefined) {
       return report.note(
-        'Nothing was measured: etcd is not on the PATH, and TANGOLOG_ETCD names none.',
+        'Nothing was measured: etcd was not found. Add it to the PATH, or set TANGOLOG_ETCD.',
       );
     }
     const cluster = await EtcdCluster.start({ members: values.members, syncs: true });
@@ -53,21 +54,21 @@ export const experiment: Experiment<typeof parameters> = {
       for (const underWay of values.underWay)
         await measureSets(etcd, { ...values, underWay }, report);
       if (values.failures > 0) await measureGaps(cluster, etcd, values.failures, report);
-      report.note(`etcd ${ETCD_VERSION} with ${values.members} members, all on this machine.`);
+      report.note(`etcd ${ETCD_VERSION} ran on this machine: members=${values.members}.`);
     } finally {
       await cluster.stop();
     }
   },
 };
 
-interface Sets extends Rounds {
+interface SetsPlan extends Rounds {
   readonly underWay: number;
   readonly valueBytes: number;
   readonly ms: number;
 }
 
 /** Alternates rounds of tangolog and plain etcd, so that both run under the same conditions. */
-async function measureSets(etcd: EtcdOptions, plan: Sets, report: Report): Promise<void> {
+async function measureSets(etcd: EtcdOptions, plan: SetsPlan, report: Report): Promise<void> {
   const { underWay, valueBytes, ms, rounds } = plan;
   const client = new EtcdClient(checkEtcdOptions(etcd));
   const tango = await open({ etcd, compaction: false });
@@ -80,15 +81,15 @@ async function measureSets(etcd: EtcdOptions, plan: Sets, report: Report): Promi
   const putAll = (bytes: number): Promise<number> =>
     callFor({ ms }, () => put(client, `plain/${puts++ % KEYS}`, new Uint8Array(bytes)));
   // Warm up both sides with thousands of calls.
-  for (let i = 0; i < plan.warmUp; i++) await Promise.all([setAll(WARM_WINDOW), putAll(100)]);
+  for (let i = 0; i < plan.warmUp; i++) await Promise.all([setAll(WARM_UP_WINDOW), putAll(100)]);
   const rates: number[] = [];
   const limits: number[] = [];
   for (let round = 0; round < rounds; round++) {
-    const batchesBefore = await batchesOf(client, etcd);
+    const batchesBefore = await countBatches(client, etcd);
     const bytesBefore = tango.stats().all.appendedBytes;
     const setsBefore = sets;
     const own = await measureRate(() => setAll(underWay), ONCE);
-    const batches = (await batchesOf(client, etcd)) - batchesBefore;
+    const batches = (await countBatches(client, etcd)) - batchesBefore;
     const bytes = Math.ceil((tango.stats().all.appendedBytes - bytesBefore) / batches);
     const plain = await measureRate(() => putAll(bytes), ONCE);
     rates.push(own.median);
@@ -106,13 +107,16 @@ async function put(client: EtcdClient, key: string, value: Uint8Array): Promise<
 }
 
 /** Resolves to the total number of batches that have been appended. */
-async function batchesOf(client: EtcdClient, { prefix }: EtcdOptions): Promise<number> {
+async function countBatches(client: EtcdClient, { prefix }: EtcdOptions): Promise<number> {
   const range = { key: new LogKeys(prefix).head, keysOnly: true };
   const { responses } = await client.call(TXN, { success: [{ range }] });
   return responses[0].range?.kvs[0]?.version ?? 0;
 }
 
-/** Measures the longest pause after each member is killed, and reports the worst, which is the leader's. */
+/**
+ * Kills each member in turn and measures the longest pause that follows. In each round, the member that
+ * causes the plain client's longest pause is assumed to be the leader, and only its pauses are reported.
+ */
 async function measureGaps(
   cluster: EtcdCluster,
   etcd: EtcdOptions,
@@ -128,7 +132,7 @@ async function measureGaps(
   for (let i = 0; i < failures; i++) {
     let worst = { own: 0, plain: 0 };
     for (const member of cluster.members) {
-      for (const one of [own, plain]) one.longestMs = 0;
+      for (const meter of [own, plain]) meter.longestMs = 0;
       await member.kill();
       await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
       const gap = { own: own.longestMs, plain: plain.longestMs };
@@ -182,11 +186,11 @@ class PauseMeter {
   async #repeat(operation: () => Promise<unknown>): Promise<void> {
     for (let last = performance.now(); !this.#isOver; ) {
       // A failed operation does not end a pause.
-      const isDone = await operation().then(
+      const hasSucceeded = await operation().then(
         () => true,
         () => false,
       );
-      if (!isDone) continue;
+      if (!hasSucceeded) continue;
       const now = performance.now();
       this.longestMs = Math.max(this.longestMs, now - last);
       last = now;

@@ -1,7 +1,7 @@
 /**
  * Measures how memory use, reopening and loading depend on the size of a store and of its history. Each
- * measurement runs in a new process. If TANGOLOG_BASELINE names the folder of an earlier, built checkout,
- * that build is also measured, under the folder's name.
+ * measurement runs in a new process. The rates of single calls are measured too. If TANGOLOG_BASELINE is the
+ * path of another checkout that has been built, that build is reported as a peer, under its folder's name.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -18,7 +18,7 @@ import type { SizeMetrics, SizeStore, SizeTask } from './size-process.ts';
 
 const PROGRAM = fileURLToPath(new URL('./size-process.js', import.meta.url));
 const TANGOLOG = { name: 'tangolog', build: new URL('../../../index.js', import.meta.url).href };
-/** One change per key, which yields a store without history. */
+/** One change for each of the 100 keys, which yields a store without history. */
 const FEWEST_CHANGES = 100;
 
 const parameters = {
@@ -55,6 +55,7 @@ class Samples {
     this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), metrics]);
   }
 
+  /** Returns tangolog's median as `value`, and the medians of the other contenders as `peers`. */
   medians(metric: string): Pick<Result, 'value' | 'peers'> {
     const medians = [...this.#rounds].map(([name, rounds]) => [
       name,
@@ -87,7 +88,7 @@ function findContenders(report: Report): Contender[] {
     const index = resolve(baseline, 'dist', 'index.js');
     if (existsSync(index))
       contenders.push({ name: basename(resolve(baseline)), build: pathToFileURL(index).href });
-    else report.note(`TANGOLOG_BASELINE is skipped: ${index} does not exist.`);
+    else report.note(`TANGOLOG_BASELINE was ignored: ${index} does not exist.`);
   }
   if (isPeerInstalled('lmdb')) contenders.push({ name: 'lmdb' });
   return contenders;
@@ -95,11 +96,15 @@ function findContenders(report: Report): Contender[] {
 
 /**
  * Runs the task in a new process, and resolves to the last metrics that it printed. Kills the process after
- * `timeout` ms, unless `timeout` is 0.
+ * `timeoutMs` ms, unless `timeoutMs` is 0.
  */
-async function inProcess(store: SizeStore, task: SizeTask, timeout = 0): Promise<SizeMetrics> {
+async function runInNewProcess(
+  store: SizeStore,
+  task: SizeTask,
+  timeoutMs = 0,
+): Promise<SizeMetrics> {
   const argument = JSON.stringify([store, task]);
-  const options = { timeout, killSignal: 'SIGKILL' } as const;
+  const options = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
   const { stdout } = await promisify(execFile)(
     process.execPath,
     [PROGRAM, argument],
@@ -129,17 +134,17 @@ async function measureHistory(
       build,
       directory: join(folder.path, name),
     }));
-    onDisk.add(contender, await inProcess(used, change));
-    await inProcess(fresh, { kind: 'change', changes: FEWEST_CHANGES });
+    onDisk.add(contender, await runInNewProcess(used, change));
+    await runInNewProcess(fresh, { kind: 'change', changes: FEWEST_CHANGES });
     for (let round = 0; round < sizes.rounds; round++) {
-      const { ns } = await inProcess(used, { kind: 'reopen' });
-      const { ns: freshNs } = await inProcess(fresh, { kind: 'reopen' });
+      const { ns } = await runInNewProcess(used, { kind: 'reopen' });
+      const { ns: freshNs } = await runInNewProcess(fresh, { kind: 'reopen' });
       reopened.add(contender, { ns, ratio: ns / freshNs });
     }
     if (build === undefined) continue;
     // An earlier build may not support this option.
     const historyBytes = contender === TANGOLOG ? 0 : undefined;
-    inMemory.add(contender, await inProcess({ build, historyBytes }, change));
+    inMemory.add(contender, await runInNewProcess({ build, historyBytes }, change));
   }
   const memory = { name: 'RSS', unit: 'MiB' };
   report.add({ ...memory, parameters: { place: 'disk' }, ...onDisk.medians('rssMiB') });
@@ -161,9 +166,9 @@ async function measureLoad(
   )) {
     using folder = new TrialFolder(tmpdir());
     const directory = place === 'disk' ? join(folder.path, 'store') : undefined;
-    const timeout = contender === TANGOLOG ? 0 : sizes.peerLoadMs;
+    const timeoutMs = contender === TANGOLOG ? 0 : sizes.peerLoadMs;
     const task = { kind: 'load', records, first: sizes.firstRecords } as const;
-    const metrics = await inProcess({ build: contender.build, directory }, task, timeout);
+    const metrics = await runInNewProcess({ build: contender.build, directory }, task, timeoutMs);
     samples.add(contender, metrics);
     if (metrics.records === records) continue;
     const cause = metrics.wasFull ? 'ERR_LOG_FULL' : 'the time limit';
@@ -192,7 +197,7 @@ async function measureLoops(contenders: Contender[], sizes: Sizes, report: Repor
         using folder = new TrialFolder(memoryFolder());
         const directory = contender.build === undefined ? join(folder.path, 'store') : undefined;
         const task = { kind: 'loop', loop, ms } as const;
-        samples.add(contender, await inProcess({ build: contender.build, directory }, task));
+        samples.add(contender, await runInNewProcess({ build: contender.build, directory }, task));
       }
     }
     report.add({ name, unit: 'ops/s', parameters: {}, ...samples.medians('rate') });
