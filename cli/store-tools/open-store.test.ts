@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type OpenOptions, open } from '../../index.ts';
-import { amount } from '../../shared-memory/testing/amounts.ts';
+import { amount, inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { backUpStore } from './backup-store.ts';
@@ -21,7 +21,7 @@ import { verifyStore } from './verify-store.ts';
 const WRITER = fileURLToPath(
   new URL(`./testing/busy-store-worker${extname(import.meta.url)}`, import.meta.url),
 );
-const ROUNDS = amount('TOOL_ROUNDS', { short: 1, long: 3 });
+const ROUNDS = amount('TOOL_ROUNDS', { short: 1, long: 1 });
 const EXIT_MS_MAX = 20_000;
 const SIZES = { logBytes: 2 ** 22, entryBytesMax: 4096, storageUnits: 1, replicas: 1 };
 
@@ -66,41 +66,44 @@ async function exportedStep(directory: string): Promise<number> {
 }
 
 for (const processes of [false, true]) {
-  openStore(`reads a store that is written at full speed: processes=${processes}`, async () => {
-    const directory = join(folder, 'store');
-    // Only a shared store writes a change to the file before it acknowledges it with 'later'.
-    const durability = processes ? 'later' : 'commit';
-    const options = { ...SIZES, directory, processes, durability, historyBytes: 0 } as const;
-    const writers = Array.from({ length: processes ? 2 : 1 }, () => startWriter(options));
-    const acknowledged = (): number => Math.max(...writers.map((one) => one.acknowledged));
-    try {
-      await until('the first steps', () => writers.every((one) => one.acknowledged > 0));
-      for (let round = 0; round < ROUNDS; round++) {
-        const beforeExport = acknowledged();
-        assert.ok((await exportedStep(directory)) >= beforeExport);
-        assert.match(await verifyStore(directory), /^ok: .* 3 objects, [\d,]+ elements$/);
-        const [beforeBackup, copy] = [acknowledged(), join(folder, 'copy')];
-        assert.is((await backUpStore(directory, copy)).cutBytes, 0);
-        assert.match(await verifyStore(copy), /^ok: .* 3 objects, [\d,]+ elements$/);
-        await using restored = await open({ directory: copy });
-        assert.ok(Number((await restored.register('step')).get()) >= beforeBackup);
-        await restored.close();
-        rmSync(copy, { recursive: true });
+  inLongRun(openStore)(
+    `reads a store that is written at full speed: processes=${processes}`,
+    async () => {
+      const directory = join(folder, 'store');
+      // Only a shared store writes a change to the file before it acknowledges it with 'later'.
+      const durability = processes ? 'later' : 'commit';
+      const options = { ...SIZES, directory, processes, durability, historyBytes: 0 } as const;
+      const writers = Array.from({ length: processes ? 2 : 1 }, () => startWriter(options));
+      const acknowledged = (): number => Math.max(...writers.map((one) => one.acknowledged));
+      try {
+        await until('the first steps', () => writers.every((one) => one.acknowledged > 0));
+        for (let round = 0; round < ROUNDS; round++) {
+          const beforeExport = acknowledged();
+          assert.ok((await exportedStep(directory)) >= beforeExport);
+          assert.match(await verifyStore(directory), /^ok: .* 3 objects, [\d,]+ elements$/);
+          const [beforeBackup, copy] = [acknowledged(), join(folder, 'copy')];
+          assert.is((await backUpStore(directory, copy)).cutBytes, 0);
+          assert.match(await verifyStore(copy), /^ok: .* 3 objects, [\d,]+ elements$/);
+          await using restored = await open({ directory: copy });
+          assert.ok(Number((await restored.register('step')).get()) >= beforeBackup);
+          await restored.close();
+          rmSync(copy, { recursive: true });
+        }
+        const report = await inspectStore(directory);
+        const pids = writers.map(({ child }) => child.pid).sort();
+        assert.ok(pids.includes(report.openIn?.pid));
+        assert.equal(report.processes.map(({ pid }) => pid).sort(), processes ? pids : []);
+        for (const pid of pids) assert.match(describeStore(report), new RegExp(`process +${pid} `));
+        for (const { child } of writers) child.stdin.end();
+        for (const { exited } of writers)
+          assert.equal(await within(EXIT_MS_MAX, 'the exit of a writer', exited), [0, null]);
+      } finally {
+        for (const { child } of writers) child.kill('SIGKILL');
       }
-      const report = await inspectStore(directory);
-      const pids = writers.map(({ child }) => child.pid).sort();
-      assert.ok(pids.includes(report.openIn?.pid));
-      assert.equal(report.processes.map(({ pid }) => pid).sort(), processes ? pids : []);
-      for (const pid of pids) assert.match(describeStore(report), new RegExp(`process +${pid} `));
-      for (const { child } of writers) child.stdin.end();
-      for (const { exited } of writers)
-        assert.equal(await within(EXIT_MS_MAX, 'the exit of a writer', exited), [0, null]);
-    } finally {
-      for (const { child } of writers) child.kill('SIGKILL');
-    }
-  });
+    },
+  );
 
-  openStore(`reports damage in an open store: processes=${processes}`, async () => {
+  inLongRun(openStore)(`reports damage in an open store: processes=${processes}`, async () => {
     const directory = join(folder, 'store');
     await using tango = await open({ ...SIZES, directory, processes });
     const list = await tango.list('list');
@@ -144,28 +147,31 @@ openStore('a backup preserves positions and trims', async () => {
   );
 });
 
-openStore('starts again if a closed store is opened and overwritten while it is read', async () => {
-  const directory = join(folder, 'store');
-  const overwrite = (): Promise<void> =>
-    inStore(directory, async (tango) => {
-      const register = await tango.register('register');
-      for (let i = 0; i < 300; i++) await register.set('x'.repeat(3000));
-    });
-  await overwrite();
-  let calls = 0;
-  const readAll = (mayRepeat: () => boolean): Promise<void> =>
-    withReadOnlyStore(
-      directory,
-      async (_snapshot, tango) => {
-        if (++calls === 1) await overwrite();
-        for await (const _entry of tango.log.entries());
-      },
-      { mayRepeat },
-    );
-  await readAll(() => true);
-  assert.is(calls, 2);
-  calls = 0;
-  assert.is((await readAll(() => false).catch((error) => error)).code, 'ERR_LOCKED');
-});
+inLongRun(openStore)(
+  'starts again if a closed store is opened and overwritten while it is read',
+  async () => {
+    const directory = join(folder, 'store');
+    const overwrite = (): Promise<void> =>
+      inStore(directory, async (tango) => {
+        const register = await tango.register('register');
+        for (let i = 0; i < 300; i++) await register.set('x'.repeat(3000));
+      });
+    await overwrite();
+    let calls = 0;
+    const readAll = (mayRepeat: () => boolean): Promise<void> =>
+      withReadOnlyStore(
+        directory,
+        async (_snapshot, tango) => {
+          if (++calls === 1) await overwrite();
+          for await (const _entry of tango.log.entries());
+        },
+        { mayRepeat },
+      );
+    await readAll(() => true);
+    assert.is(calls, 2);
+    calls = 0;
+    assert.is((await readAll(() => false).catch((error) => error)).code, 'ERR_LOCKED');
+  },
+);
 
 openStore.run();

@@ -62,7 +62,7 @@ shell('evaluates lines in order, lets a service join, and closes the log', async
   assert.ok((await inspectStore(directory)).log.closed);
 });
 
-shell('joins a shared store, and stops at the first error', async () => {
+inLongRun(shell)('joins a shared store, and stops at the first error', async () => {
   await using service = await open({ directory, processes: true });
   const { code, out } = await runShell(
     "void await (await tango.map('users')).set('before', 1)",

@@ -84,7 +84,11 @@ async function readPipe(stop: AbortSignal): Promise<boolean> {
 /** Resolves when the REPL exits. Aborting `stop` closes the REPL. */
 function exitOf(server: REPLServer, stop: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    server.once('close', resolve);
+    server.once('close', () => {
+      // Closing the log rejects a pending `await`. The REPL must neither print that nor prompt again.
+      Object.assign(server, { output: new PassThrough().resume(), prompt: () => {} });
+      resolve();
+    });
     stop.addEventListener('abort', () => server.close());
   });
 }

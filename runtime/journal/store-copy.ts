@@ -6,12 +6,15 @@
  * A concurrent write can look like damage, and so can a segment that is reused before it has been copied.
  * The copy then starts again. Unlike real damage, such a failure does not recur at the same batch.
  */
+
 import { randomInt } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
+import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { BatchCursor, type BatchVisitor } from './batch-cursor.ts';
 import { type JournalFile, writeFully } from './journal-folder.ts';
 import { damagedError, type JournalContents, JournalReader } from './journal-reader.ts';
 import { segmentsFrom, withoutOriginals } from './segment-list.ts';
+import { segmentOffset, segmentsIn } from './segments.ts';
 import { STORE_NAME, type StoreFile } from './store-file.ts';
 import { StoreRewriter } from './store-rewriter.ts';
 import { encodeShape, ID_END } from './store-shape.ts';
@@ -42,9 +45,8 @@ export function copyStore(source: StoreFile, target: JournalFile): StoreCopy {
       return { file: target, shape, source: copyOnce(source, cursor, rewriter) };
     } catch (error) {
       if (!(error instanceof TangoError) || error.code !== 'ERR_CORRUPT') throw error;
-      // Offsets recur as segments are reused, but batch numbers do not.
-      const batch = cursor.last.number || cursor.segments.read().at(-1)?.number;
-      const failure = `${batch} ${error.message}`;
+      // An offset alone does not identify a failure, because segments are reused.
+      const failure = `${cursor.last.number || firstChecksums(source)} ${error.message}`;
       repeats = failure === lastFailure ? repeats + 1 : 1;
       lastFailure = failure;
       if (repeats === REPEATS_MAX) throw error;
@@ -97,6 +99,15 @@ function copyBatches(cursor: BatchCursor, { end }: JournalContents, rewriter: St
   };
   while (copied.number < end.number && !cursor.advance(visitor));
   if (copied.checksum !== end.checksum) throw missing();
+}
+
+/** Returns the first word of each segment, which changes when the segment is reused. */
+function firstChecksums({ file, shape: { segmentBytes } }: StoreFile): string {
+  const word = Buffer.alloc(WORD_BYTES);
+  return Array.from({ length: segmentsIn(file, segmentBytes) }, (_, index) => {
+    file.read(word, segmentOffset(index, segmentBytes));
+    return word.toString('hex');
+  }).join();
 }
 
 /** Syncing each batch of the copy would give the writers more time to overtake it. */
