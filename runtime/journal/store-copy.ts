@@ -4,7 +4,7 @@
  * trim mark up to that end, oldest first, because the writers reuse the oldest segments first.
  *
  * A concurrent write can look like damage, and so can a segment that is reused before it has been copied.
- * The copy then starts again. Unlike real damage, such a failure does not recur at the same batch.
+ * The copy then starts again. Unlike real damage, such a failure does not recur at the same position.
  */
 
 import { randomInt } from 'node:crypto';
@@ -20,7 +20,7 @@ import { StoreRewriter } from './store-rewriter.ts';
 import { encodeShape, ID_END } from './store-shape.ts';
 
 const ATTEMPTS_MAX = 100;
-/** Damage is reported once this many consecutive attempts have failed at the same batch. */
+/** Damage is reported once this many consecutive attempts have failed at the same position. */
 const REPEATS_MAX = 3;
 
 export interface StoreCopy extends StoreFile {
@@ -41,12 +41,22 @@ export function copyStore(source: StoreFile, target: JournalFile): StoreCopy {
     target.truncate(0);
     writeFully(target, encodeShape(shape), 0);
     const rewriter = new StoreRewriter({ file: withoutSync(target), shape });
+    let contents: JournalContents | undefined;
     try {
-      return { file: target, shape, source: copyOnce(source, cursor, rewriter) };
+      contents = new JournalReader(source.file, STORE_NAME, source.shape).scan();
+      rewriter.begin(contents.end.trimMark);
+      if (contents.end.number > 0) copyBatches(cursor, contents, rewriter);
+      // The grant window is 0 because the copy has never granted a position beyond its end.
+      rewriter.end({ ...contents, window: 0 });
+      return { file: target, shape, source: contents };
     } catch (error) {
       if (!(error instanceof TangoError) || error.code !== 'ERR_CORRUPT') throw error;
-      // An offset alone does not identify a failure, because segments are reused.
-      const failure = `${cursor.last.number || firstChecksums(source)} ${error.message}`;
+      // An offset alone does not identify a failure, because segments are reused. The trim mark counts
+      // too: if the first segment in use has been reused, every attempt may begin in the same free segment.
+      const place = contents
+        ? Math.max(cursor.mark, contents.end.trimMark)
+        : firstChecksums(source);
+      const failure = `${place} ${error.message}`;
       repeats = failure === lastFailure ? repeats + 1 : 1;
       lastFailure = failure;
       if (repeats === REPEATS_MAX) throw error;
@@ -56,20 +66,7 @@ export function copyStore(source: StoreFile, target: JournalFile): StoreCopy {
   throw new TangoError('ERR_TRIMMED', `${text}; try again when it is less busy`);
 }
 
-/** Makes one attempt. Throws ERR_CORRUPT if a batch is invalid or missing, for whatever reason. */
-function copyOnce(
-  { file, shape }: StoreFile,
-  cursor: BatchCursor,
-  rewriter: StoreRewriter,
-): JournalContents {
-  const contents = new JournalReader(file, STORE_NAME, shape).scan();
-  rewriter.begin(contents.end.trimMark);
-  if (contents.end.number > 0) copyBatches(cursor, contents, rewriter);
-  // The grant window is 0 because the copy has never granted a position beyond its end.
-  rewriter.end({ ...contents, window: 0 });
-  return contents;
-}
-
+/** Throws ERR_CORRUPT if a batch is invalid or missing, for whatever reason. */
 function copyBatches(cursor: BatchCursor, { end }: JournalContents, rewriter: StoreRewriter): void {
   const started = withoutOriginals(cursor.segments.read());
   const [oldest] = segmentsFrom(
