@@ -13,7 +13,11 @@ import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import type { DiskStore, Recovered } from '../journal/disk-store.ts';
-import { rejectAppendsAndCheckFlushed, flushBeforeDetach, waitForWriteLock } from '../log/closing.ts';
+import {
+  flushBeforeDetach,
+  rejectAppendsAndCheckFlushed,
+  waitForWriteLock,
+} from '../log/closing.ts';
 import { untilDurable } from '../log/durable-results.ts';
 import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';

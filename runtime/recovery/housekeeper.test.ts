@@ -20,7 +20,10 @@ test('a change of membership runs the monitor without adding a timer', () => {
     run: (_round: unknown, completion: Completion<void>) => completion.done(),
   };
   const monitor = { round: () => rounds++ };
-  const housekeeper = new Housekeeper(client as unknown as LogClient, monitor as unknown as Monitor);
+  const housekeeper = new Housekeeper(
+    client as unknown as LogClient,
+    monitor as unknown as Monitor,
+  );
   housekeeper.start(context as unknown as ActorContext);
   const atStart = [...timers];
   for (let i = 0; i < 5; i++) housekeeper.onMembership();
