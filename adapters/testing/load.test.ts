@@ -1,4 +1,5 @@
 /** Up to eight Express servers share one limiter and one session store, and browsers rotate among them. */
+import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -7,48 +8,60 @@ import * as assert from 'uvu/assert';
 import { open } from '../../index.ts';
 import { amount, someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
-import { PLACES } from './places.ts';
+import { PLACES, SHARED } from './places.ts';
 
 const SERVER = new URL(`./load-worker${extname(import.meta.url)}`, import.meta.url);
 const THREADS = amount('THREADS', { short: 2, long: 8 });
 const VISITS = amount('VISITS', { short: 4, long: 8 });
-const BROWSERS = 3 * THREADS;
-/** All requests come from one address, so every thread increments the same key. */
-const REQUESTS = BROWSERS * VISITS * 2;
+const PROCESSES = amount('PROCESSES', { short: 2, long: 4 });
 
 const load = suite('adapters under load');
 
 for (const place of someOf(PLACES, 1)) {
-  load(`no request is counted twice or lost: ${THREADS} threads, ${place.name}`, async () => {
+  const servers = place === SHARED ? PROCESSES : THREADS;
+  const browserCount = 3 * servers;
+  // All requests come from one address, so every server increments the same key.
+  const requests = browserCount * VISITS * 2;
+
+  load(`no request is counted twice or lost: ${servers} servers, ${place.name}`, async () => {
     using prepared = place.prepare();
     await using tango = await open(prepared.options);
-    const workerData = { handle: tango.handle, limit: REQUESTS + 1 };
-    const workers = Array.from({ length: THREADS }, () => new Worker(SERVER, { workerData }));
+    const limit = requests + 1;
+    const workers = Array.from({ length: servers }, () =>
+      place === SHARED
+        ? fork(SERVER, [JSON.stringify({ options: prepared.options, limit })], { execArgv: [] })
+        : new Worker(SERVER, { workerData: { handle: tango.handle, limit } }),
+    );
     try {
       const started = Promise.all(workers.map((worker) => once(worker, 'message')));
-      const urls: string[] = (await within(60_000, 'the servers', started)).flat();
-      const browsers = Array.from({ length: BROWSERS }, (_, i) => browse(urls, i));
+      const urls: string[] = (await within(60_000, 'the servers', started)).map(([url]) => url);
+      const browsers = Array.from({ length: browserCount }, (_, i) => browse(urls, i));
       const hits = (await Promise.all(browsers)).flat().sort((a, b) => a - b);
       assert.equal(
         hits,
-        Array.from({ length: REQUESTS }, (_, i) => i + 1),
+        Array.from({ length: requests }, (_, i) => i + 1),
       );
-      assert.is((await tango.map('sessions')).size, BROWSERS);
+      assert.is((await tango.map('sessions')).size, browserCount);
 
       const last = await within(
         60_000,
         'the last answers',
         Promise.all(urls.map((url) => fetch(url))),
       );
-      assert.equal(last.map(({ status }) => status).sort(), [200, ...Array(THREADS - 1).fill(429)]);
-      assert.equal([...(await tango.map('hits')).values()], [REQUESTS + THREADS]);
+      assert.equal(last.map(({ status }) => status).sort(), [200, ...Array(servers - 1).fill(429)]);
+      assert.equal([...(await tango.map('hits')).values()], [requests + servers]);
     } finally {
-      await Promise.all(workers.map((worker) => worker.terminate()));
+      await Promise.all(workers.map(stop));
     }
   });
 }
 
 load.run();
+
+async function stop(server: Worker | ChildProcess): Promise<void> {
+  if (server instanceof Worker) await server.terminate();
+  else if (server.kill('SIGKILL')) await within(60_000, 'the exit', once(server, 'exit'));
+}
 
 /** In each visit one thread saves the session while another touches it. Resolves to the limiter's counts. */
 async function browse(urls: readonly string[], first: number): Promise<number[]> {

@@ -1,12 +1,12 @@
 /** Tests when the adapters' writes take effect: within the event-loop tick, at close(), and on disk. */
 import assert from 'node:assert/strict';
 import { suite } from 'uvu';
-import { attach, open } from '../../index.ts';
+import { open } from '../../index.ts';
 import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
 import { TangoLevel } from '../abstract-level.ts';
 import { store as limitStore } from '../express-rate-limit.ts';
 import { HOUR_MS, work } from './contract.ts';
-import { PLACES } from './places.ts';
+import { PLACES, secondClient } from './places.ts';
 import { promisifiedStore, sessionOf } from './session-cases.ts';
 
 const writes = suite('the writes of adapters');
@@ -16,7 +16,7 @@ for (const place of IS_LONG ? PLACES : ON_DISK) {
   writes(`other threads see a session as soon as the store is called: ${place.name}`, async () => {
     using prepared = place.prepare();
     await using tango = await open(prepared.options);
-    await using other = await attach(tango.handle);
+    await using other = await secondClient(tango, prepared.options);
     const [sessions, seen] = [
       promisifiedStore(await tango.map('sessions')),
       await other.map('sessions'),
