@@ -7,6 +7,7 @@ import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { until, within } from '../shared-memory/testing/within.ts';
 
 /** Patterns that each example's output must match. */
 const LINES: Readonly<Record<string, readonly RegExp[]>> = {
@@ -78,5 +79,27 @@ async function killAndResume(): Promise<void> {
 }
 
 if (IS_LONG) examples('job-queue resumes after it was killed', killAndResume);
+
+async function serveInProcesses(): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-service-'));
+  const primary = spawn(process.execPath, [pathOf('service'), directory, '0', '2']);
+  try {
+    let [output, errors] = ['', ''];
+    primary.stdout.on('data', (text) => (output += text));
+    primary.stderr.on('data', (text) => (errors += text));
+    await until('both processes listen', () => output.match(/^listening/gm)?.length === 2);
+    const signUp = () => fetch(`${/http\S+/.exec(output)}/users?name=ann`, { method: 'POST' });
+    const responses = await within(30_000, 'the responses', Promise.all([signUp(), signUp()]));
+    assert.equal(responses.map(({ status }) => status).sort(), [201, 409]);
+    primary.kill('SIGTERM');
+    assert.equal(await within(30_000, 'the exit', once(primary, 'close')), [0, null]);
+    assert.is(errors, '');
+  } finally {
+    primary.kill('SIGKILL');
+    rmSync(directory, { recursive: true });
+  }
+}
+
+if (IS_LONG) examples('service runs in two processes, and stops on SIGTERM', serveInProcesses);
 
 examples.run();

@@ -1,12 +1,18 @@
 /**
  * A complete service on one store: users, login sessions, a rate limit, a leaderboard, tags, jobs and
- * metrics. `service.js DIRECTORY PORT` serves until SIGTERM. Without arguments, it runs in memory, sends
- * itself some requests and exits. There are no passwords: signing up returns a session token.
+ * metrics. There are no passwords: signing up returns a session token. It serves until SIGINT or SIGTERM:
+ *
+ *     node service.js DIRECTORY PORT 4                                   four processes under node:cluster
+ *     pm2 start service.js -i 4 --kill-timeout 30000 -- DIRECTORY PORT   four processes under PM2
+ *     node service.js DIRECTORY PORT                                     one process, which locks the store
+ *
+ * Without arguments, it runs in memory, sends itself some requests and exits.
  */
+import cluster from 'node:cluster';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, Server } from 'node:net';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import { attach, open, type Tango, type TangoHandle } from '../index.ts';
 
@@ -99,21 +105,44 @@ function startWorker(tango: Tango): Worker {
   });
 }
 
-async function main(directory?: string, port = '0'): Promise<void> {
-  await using tango = await open({ directory });
+/** Runs in the primary process of node:cluster, which only starts, replaces and stops the servers. */
+async function supervise(processes: number): Promise<void> {
+  const replace = (): void => void cluster.fork();
+  for (let i = 0; i < processes; i++) cluster.fork();
+  cluster.on('exit', replace);
+  await stopSignal();
+  cluster.off('exit', replace);
+  for (const server of Object.values(cluster.workers ?? {})) server?.process.kill();
+}
+
+/** The listeners stay installed, so that a second signal does not interrupt the shutdown. */
+function stopSignal(): Promise<unknown> {
+  return new Promise((resolve) => process.on('SIGINT', resolve).on('SIGTERM', resolve));
+}
+
+async function serve(directory?: string, port = '0'): Promise<void> {
+  // The instances of PM2's cluster mode are node:cluster workers too.
+  await using tango = await open({ directory, processes: cluster.isWorker });
   const handleRequest = await createHandler(tango);
   const worker = startWorker(tango);
-  await using server = createServer(async (request, response) => {
+  let isStopping = false;
+  const server = createServer(async (request, response) => {
     const [status, body = ''] = await handleRequest(request).catch(
       (error): Reply => [500, error.code],
     );
     response.statusCode = status;
+    if (isStopping) response.setHeader('connection', 'close');
     response.end(typeof body === 'string' ? body : JSON.stringify(body));
   });
   await once(server.listen(Number(port), '127.0.0.1'), 'listening');
   const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   console.log(`listening on ${base}`);
-  await (directory === undefined ? runDemo(base, tango, worker) : once(process, 'SIGTERM'));
+  await (directory === undefined ? runDemo(base, tango, worker) : stopSignal());
+  isStopping = true;
+  // Only stop listening. server.close() also closes idle connections, on which a request may be arriving.
+  if (directory === undefined) server.close();
+  else Server.prototype.close.call(server);
+  await once(server, 'close');
   await (await tango.jobs('mail')).drain({ timeoutMs: 20_000 });
 }
 
@@ -136,5 +165,8 @@ async function runDemo(base: string, tango: Tango, worker: Worker): Promise<void
   console.log(/^tangolog_threads .*/m.exec(await send('GET', '/metrics'))?.[0]);
 }
 
-if (isMainThread) void main(process.argv[2], process.argv[3]);
-else void welcomeUsers(workerData as TangoHandle);
+const [directory, port, processes] = process.argv.slice(2);
+if (!isMainThread) void welcomeUsers(workerData as TangoHandle);
+else if (cluster.isPrimary && processes !== undefined) void supervise(Number(processes));
+// The channel to the primary process would keep a node:cluster worker alive.
+else void serve(directory, port).then(() => cluster.isWorker && process.exit());
