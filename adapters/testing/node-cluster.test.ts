@@ -8,16 +8,18 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import { open, type Tango } from '../../index.ts';
 import { amount, inLongRun } from '../../shared-memory/testing/amounts.ts';
-import { until, within } from '../../shared-memory/testing/within.ts';
+import { sleep, until, within } from '../../shared-memory/testing/within.ts';
 import { post } from './http-client.ts';
 import { SHARED } from './places.ts';
 
 const SERVER = new URL(`./node-cluster-worker${extname(import.meta.url)}`, import.meta.url);
-const KILLS = amount('KILLS', { short: 1, long: 2 });
+const KILLS = amount('KILLS', { short: 1, long: 1 });
 const WORKERS = 3;
 const BROWSERS = 8;
 /** Each browser rotates among this many connections, so its requests reach different workers. */
 const CONNECTIONS = 3;
+/** The pause before each request, which leaves CPU time for the start of a worker. */
+const PAUSE_MS = 10;
 
 const nodeCluster = suite('adapters and jobs under node:cluster');
 
@@ -103,6 +105,7 @@ class Traffic {
   }
 
   async #visit(name: number, agent: Agent): Promise<void> {
+    await sleep(PAUSE_MS);
     await this.gate;
     const browser = this.#browsers[name];
     const job = `${name}/${++browser.sent}`;

@@ -15,13 +15,14 @@ export const SHARED: Place = {
   prepare: () => onDisk({ processes: true }),
 };
 
+/** `PLACE=shared` selects configurations by a part of their name. */
 export const PLACES: readonly Place[] = [
   ...(['direct', 'mailbox'] as const).flatMap((link) => [
     { name: `${link}, in memory`, prepare: () => ({ options: { link }, [Symbol.dispose]() {} }) },
     { name: `${link}, on disk`, prepare: () => onDisk({ link }) },
   ]),
   SHARED,
-];
+].filter(({ name }) => name.includes(process.env.PLACE ?? ''));
 
 /**
  * Opens a second client of the log. A shared store is opened again, so that the two clients have only the

@@ -30,7 +30,7 @@ const POINTS_PER_USER = 10;
 type Send = (path: string, authorization?: string) => Promise<string>;
 
 interface Service {
-  /** Returns the script and its arguments. The store is `data` in `folder`. */
+  /** Returns the script and, after `--`, its arguments. The store is `data` in `folder`. */
   install(folder: string, port: number): string[];
   visit(send: Send): Promise<void>;
   /** Checks the store after all processes have exited. */
@@ -58,7 +58,12 @@ function guideService(): Service {
 function exampleService(): Service {
   let users = 0;
   return {
-    install: (_folder, port) => [join(ROOT, 'dist/examples/service.js'), 'data', String(port)],
+    install: (_folder, port) => [
+      join(ROOT, 'dist/examples/service.js'),
+      '--',
+      'data',
+      String(port),
+    ],
     async visit(send) {
       const token = await send(`/users?name=u${users++}`);
       for (let score = 1; score <= POINTS_PER_USER; score++) {
@@ -107,7 +112,7 @@ async function reloadUnderLoad(service: Service, instances: number): Promise<voi
     const [script, ...args] = service.install(folder, port);
     const timeouts = /^pm2 start server\.mjs -i 4 (.*)$/m.exec(GUIDE)![1].split(' ');
     const logs = ['--merge-logs', '--error', 'errors.log'];
-    await pm2('start', script, '-i', String(instances), ...timeouts, ...logs, '--', ...args);
+    await pm2('start', script, '-i', String(instances), ...timeouts, ...logs, ...args);
     await until('the service listens', () => accepts(port));
     const summary = await underLoad(service, port, async () => {
       for (let i = 0; i < RELOADS; i++) await pm2('reload', 'all');
