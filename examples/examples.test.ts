@@ -7,7 +7,6 @@ import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { until, within } from '../shared-memory/testing/within.ts';
 
 /** Patterns that each example's output must match. */
 const LINES: Readonly<Record<string, readonly RegExp[]>> = {
@@ -84,15 +83,18 @@ async function serveInProcesses(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-service-'));
   const primary = spawn(process.execPath, [pathOf('service'), directory, '0', '2']);
   try {
+    const signal = AbortSignal.timeout(120_000);
     let [output, errors] = ['', ''];
     primary.stdout.on('data', (text) => (output += text));
     primary.stderr.on('data', (text) => (errors += text));
-    await until('both processes listen', () => output.match(/^listening/gm)?.length === 2);
-    const signUp = () => fetch(`${/http\S+/.exec(output)}/users?name=ann`, { method: 'POST' });
-    const responses = await within(30_000, 'the responses', Promise.all([signUp(), signUp()]));
+    while (output.match(/^listening/gm)?.length !== 2)
+      await once(primary.stdout, 'data', { signal });
+    const signUp = () =>
+      fetch(`${/http\S+/.exec(output)}/users?name=ann`, { method: 'POST', signal });
+    const responses = await Promise.all([signUp(), signUp()]);
     assert.equal(responses.map(({ status }) => status).sort(), [201, 409]);
     primary.kill('SIGTERM');
-    assert.equal(await within(30_000, 'the exit', once(primary, 'close')), [0, null]);
+    assert.equal(await once(primary, 'close', { signal }), [0, null]);
     assert.is(errors, '');
   } finally {
     primary.kill('SIGKILL');
