@@ -79,4 +79,29 @@ async function killAndResume(): Promise<void> {
 
 if (IS_LONG) examples('job-queue resumes after it was killed', killAndResume);
 
+async function serveInProcesses(): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-service-'));
+  const primary = spawn(process.execPath, [pathOf('service'), directory, '0', '2']);
+  try {
+    const signal = AbortSignal.timeout(120_000);
+    let [output, errors] = ['', ''];
+    primary.stdout.on('data', (text) => (output += text));
+    primary.stderr.on('data', (text) => (errors += text));
+    while (output.match(/^listening/gm)?.length !== 2)
+      await once(primary.stdout, 'data', { signal });
+    const signUp = () =>
+      fetch(`${/http\S+/.exec(output)}/users?name=ann`, { method: 'POST', signal });
+    const responses = await Promise.all([signUp(), signUp()]);
+    assert.equal(responses.map(({ status }) => status).sort(), [201, 409]);
+    primary.kill('SIGTERM');
+    assert.equal(await once(primary, 'close', { signal }), [0, null]);
+    assert.is(errors, '');
+  } finally {
+    primary.kill('SIGKILL');
+    rmSync(directory, { recursive: true });
+  }
+}
+
+if (IS_LONG) examples('service runs in two processes, and stops on SIGTERM', serveInProcesses);
+
 examples.run();
