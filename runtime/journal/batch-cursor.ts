@@ -205,7 +205,9 @@ export class BatchCursor {
     const startFor = (position: number): StartedSegment | undefined =>
       segments.findLast((one) => one.first <= position && (!isInPlace || one.number > last.number));
     // Skip nothing while a segment may have the tail: this process may retain what the store has trimmed.
-    let start = startFor(tail);
+    // Start before the tail, because batches without positions may follow the last entry and record trims.
+    const isAtTail = (one: StartedSegment) => one.first === tail && one.number > last.number;
+    let start = startFor(tail - 1) ?? segments.find(isAtTail) ?? startFor(tail);
     if (start === undefined) {
       // A segment is reused only below the trim mark that its new first batch records.
       const trimMark = segments.reduce((most, { batch }) => Math.max(most, batch.trimMark), 0);
