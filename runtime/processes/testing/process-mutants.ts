@@ -116,12 +116,12 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'a joining process trusts the page cache after a failed sync',
     file: MEMBER,
     edits: [['rewriteUnsynced(file, shape,', 'void (file, shape,']],
-    seenBy: [REGRESSIONS, DAMAGED],
+    seenBy: [REGRESSIONS, /that joins after a failed sync/],
   },
   {
     what: 'recovery rewrites only the last of several unsynced batches',
     file: RECOVERY,
     edits: [['const { unsynced = 0 } = end;', 'const unsynced = 0;']],
-    seenBy: [REGRESSIONS, DAMAGED],
+    seenBy: [REGRESSIONS, /that recovers after a failed sync/],
   },
 ];
