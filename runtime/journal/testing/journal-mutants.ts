@@ -225,7 +225,10 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   {
     what: 'a fill treats a position below the window as trimmed',
     file: 'runtime/log/chain',
-    edits: [["entry.kind !== 'trimmed' || !client.isEvicted(position)", 'true']],
+    edits: [
+      ['if (!client.isEvicted(position)) {', 'if (true) {'],
+      ["entry.kind !== 'trimmed' || !client.isEvicted(position)", 'true'],
+    ],
     seenBy: [SIMULATION, MISREAD],
   },
   {
