@@ -75,6 +75,9 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'tango-objects/testing/support/opened-logs.ts',
   'tango-objects/testing/disk/refused-opens.ts',
   'tango-objects/testing/contract/places.ts',
+  'tango-objects/testing/processes/shared-directory.ts',
+  // Interrupts a real write to a store.
+  'tango-objects/testing/processes/interrupt-write.ts',
   // Waits for replies until a deadline.
   'runtime/log/mailbox-link.ts',
   // Waits briefly for a dead thread's actors to move.
