@@ -5,7 +5,6 @@
  *
  * If you pass a directory, you can also kill the whole program. It resumes when you start it again.
  */
-import { once } from 'node:events';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import { attach, open, type TangoHandle } from '../index.ts';
 
@@ -51,9 +50,7 @@ async function main(): Promise<void> {
   const { waiting, running } = sums.stats();
   console.log(`${correct} of ${JOBS} jobs done once each, ${waiting + running} left`);
 
-  const exits = workers.slice(1).map((worker) => once(worker, 'exit'));
-  await tango.close();
-  await Promise.all(exits);
+  await Promise.all(workers.map((worker) => worker.terminate()));
 }
 
 function start(handle: TangoHandle): Worker {

@@ -527,6 +527,18 @@ sharedLog('completes the next append after others were aborted', async () => {
   assert.is(textOf(await log.read(position)), 'next');
 });
 
+sharedLog('makes each of several flushes wait for the earlier appends', async () => {
+  const tango = await openLight(Tango, { ...SMALL, link: 'mailbox' });
+  opened.push(tango);
+  const order: string[] = [];
+  await Promise.all([
+    tango.log.append(bytes('x')).then(() => order.push('append')),
+    tango.flush().then(() => order.push('flush')),
+    tango.flush().then(() => order.push('flush')),
+  ]);
+  assert.equal(order, ['append', 'flush', 'flush']);
+});
+
 sharedLog('allows blocking calls while async operations are in progress', async () => {
   const log = await openLog({ ...SMALL, logBytes: 16 * MIB });
   const expected = new Map<Position, string>();

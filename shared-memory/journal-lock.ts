@@ -1,6 +1,6 @@
 /**
- * The write lock of a store's file (protocol.md#write-lock). Its holder may write the next batch. The lock also
- * protects the description of where the file ends.
+ * The write lock of a store's file (protocol.md#write-lock). Its holder may write the next batch. The lock
+ * also protects the description of where the file ends.
  *
  *    0 +---------------------------------------------------------------+
  *      | holder: an incarnation or a WriteLockState                    |

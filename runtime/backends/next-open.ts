@@ -31,8 +31,8 @@ export function prepareNextOpen({ client, compaction, hosted, link }: Views): vo
 
 /**
  * Completes any reconfiguration that is due or in progress. The journal has to fill the holes below the
- * tail when it stops, and cannot do that in a sealed log. If the repair fails, rejectAppendsAndCheckFlushed() reports
- * the loss.
+ * tail when it stops, and cannot do that in a sealed log. If the repair fails,
+ * rejectAppendsAndCheckFlushed() reports the loss.
  */
 export async function repairBeforeClosing(link: MailboxLink): Promise<void> {
   const { client } = link;

@@ -1,6 +1,6 @@
 /**
- * Defines the layout of batches, and decodes them. A batch holds consecutive log positions and is the unit that the journal
- * writes and syncs (docs/reference/format.md).
+ * Defines the layout of batches, and decodes them. A batch holds consecutive log positions and is the unit
+ * that the journal writes and syncs (docs/reference/format.md).
  *
  *    0 +---------------------------------------------------------------+
  *      | header checksum, seeded with the store id and the file offset |

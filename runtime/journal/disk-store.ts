@@ -159,7 +159,7 @@ export class DiskStore {
 
   /**
    * Reads the store and initializes the log's memory from it. Does not modify the store.
-   * @param shared The contents of a store that other processes have open. It is then neither read nor resized.
+   * @param shared The contents of a store that other processes have open. It is not read or resized.
    */
   async fill(memory: LogMemory, options: LogOptions, shared?: JournalContents): Promise<Recovered> {
     const startedMs = performance.now();

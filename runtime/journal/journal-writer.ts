@@ -132,7 +132,7 @@ export class JournalWriter {
     return batch.bytes;
   }
 
-  /** Like write(), for a store that processes share. Adds an end mark, but neither syncs nor frees segments. */
+  /** Like write(), for a shared store. Adds an end mark, but neither syncs nor frees segments. */
   writeUnsynced(batch: BatchWriter, head: BatchFields, beginsSegment: boolean): void {
     this.#end = this.#put(batch, head, beginsSegment, true);
   }

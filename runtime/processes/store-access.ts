@@ -47,7 +47,7 @@ export interface StoreAccess {
   syncAsync(): Promise<void>;
   /** Appends zeros until the store's file has `bytes`. It never overwrites anything, so it needs no lock. */
   growTo(bytes: number): void;
-  /** Calls `onWrite` after writes to the store. Returns a function that ends this, or undefined on failure. */
+  /** Calls `onWrite` after writes to the store. Returns a stop function, or undefined on failure. */
   watch(onWrite: () => void): (() => void) | undefined;
   processes(): ProcessRecord[];
   close(): void;
@@ -112,7 +112,7 @@ export async function lockShared(handle: FileHandle): Promise<void> {
   }
 }
 
-/** Throws unless the store is the same, and this process's file has not been taken over by another process. */
+/** Throws unless the store is the same, and no other process has taken over this process's file. */
 function checkMembership(
   { directory, index, process }: SharedStoreLocation,
   isSameStore: boolean,

@@ -182,7 +182,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
     turns.reservedAt = -1;
   }
 
-  /** Calls `action` with the write lock, if that is free. Returns false if it is not, or if `action` fails. */
+  /** Calls `action` with the write lock, and returns false if the lock is taken or if `action` fails. */
   tryWithLock(action: () => void): boolean {
     try {
       if (!this.#turns.tryLock()) return false;

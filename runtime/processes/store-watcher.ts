@@ -31,7 +31,7 @@ export class StoreWatcher {
     this.#trySync = trySync;
   }
 
-  /** Call it BEFORE the last check for new entries. Any later write then makes this thread follow the file. */
+  /** Call it BEFORE the last check for new entries. Any later write makes this thread follow the file. */
   watch(): void {
     if (this.#stop !== undefined || this.#timer !== undefined) return;
     this.#stop = this.#access.watch(this.#onEvent);

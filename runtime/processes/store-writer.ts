@@ -250,7 +250,7 @@ export class StoreWriter {
     return Math.max(0, Math.min(unsynced + 1, number - this.#progress.durableBatch()));
   }
 
-  /** After a failed write, returns true if the whole batch has reached the file. Other processes may have it. */
+  /** After a failed write, returns true if the whole batch is in the file, where others may read it. */
   #isWrittenAfterAll(): boolean {
     const { cursor } = this.#parts;
     const { number } = cursor.last;

@@ -72,6 +72,15 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/journal/disk-store.ts',
   'runtime/journal/read-only-store.ts',
   'runtime/journal/store-directory.ts',
+  // Open, watch and list the files of a shared store. The protocol reaches them through StoreAccess.
+  'runtime/journal/process-files.ts',
+  'runtime/processes/process-watch.ts',
+  'runtime/processes/shared-store.ts',
+  'runtime/processes/store-access.ts',
+  'runtime/processes/store-watcher.ts',
+  // Create, copy and damage real stores, for tests.
+  'tango-objects/testing/processes/interrupt-write.ts',
+  'tango-objects/testing/processes/shared-directory.ts',
   'tango-objects/testing/support/opened-logs.ts',
   'tango-objects/testing/disk/refused-opens.ts',
   'tango-objects/testing/contract/places.ts',

@@ -1,4 +1,4 @@
-/** In a shared store, the async transactions of one tick share an entry, and behave as if they ran in order. */
+/** In a shared store, the async transactions of one tick share an entry, but seem to run in order. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
