@@ -16,7 +16,7 @@ const STORE = 'runtime/journal/disk-store';
 const WINDOW = 'runtime/journal/window';
 const FILE_READER = 'runtime/journal/file-reader';
 const MISREAD = /a reader finds what was acknowledged/;
-const WRITE = 'writeFully(this.file, bytes, fileOffset);';
+const WRITE = 'this.#put(batch, head, beginsSegment, false);';
 const SYNC = `${WRITE}\n        this.file.sync();`;
 const NO_FILL = ['&& this.#tryFill(writer.mark)', '&& false'] as const;
 /** This many crash images are enough to catch every mutant that crash images can catch. */
@@ -43,7 +43,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   {
     what: 'records have no checksum',
     file: 'runtime/journal/batch',
-    edits: [['return recordsChecksum(whole) ===', 'return true || recordsChecksum(whole) ===']],
+    edits: [['return (crc32(records) | 0) ===', 'return true || (crc32(records) | 0) ===']],
     seenBy: [IMAGES, /nothing comes after the end|reads return the written data/, FEW],
   },
   {
@@ -195,8 +195,8 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     file: WRITER,
     edits: [
       [
-        'writeFully(this.file, bytes, fileOffset);',
-        'this.segments.trimmedTo(head.trimMark);\n        writeFully(this.file, bytes, fileOffset);',
+        'const hasEndMark =',
+        'this.segments.trimmedTo(head.trimMark);\n        const hasEndMark =',
       ],
     ],
     seenBy: [IMAGES, /FAIL/, FEW],

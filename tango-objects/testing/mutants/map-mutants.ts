@@ -64,7 +64,7 @@ export const MAP_MUTANTS: readonly Mutant[] = [
   {
     what: 'a conditional change checks a stale view',
     file: TIME,
-    edits: [['if (openState.isOpen && !playback', 'if (false && !playback']],
+    edits: [['if (!openState.isOpen || playback', 'if (true || playback']],
     seenBy: [TEST, 'conditional change'],
   },
   {

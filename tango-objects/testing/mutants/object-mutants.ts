@@ -125,7 +125,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a write-only thread never learns that an object was dropped',
     file: VIEWS,
-    edits: [['memory.views.drops() > this.directory.drops', 'memory.views.drops() < 0']],
+    edits: [['|| views.drops() > this.directory.drops', '|| views.drops() < 0']],
     seenBy: [DROP, 'ends for every thread'],
   },
   {
