@@ -178,7 +178,10 @@ cli('run --workload log verifies its appends and prints ok', async () => {
   );
   assert.match(out, /entries of 100 bytes/);
   assert.match(out, /\n\nok: [\d,]{3,} entries verified on every replica and in every stream\n/);
-  assert.match(out, /^ {2}verified: [\d,]{3,} entries on 2 replicas, 6 streams = full scan, /m);
+  assert.match(
+    out,
+    /^ {2}verified: [\d,]{3,} entries on 2 replicas, and 6 streams against a full scan$/m,
+  );
   // With one actor thread (the default on two cores), each kill hits all actors. With more, it hits one.
   assert.match(out, SEQUENCER_KILLED);
   assert.match(out, UNIT_KILLED);
@@ -227,13 +230,13 @@ for (const [args, message] of [
     '--log-bytes must be from 1MiB to 1GiB with --threads=2: --log-bytes=64KiB',
   ],
   [['run', '--workload', 'gold'], '--workload must be money or log: --workload=gold'],
-  [['run', '--streams=3'], '--streams is for --workload=log: --workload=money'],
-  [['run', '--entry-bytes=99'], '--entry-bytes is for --workload=log: --workload=money'],
-  [[...LOG, '--accounts=3'], '--accounts is for --workload=money: --workload=log'],
+  [['run', '--streams=3'], '--streams needs --workload=log, but the workload is money'],
+  [['run', '--entry-bytes=99'], '--entry-bytes needs --workload=log, but the workload is money'],
+  [[...LOG, '--accounts=3'], '--accounts needs --workload=money, but the workload is log'],
   [['run', '--units', '3'], '--units must be a multiple of --replicas=2: --units=3'],
   [['run', '--thread', '2'], 'run has no option --thread: did you mean --threads?'],
   [['run', '--seconds'], '--seconds needs a value: seconds of load, from 0.1 to 86400'],
-  [['run', 'fast'], 'run takes no arguments: "fast"'],
+  [['run', 'fast'], 'run takes no arguments, but got "fast"'],
   [['rum'], 'tangolog has no command "rum": did you mean run?'],
   [
     ['zzzzzz'],
@@ -242,7 +245,7 @@ for (const [args, message] of [
   ],
   [['simulat'], 'tangolog has no command "simulat": did you mean simulate?'],
   [['simulate', '--sed=4'], 'simulate has no option --sed: did you mean --seed?'],
-  [['simulate', '7'], 'simulate takes no arguments: "7"'],
+  [['simulate', '7'], 'simulate takes no arguments, but got "7"'],
   [['simulate', '--seed=-1'], '--seed must be an integer from 0 to 9007199254740991: --seed=-1'],
   [['simulate', '--steps', '0'], '--steps must be an integer from 1 to 1000000: --steps=0'],
   [['simulate', '--trace'], '--trace needs --seed'],

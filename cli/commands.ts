@@ -59,7 +59,7 @@ function buildProgram(): Command {
   return (
     new Command('tangolog')
       .description(
-        'Tango over CORFU in one Node process: a shared log with streams on worker threads',
+        'inspects, maintains, stress-tests and benchmarks tangolog, an embedded database for Node.js',
       )
       // Resolving by package name works in the sources, in dist and in an installed package.
       .version(createRequire(import.meta.url)('tangolog/package.json').version)
@@ -69,8 +69,8 @@ function buildProgram(): Command {
 }
 
 /**
- * Loads the command if the arguments name it. Otherwise returns a stub with only its help summary, so that
- * the command's modules are not loaded.
+ * Loads the command if the first argument is its name. Otherwise returns a stub with only its help summary,
+ * so that the command's modules are not loaded.
  */
 export async function loadCommandIfNamed(
   [requested]: readonly string[],
@@ -120,7 +120,7 @@ function describeExcessArguments(command: Command): string {
   const given = command.args.map(show).join(' ');
   const allowed =
     length === 0 ? 'no arguments' : length === 1 ? 'one argument' : `${length} arguments`;
-  return `${command.name()} takes ${allowed}: ${given}`;
+  return `${command.name()} takes ${allowed}, but got ${given}`;
 }
 
 /** Returns a message suffix that suggests the closest known word, or lists all known words. */

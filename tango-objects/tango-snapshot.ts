@@ -135,8 +135,8 @@ export class TangoSnapshot {
    * Releases the snapshot. Calling it again has no effect.
    *
    * If `historyBytes` is set, the log retains the entries that a snapshot needs until this call, or until
-   * the snapshot and its objects are garbage-collected, unless the log runs out of space. Afterwards,
-   * opening an object or reading a value that is stored in the log may fail with `ERR_TRIMMED`.
+   * the snapshot and its objects are garbage-collected, unless the log runs out of space. Once the snapshot
+   * is released, opening an object or reading a value that is stored in the log may fail with `ERR_TRIMMED`.
    */
   close(): void {
     this.#snapshot.close();

@@ -89,7 +89,7 @@ export class Tango extends RuntimeTango {
    * exports. Any attached thread may create pools, and they close when that thread closes the log or exits.
    * An idle pool does not keep the process alive. See docs/guides/pools.md.
    *
-   * @typeParam M The module's type, which types task names, inputs and results:
+   * @typeParam M The module's type, from which the task names, inputs and results get their types:
    *   `tango.pool<typeof import('./tasks.js')>({ module })`.
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    * @throws `ERR_TOO_MANY_THREADS` if `maxThreads` plus the other threads would exceed `attachMax`.
@@ -105,9 +105,10 @@ export class Tango extends RuntimeTango {
     const freeSlots = attachMax - this.#expectedThreads();
     const checked = checkPoolOptions(options, freeSlots);
     if (checked.maxThreads > freeSlots) {
-      const text = `a pool must not have more threads than may still attach: ${freeSlots} of attachMax`;
-      const sizes = `maxThreads=${checked.maxThreads}, attachMax=${attachMax}`;
-      throw new TangoError('ERR_TOO_MANY_THREADS', `${text}: ${sizes}`);
+      const text = 'the pool and the other threads together would exceed attachMax';
+      const sizes = `maxThreads=${checked.maxThreads}, attachMax=${attachMax}, available=${freeSlots}`;
+      const remedy = 'lower maxThreads, or pass a higher attachMax to open()';
+      throw new TangoError('ERR_TOO_MANY_THREADS', `${text}: ${sizes}; ${remedy}`);
     }
     const onClosed = (): void => void this.#pools.delete(pool);
     const members = createMembers(this.world.client.memory.threads.count);
@@ -143,10 +144,11 @@ export class Tango extends RuntimeTango {
    * Closes this thread's connection to the log. If this thread opened the log, the log closes for every
    * thread. Calling it again is safe.
    *
-   * It first closes this thread's pools, whose tasks get five seconds to finish. Then it rejects new
-   * operations with `ERR_CLOSED`, gives the operations in progress up to five seconds, and releases all
-   * resources. Jobs that are running in the affected threads are aborted and requeued. The call also waits
-   * until changes made with `durability: 'later'` are on disk, however slow the disk is.
+   * Jobs that are running in the affected threads are aborted and requeued at once; to let them finish, call
+   * {@link TangoJobs.drain} first. The call then closes this thread's pools, whose tasks get five seconds to
+   * finish. After that it rejects new operations with `ERR_CLOSED`, gives the operations in progress up to
+   * five seconds, and releases all resources. The call also waits until changes made with
+   * `durability: 'later'` are on disk, however slow the disk is.
    *
    * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the last changes could not be written. The log is
    *   closed anyway.
@@ -268,8 +270,8 @@ export class Tango extends RuntimeTango {
 
   /**
    * Lists the objects of all threads and processes in order of creation, without opening them. Locks are
-   * not listed. The call starts measuring the objects' sizes in the background, and waits up to 500 ms for
-   * a measurement.
+   * not listed. The sizes are measured in the background. The call waits up to 500 ms for a measurement, so
+   * `bytes` may be out of date.
    *
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
@@ -324,7 +326,8 @@ export class Tango extends RuntimeTango {
 
   /**
    * Returns metrics in the Prometheus text format. They cover all threads of this process, and the objects
-   * that are open in this thread, which the call reads. See docs/operations/metrics.md.
+   * that are open in this thread. The call brings those objects up to date, like any read. See
+   * docs/operations/metrics.md.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    * @throws `ERR_CLOSED` if the log is closed.
@@ -380,7 +383,8 @@ export class Tango extends RuntimeTango {
  *
  * - By default it is in memory, and is lost when it is closed.
  * - With `directory` it is on disk, and survives crashes and restarts. See docs/operations/durability.md.
- * - With `etcd` it is in an etcd cluster, where several processes can share it. See
+ *   With `processes: true` as well, the processes of one machine can share it.
+ * - With `etcd` it is in an etcd cluster, where the processes of several machines can share it. See
  *   docs/operations/etcd.md.
  *
  * The calling thread owns the log: when it closes the log or exits, the log closes for every thread of the

@@ -20,7 +20,7 @@ const POLL_MS = 20;
 const STATUS_MS = 2000;
 
 export interface RunEvent {
-  /** The time of the event, in milliseconds of load. */
+  /** The time of the event, in milliseconds since the load began, excluding pauses. */
   readonly atMs: number;
   readonly what: string;
 }
@@ -136,7 +136,7 @@ export class Faults {
     }
   }
 
-  /** Measures the longest interval around the kill without an acknowledged append. */
+  /** Returns, as text, the longest interval around the kill without an acknowledged append. */
   async #measureGap(killMs: number): Promise<string> {
     const reconfiguredMs = processMs();
     for (;;) {

@@ -5,7 +5,7 @@
 
 /** Buckets per power of two, which gives a precision of 0.3 %. */
 const BUCKETS_PER_OCTAVE = 128;
-/** Covers one nanosecond to 18 minutes. */
+/** The number of buckets. They cover latencies from one nanosecond to 18 minutes. */
 const BUCKETS = 40 * BUCKETS_PER_OCTAVE;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Inspects a log's shared memory to find which actors a thread hosts, and whether the log has fully
- * recovered from a fault.
+ * Inspects a log's shared memory to find which thread hosts an actor, and whether the log has fully recovered
+ * from a fault.
  */
 import { setTimeout } from 'node:timers/promises';
 import { hostIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
@@ -20,7 +20,7 @@ export function latestProjection({ layoutStore }: LogMemory): Projection {
   return projection;
 }
 
-/** Returns the actor's host thread, or -1 if there is no such actor. */
+/** Returns the index of the actor's host thread, or -1 for NO_SEQUENCER. */
 export function hostThreadOf(memory: LogMemory, actor: ActorId): number {
   return actor === NO_SEQUENCER ? -1 : memory.hosts.hostOf(hostIndexOf(actor));
 }

@@ -60,7 +60,7 @@ export function runCommand(): Command {
   const command = new Command('run')
     .summary('stress-test a log from several threads, and verify the result')
     .description(
-      'loads a log from several threads, kills threads, verifies the result and reports rates',
+      'puts a log under load from several threads, kills threads, verifies the result and reports rates',
     );
   const add = (
     flag: string,
@@ -101,7 +101,7 @@ export function runCommand(): Command {
   command.addOption(
     new Option(
       '--log-bytes <size>',
-      `size limit per chain, ${sizes}; no limit by default with --directory`,
+      `size limit per chain of replicas, ${sizes}; with --directory, no limit unless given`,
     )
       .argParser(bytesOption('--log-bytes', LOG_BYTES))
       .default(DEFAULT_LOG_BYTES, showBytes(DEFAULT_LOG_BYTES)),
@@ -126,13 +126,13 @@ Without --link, the load runs for half of the time over the direct link and for 
 the mailbox link. Each half has its own log, unless both use the store in --directory.
 
 The sequencer's thread is killed after a third of the load, and a storage unit's thread after two
-thirds. The log must recover by itself. With a single actor thread, both die together.
+thirds. The log must recover by itself. With --actor-threads=1, each kill stops both.
 
 Money: one load thread is also killed halfway through, and replaced. With --directory, you can kill
 the whole process: when restarted, it verifies the store and continues. The sum of all accounts must
 be the same in every snapshot, in every thread's final state, and in history. Every acknowledged
-transfer must exist exactly once, and a transfer whose thread was killed at most once. The balances
-must match these transfers.
+transfer must exist exactly once. A transfer that was in flight when its thread was killed may exist
+at most once. The balances must match the recorded transfers.
 
 Log: each entry's content is derived from its thread and sequence number. At the end, and whenever a
 unit is 60 % full, the threads pause. Each acknowledged entry is read back from every replica. Each
@@ -185,7 +185,9 @@ interface Workload {
   /** Phrases that describe the workload in the report's header. */
   readonly what: readonly string[];
   run(share: Pick<RunOptions, 'link' | 'seconds'>, stop: AbortSignal): Promise<LinkReport>;
-  /** Returns the report's first sentence, given the number of verified entries or transfers. */
+  /**
+   * Returns the sentence that follows `ok:` in the report, given the number of verified entries or transfers.
+   */
   verdict(verified: number): string;
   /** The column headings of the workload's rates. */
   readonly rates: readonly string[];
@@ -216,7 +218,9 @@ function checkWorkload(workload: RunFlags['workload'], isGiven: (name: string) =
     if (other === workload) continue;
     const name = OPTIONS_OF[other].find(isGiven);
     if (name === undefined) continue;
-    throw new UsageError(`${flagOf(name)} is for --workload=${other}: --workload=${workload}`);
+    throw new UsageError(
+      `${flagOf(name)} needs --workload=${other}, but the workload is ${workload}`,
+    );
   }
 }
 

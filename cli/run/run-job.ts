@@ -1,5 +1,5 @@
 /**
- * The base class of both `tangolog run` workloads. It runs the load in rounds, and verifies each round:
+ * The base class of both `tangolog run` workloads, unrelated to job queues. It runs and verifies in rounds:
  *
  *   load ──▶ pause ──▶ recover ──▶ verify ──▶ discard the verified data ──▶ load …
  *

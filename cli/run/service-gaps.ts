@@ -10,7 +10,7 @@
  * are ignored.
  */
 
-/** Only longer gaps are reported. Acknowledgements arrive in batches, so short gaps are meaningless. */
+/** A gap must exceed this to be reported, because acknowledgements normally arrive in bursts. */
 export const GAP_MS_MIN = 0.25;
 /** The time that one slot covers. */
 const SLOT_MS = GAP_MS_MIN / 2;

@@ -44,7 +44,7 @@ export function simulateCommand(): Command {
   add('--seed', 'run this seed only', 0, Number.MAX_SAFE_INTEGER);
   add('--seeds', `run seeds 1 to n (default: ${DEFAULT_SEEDS})`, 1, 1_000_000_000);
   add('--steps', 'stop each seed after n events', 1, 1_000_000);
-  command.option('--trace', 'with --seed: print the last steps even if the seed passes');
+  command.option('--trace', 'with --seed: print the last events even if the seed passes');
   command.addHelpText('after', HELP);
   return command.action(async (flags: SimulateFlags) => {
     const options = checkFlags(flags);
@@ -63,9 +63,9 @@ Each seed runs a separate log, with clients that append, read, fill, trim and pl
 runs on one thread in virtual time, while messages are delayed, reordered and lost, and threads stall
 and die. The history is checked against the log's contract. A seed always produces the same run.
 
-The report counts the faults, and the rare events: unusual situations that a run of many seeds should
-all reach. Runs with equal trace hashes are identical. The command stops at the first failing seed or
-on an interrupt, and reports the seeds completed so far.
+The report counts the faults, and the rare events: unusual situations, each of which should occur at
+least once in a run of many seeds. Runs with equal trace hashes are identical. The command stops at
+the first failing seed or on an interrupt, and reports the seeds completed so far.
 Exit: 0 success, 1 a seed failed, 2 usage error.`;
 
 /** Validates the options that depend on each other. Throws UsageError. */
@@ -89,8 +89,7 @@ export interface Simulation {
 }
 
 /**
- * The length of a trace requested with --trace. The default is a tenth of this, which is enough to show
- * what led to a failure.
+ * The number of events that --trace prints. Without --trace, a failure shows a tenth as many.
  */
 const TRACE_LINES = 400;
 

@@ -23,7 +23,7 @@ export interface SimulateReport {
   /** The elapsed wall-clock time. */
   readonly seconds: number;
   readonly stoppedEarly: boolean;
-  /** The last seed, if it did not fail. */
+  /** The outcome of the last seed that ran, or undefined if that seed failed. */
   readonly last: SeedOutcome | undefined;
   readonly failure: SeedFailure | undefined;
 }
@@ -32,7 +32,7 @@ export function formatHeader({ from, seeds, steps }: SimulateOptions): string {
   const last = from + seeds - 1;
   const which =
     seeds === 1 ? `seed ${from}` : `seeds ${formatNumber(from)} to ${formatNumber(last)}`;
-  const limit = steps === undefined ? '' : `, at most ${count(steps, 'event')} a seed`;
+  const limit = steps === undefined ? '' : `, at most ${count(steps, 'event')} per seed`;
   return `the whole log in the simulator: ${which}${limit}`;
 }
 

@@ -405,7 +405,7 @@ const INVALID_INPUTS = [
     '{"object":"m","class":"mpa","key":1}',
     'line 1: unknown class "mpa": did you mean map?',
   ],
-  ['a duplicate key', `${MAP}${MAP}`, 'line 2: the map has this key already'],
+  ['a duplicate key', `${MAP}${MAP}`, 'line 2: the map already has this key'],
   [
     'a state in which a piece is missing',
     '{"object":"j","class":"journal","state":"ARsAAAAy"}',

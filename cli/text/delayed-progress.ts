@@ -34,7 +34,7 @@ export class DelayedProgress implements Disposable {
     this.#timer = setInterval(() => this.#showIfDue(), TERMINAL_INTERVAL_MS).unref();
   }
 
-  /** Sets the text, and shows it if an update is due, because synchronous work blocks the timer. */
+  /** Sets the text. Also shows it if an update is due, since the timer cannot fire in synchronous work. */
   readonly report: ReportProgress = (describe) => {
     this.#describe = describe;
     this.#showIfDue();

@@ -32,7 +32,7 @@ const SYMBOLS: readonly (readonly [PositionState, string])[] = [
   ['entry', '█'],
 ];
 
-/** How many events are shown at the top, where even a small terminal displays them. The rest go last. */
+/** How many events are shown at the top, where even a small terminal displays them. Older events go last. */
 const EVENTS_AT_TOP = 3;
 /** How many counters fit on one line. */
 const COUNTS_SHOWN = 4;

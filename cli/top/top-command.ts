@@ -14,8 +14,8 @@ const END_OF_LINE = '\x1b[K';
 const END_OF_SCREEN = '\x1b[J';
 const DEFAULT_ROWS = 24;
 /**
- * Statistics arrive once per second. After this long without any, BUSY_WARNING is shown. A blocked server
- * thread keeps its connection open, so only a timeout can detect it.
+ * Statistics arrive once per second. After this long without any, BUSY_WARNING is shown. The connection stays
+ * open while the server thread is blocked, so only a timeout can detect that.
  */
 const SILENCE_MS_MAX = 3000;
 const BUSY_WARNING = 'no answer: the thread that serves the dashboard is busy';

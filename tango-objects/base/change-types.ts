@@ -14,10 +14,9 @@ import type { RangeOptions } from '../map/key-range.ts';
  * - `{ touch: key, expiresAt }`: An entry got a new deadline.
  * - `{ delete: key }`: A key was deleted. `expired: true` is present if the entry expired.
  * - `{ clear: true }`: All keys were deleted.
- * - `{ clearRange: options }`: A range of a sorted map was deleted. With `offset` or `limit`, `now` is the
- *   caller's time, and entries with `expiresAt <= now` count towards neither option. Those expired entries
- *   are still deleted if they lie between the last entry that `offset` skips and the point where `limit` is
- *   reached.
+ * - `{ clearRange: options }`: A range of a sorted map was deleted. If the range has `offset` or `limit`,
+ *   `now` is the caller's `Date.now()`. Entries with `expiresAt <= now` are not counted for either option,
+ *   but are deleted if they lie after the skipped entries and before the limit is reached.
  */
 export type MapChange<K = unknown, V = unknown> =
   | { readonly set: K; readonly value: V; readonly ifAbsent?: true; readonly expiresAt?: number }
@@ -31,7 +30,7 @@ export type MapChange<K = unknown, V = unknown> =
   | { readonly delete: K; readonly expired?: true }
   | {
       readonly clearRange: RangeOptions<K>;
-      /** The caller's time, if the range has `offset` or `limit`. Neither counts entries expired by then. */
+      /** The caller's `Date.now()`. Present only if the range has `offset` or `limit`. */
       readonly now?: number;
     }
   | { readonly clear: true };
@@ -52,7 +51,7 @@ export type RegisterChange<T = unknown> =
 
 /**
  * An operation on a list, as {@link Tango.changes} reports it. `set`, `insert` and `delete` hold the index.
- * An operation that reached the log is reported even if its index was out of bounds there.
+ * An operation that reached the log is reported even if it had no effect because its index was out of bounds.
  */
 export type ListChange<T = unknown> =
   | { readonly append: readonly T[] }

@@ -25,7 +25,7 @@ export function matcherFor(expected: unknown): (actual: unknown) => boolean {
 /**
  * Encodes and decodes a value, so that it can be compared with values from the log. The copy has the
  * prototypes that decoding gives, even if the original came from another realm. Returns undefined for an
- * object that cannot be encoded. Any other type of value is returned as it is.
+ * object that cannot be encoded. A value that is not an object is returned unchanged.
  */
 export function roundTrip(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;

@@ -69,7 +69,9 @@ export class TangoCounter extends ReplicatedObject<number> {
     return this.write(n);
   }
 
-  /** Adds `n` without reading the counter, and blocks until that is in the log. See {@link increase}. */
+  /**
+   * Adds `n` without reading the counter, and blocks until the change is in the log. See {@link increase}.
+   */
   increaseSync(n = 1): void {
     this.writeSync(n);
   }

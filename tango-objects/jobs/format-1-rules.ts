@@ -1,7 +1,7 @@
 /**
  * Replays the operations that only format 1 wrote (see job-operation.ts). Existing logs must replay to
- * exactly the same states, so the behaviour here must never change, even where format 2 corrects a fault.
- * That is why this file shares no code with job-rules.ts.
+ * exactly the same states, so the behaviour here must never change, even where format 2 fixes a bug. That is
+ * why this file shares no code with job-rules.ts.
  */
 import { toStored } from '../base/stored-value.ts';
 import type { JobEntry, JobSpec } from './job-entry.ts';

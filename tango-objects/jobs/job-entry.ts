@@ -8,9 +8,9 @@
  *   worker    The session id under which a thread took a job. The job belongs to the thread, not the session.
  *   run       One occurrence of a job, with all its attempts. (The type `Run` identifies a single attempt.)
  *   release   To requeue a running job without counting its attempt.
- *   terms     The options that are stored with a job. They are unrelated to session terms.
+ *   terms     The options that are stored with a job. They are unrelated to a session's `term`.
  *   isolated  Suspected of crashing its thread, and therefore run apart from ordinary jobs.
- *   shared    Said of a crash that interrupted several jobs, so that its cause is unknown.
+ *   shared    A shared crash interrupts several jobs, so it is unknown which of them caused it.
  */
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { Stored } from '../base/stored-value.ts';

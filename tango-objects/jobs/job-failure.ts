@@ -37,7 +37,7 @@ export function publishFailure(
   publish('job-failed', () => ({ object, key, attempt, retriesLeft, error }));
 }
 
-/** How many attempts remain if the job's current attempt counts. */
+/** Returns how many attempts remain after the current attempt, assuming that it is counted. */
 export function retriesLeftOf({ attempt, terms }: JobEntry<unknown>): number {
   return Math.max(0, terms.retries + 1 - attempt);
 }

@@ -102,7 +102,7 @@ function specOf(key: string, fields: Fields): SavedSpec<unknown> {
   const options = FIELD_NAMES.map((name) => [name, fields[name]]);
   const { key: _, ...terms } = checkJob({ key, ...Object.fromEntries(options) });
   if (terms.delayMs !== undefined && terms.everyMs === undefined) {
-    throw new LineError('"delayMs" needs "everyMs": the time of any other job is its "dueAt"');
+    throw new LineError('"delayMs" needs "everyMs"; for a job that does not repeat, use "dueAt"');
   }
   return {
     data: fields.data,

@@ -20,7 +20,7 @@ export const FAIL = 3;
 export const GIVE_BACK = 4;
 export const DELETE = 5;
 export const END_WORKER = 6;
-/** Written by drain(): the threads in a range take no more jobs. */
+/** Written by drain(): the threads in a range of incarnations, which is one process, take no more jobs. */
 export const PAUSE = 7;
 
 // Format 2.
@@ -82,11 +82,11 @@ const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
 export const ThreadFlag = {
   /** The thread has run several jobs at once, or died with other threads, so its crash counts as shared. */
   CONCURRENT: 1,
-  /** drain() timed out while the thread was running jobs, so its exit costs no attempt. */
+  /** drain() timed out while the thread was running jobs, so their attempts are not counted if it exits. */
   TERMINATING: 2,
   /** The thread's jobs were released, and it takes no more jobs. */
   STOPPED: 4,
-  /** The thread is exiting with running jobs, so a later shutdown does not refund their attempts. */
+  /** The thread is exiting with running jobs. Their attempts count even if an orderly stop follows. */
   CRASHED: 8,
   /** Like TERMINATING, for a migration. Removed if the migration fails. */
   MIGRATING: 16,

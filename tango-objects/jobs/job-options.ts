@@ -44,8 +44,8 @@ export interface JobOptions {
    */
   readonly backoffMs?: number | undefined;
   /**
-   * Repeats the job at this interval, in milliseconds, at least 1. Requires a `key`. If runs were missed
-   * while no thread was working, the job runs once to make up for them.
+   * Repeats the job at this interval, in milliseconds, at least 1. Requires a `key`. If several runs were
+   * missed while no thread was working, the job runs only once for all of them.
    * @default The job does not repeat.
    */
   readonly everyMs?: number | undefined;
@@ -134,5 +134,5 @@ export function checkKey(key: unknown): asserts key is string {
 /** Throws ERR_INVALID_ARGUMENT unless `ms` is a number from `minimum` to Number.MAX_SAFE_INTEGER. */
 export function checkMs(name: string, ms: unknown, minimum = 0): void {
   if (typeof ms === 'number' && ms >= minimum && ms <= Number.MAX_SAFE_INTEGER) return;
-  throw invalid(name, ms, `milliseconds, from ${minimum} on`);
+  throw invalid(name, ms, `a number of milliseconds from ${minimum} to ${Number.MAX_SAFE_INTEGER}`);
 }

@@ -29,8 +29,8 @@ export function isPermanent(error: unknown): boolean {
 }
 
 /**
- * Retries the change until it is in the log, because the job stays with this thread until then. Rejects at
- * a permanent error.
+ * Retries the change until it is in the log, because the job stays with this thread until then. Rejects on a
+ * permanent error.
  */
 export async function untilRecorded<R>(change: () => Promise<R>): Promise<R> {
   for (;;) {

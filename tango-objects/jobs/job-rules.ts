@@ -46,7 +46,7 @@ import { blankTerms } from './job-terms.ts';
 
 /** The stored error of an attempt that crashed. crash() also uses it to recognize a second crash in a row. */
 export const THREAD_ENDED = 'the thread that ran it has ended';
-/** An isolated job that had to start beside other jobs fails permanently at this many shared crashes. */
+/** An isolated job that had to start beside other jobs fails permanently after this many shared crashes. */
 const SHARED_CRASHES_MAX = 5;
 
 /** An attempt that ended because its thread crashed. */
@@ -246,7 +246,7 @@ function recover<T>(
  *
  * A job that crashes every thread still fails in the end. If it starts in an idle thread, it blocks other
  * jobs for longer after each shared crash (Slot.extendHold), until it crashes alone. If it finds no idle
- * thread, it fails at SHARED_CRASHES_MAX.
+ * thread, it fails after SHARED_CRASHES_MAX shared crashes.
  */
 function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: boolean): number {
   const retriesLeft = retriesLeftOf(job);

@@ -5,7 +5,7 @@ import { SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
 import { SUBMIT_FIELDS } from './job-options.ts';
 import { blankTerms, type JobTerms, readFields } from './job-terms.ts';
 
-/** The backoff stops doubling here. A longer `backoffMs` is used as it is. */
+/** The limit up to which the backoff doubles. A `backoffMs` above the limit is used unchanged. */
 const BACKOFF_MS_MAX = 3_600_000;
 /** Keeps the factor finite: 2 ** 1024 times a backoff of 0 is NaN. */
 const DOUBLINGS_MAX = 40;
@@ -22,7 +22,7 @@ export function submittedJob<T>(
   const dueAt = now + (given ?? everyMs ?? 0);
   let delayMs: number | undefined;
   if (everyMs !== undefined) {
-    // If the delay is omitted and the interval is unchanged, the stored delay and so the schedule remain.
+    // If the delay is omitted and the interval is unchanged, reuse the stored delay to retain the schedule.
     const before = (current?.next ?? current)?.terms;
     delayMs = given ?? (before?.everyMs === everyMs ? before.delayMs : undefined) ?? everyMs;
   }

@@ -40,9 +40,9 @@ export function stopBeforePools(views: Views): void {
 }
 
 /**
- * Flags the attached threads as MIGRATING, so that their exit costs no attempt. Call it BEFORE a migration:
- * once the log has moved, these threads can record nothing in it. Does nothing in a cluster. Returns the
- * function to call if the migration fails, so that later crashes count again.
+ * Flags the attached threads as MIGRATING, so that attempts which their exit interrupts are not counted. Call
+ * it BEFORE a migration: once the log has moved, these threads can record nothing in it. Does nothing in a
+ * cluster. Returns the function to call if the migration fails, so that later crashes count again.
  */
 export function prepareMigration(views: Views): () => void {
   const threads = views.client.memory.capabilities.isRemote ? [] : ownedThreads(views);

@@ -14,7 +14,7 @@ import { decodeState, encodeStates } from './job-state.ts';
 
 /** How many failed jobs are retained. */
 const FAILED_MAX = 1000;
-/** How many drained processes are remembered: more than a cluster has at once. */
+/** How many drained processes are remembered. It exceeds the number of processes that a cluster can have. */
 const PAUSES_MAX = 256;
 /**
  * The maximum number of flagged threads. Beyond it, the oldest are forgotten. A limit is needed because a
@@ -184,7 +184,7 @@ export class JobTable<T> {
 
   /** Call after setFailed(): removes the oldest failed jobs if there are too many. */
   limitFailed(): void {
-    // A store that an earlier version has imported may be over the limit by more than one job.
+    // Loop, because earlier versions did not apply the limit when they imported jobs.
     while (this.#failed.size > FAILED_MAX) {
       const [oldest] = this.list('failed');
       this.delete(oldest.key);

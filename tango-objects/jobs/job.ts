@@ -41,9 +41,9 @@ export class Job<T = unknown> {
    *  - `ERR_DROPPED`: the jobs object was dropped.
    *  - `ERR_CLOSED`: the log or the thread's pool was closed.
    *
-   * A computation that never awaits can poll `job.signal.aborted` outside a transaction. It must read
-   * `job.signal` each time, because it is the repeated reading of this property that checks the log, about
-   * every 40 ms.
+   * A computation that never awaits can poll `job.signal.aborted` outside a transaction. Read `job.signal`
+   * each time instead of storing it in a variable: when it is read repeatedly, the getter checks the log
+   * about every 40 ms.
    */
   get signal(): AbortSignal {
     return this.#control.signal();
@@ -51,7 +51,8 @@ export class Job<T = unknown> {
 
   /**
    * Finishes the job before its function returns. In a transaction, the job is finished if and only if the
-   * transaction commits, so the transaction's changes take effect at most once.
+   * transaction commits, so the transaction's changes take effect at most once. If the job's function throws
+   * afterwards, the error is recorded, but the job is not retried.
    *
    * @throws `ERR_SESSION_EXPIRED`, or the reason of {@link signal}, if this thread has lost the job or has
    *   already finished it. In a transaction the error is thrown synchronously, so the transaction fails and
@@ -93,6 +94,6 @@ export class Job<T = unknown> {
 
 /** Returns the error for an attempt whose job no longer belongs to this thread. */
 export function lostError(key: string): TangoError {
-  const text = `the job was deleted, or another thread has taken it: key=${JSON.stringify(key)}`;
-  return new TangoError('ERR_SESSION_EXPIRED', text);
+  const text = 'the job is already finished, was deleted, or was taken by another thread';
+  return new TangoError('ERR_SESSION_EXPIRED', `${text}: key=${JSON.stringify(key)}`);
 }

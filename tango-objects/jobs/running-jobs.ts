@@ -29,7 +29,7 @@ import { runOf } from './job-rules.ts';
 import type { JobTable } from './job-table.ts';
 import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 
-/** How often the log is read while jobs run. Being woken at each append would slow down every writer. */
+/** How often the log is polled while jobs run. A wake-up for each append would slow down every writer. */
 const POLL_MS = 20;
 /**
  * A job's function typically reads `job.signal` twice: to test `aborted`, and to add a listener. Further
@@ -179,7 +179,7 @@ export class RunningJobs<T> implements SlotOwner {
     for (const key of table().keysOf(thread)) {
       const job = table().get(key);
       if (job?.worker === undefined || this.#running.has(key)) continue;
-      // A failure is retried at the next call.
+      // If the write fails, the next call of this method retries it.
       change([RELEASE, ...runOf(job), now()]).catch(() => {});
     }
   }

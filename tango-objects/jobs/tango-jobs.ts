@@ -96,7 +96,7 @@ export interface JobStats {
   readonly running: number;
   /** The number of permanently failed jobs that are retained, at most 1,000. */
   readonly failed: number;
-  /** How long the longest-due waiting job has been due, in milliseconds, or 0 if no job is due. */
+  /** The time since the earliest due time of any waiting job, in milliseconds, or 0 if no job is due. */
   readonly lateMs: number;
 }
 
@@ -108,8 +108,8 @@ export interface WorkOptions {
    */
   readonly concurrency?: number | undefined;
   /**
-   * Aborting this signal stops the call from taking more jobs. Running jobs continue. A job that throws the
-   * signal's reason, or an error caused by that reason, does not lose an attempt.
+   * Aborting this signal stops the call from taking more jobs. Running jobs continue. If a job's function
+   * throws the signal's reason, or an error caused by it, the job is requeued and the attempt is not counted.
    */
   readonly signal?: AbortSignal | undefined;
 }
@@ -198,8 +198,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    *    not repeat, the earlier of the two due times applies. A repeating job retains its next run unless
    *    `everyMs` or `delayMs` has changed.
    *  - Running: the new job becomes its successor, which {@link list} does not show. The successor waits
-   *    until the job has finished or failed permanently, but replaces a retry if it is already due when an
-   *    attempt fails. Another `add` replaces the successor.
+   *    until the running job has finished or failed permanently. If an attempt fails and the successor is
+   *    already due, the successor replaces the retry. Another `add` replaces the successor.
    *  - Failed: a new job replaces the failed one, and does not inherit its options. Use this to rerun a job.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or the data cannot be encoded.
@@ -228,7 +228,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /**
    * Removes the job with this key, in any state. If the job is running, its {@link Job.signal} is aborted,
-   * and a job that was added with the same key in the meantime is removed too.
+   * and its successor (see {@link add}) is removed too.
    *
    * @returns True if the key had a job.
    * @throws `ERR_INVALID_ARGUMENT`, immediately, if the key is not a string of 1 to 1,024 characters.
@@ -295,11 +295,12 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * Prepares this process for shutdown: none of its current threads takes another job from this object.
+   * Prepares this process for shutdown: none of its current threads takes another job from this object. This
+   * cannot be undone.
    *
-   * Resolves once the running jobs of these threads have ended, or after `timeoutMs` milliseconds (by
-   * default there is no timeout), and the state of the jobs is durable. Jobs that are still running after
-   * the timeout continue, and do not lose an attempt when their threads exit.
+   * Waits until the running jobs of these threads have ended, but at most `timeoutMs` milliseconds (by
+   * default there is no timeout). Then resolves once the state of the jobs is durable. Jobs that are still
+   * running after the timeout continue; if their threads exit, those attempts are not counted.
    *
    * @throws `ERR_DISK_FULL`, or any other error of a change, if the state cannot be written.
    * @throws `ERR_UNSUPPORTED` in a transaction.
@@ -339,7 +340,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * @internal Names one session of each thread that has jobs or flags here. These sessions need not have
+   * @internal Returns one session of each thread that has jobs or flags here. These sessions need not have
    *   ended: Sessions calls endSession() for each of them once its thread is dead.
    */
   endedSessions(): Iterable<SessionId> {
@@ -352,8 +353,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     const thread = incarnationOf(session);
     // If several threads of one process have died, a job in any of them may have crashed the process.
     const dead = this.#workingThreads(true).filter((other) => isSameProcess(thread, other));
-    // An isolated job is not excused. Other threads keep running ordinary jobs during its isolation, so it
-    // might never be the only running job when it crashes the process.
+    // The crash counts as shared for all these threads, except a thread that ran an isolated job. Other
+    // threads keep running ordinary jobs during its isolation, so that job might never be alone when it
+    // crashes the process.
     const excused = dead.filter((other) => !this.#table.runsIsolated(other));
     const isFlagged = (other: number): boolean => this.#table.hasFlag(other, ThreadFlag.CONCURRENT);
     if (dead.length > 1 && !excused.every(isFlagged)) {
@@ -513,7 +515,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     }
   }
 
-  /** Flags the live threads in the range that still run jobs, so that their exit costs no attempt. */
+  /** Flags the live threads in the range that still run jobs as TERMINATING. */
   async #flagEndingThreads(first: number, last: number): Promise<void> {
     const threads = this.#workingThreads(false)
       .filter((thread) => thread >= first && thread <= last)

@@ -12,8 +12,8 @@ const HOLD_MS = 10_000;
 /** How long an isolated job waits for an ordinary job to end before it starts beside that job. */
 const WAIT_MS = 1000;
 /**
- * The ordinary phase lasts as long as the batch before it, but at most HOLD_MS and at least this long, so
- * that waiting callers notice it.
+ * The ordinary phase lasts as long as the batch before it, up to HOLD_MS. This is its minimum length, which
+ * gives waiting callers time to notice the phase.
  */
 const ORDINARY_PHASE_MS_MIN = 100;
 
@@ -42,9 +42,8 @@ const isolatedSlots = new Set<Slot>();
 const waitingIsolated = new Set<object>();
 const waitingOrdinary = new Set<object>();
 /**
- * The isolated jobs that an idle thread starts together. A batch has one job more than the number of
- * isolated jobs that the thread has survived, so harmless jobs are cleared 1, 2, 4 … at a time, and a new
- * thread runs its first isolated job alone.
+ * The isolated jobs that an idle thread starts together. The size of a batch is `survivedCount + 1`. A new
+ * thread therefore runs its first isolated job alone, and then 2, 4, 8 … at a time.
  */
 const batch = { caller: undefined as object | undefined, remaining: 0 };
 /** How many isolated jobs have ended in this thread without crashing it. */

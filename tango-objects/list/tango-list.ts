@@ -81,8 +81,8 @@ class OutOfBounds {
  * O(log n), a slice of m elements is O(log n + m), and iteration is O(n). In a transaction, reading an
  * element conflicts with `set` of that element and with every `insert`, `delete` and `clear`. A read of a
  * negative index, or of an index beyond the end, also conflicts with `push` and `append`. See
- * docs/guides/objects.md for the other calls. {@link TangoObject} lists the errors that every object can
- * throw.
+ * docs/guides/objects.md for the conflicts of the other methods. {@link TangoObject} lists the errors that
+ * every object can throw.
  */
 export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'list';
@@ -172,7 +172,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     return this.indexOf(value) >= 0;
   }
 
-  /** Returns all elements in a new array. It blocks the thread for O(n). */
+  /** Returns all elements in a new array. It takes O(n) time, during which the thread is blocked. */
   toArray(): T[] {
     this.ready();
     return this.#elements.slice().map(forReader);

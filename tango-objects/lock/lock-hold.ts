@@ -24,10 +24,11 @@ interface HeldLock {
  * An acquired lock, as returned by {@link TangoLock.acquire}. Call {@link release} when you are done, or
  * declare it with `await using`.
  *
- * A thread loses its locks if its event loop is blocked for `sessionTimeoutMs`. Its changes of any object
+ * A thread loses its locks if its event loop is blocked for `sessionTimeoutMs`. Its changes to any object
  * then fail with `ERR_SESSION_EXPIRED`, until one call has reported that error or the thread has released
- * everything that it lost. Later changes succeed without the lock, so acquire the lock again first. To
- * protect resources outside the log, use {@link token}. See docs/guides/sessions.md.
+ * everything that it lost. After that, changes succeed again although the thread no longer holds the lock, so
+ * acquire the lock again before you retry. To protect resources outside the log, use {@link token}. See
+ * docs/guides/sessions.md.
  */
 export class LockHold implements AsyncDisposable {
   /**
@@ -79,7 +80,7 @@ export class LockHold implements AsyncDisposable {
     return timeSliced(released.finally(() => this.#session.giveBack()));
   }
 
-  /** Releases the lock and blocks until that is in the log. Returns true if it was still held. */
+  /** Releases the lock and blocks until the change is in the log. Returns true if it was still held. */
   releaseSync(): boolean {
     // Keep the session hold in a transaction, which may still abort.
     if (this.#lock.isInBody()) return this.#lock.releaseSync();

@@ -79,7 +79,7 @@ export function describeOperation(operation: unknown): unknown {
   return { [what]: incarnationOf(session) };
 }
 
-/** The results of a request that gets no token. Tokens are positive. EXPIRED refers to the session. */
+/** The results of a request that gets no token (tokens are positive). EXPIRED means its session ended. */
 const NOT_GRANTED = 0;
 const EXPIRED = -1;
 const PERMITS_MISMATCH = -2;

@@ -29,12 +29,14 @@ const PERMITS_MAX = 65_536;
 
 /**
  * A lock that threads acquire in the order of their requests, with fencing tokens. Open it with
- * {@link Tango.lock}. It has one holder at a time, or up to `permits` holders. It is not reentrant: a
- * thread that acquires it twice waits for itself. See docs/guides/sessions.md.
+ * {@link Tango.lock}. It has one holder at a time, or up to `permits` holders. It is not reentrant: with one
+ * permit, a second `acquire` in the thread that holds it waits until the first hold is released. See
+ * docs/guides/sessions.md.
  *
  * When a thread closes the log, dies, or blocks its event loop for `sessionTimeoutMs`, its locks are
- * released and its waiting requests are removed. Any thread that uses locks can write this to the log, so
- * the release is delayed while the event loops of all such threads are blocked.
+ * released and its waiting requests are removed. For a dead or blocked thread, another thread that uses locks
+ * has to write the release to the log, so the release is delayed while the event loops of all such threads
+ * are blocked.
  *
  * An unused lock costs nothing and need not be dropped, so you can have one per order, user or file.
  * Operations are O(1), except that `holders` and a failing `tryAcquire` visit every holder. A checkpoint

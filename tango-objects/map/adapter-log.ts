@@ -2,7 +2,7 @@
 import type { Durability } from '../../runtime/log/durability.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 
-/** The log behind a map, as far as an adapter needs it. */
+/** The properties and methods of a map's log that adapters need. */
 export interface AdapterLog {
   /** Whether the log is stored in a directory on disk. */
   readonly isOnDisk: boolean;

@@ -6,7 +6,7 @@ import type { DueEntry, MapExpiry } from './map-expiry.ts';
 import type { RangeCursor } from './range-cursor.ts';
 import { BEFORE_ALL_DEADLINES, type Cursor } from './versioned-entries.ts';
 
-/** The most due entries that one read deletes, outside and inside a transaction. The sweep does the rest. */
+/** How many due entries one read may delete, outside and inside a transaction. The sweep deletes the rest. */
 const EXPIRED_PER_READ_MAX = 128;
 const EXPIRED_PER_TRANSACTION_READ_MAX = 1024;
 

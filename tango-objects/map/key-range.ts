@@ -35,13 +35,13 @@ export interface RangeOptions<K> {
    */
   readonly prefix?: string | Uint8Array | readonly unknown[] | undefined;
   /**
-   * Whether to go from the highest key down, instead of from the lowest key up.
+   * Whether to use descending order. If true, `offset` and `limit` count from the highest key.
    * @default `false`
    */
   readonly reverse?: boolean | undefined;
   /**
-   * The number of entries to skip at the start of the range. Skipping is O(log n), plus time for any
-   * entries there that are past their deadline.
+   * The number of entries to skip at the start of the range. Skipping is O(log n), plus time for each skipped
+   * entry that is past its deadline.
    * @default `0`
    */
   readonly offset?: number | undefined;

@@ -24,7 +24,7 @@ const mapLines: ViewLines<AnyMap> = {
       const expiresAt = fields.expiresAt === undefined ? undefined : timeOf(fields, 'expiresAt');
       if (expiresAt !== undefined && expiresAt <= nowMs) return EXPIRED;
       const isNew = map.importEntry(key, value, expiresAt);
-      return rejectDuplicate(isNew, 'the map has this key already');
+      return rejectDuplicate(isNew, 'the map already has this key');
     },
   }),
 };

@@ -42,7 +42,7 @@ export class MapExpiry<K> implements Sweepable {
   readonly #map: ExpiringMap<K>;
   /** The entries that reads have found due, and whose EXPIRE is not in the log yet. */
   readonly #pendingExpiries = new Map<KeyId, DueEntry<K>>();
-  /** Halved whenever a slice is too large for a transaction, which happens if log entries are small. */
+  /** Halved whenever a slice is too large for a transaction, which happens if `entryBytesMax` is small. */
   #sliceKeysMax = SLICE_KEYS_MAX;
   #isSending = false;
   #isWatched = false;

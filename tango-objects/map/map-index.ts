@@ -14,7 +14,10 @@ import type { IndexDefinition } from './map-options.ts';
 import type { RowShape } from './range-cursor.ts';
 import type { VersionedEntries } from './versioned-entries.ts';
 
-/** An entry's encoded values in one index, the index function's error, or undefined if it is left out. */
+/**
+ * An entry's encoded values in one index, the index function's error, or undefined if the index omits the
+ * entry.
+ */
 export type IndexValues = ObjectKey | ObjectKey[] | { readonly cause: unknown } | undefined;
 
 /** What the indexes store about one key of the map. */

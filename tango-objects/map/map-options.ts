@@ -78,8 +78,9 @@ export interface MapOptions<K = unknown, V = unknown, I extends string = string>
   readonly codec?: ValueCodec<V> | undefined;
   /**
    * Where the values are stored: in the memory of each thread that opens the map (`'memory'`), or only in
-   * the log, from which they are read on demand (`'log'`, see {@link TangoLogMap}). The choice is part of
-   * the object's type, so it is fixed for the name. A sorted map supports only `'memory'`.
+   * the log, from which they are read on demand (`'log'`, see {@link TangoLogMap}). The choice is part of the
+   * map's type: opening an existing map with the other value fails with `ERR_TYPE_MISMATCH`. A sorted map
+   * supports only `'memory'`.
    * @default `'memory'`
    */
   readonly values?: 'memory' | 'log' | undefined;

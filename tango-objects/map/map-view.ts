@@ -109,7 +109,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     return toStored(value);
   }
 
-  /** The inverse of kept(): returns the value for what the view stores. */
+  /** The inverse of kept(): converts what the view stores into the value that a reader receives. */
   protected read(storedValue: StoredValue): V {
     return this.decoded(storedValue);
   }

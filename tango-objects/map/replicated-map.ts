@@ -172,8 +172,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /**
-   * Counts the entries in a range of an index in O(log n), including entries that are past their deadline
-   * but have not been deleted yet.
+   * Counts the entries in a range of an index in O(log n), including entries that are past their deadline but
+   * have not been deleted yet. As in {@link range}, an entry counts once for each distinct index value that
+   * it has in the range.
    *
    * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link range}.
    */
@@ -185,8 +186,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /**
    * Iterates over the `[key, value]` pairs as they are at this call. Later changes and expiry do not affect
-   * the iterator. It is lazy, costs O(1) per entry, and may be abandoned. While you hold it, it retains
-   * that state of the map in memory.
+   * the iterator. It is lazy, costs O(1) per entry, and may be abandoned. As long as it is referenced, it
+   * keeps that state of the map in memory.
    */
   entries(): IterableIterator<[K, V]> {
     this.ready();
@@ -294,7 +295,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /**
    * Atomically sets a key if it has not been set or deleted since {@link versionOf} returned `version`.
-   * Resolves to true if the key was set. As with {@link set}, `ttlMs` replaces the key's deadline.
+   * Resolves to true if the key was set. As with {@link set}, `ttlMs` replaces the key's deadline, and
+   * without `ttlMs` the deadline is removed.
    *
    * @param version The expected version, or `undefined` to set the key only if it is absent.
    * @throws `ERR_INVALID_ARGUMENT` if `version` is not a version, the key or value cannot be encoded, or
@@ -372,7 +374,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return this.transact(() => this.#runUpdate(key, fn, options));
   }
 
-  /** Replaces a value with the result of `fn`, and blocks until that is committed. See {@link update}. */
+  /** Replaces a value with the result of `fn`, and blocks until the commit. See {@link update}. */
   updateSync(key: K, fn: (value: V | undefined) => V, options?: ExpiryOptions): V {
     return this.transactSync(() => this.#runUpdate(key, fn, options));
   }
@@ -387,7 +389,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /**
    * @internal Adds an entry of an imported file, like setIfAbsent(). The deadline is a separate change,
-   *   because the value alone may have the maximum size of a change. It is set even if the key existed.
+   *   because the value alone may have the maximum size of a change. The deadline is set even if the key
+   *   existed.
    */
   async importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
     const normalized = this.keyOf(key);

@@ -27,8 +27,8 @@ export const LOG_MAP_ENTRY_LENGTH = 7;
  *
  * Each thread holds the keys, plus about 150 bytes per key. A read copies a few KB from the log, which on
  * disk usually means reading the file, and decodes the value. If the log has a size limit, the values
- * should fill at most a third of it. Above half, compaction writes several times as much as the
- * application, because it has to copy the live values.
+ * should fill at most a third of it, because compaction has to copy the live values. Once they fill more than
+ * half, compaction writes several times as much data as the application does.
  *
  * An iterator reads the values one by one, as they were when it was created. Outside a transaction, it
  * throws `ERR_TRIMMED` if such a value has since been overwritten and trimmed. {@link TangoObject} lists
@@ -93,7 +93,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return undefined;
   }
 
-  /** @internal Reads the old value from the log. */
+  /** @internal Estimates the growth. For an existing key, this reads the old value from the log. */
   protected override [GROWTH_OF](operation: Operation<K>): number {
     const sizes = inLogSizes((kept) => this.tryOperationAt((kept as ValueLocation<K>).at));
     return mapGrowth(operation, this.stored, () => this.hasEffect(operation), sizes);

@@ -34,7 +34,7 @@ import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
  * A map that is sorted by key, with ranges and ranks. Open it with {@link Tango.sortedMap}. It also has all
  * methods of {@link TangoMap}.
  *
- * Keys sort by type first, in this order. Any other key throws `ERR_INVALID_ARGUMENT`.
+ * Keys sort by type first, in the following order. Any other key throws `ERR_INVALID_ARGUMENT`.
  *
  * 1. `null`, `false`, `true`
  * 2. Numbers, from `-Infinity` to `Infinity`, then `NaN`. `0` and `-0` are the same key.

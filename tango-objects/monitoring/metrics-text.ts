@@ -36,7 +36,8 @@ export function checkLabels(labels: unknown, taken: readonly string[]): Labels {
         'a name of letters, digits and _, not starting with a digit or __',
       );
     }
-    if (reserved.includes(name)) throw invalid('label', name, `none of ${reserved.join(', ')}`);
+    if (reserved.includes(name))
+      throw invalid('label', name, `a name other than ${reserved.join(', ')}`);
     // To Prometheus, an empty value is the same as no label.
     if (typeof value !== 'string' || value === '') {
       throw invalid(`labels.${name}`, value, 'a string that is not empty');

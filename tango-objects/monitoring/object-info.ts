@@ -17,7 +17,10 @@ export interface ObjectInfo {
   readonly object: string;
   /** The object's type, as in an export: for example `map`, `jobs`, or the `typeName` of your own class. */
   readonly class: string;
-  /** The size in bytes that the object's state would have in a checkpoint, at the latest measurement. */
+  /**
+   * The size in bytes that the object's state would have in a checkpoint, as last measured. It is 0 if the
+   * object has not been measured yet.
+   */
   readonly bytes: number;
   /**
    * The current number of entries, values, nodes, ledgers or jobs. Present only for a built-in type that

@@ -54,8 +54,9 @@ const COMPACT_MIN = 64;
 /**
  * A first-in, first-out queue that all threads share. Open it with {@link Tango.queue}.
  *
- * Each element is removed exactly once, by the thread whose request reaches the log first. For work that
- * must be retried after a failure, use {@link TangoJobs}. `push` and `shift` are O(1).
+ * Each element is removed only once, by the thread whose request reaches the log first. The element does not
+ * return to the queue if that thread dies. For work that must be retried after a failure, use
+ * {@link TangoJobs}. `push` and `shift` are O(1).
  *
  * In a transaction, `peek` and `shift` conflict with other shifts and with `clear`, but with `push` only if
  * the queue was empty or the transaction had emptied it. `length` and iteration conflict with every change.
@@ -143,7 +144,10 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     return this.values();
   }
 
-  /** Atomically adds values at the end, and resolves once they are in the log. It reads nothing. */
+  /**
+   * Atomically adds values at the end, and resolves once they are in the log. In a transaction, it reads
+   * nothing.
+   */
   push(...values: T[]): Promise<void> {
     return this.write([PUSH, ...values], [TAIL]);
   }
@@ -163,7 +167,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     return this.change<Shifted<T>>([SHIFT], [HEAD]).then(elementOf);
   }
 
-  /** Removes and returns the first element, and blocks until that is in the log. See {@link shift}. */
+  /** Removes the first element, blocks until the change is in the log, and returns it. See {@link shift}. */
   shiftSync(): T | undefined {
     if (this.#binding.isInBody()) this.#readHead();
     return elementOf(this.changeSync<Shifted<T>>([SHIFT], [HEAD]));

@@ -7,6 +7,6 @@ export const setDescriptor = defineType<TangoSet>({
   type: TangoSet,
   countElements: (set) => set.size,
   lines: valueLines((set, value) =>
-    rejectDuplicate(set.add(value), 'the set has this value already'),
+    rejectDuplicate(set.add(value), 'the set already has this value'),
   ),
 });

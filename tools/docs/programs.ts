@@ -12,7 +12,8 @@
  * program also gets an open log named `tango`, unless it declares that variable.
  *
  * A comment after a `console.log` call is a claim: a line that the program must print. In a claim, `…`
- * matches any text. A `//` line in the setup code adds a claim for a line that is printed after those.
+ * matches any text. A `//` line in the setup code adds another claim, which must be printed after the claims
+ * in the fence.
  *
  * A first line such as `// tasks.mjs` names the program's file. A file that another program of the page
  * loads is not run separately.

@@ -1,12 +1,13 @@
 /**
- * Runs every compiled test file, and prints how many tests passed.
+ * Runs the compiled test files, and prints how many tests passed. The default is the short run, which skips
+ * the slow files. `LONG=1` selects the long run, which has more and larger tests.
  *
  *     node dist/tools/test-runner/run-tests.js [--filter TEXT] [--concurrency N] [--deadline-s N]
  *       [--files-per-process N] [--all] [--skip-repeats] [DIR]
  *
- * - `--all` includes the slow files, as a filter or the long run does.
- * - `--skip-repeats` skips the files that are identical in both runs. Use it for a long run after a short
- *   run.
+ * - `--filter` runs only the files whose paths contain TEXT.
+ * - `--all` includes the slow files. `--filter` and the long run also include them.
+ * - `--skip-repeats` skips the files that do the same in both runs. Use it for a long run after a short run.
  * - `--concurrency` sets how many files run at once. The default is twice the number of cores.
  * - `--deadline-s` fails a file that makes no progress for this long.
  *

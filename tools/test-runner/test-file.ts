@@ -97,8 +97,8 @@ function killGroup(child: ChildProcess): void {
 }
 
 /**
- * Collects the child's output, and returns a function that returns the text so far. Overlong output loses
- * its beginning; events are never truncated.
+ * Collects the child's output, and returns a function that returns the text so far. If the output is too
+ * long, its beginning is dropped; events are never truncated.
  */
 function collect(
   child: ChildProcess,

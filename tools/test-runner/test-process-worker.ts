@@ -19,15 +19,16 @@ import { emitEvent, LIST_RESOURCES_SIGNAL, NEXT_FILE } from './test-events.ts';
 const files = process.argv.splice(2);
 /** The unit of CPU times in /proc, on every Linux architecture. */
 const TICKS_PER_SECOND = 100;
+/** Garbage is collected between two files if the array buffers exceed this size. */
 const MAPPED_BYTES_MAX = 2 ** 30;
 
-// Delay optimization: most tests finish before it pays off, and it would cost a quarter of the short run.
-// Later versions of Node do not have this flag.
+// Delay optimization: most tests finish before it pays off, and it would take a quarter of the short run's
+// time. Later versions of Node do not have this flag.
 if (process.env.LONG !== '1' && process.version.startsWith('v20.')) {
   setFlagsFromString('--interrupt-budget=1000000');
 }
 
-// uvu reads UVU_DEFER once, on load, and then waits for us to start the tests.
+// uvu reads UVU_DEFER once, on load, and then starts no test until exec() is called.
 Object.assign(globalThis, { UVU_DEFER: 1, observeUvu: observed });
 
 let used = { seconds: 0, cpuS: 0 };

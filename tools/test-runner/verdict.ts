@@ -25,8 +25,9 @@ export interface Verdict {
   readonly skipped: number;
   /** One message per problem. Empty if and only if the file passed. */
   readonly problems: readonly string[];
-  /** The file's elapsed time, followed by its CPU time. Both are 0 if the process was killed. */
+  /** The file's elapsed time, or 0 if the process was killed. */
   readonly seconds: number;
+  /** The file's CPU time in seconds, or 0 if the process was killed. */
   readonly cpuS: number;
   /** The slowest test. */
   readonly slowest: { readonly name: string; readonly ms: number };

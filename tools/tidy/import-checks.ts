@@ -33,6 +33,7 @@ const EXAMPLES = 'examples/';
  */
 const ADAPTERS = 'adapters/';
 const INDEX = 'index.ts';
+/** This test is exempt from the order of FOLDERS, so no other file may import it. */
 const TIDY_TEST = 'tools/tidy/tidy.test.ts';
 const TEST_PACKAGES: ReadonlySet<string> = new Set(['@sinonjs', 'fast-check', 'tinypool', 'uvu']);
 /** The folders that may import test-only packages. */

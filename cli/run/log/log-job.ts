@@ -29,7 +29,7 @@ type LogRunOptions = RunOptions & LogWorkload;
 
 /** Uses this module's own extension, so that the URL is correct both in the sources and in dist. */
 const ENTRY = new URL(`./log-load-worker${extname(import.meta.url)}`, import.meta.url);
-/** A round ends when a unit is this full. */
+/** A round ends when this fraction of a unit is in use. */
 const ROUND_FULLNESS_MAX = 0.6;
 /** How long the units may take to reclaim trimmed space. */
 const RECLAIM_MS_MAX = 5000;
@@ -82,8 +82,9 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
       ],
       details: [
         `verified: ${grouped(this.#verified)} entries on ${count(replicas, 'replica')}, ` +
-          `${count(streams, 'stream')} = full scan, ${grouped(junk)} positions junk, ` +
-          `${grouped(this.#systemEntries)} the log's own`,
+          `and ${count(streams, 'stream')} against a full scan`,
+        `also in the log: ${count(junk, 'junk position')}, ` +
+          count(this.#systemEntries, 'system entry', 'system entries'),
       ],
     });
   }

@@ -204,7 +204,7 @@ verify('accepts system entries, and finds one that differs between replicas', ()
     slots.tryTrim(position);
     const trimmed = await differenceOf(check);
     assert.equal([trimmed.position, trimmed.found], [position, 'a trimmed position']);
-    assert.match(trimmed.expected, /^the log's own entry/);
+    assert.match(trimmed.expected, /^a system entry/);
   }),
 );
 

@@ -36,7 +36,7 @@ import {
 } from './log-load.ts';
 
 const WRITTEN = [SlotOutcome.WRITTEN];
-const SYSTEM_ENTRY: Wanted = { outcomes: WRITTEN, words: "the log's own entry, as at the head" };
+const SYSTEM_ENTRY: Wanted = { outcomes: WRITTEN, words: 'a system entry, as at the head' };
 const JUNK: Wanted = {
   outcomes: [SlotOutcome.JUNK],
   words: 'junk, because no append was acknowledged',

@@ -10,7 +10,7 @@ import type { Tango, TangoCounter, TangoMap, TangoSnapshot } from '../../../inde
 export interface MoneyWorkload {
   readonly threads: number;
   readonly accounts: number;
-  /** The number of tellers per thread, and therefore of transfers in flight. */
+  /** The number of tellers per thread, which is also the number of transfers in flight per thread. */
   readonly window: number;
 }
 

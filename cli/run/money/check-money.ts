@@ -14,7 +14,7 @@ function mismatchError(where: string, expected: string, found: unknown): Error {
   return new Error(`${where}: expected ${expected}, found ${found}`);
 }
 
-/** @param accounts The expected number of accounts. */
+/** Checks the sum, the balances and the receipts. `accounts` is the expected number of accounts. */
 export function checkBooks(books: Books, accounts: number, where: string): void {
   const { sum, lowest, transfers, receipts } = books;
   const wanted = accounts * OPENING_BALANCE;
@@ -85,7 +85,7 @@ export function checkTransfers(
   if (transfers.size !== moved + tookEffect) {
     throw mismatchError(
       'transfers',
-      `${moved + tookEffect} (the transfers that were started)`,
+      `${moved + tookEffect} (the number that the journals account for)`,
       transfers.size,
     );
   }

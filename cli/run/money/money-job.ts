@@ -41,7 +41,7 @@ const HISTORY_AUDITS = 4;
 const WARM_UP_SHARE = 1 / 4;
 /** The log space budgeted for each transfer of a round. */
 const LOG_BYTES_PER_TRANSFER = 512;
-/** The log's `entryBytesMax`. It fits the largest change, which creates a few hundred accounts. */
+/** The log's `entryBytesMax`. The largest transaction, which creates 200 accounts, must fit in it. */
 export const MONEY_ENTRY_BYTES = 16 * 1024;
 
 /** Runs until the time is up or `stop` is aborted. Rejects if a check or a thread fails. */
@@ -59,7 +59,7 @@ export async function runMoneyJob(
   const books = await tango.transact(() => bank.read(), { readOnly: true });
   if (found > 0) {
     const where = `found in ${options.directory}`;
-    checkBooks(books, accounts, `what was ${where}`);
+    checkBooks(books, accounts, `the accounts ${where}`);
     const made = count(books.transfers, 'transfer');
     stream.write(`${where}: ${made} since the last check, and a sum of ${grouped(books.sum)}\n`);
     // Transfer ids restart in each run, so clear the old transfers.
@@ -79,9 +79,9 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   readonly #bank: Bank;
   readonly #options: MoneyRunOptions;
   readonly #rate = new RateMeter();
-  /** The end of the warm-up and the number of transfers until then, which are excluded from the rate. */
+  /** When the warm-up ended, and how many transfers it made. The reported rate excludes the warm-up. */
   #warmUp = { atMs: 0, moved: 0 };
-  /** The capacity of a journal, chosen so that a round's transfers use only a small part of the log. */
+  /** The number of transfers per journal, chosen so that the transfers of one round fit in the log. */
   readonly #journalTransfers: number;
   /** The journals of this round. */
   #journals: TransferJournal[] = [];
@@ -98,7 +98,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   #audit: Promise<void> | undefined;
   #nextAuditMs = 0;
   #failure: unknown;
-  /** When a load thread was killed, in milliseconds of load, or 0 before the kill. */
+  /** The value of `time.elapsedMs` when a load thread was killed, or 0 before the kill. */
   #killedMs = 0;
   /** Defined from the kill of a load thread until its replacement has started its load. */
   #replacement: Promise<void> | undefined;
@@ -142,7 +142,8 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
         `the sum is ${sum} in ${snapshotsText} of ${count(threads + 1, 'thread')} ` +
           `and in their final states, and at ${count(this.#auditedPositions, 'position')} of history`,
         `${abortedPercent(attempts, moved + refused)} % of ${count(attempts, 'attempt')} aborted, ` +
-          `${count(conflicts, 'transfer')} given up, ${grouped(refused)} declined`,
+          `${count(conflicts, 'transfer')} failed with ERR_CONFLICT, ` +
+          `${grouped(refused)} declined for lack of funds`,
       ],
     });
     const killed = {
@@ -264,10 +265,10 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   }
 
   protected async verify(): Promise<void> {
-    const books = await this.#checkedBooks('the end, in the main thread');
+    const books = await this.#checkedBooks('the final state of the main thread');
     const others = await Promise.all(this.threads.callAll((control) => control.books()));
     for (const [thread, other] of others.entries()) {
-      const where = `the end, in thread ${thread}`;
+      const where = `the final state of thread ${thread}`;
       checkBooks(other, this.#options.accounts, where);
       checkSameState(other, books, where);
     }
@@ -275,7 +276,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     const { transfers } = this.#bank;
     const known = this.#journals.flatMap((journal) => [...journal]);
     const { moved, unknown, tookEffect } = checkTransfers(known, { transfers });
-    checkBalances(known, { before: this.#balancesBefore, balances, transfers }, 'the end');
+    checkBalances(known, { before: this.#balancesBefore, balances, transfers }, 'the final state');
     await this.#verifyHistory();
     this.#verified.moved += moved;
     this.#verified.unknown += unknown;

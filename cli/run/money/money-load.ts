@@ -10,7 +10,7 @@ import { checkBalances, checkBooks } from './check-money.ts';
 import { TransferJournal, TransferState } from './transfer-journal.ts';
 
 /**
- * The first three count the transfers that moved money, were declined, and ended with ERR_CONFLICT.
+ * `moved`, `refused` and `conflicts` count the transfers that ended in the corresponding TransferState.
  * `attempts` counts every run of a transfer's transaction function, and `snapshots` counts the audits.
  */
 export const COUNTER_NAMES = ['moved', 'refused', 'conflicts', 'attempts', 'snapshots'] as const;

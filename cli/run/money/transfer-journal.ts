@@ -11,7 +11,7 @@ import type { Transfer } from './bank.ts';
  *   BEGUN      in flight, or its thread was killed and the outcome is unknown
  *   MOVED      committed and acknowledged
  *   REFUSED    declined, because the balance was too low
- *   CONFLICT   given up with ERR_CONFLICT, without effect
+ *   CONFLICT   failed with ERR_CONFLICT, without effect
  *   UNKNOWN    failed with an error after which it may or may not have taken effect
  *
  * 0 marks the unused part of a journal.
@@ -19,7 +19,7 @@ import type { Transfer } from './bank.ts';
 export const TransferState = { BEGUN: 1, MOVED: 2, REFUSED: 3, CONFLICT: 4, UNKNOWN: 5 } as const;
 export type TransferState = (typeof TransferState)[keyof typeof TransferState];
 
-/** The maximum capacity of a journal. Each thread gets a new journal in each round. */
+/** The maximum number of transfers in a journal. Each thread gets a new journal in each round. */
 export const JOURNAL_TRANSFERS_MAX = 2 ** 16;
 const TRANSFER_WORDS = 4;
 
