@@ -40,7 +40,7 @@ export class Faults {
   /** The injected faults and their consequences. */
   readonly injected: RunEvent[] = [];
   readonly #options: FaultsOptions;
-  readonly #due: { readonly victim: FaultTarget; readonly atMs: number }[] = [];
+  readonly #due: { readonly target: FaultTarget; readonly atMs: number }[] = [];
   #inProgress: Promise<void> | undefined;
   /** When the last round's load stopped, in processMs() time. Infinity while the load is running. */
   #loadEndMs = Number.POSITIVE_INFINITY;
@@ -50,8 +50,8 @@ export class Faults {
   constructor(options: FaultsOptions, enabled: boolean) {
     this.#options = options;
     if (!enabled) return;
-    this.#due.push({ victim: 'sequencer', atMs: options.loadMs / 3 });
-    this.#due.push({ victim: 'storage unit', atMs: (2 * options.loadMs) / 3 });
+    this.#due.push({ target: 'sequencer', atMs: options.loadMs / 3 });
+    this.#due.push({ target: 'storage unit', atMs: (2 * options.loadMs) / 3 });
   }
 
   /** True from a kill until its gap is measured and the log has fully recovered. */
@@ -60,8 +60,8 @@ export class Faults {
   }
 
   /** The targets that were not killed because the load ended first. */
-  get spared(): readonly string[] {
-    return this.#due.map(({ victim }) => victim);
+  get notKilled(): readonly string[] {
+    return this.#due.map(({ target }) => target);
   }
 
   /** The most recent fault for the progress line, or an empty string if it is no longer recent. */
@@ -78,7 +78,7 @@ export class Faults {
     const [next] = this.#due;
     if (this.#inProgress !== undefined || next === undefined || elapsedMs < next.atMs) return;
     this.#due.shift();
-    this.#inProgress = this.#inject(next.victim, elapsedMs).then(() => {
+    this.#inProgress = this.#inject(next.target, elapsedMs).then(() => {
       this.#inProgress = undefined;
     });
     // settled() reports the error.
@@ -94,26 +94,26 @@ export class Faults {
     await this.#inProgress;
   }
 
-  async #inject(victim: FaultTarget, atMs: number): Promise<void> {
+  async #inject(target: FaultTarget, atMs: number): Promise<void> {
     const { tango, memory } = this.#options;
     const before = latestProjection(memory);
     // The unit to kill is the last replica of the first chain that receives new entries.
     const unit = before.ranges.at(-1)?.extents[0].chain.at(-1) as UnitId;
-    const killed = victim === 'sequencer' ? 'sequencer' : `unit ${unit}`;
+    const killed = target === 'sequencer' ? 'sequencer' : `unit ${unit}`;
     const hostThread = hostThreadOf(
       memory,
-      victim === 'sequencer' ? before.sequencer : unitActor(unit),
+      target === 'sequencer' ? before.sequencer : unitActor(unit),
     );
     const units = new ProjectionMap(before).units();
     const hostedUnits = units.filter((id) => hostThreadOf(memory, unitActor(id)) === hostThread);
     const withSequencer = hostThreadOf(memory, before.sequencer) === hostThread;
     const killMs = processMs();
     this.#setStatus(`${killed} killed`);
-    await tango.kill(victim === 'sequencer' ? 'sequencer' : unit);
+    await tango.kill(target === 'sequencer' ? 'sequencer' : unit);
     const projection = await this.#untilReconfigured(before.epoch);
     const outcome = describeOutcome(
       memory,
-      { victim, unit, hostedUnits, withSequencer },
+      { target, unit, hostedUnits, withSequencer },
       projection,
     );
     const gap = await this.#measureGap(killMs);
@@ -167,7 +167,7 @@ function formatChains({ ranges }: Projection): string {
 }
 
 interface KilledThread {
-  readonly victim: FaultTarget;
+  readonly target: FaultTarget;
   readonly unit: UnitId;
   /** The units that the killed thread hosted. */
   readonly hostedUnits: readonly UnitId[];
@@ -177,10 +177,10 @@ interface KilledThread {
 
 /** Describes which actors died and how they were replaced, based on the first projection after the kill. */
 function describeOutcome(memory: LogMemory, dead: KilledThread, projection: Projection): string {
-  const { victim, unit, hostedUnits, withSequencer } = dead;
+  const { target, unit, hostedUnits, withSequencer } = dead;
   const map = new ProjectionMap(projection);
-  const others = hostedUnits.filter((id) => victim === 'sequencer' || id !== unit);
-  const diedTogether = withSequencer && victim !== 'sequencer' ? ['the sequencer'] : [];
+  const others = hostedUnits.filter((id) => target === 'sequencer' || id !== unit);
+  const diedTogether = withSequencer && target !== 'sequencer' ? ['the sequencer'] : [];
   if (others.length > 0) diedTogether.push(formatUnits(others));
   const parts = [
     diedTogether.length > 0

@@ -152,7 +152,7 @@ async function runLog(flags: RunFlags): Promise<void> {
       `${window} appends in flight per thread`,
       count(streams, 'shared stream'),
     ],
-    run: (share, stop) => runLogJob({ ...options, ...share }, process.stdout, stop),
+    run: (part, stop) => runLogJob({ ...options, ...part }, process.stdout, stop),
     verdict: (entries) =>
       `${grouped(entries)} entries verified on every replica and in every stream`,
     rates: ['appended/s', 'played/s', 'bytes/s'],
@@ -174,7 +174,7 @@ async function runMoney(flags: RunFlags): Promise<void> {
       `${count(flags.accounts, 'account')} with ${OPENING_BALANCE} each`,
       `${count(window, 'transfer')} in flight per thread`,
     ],
-    run: (share, stop) => runMoneyJob({ ...options, ...share }, process.stdout, stop),
+    run: (part, stop) => runMoneyJob({ ...options, ...part }, process.stdout, stop),
     verdict: (transfers) =>
       `${count(transfers, 'transfer')} verified, each applied exactly once, and the sum never changed`,
     rates: ['transfers/s'],
@@ -184,7 +184,7 @@ async function runMoney(flags: RunFlags): Promise<void> {
 interface Workload {
   /** Phrases that describe the workload in the report's header. */
   readonly what: readonly string[];
-  run(share: Pick<RunOptions, 'link' | 'seconds'>, stop: AbortSignal): Promise<LinkReport>;
+  run(part: Pick<RunOptions, 'link' | 'seconds'>, stop: AbortSignal): Promise<LinkReport>;
   /**
    * Returns the sentence that follows `ok:` in the report, given the number of verified entries or transfers.
    */

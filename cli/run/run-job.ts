@@ -50,7 +50,7 @@ export interface LinkReport {
   readonly latency: readonly string[];
   readonly events: readonly RunEvent[];
   /** The targets that were not killed because the load ended first. */
-  readonly spared: readonly string[];
+  readonly notKilled: readonly string[];
   /** The number of verified entries or transfers. */
   readonly verified: number;
   /** The rates, formatted for a table. */
@@ -167,7 +167,7 @@ export abstract class RunJob<
       load: `${seconds} s of load in ${count(this.#rounds, 'round')}${early}`,
       latency: times.map((time) => humanise(time, 'ns')),
       events: this.faults.injected,
-      spared: this.faults.spared,
+      notKilled: this.faults.notKilled,
       ...own,
     };
   }

@@ -25,25 +25,25 @@ export function formatHeader(
  * Formats the final report.
  *
  * @param rates The column headings of each report's rates.
- * @param busy A warning about other load on the machine, if any.
+ * @param loadWarning A warning about other load on the machine, if any.
  */
 export function summarise(
   reports: readonly LinkReport[],
   verdict: string,
   rates: readonly string[],
-  busy: string | undefined,
+  loadWarning: string | undefined,
 ): string {
   const rows = reports.map(({ link, rates, latency }) => [`${link} link`, ...rates, ...latency]);
   const heads = ['', ...rates, 'p50', 'p99', 'p99.9', 'max'];
   const lines = ['', wrap(`ok: ${verdict}`), '', textTable(heads, rows)];
-  if (busy !== undefined) lines.push('', wrap(busy));
-  for (const { link, load, events, spared, details } of reports) {
+  if (loadWarning !== undefined) lines.push('', wrap(loadWarning));
+  for (const { link, load, events, notKilled, details } of reports) {
     lines.push('', `${link} link: ${load}`);
     for (const { atMs, what } of events.toSorted((a, b) => a.atMs - b.atMs)) {
       lines.push(wrap(`${(atMs / 1000).toFixed(1).padStart(5)} s  ${what}`, 9));
     }
-    const left = spared.map((victim) => `${victim}: not killed, the load ended first`);
-    for (const detail of [...left, ...details]) lines.push(wrap(`  ${detail}`, 2));
+    const skipped = notKilled.map((target) => `${target}: not killed, the load ended first`);
+    for (const detail of [...skipped, ...details]) lines.push(wrap(`  ${detail}`, 2));
   }
   return lines.join('\n');
 }

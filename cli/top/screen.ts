@@ -77,11 +77,11 @@ function rateLine(
   { title, name, show }: (typeof RATES)[number],
 ): string {
   const values = history.slice(-CHART_WIDTH).map((rates) => rates[name]);
-  const now = values.at(-1);
+  const latest = values.at(-1);
   const top = Math.max(...values);
   const curve = values.map((value) => LEVELS[top <= 0 ? 0 : Math.round((7 * value) / top)]);
-  const value = now === undefined ? '–' : show(now);
-  const peak = now === undefined ? '' : `  peak ${show(top)}`;
+  const value = latest === undefined ? '–' : show(latest);
+  const peak = latest === undefined ? '' : `  peak ${show(top)}`;
   return `${title.padEnd(11)}${value.padStart(10)}  ${curve.join('').padStart(CHART_WIDTH)}${peak}`;
 }
 

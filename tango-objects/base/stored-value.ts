@@ -108,7 +108,7 @@ function deepCopy(value: object, copies: Copies): object {
   }
   const copyChild = (child: unknown): unknown =>
     isObject(child) ? deepCopy(child, copies) : child;
-  const copy = emptyCopyOf(value);
+  const copy = copyWithoutChildren(value);
   copies.add(value, copy);
   if (value instanceof Map)
     for (const [key, child] of value)
@@ -118,7 +118,7 @@ function deepCopy(value: object, copies: Copies): object {
 }
 
 /** Returns an empty Map or Set for a Map or Set, and a full copy of any other non-plain object. */
-function emptyCopyOf(value: object): object {
+function copyWithoutChildren(value: object): object {
   if (value instanceof Map) return new Map();
   if (value instanceof Set) return new Set();
   // Avoid value.slice(), because Buffer's slice() does not copy.

@@ -356,10 +356,10 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     // The crash counts as shared for all these threads, except a thread that ran an isolated job. Other
     // threads keep running ordinary jobs during its isolation, so that job might never be alone when it
     // crashes the process.
-    const excused = dead.filter((other) => !this.#table.runsIsolated(other));
+    const sharing = dead.filter((other) => !this.#table.runsIsolated(other));
     const isFlagged = (other: number): boolean => this.#table.hasFlag(other, ThreadFlag.CONCURRENT);
-    if (dead.length > 1 && !excused.every(isFlagged)) {
-      await this.#change([FLAG_THREADS, excused, ThreadFlag.CONCURRENT]);
+    if (dead.length > 1 && !sharing.every(isFlagged)) {
+      await this.#change([FLAG_THREADS, sharing, ThreadFlag.CONCURRENT]);
     }
     while ([...this.endedSessions()].includes(session)) {
       const keys = this.#table.keysOf(thread).slice(0, RECOVER_BATCH_SIZE);

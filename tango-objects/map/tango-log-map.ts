@@ -95,7 +95,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
 
   /** @internal Estimates the growth. For an existing key, this reads the old value from the log. */
   protected override [GROWTH_OF](operation: Operation<K>): number {
-    const sizes = inLogSizes((kept) => this.tryOperationAt((kept as ValueLocation<K>).at));
+    const sizes = inLogSizes((location) => this.tryOperationAt((location as ValueLocation<K>).at));
     return mapGrowth(operation, this.stored, () => this.hasEffect(operation), sizes);
   }
 
@@ -172,15 +172,15 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    * the caller must start over.
    */
   #tryFill(indexes: KeyIndexes<K, V>): boolean {
-    for (const kept of mapCursor(this.#locations.cursor(), ({ value }) => value)) {
-      const operation = this.tryOperationAt(kept.at);
+    for (const location of mapCursor(this.#locations.cursor(), ({ value }) => value)) {
+      const operation = this.tryOperationAt(location.at);
       if (operation === undefined) {
         // Throws if the view cannot catch up.
-        this.operationAt(() => this.#locations.get(kept.key)?.at);
+        this.operationAt(() => this.#locations.get(location.key)?.at);
         return false;
       }
       const [, value] = keyAndValueOf(operation);
-      indexes.set(kept.key, () => this.decoded(value));
+      indexes.set(location.key, () => this.decoded(value));
     }
     return true;
   }

@@ -89,10 +89,10 @@ export class ObjectSurvey {
   async collect(): Promise<Survey> {
     const context = this.#context;
     context.openState.check();
-    const now = { tail: context.client.tail(), ms: context.client.context.now() };
-    const before = this.#before ?? now;
-    this.#before = now;
-    const counts = await context.run(countChanges(context, before.tail, now.tail));
+    const current = { tail: context.client.tail(), ms: context.client.context.now() };
+    const before = this.#before ?? current;
+    this.#before = current;
+    const counts = await context.run(countChanges(context, before.tail, current.tail));
     context.openState.check();
     const sizes = await this.#sizes.read();
     await this.#copies.follow((all) => this.#toCopy(all, sizes));
@@ -103,7 +103,8 @@ export class ObjectSurvey {
         ...object,
         bytes: sizes.bytes.get(object.id) ?? 0,
         elements: readIfAvailable(() => elementsOf(this.#view(object.id))),
-        changes: (1000 * (counts.get(streamOf(object.id)) ?? 0)) / Math.max(1, now.ms - before.ms),
+        changes:
+          (1000 * (counts.get(streamOf(object.id)) ?? 0)) / Math.max(1, current.ms - before.ms),
       }))
       .sort((a, b) => b.changes - a.changes || b.bytes - a.bytes);
     const table = all.find(isLockTable);
@@ -130,17 +131,17 @@ export class ObjectSurvey {
 
   /** Selects what to copy, if it is not open here: the locks, the shown job queues, and objects to count. */
   #toCopy(all: readonly ListedObject[], sizes: Sizes): ListedObject[] {
-    const isClosed = ({ id }: ListedObject): boolean => openView(this.#context, id) === undefined;
+    const hasNoView = ({ id }: ListedObject): boolean => openView(this.#context, id) === undefined;
     const shown = [...all.filter(isLockTable), ...firstOf(all.filter(isJobs), JOB_OBJECTS_MAX)];
     const counted: ListedObject[] = [];
     let left = COUNTED_BYTES_MAX;
-    for (const object of all.filter(isClosed)) {
+    for (const object of all.filter(hasNoView)) {
       const bytes = sizes.bytes.get(object.id) ?? 0;
       if (!COUNTED_TYPE_NAMES.includes(object.type) || bytes > left) continue;
       left -= bytes;
       if (counted.push(object) === COUNTED_MAX) break;
     }
-    return [...shown.filter(isClosed), ...counted];
+    return [...shown.filter(hasNoView), ...counted];
   }
 }
 

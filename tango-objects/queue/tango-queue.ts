@@ -333,8 +333,8 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    */
   #compact(): void {
     if (this.#speculativeFrom !== Number.POSITIVE_INFINITY) return;
-    const released = this.#head - this.#first;
-    if (this.#head < this.#tail && released < Math.max(COMPACT_MIN, this.#elements.length / 2))
+    const shiftedCount = this.#head - this.#first;
+    if (this.#head < this.#tail && shiftedCount < Math.max(COMPACT_MIN, this.#elements.length / 2))
       return;
     this.#elements = this.#liveElements();
     this.#iteratorLimit = 0;

@@ -45,7 +45,7 @@ function printSlowest(reports: readonly TestFileReport[]): void {
   console.log('');
 }
 
-function printProblems({ file, after, output, problems }: TestFileReport): void {
+function printProblems({ file, earlierFiles, output, problems }: TestFileReport): void {
   console.log(`FAIL  ${nameOf(file)}`);
   for (const problem of problems) console.log(`      ${problem}`);
   const again = new Set(
@@ -53,7 +53,8 @@ function printProblems({ file, after, output, problems }: TestFileReport): void 
   );
   again.add(`${process.env.LONG === '1' ? 'LONG=1 ' : ''}node ${nameOf(file)}`);
   for (const command of again) console.log(`      again: ${command}`);
-  if (after.length > 0) console.log(`      in one process after: ${after.map(nameOf).join(' ')}`);
+  if (earlierFiles.length > 0)
+    console.log(`      in one process after: ${earlierFiles.map(nameOf).join(' ')}`);
   console.log('');
 }
 

@@ -39,8 +39,8 @@ interface Options {
   readonly concurrency: number;
   readonly deadlineS: number;
   readonly filesPerProcess: number;
-  readonly hasSlow: boolean;
-  readonly hasRepeats: boolean;
+  readonly includesSlow: boolean;
+  readonly includesRepeats: boolean;
 }
 
 const dist = fileURLToPath(new URL('../..', import.meta.url));
@@ -48,7 +48,7 @@ const options = parseOptions(process.argv.slice(2));
 installStandIn(dist);
 const found = findTestFiles(options.folder, options.filter);
 const files = found.filter((file) =>
-  isSlow(file) ? options.hasSlow : options.hasRepeats || !isRepeat(file),
+  isSlow(file) ? options.includesSlow : options.includesRepeats || !isRepeat(file),
 );
 if (files.length < found.length) {
   console.log(
@@ -78,8 +78,8 @@ function parseOptions(args: string[]): Options {
     concurrency: positive('concurrency', values.concurrency),
     deadlineS: positive('deadline-s', values['deadline-s']),
     filesPerProcess: positive('files-per-process', values['files-per-process']),
-    hasSlow: IS_LONG || values.all || values.filter !== '',
-    hasRepeats: !values['skip-repeats'],
+    includesSlow: IS_LONG || values.all || values.filter !== '',
+    includesRepeats: !values['skip-repeats'],
   };
 }
 

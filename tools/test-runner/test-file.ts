@@ -16,7 +16,7 @@ import { judge, type Verdict } from './verdict.ts';
 export interface TestFileReport extends Verdict {
   readonly file: string;
   /** The files that ran earlier in the same process. */
-  readonly after: readonly string[];
+  readonly earlierFiles: readonly string[];
   readonly output: string;
 }
 
@@ -54,36 +54,41 @@ export async function runTestFiles(
   });
   running.add(child);
   let isStuck = false;
-  const patience = new LoadAwareDeadline(deadlineMs, () => {
+  const watchdog = new LoadAwareDeadline(deadlineMs, () => {
     isStuck = true;
     child.kill(LIST_RESOURCES_SIGNAL);
     setTimeout(killGroup, Math.min(ANSWER_MS_MAX, deadlineMs), child).unref();
   });
   let isFinished = false;
   const output = collect(child, [1, 2], () => {
-    if (!isFinished) patience.renew(deadlineMs);
+    if (!isFinished) watchdog.renew(deadlineMs);
   });
   const events = collect(child, [EVENT_FD], () => {
     isFinished = events().lastIndexOf('"Finished"') > events().lastIndexOf(NEXT_FILE);
-    patience.renew(isFinished ? Math.min(LINGER_MS_MAX, deadlineMs) : deadlineMs);
+    watchdog.renew(isFinished ? Math.min(LINGER_MS_MAX, deadlineMs) : deadlineMs);
   });
 
   const closed = new Promise((resolve) => child.once('close', resolve));
   const { code, signal } = await exitOf(child);
-  patience.end();
+  watchdog.end();
   // Leftover processes would hold the pipes open and disturb the next file.
   killGroup(child);
   await Promise.race([closed, sleep(PIPES_CLOSE_MS_MAX)]);
   running.delete(child);
 
-  const ofFiles = events().split(NEXT_FILE);
+  const eventsByFile = events().split(NEXT_FILE);
   const outputs = output().split(NEXT_FILE);
-  return ofFiles.map((text, i) => {
-    const isLast = i === ofFiles.length - 1;
+  return eventsByFile.map((text, i) => {
+    const isLast = i === eventsByFile.length - 1;
     const end = isLast ? { code, signal, isStuck } : { code: 0, signal: null, isStuck: false };
     const verdict = judge(parseEvents(text), { ...end, deadlineS });
-    const after = files.slice(0, i);
-    return { ...verdict, file: files[i], after, output: outputs.at(i - ofFiles.length) ?? '' };
+    const earlierFiles = files.slice(0, i);
+    return {
+      ...verdict,
+      file: files[i],
+      earlierFiles,
+      output: outputs.at(i - eventsByFile.length) ?? '',
+    };
   });
 }
 

@@ -46,10 +46,10 @@ money('detects a wrong sum, balance, account count, transfer count or final stat
   }
 });
 
-const { BEGUN, MOVED, REFUSED, CONFLICT, UNKNOWN } = TransferState;
+const { BEGUN, MOVED, DECLINED, CONFLICT, UNKNOWN } = TransferState;
 const KNOWN: readonly KnownTransfer[] = [
   { id: 1, from: 0, to: 1, amount: 5, state: MOVED },
-  { id: 2, from: 1, to: 2, amount: 7, state: REFUSED },
+  { id: 2, from: 1, to: 2, amount: 7, state: DECLINED },
   { id: 3, from: 1, to: 2, amount: 8, state: CONFLICT },
   { id: 4, from: 2, to: 0, amount: 9, state: BEGUN },
   { id: 5, from: 2, to: 0, amount: 1, state: UNKNOWN },

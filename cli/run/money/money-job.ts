@@ -125,7 +125,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   }
 
   report(): LinkReport {
-    const { moved, refused, conflicts, attempts, snapshots } = this.threads.counts();
+    const { moved, declined, conflicts, attempts, snapshots } = this.threads.counts();
     const { threads, faults } = this.#options;
     const { moved: verified, unknown, tookEffect } = this.#verified;
     const loadMs = this.time.elapsedMs - this.#warmUp.atMs;
@@ -141,9 +141,9 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
           `${unknown} of unknown outcome (${tookEffect} took effect)`,
         `the sum is ${sum} in ${snapshotsText} of ${count(threads + 1, 'thread')} ` +
           `and in their final states, and at ${count(this.#auditedPositions, 'position')} of history`,
-        `${abortedPercent(attempts, moved + refused)} % of ${count(attempts, 'attempt')} aborted, ` +
+        `${abortedPercent(attempts, moved + declined)} % of ${count(attempts, 'attempt')} aborted, ` +
           `${count(conflicts, 'transfer')} failed with ERR_CONFLICT, ` +
-          `${grouped(refused)} declined for lack of funds`,
+          `${grouped(declined)} declined for lack of funds`,
       ],
     });
     const killed = {
@@ -151,14 +151,14 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
       what: 'a load thread was killed and replaced',
     };
     if (this.#killedMs > 0) return { ...report, events: [...report.events, killed] };
-    return faults ? { ...report, spared: [...report.spared, 'a load thread'] } : report;
+    return faults ? { ...report, notKilled: [...report.notKilled, 'a load thread'] } : report;
   }
 
   protected progressParts(logSize: string): ProgressParts {
-    const { moved, attempts, refused, snapshots } = this.threads.counts();
+    const { moved, attempts, declined, snapshots } = this.threads.counts();
     const rate = humanise(this.#rate.perSecond(moved), 'transfers/s').padStart(9);
     const others = [
-      `${abortedPercent(attempts, moved + refused)} % aborted`,
+      `${abortedPercent(attempts, moved + declined)} % aborted`,
       `sum ${grouped(this.#options.accounts * OPENING_BALANCE)}`,
       `${humanise(snapshots + this.#snapshots, '')} snapshots`,
       logSize,

@@ -10,10 +10,10 @@ import { checkBalances, checkBooks } from './check-money.ts';
 import { TransferJournal, TransferState } from './transfer-journal.ts';
 
 /**
- * `moved`, `refused` and `conflicts` count the transfers that ended in the corresponding TransferState.
+ * `moved`, `declined` and `conflicts` count the transfers that ended in the corresponding TransferState.
  * `attempts` counts every run of a transfer's transaction function, and `snapshots` counts the audits.
  */
-export const COUNTER_NAMES = ['moved', 'refused', 'conflicts', 'attempts', 'snapshots'] as const;
+export const COUNTER_NAMES = ['moved', 'declined', 'conflicts', 'attempts', 'snapshots'] as const;
 type CounterName = (typeof COUNTER_NAMES)[number];
 type MoneyLoadContext = LoadContext<MoneyWorkload, CounterName>;
 export type MoneyLoadControl = RunThreadControl & Pick<MoneyLoad, 'load' | 'books' | 'checkPast'>;
@@ -102,8 +102,8 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
       if (state === TransferState.CONFLICT) counters.add(CONFLICTS, 1);
       return;
     }
-    journal.end(transfer, isMoved ? TransferState.MOVED : TransferState.REFUSED);
-    counters.add(isMoved ? MOVED : REFUSED, 1);
+    journal.end(transfer, isMoved ? TransferState.MOVED : TransferState.DECLINED);
+    counters.add(isMoved ? MOVED : DECLINED, 1);
     // Publish after every transfer, so that the counts survive if this thread is killed.
     counters.publish();
     if (!isMoved) return void (await setImmediate());
@@ -133,7 +133,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
 }
 
 /** The indexes of the counters. */
-const [MOVED, REFUSED, CONFLICTS, ATTEMPTS, SNAPSHOTS] = COUNTER_NAMES.map((_, index) => index);
+const [MOVED, DECLINED, CONFLICTS, ATTEMPTS, SNAPSHOTS] = COUNTER_NAMES.map((_, index) => index);
 
 /**
  * Maps an error that a conflict or an injected fault can cause to a transfer state. Rethrows any other

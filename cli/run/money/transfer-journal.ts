@@ -10,13 +10,13 @@ import type { Transfer } from './bank.ts';
 /**
  *   BEGUN      in flight, or its thread was killed and the outcome is unknown
  *   MOVED      committed and acknowledged
- *   REFUSED    declined, because the balance was too low
+ *   DECLINED   not made, because the balance was too low
  *   CONFLICT   failed with ERR_CONFLICT, without effect
  *   UNKNOWN    failed with an error after which it may or may not have taken effect
  *
  * 0 marks the unused part of a journal.
  */
-export const TransferState = { BEGUN: 1, MOVED: 2, REFUSED: 3, CONFLICT: 4, UNKNOWN: 5 } as const;
+export const TransferState = { BEGUN: 1, MOVED: 2, DECLINED: 3, CONFLICT: 4, UNKNOWN: 5 } as const;
 export type TransferState = (typeof TransferState)[keyof typeof TransferState];
 
 /** The maximum number of transfers in a journal. Each thread gets a new journal in each round. */
