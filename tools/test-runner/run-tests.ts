@@ -1,12 +1,13 @@
 /**
- * Runs every compiled test file, and prints how many tests passed.
+ * Runs the compiled test files, and prints how many tests passed. The default is the short run, which skips
+ * the slow files. `LONG=1` selects the long run, which has more and larger tests.
  *
  *     node dist/tools/test-runner/run-tests.js [--filter TEXT] [--concurrency N] [--deadline-s N]
  *       [--files-per-process N] [--all] [--skip-repeats] [DIR]
  *
- * - `--all` includes the slow files, as a filter or the long run does.
- * - `--skip-repeats` skips the files that are identical in both runs. Use it for a long run after a short
- *   run.
+ * - `--filter` runs only the files whose paths contain TEXT.
+ * - `--all` includes the slow files. `--filter` and the long run also include them.
+ * - `--skip-repeats` skips the files that do the same in both runs. Use it for a long run after a short run.
  * - `--concurrency` sets how many files run at once. The default is twice the number of cores.
  * - `--deadline-s` fails a file that makes no progress for this long.
  *
@@ -38,8 +39,8 @@ interface Options {
   readonly concurrency: number;
   readonly deadlineS: number;
   readonly filesPerProcess: number;
-  readonly hasSlow: boolean;
-  readonly hasRepeats: boolean;
+  readonly includesSlow: boolean;
+  readonly includesRepeats: boolean;
 }
 
 const dist = fileURLToPath(new URL('../..', import.meta.url));
@@ -47,7 +48,7 @@ const options = parseOptions(process.argv.slice(2));
 installStandIn(dist);
 const found = findTestFiles(options.folder, options.filter);
 const files = found.filter((file) =>
-  isSlow(file) ? options.hasSlow : options.hasRepeats || !isRepeat(file),
+  isSlow(file) ? options.includesSlow : options.includesRepeats || !isRepeat(file),
 );
 if (files.length < found.length) {
   console.log(
@@ -77,8 +78,8 @@ function parseOptions(args: string[]): Options {
     concurrency: positive('concurrency', values.concurrency),
     deadlineS: positive('deadline-s', values['deadline-s']),
     filesPerProcess: positive('files-per-process', values['files-per-process']),
-    hasSlow: IS_LONG || values.all || values.filter !== '',
-    hasRepeats: !values['skip-repeats'],
+    includesSlow: IS_LONG || values.all || values.filter !== '',
+    includesRepeats: !values['skip-repeats'],
   };
 }
 
