@@ -91,6 +91,7 @@ export class Tango implements AsyncDisposable {
     this.stateSizes = new StateSizes(this.#views);
     this.#waitingClient = {
       log: handle.registrar.path,
+      hasOtherProcesses: memory.capabilities.hasOtherProcesses,
       attached: () => countAttached(memory),
       held: () => countAttached(memory, (thread) => memory.threads.isOnlyWaiting(thread)),
       setHeld: (isHeld) => memory.threads.setOnlyWaiting(link.thread, isHeld),
@@ -153,9 +154,10 @@ export class Tango implements AsyncDisposable {
    * meantime. Transactions are strictly serializable. See docs/guides/transactions.md.
    *
    * The function sees one snapshot, which includes this thread's earlier changes, plus its own changes. It
-   * runs immediately unless this thread has pending calls, in which case it runs after them. It runs again
-   * after a conflict. If it throws, nothing is changed and the call rejects with that error. A transaction
-   * that changes nothing appends nothing. A nested transaction becomes part of the outer transaction.
+   * runs immediately unless this thread has pending calls, in which case it runs after them. With
+   * `processes: true`, it may also wait for the next event-loop tick, to share a write with other calls. It
+   * runs again after a conflict. If it throws, nothing is changed and the call rejects with that error. A
+   * transaction that changes nothing appends nothing. A nested transaction becomes part of the outer one.
    *
    * @param body A synchronous function. Use the `Sync` variants of methods in it. Async methods make the same
    *   change, but return their result in a promise that the function cannot await.

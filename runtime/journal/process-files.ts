@@ -93,6 +93,18 @@ export class ProcessFile {
     }
   }
 
+  /** Invalidates the record of a dead process, so that it is not listed once its file is taken over. */
+  static erase(directory: string, index: number): void {
+    const file = ProcessFile.open(directory, index);
+    if (file === undefined) return;
+    try {
+      if (file.read() !== undefined)
+        writeSync(file.#descriptor, new Uint8Array(TEXT_AT), 0, TEXT_AT, 0);
+    } finally {
+      file.close();
+    }
+  }
+
   /** Returns the record. While a write is in progress, returns the record of the last call, if any. */
   read(): ProcessRecord | undefined {
     const count = readSync(this.#descriptor, buffer, 0, buffer.length, 0);

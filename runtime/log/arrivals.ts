@@ -34,10 +34,10 @@ export class Arrivals {
     // Register the wait BEFORE the check, so that any append after the check sends a notification.
     const wakeCount = this.#table.prepareToWait(wakeMask);
     this.#sharedStore?.watch();
-    this.#sharedStore?.trySync();
+    const isBehind = this.#sharedStore?.trySync() === false;
     // Yield even if entries have arrived: a caller that always finds new entries must not monopolize the
     // thread.
-    if (hasArrived()) return yieldToEventLoop();
+    if (hasArrived() || isBehind) return yieldToEventLoop();
     this.#pendingWait ??= this.#wait(wakeCount);
     return unlessAborted(this.#pendingWait, signal);
   }

@@ -23,6 +23,8 @@ const IDLE_POLLS_MAX = 4;
 export interface WaitingClient {
   /** Identifies the log. It is the same for all clients of one log. */
   readonly log: string;
+  /** Whether another process may make the change that a call waits for. */
+  readonly hasOtherProcesses: boolean;
   /** Returns the number of clients that are attached to the log, including this one. */
   attached(): number;
   /** Returns how many of those clients are kept alive only by a wait. */
@@ -108,7 +110,7 @@ function areOthersHeld(): boolean {
   let held = waits.size;
   for (const client of clients) {
     const own = [...clients].filter(({ log }) => log === client.log).length;
-    if (client.held() + own < client.attached()) return false;
+    if (client.hasOtherProcesses || client.held() + own < client.attached()) return false;
     held += client.held();
   }
   return held > 0;

@@ -5,7 +5,7 @@
  */
 
 import { abortedError } from '../../common/arguments.ts';
-import { unlessAborted, wakeAfter, whenAborted } from './abort.ts';
+import { unlessAborted, wakeAfter, whenAborted, yieldToEventLoop } from './abort.ts';
 import { checkCanBecomeDurable, durableTail } from './durable-results.ts';
 import { beginWait } from './endless-waits.ts';
 import type { LogClient } from './log-client.ts';
@@ -208,9 +208,9 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
 
   async *#deliver(): AsyncGenerator<T, undefined, undefined> {
     const { to, isDurableOnly, signal, checkOpen } = this.#bounds;
-    this.#client.sharedStore?.trySync();
-    const end = to === undefined ? Number.POSITIVE_INFINITY : Math.min(to, this.#client.tail());
     try {
+      while (this.#client.sharedStore?.trySync() === false) await yieldToEventLoop();
+      const end = to === undefined ? Number.POSITIVE_INFINITY : Math.min(to, this.#client.tail());
       while (this.#readLimit.limit >= 0) {
         if (signal?.aborted) throw abortedError(signal);
         checkOpen();

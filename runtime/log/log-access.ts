@@ -74,10 +74,10 @@ export interface FastAppender {
 /** The calls that are specific to a shared store: a directory that several processes have open. */
 export interface SharedStoreCalls extends FastAppender {
   /**
-   * Set while a read waits for this thread's earlier changes. Those changes then time out early if a process
-   * is frozen (runtime/processes/write-turns.ts).
+   * The number of reads that wait for this thread's earlier changes. Those changes then time out early if a
+   * process is frozen (runtime/processes/write-turns.ts).
    */
-  isReadWaiting: boolean;
+  waitingReads: number;
   /** Like GatewayCalls.sync(), but returns false instead of waiting. */
   trySync(): boolean;
   /**

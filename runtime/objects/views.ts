@@ -383,11 +383,11 @@ export class Views {
   #drainForRead(): void {
     const { sharedStore } = this.client;
     if (sharedStore === undefined) return this.#plain.drain();
-    sharedStore.isReadWaiting = true;
+    sharedStore.waitingReads++;
     try {
       this.#plain.drain();
     } finally {
-      sharedStore.isReadWaiting = false;
+      sharedStore.waitingReads--;
     }
   }
 

@@ -83,9 +83,9 @@ export class ProcessWatch {
   /** Throws system errors. */
   round(): void {
     const { directory } = this.#location;
-    // Read both BEFORE the files. A process that joins after that has a higher number, and a higher mark.
-    const newest = this.#table.newest();
+    // Read the mark FIRST, and the files last. A process that joins in between has a higher mark.
     const trimMark = this.#client.memory.sequencer.trimMark();
+    const newest = this.#table.newest();
     while (newest !== this.#openedFor) {
       const file = ProcessFile.open(directory, this.#files.length);
       if (file === undefined) this.#openedFor = newest;

@@ -21,6 +21,7 @@ import type { FoundBatch } from '../journal/batch.ts';
 import { holderOf, isShared, lockHolderOf } from '../journal/directory-lock.ts';
 import { DiskStore, type Recovered } from '../journal/disk-store.ts';
 import {
+  FROZEN_MS,
   listProcesses,
   PROCESSES_NAME,
   ProcessFile,
@@ -54,6 +55,8 @@ export class SharedStore {
   readonly #directory: StoreDirectory;
   /** Whether no other process had the store open when this one began to open it. */
   readonly #isFirst: boolean;
+  /** When open() was called. The wait for other processes to open the store counts toward the timeout. */
+  #calledMs = 0;
   #writeLock: FileHandle | undefined;
   #processFile: FileHandle | undefined;
   /** This process's number, and the index of its file. */
@@ -69,6 +72,7 @@ export class SharedStore {
 
   /** Creates and locks the directory. Rejects with ERR_LOCKED if the store is open without `processes`. */
   static async open(path: string, options: OpenOptions): Promise<SharedStore> {
+    const calledMs = performance.now();
     let directory: StoreDirectory | undefined;
     const disk = await DiskStore.open(
       path,
@@ -78,7 +82,9 @@ export class SharedStore {
     );
     assert(directory !== undefined, 'the directory is locked');
     try {
-      return new SharedStore(disk, directory, !(await isShared(directory.path)));
+      const store = new SharedStore(disk, directory, !(await isShared(directory.path)));
+      store.#calledMs = calledMs;
+      return store;
     } catch (error) {
       await disk.close();
       throw directoryError(directory.path, error);
@@ -211,6 +217,7 @@ export class SharedStore {
       const file = await open(processFilePath(path, index), 'a+');
       this.#processFile = file;
       if (tryLock(file)) {
+        ProcessFile.erase(path, index);
         // No other process takes the file in between, because this process has the directory's lock.
         unlock(file);
         await lockShared(file);
@@ -259,7 +266,8 @@ export class SharedStore {
     const member = new StoreMember({ store: this.#store, memory, writeLock, now: monotonicMs });
     this.#member = member;
     const tryJoin = (): boolean => member.tryJoin(() => numberOf(member.cursor.last));
-    if (await retryFor(DEFAULT_TIMES.operationMs, tryJoin)) return member;
+    const leftMs = this.#calledMs + DEFAULT_TIMES.operationMs - performance.now();
+    if (await retryFor(Math.max(leftMs, FROZEN_MS), tryJoin)) return member;
     throw blockedError(listProcesses(this.#directory.path));
   }
 

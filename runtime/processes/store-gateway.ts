@@ -42,7 +42,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
   readonly cursor: BatchCursor;
   readonly writer: StoreWriter;
   isClosed = false;
-  isReadWaiting = false;
+  waitingReads = 0;
   readonly #client: LogClient;
   readonly #access: StoreAccess;
   readonly #follower: StoreFollower;

@@ -114,6 +114,8 @@ export class StoreKeeper implements Actor {
     // Without an end mark, every read has to list the segments.
     if (gateway.cursor.reservedMs === undefined && gateway.cursor.bytesLeft > 0)
       gateway.tryWithLock(() => gateway.writer.writeEndMark());
+    // A thread that died with the write lock has left its mark. Taking and releasing the lock clears it.
+    if (client.memory.storeProgress?.holding() !== 0) gateway.tryWithLock(() => {});
     if (sequencer.rejectReason() === 0) client.outsideFlight(() => this.#space.maintain());
     this.#checkpointStreams();
     const mark = sequencer.memoryMark();

@@ -33,7 +33,7 @@ interface Gateway {
   readonly cursor: BatchCursor;
   readonly isClosed: boolean;
   readonly hasJoined: boolean;
-  readonly isReadWaiting: boolean;
+  readonly waitingReads: number;
   trySync(): boolean;
 }
 
@@ -46,6 +46,7 @@ export class WriteTurns {
   /** The number of the last batch when this thread first had to wait after that batch, and the time then. */
   #waitingAt = -1;
   #waitingSinceMs = 0;
+  #triedMs = 0;
   #checkedMs = 0;
   #napEndedMs = Number.NEGATIVE_INFINITY;
 
@@ -117,21 +118,25 @@ export class WriteTurns {
     return reservedMs > 0 && last.number !== this.reservedAt && this.#waitedMs() < reservedMs;
   }
 
-  /** Returns how long this thread has been waiting since the last batch was written. */
+  /** Returns how long this thread has been trying for the lock since the last batch was written. */
   #waitedMs(): number {
     const [{ number }, nowMs] = [this.#gateway.cursor.last, this.#client.context.now()];
-    if (number !== this.#waitingAt) [this.#waitingAt, this.#waitingSinceMs] = [number, nowMs];
+    if (number !== this.#waitingAt || nowMs - this.#triedMs > FROZEN_MS)
+      [this.#waitingAt, this.#waitingSinceMs] = [number, nowMs];
+    this.#triedMs = nowMs;
     return nowMs - this.#waitingSinceMs;
   }
 
   /**
-   * Throws ERR_TIMEOUT at the deadline. A read waits for its thread's earlier changes, so these changes fail
-   * earlier if the holder of the lock is frozen.
+   * Throws ERR_TIMEOUT at the deadline. The time that earlier calls have waited counts too, so that a queue
+   * of calls fails together. A read waits for its thread's earlier changes, so these changes fail earlier if
+   * the holder of the lock is frozen.
    */
   #checkTimeout(deadline: Deadline): void {
-    const isLong = this.#waitedMs() >= FROZEN_MS;
-    if (deadline.passed) throw blockedError(this.#access.processes());
-    if (!isLong || !this.#gateway.isReadWaiting) return;
+    const waitedMs = this.#waitedMs();
+    if (deadline.passed || waitedMs >= this.#client.times.operationMs)
+      throw blockedError(this.#access.processes());
+    if (waitedMs < FROZEN_MS || this.#gateway.waitingReads === 0) return;
     const nowMs = this.#client.context.now();
     if (nowMs - this.#checkedMs < FROZEN_POLL_MS) return;
     const processes = this.#access.processes();

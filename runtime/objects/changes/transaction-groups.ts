@@ -23,7 +23,7 @@ import {
 import type { ObjectId } from '../records/record.ts';
 import type { ObjectKey } from '../values/object-key.ts';
 import type { Attempt } from './attempt.ts';
-import { ChangeQueue } from './change-queue.ts';
+import { type ChangeBatch, ChangeQueue } from './change-queue.ts';
 import type { ChangeContext } from './plain-changes.ts';
 import type { CheckedTransact } from './transact-options.ts';
 import type { Transaction } from './transaction.ts';
@@ -37,7 +37,9 @@ const SOLO_TRANSACTIONS = 16;
  * A thread that loses two rounds within CONTENDED_MS pauses before it reserves. The other writer can then run
  * many rounds in a row, which the paused threads apply in bulk.
  */
-const [CONTENDED_MS, CONTENDED_PAUSE_MS] = [20, +(process.env.PAUSE ?? 6)];
+const [CONTENDED_MS, CONTENDED_PAUSE_MS] = [20, 6];
+
+const LOST = -1;
 
 /** A call of `transact`. */
 export interface GroupedCall {
@@ -139,7 +141,7 @@ export class TransactionGroups {
       yield* caughtUp(client, playback);
       if (!fastPath.tryOpen()) return 0;
       const completed = this.#runRound(group);
-      if (completed > 0) return completed;
+      if (completed !== LOST) return completed;
       if (client.context.now() - this.#lostRoundMs < CONTENDED_MS)
         yield* runProcedure(client, pause(CONTENDED_PAUSE_MS));
       this.#lostRoundMs = client.context.now();
@@ -148,7 +150,8 @@ export class TransactionGroups {
       yield* caughtUp(client, playback);
       yield* runProcedure(client, store.reserve(ROUND_MS_MAX));
       yield* caughtUp(client, playback);
-      return this.#runRound(group);
+      const repeated = this.#runRound(group);
+      return repeated === LOST ? 0 : repeated;
     } catch (error) {
       // Report the error for one transaction. It is not run, so that it does not wait for the lock again.
       group.take()?.caller.failed(error);
@@ -158,11 +161,11 @@ export class TransactionGroups {
     }
   }
 
-  /** Runs a round if the views are up to date, and returns the number of transactions that it completed. */
+  /** Returns the number of completed transactions, or LOST if another writer has prevented all of them. */
   #runRound(group: Queue<GroupedCall>): number {
     const { client, playback, outbox, fastPath } = this.#context;
     const isCurrent = this.#store.trySync() && client.isTail(playback.position);
-    if (!isCurrent || !outbox.isIdle || !fastPath.tryOpen()) return 0;
+    if (!isCurrent || !outbox.isIdle || !fastPath.tryOpen()) return LOST;
     const runner = this.#runner;
     const snapshot = playback.position;
     const endMs = client.context.now() + ROUND_MS_MAX / 2;
@@ -182,7 +185,7 @@ export class TransactionGroups {
         attempt.status !== 'trimmed' && transaction !== undefined && !changed.affects(transaction);
       const change = isUsable ? attempt.changeAtSnapshot(call.generation) : undefined;
       if (change !== undefined) batches.pack(change);
-      if (!isUsable || batches.length > 1) {
+      if (!isUsable || batches.length > 1 || batches.first?.isLarge) {
         attempt.abandon();
         break;
       }
@@ -190,14 +193,16 @@ export class TransactionGroups {
       members.push({ attempt, durableResults: runner.durableResults });
       if (members.length === ROUND_TRANSACTIONS_MAX || client.context.now() >= endMs) break;
     }
-    const isDone = batches.first === undefined || outbox.trySendBatch(batches.first, snapshot);
-    const completed = isDone ? members.length : 0;
+    // The transactions before the first change are complete even if the append is declined.
+    const firstChange = members.findIndex(({ attempt }) => attempt.record !== undefined);
+    const isDone = firstChange < 0 || outbox.trySendBatch(batches.first as ChangeBatch, snapshot);
+    const completed = isDone ? members.length : firstChange;
     for (const call of calls.splice(completed).reverse()) group.addFirst(call);
     for (const [i, { attempt, durableResults }] of members.entries()) {
-      if (!isDone) attempt.abandon();
+      if (i >= completed) attempt.abandon();
       else complete(attempt, durableResults?.wrap(calls[i].caller) ?? calls[i].caller);
     }
-    return completed;
+    return isDone || completed > 0 ? completed : LOST;
   }
 }
 

@@ -43,8 +43,8 @@ import {
 import { Transaction } from './transaction.ts';
 import { type GroupedCall, TransactionGroups } from './transaction-groups.ts';
 
-/** The shortest time for which a transaction that has had a conflict asks other processes to wait. */
-const RESERVE_MS_MIN = 20;
+/** The bounds of the time for which a transaction that has had a conflict asks other processes to wait. */
+const [RESERVE_MS_MIN, RESERVE_MS_MAX] = [20, 1000];
 
 export class Transactions {
   readonly #context: ChangeContext;
@@ -113,7 +113,9 @@ export class Transactions {
       if (calls.first !== undefined) scope = new AsyncResource('TangoTransaction');
       afterChange(false);
     });
-    return link.timeSliced(result);
+    const endRead = options !== undefined && calls.isPending ? this.#beginRead(options) : undefined;
+    if (endRead !== undefined) result.then(endRead, endRead);
+    return link.timeSliced(endRead === undefined ? result : result.then());
   }
 
   /** See Tango.transactSync. */
@@ -239,16 +241,12 @@ export class Transactions {
         wasTrimmed = status === 'trimmed';
         if (wasTrimmed) trimmed++;
         if (startedMs !== undefined)
-          reserveMs = Math.max(
-            RESERVE_MS_MIN,
-            2 * reserveMs,
-            2 * (client.context.now() - startedMs),
-          );
+          reserveMs = nextReserveMs(reserveMs, client.context.now() - startedMs);
         priority.onConflict(count, record === undefined ? ANY_STREAM : contestedStream(record));
         if (record !== undefined) this.#publishConflict(record, count);
       }
     } finally {
-      if (reserveMs > 0) client.sharedStore?.cancelReservation();
+      client.sharedStore?.cancelReservation();
       priority.end();
     }
   }
@@ -268,7 +266,12 @@ export class Transactions {
     const { openState, calls, link, afterChange } = this.#context;
     const deferred = new Deferred<T>();
     if (first === undefined) this.#checkCall();
-    calls.drain();
+    const endRead = this.#beginRead(checked);
+    try {
+      calls.drain();
+    } finally {
+      endRead?.();
+    }
     calls.call(this.#slowPath(body, checked, first, generation), deferred);
     if (!deferred.isSettled()) calls.drain();
     const durableResults = this.durableResults;
@@ -392,6 +395,14 @@ export class Transactions {
     }
   }
 
+  /** In a shared store, counts a read-only transaction as a waiting read until the result is called. */
+  #beginRead(options: TransactOptions | CheckedTransact): (() => void) | undefined {
+    const { sharedStore } = this.#context.client;
+    if (sharedStore === undefined || options?.readOnly !== true) return undefined;
+    sharedStore.waitingReads++;
+    return () => void sharedStore.waitingReads--;
+  }
+
   /** Wraps `caller` so that it is completed only when the last attempt is as durable as it has to be. */
   #whenDurable<T>(caller: Completion<T>): Completion<T> {
     const delayed = (): Completion<T> => this.durableResults?.wrap(caller) ?? caller;
@@ -428,6 +439,11 @@ export class Transactions {
     }
     return lowest;
   }
+}
+
+/** Returns 0 if an attempt outlasts every reservation, which would then only delay other processes. */
+function nextReserveMs(reserveMs: number, attemptMs: number): number {
+  return attemptMs > RESERVE_MS_MAX ? 0 : Math.max(RESERVE_MS_MIN, 2 * reserveMs, 2 * attemptMs);
 }
 
 /** Returns the stream that caused a conflict, or ANY_STREAM if the commit read from several streams. */

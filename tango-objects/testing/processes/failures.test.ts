@@ -161,7 +161,12 @@ longTest('a process that is stopped in a write blocks writers, who learn its pid
   // This read waits for the thread's own change, which therefore fails early.
   assert.is(map.get('key'), 'before');
   assert.match(await blocked, expected);
-  const late = [map.set('blocked', 2), shared.openPeer(PATIENT)].map(failureOf);
+  const second = failureOf(map.set('blocked', 2));
+  assert.is(await tango.transact(() => map.get('key'), { readOnly: true }), 'before');
+  assert.match(await second, expected);
+  // These calls fail together, instead of waiting for one timeout each.
+  const updates = Array.from({ length: 64 }, (_, key) => map.update(`${key}`, () => 1));
+  const late = [...updates, shared.openPeer(PATIENT)].map(failureOf);
   for (const failure of late) assert.match(await failure, expected);
   peer.resume();
   assert.is(await outcome, 'none');
