@@ -228,13 +228,15 @@ export class DurableResults {
     // Results are reported in order, so this one waits behind any earlier results, even if it is durable.
     if (isDurable && this.#waiting.length === 0) return end(undefined);
     this.#waiting.add({ position, end });
-    const { journalStats, writeLock } = this.#client.memory;
-    // A thread with several callers has other work to do, and must not block on the disk.
-    const isAlone = this.#thread.inlineSync?.isClosed === false && this.#waiting.length === 1;
+    const { journalStats, writeLock, sizes } = this.#client.memory;
+    const canSync = this.#thread.inlineSync?.isClosed === false;
+    const isAlone = canSync && this.#waiting.length === 1;
     const isSyncFast =
       writeLock.isAvailable && journalStats[JournalStat.LAST_MS] < INLINE_SYNC_MS_MAX;
     this.#soloStreak = isAlone ? this.#soloStreak + 1 : 0;
-    if (!isAlone || !isSyncFast) {
+    // A thread with several callers has other work to do, and leaves the sync to the journal. In a shared
+    // store, however, other processes use the cores meanwhile, so waking another thread only adds work.
+    if (!isSyncFast || !(sizes.isShared ? canSync : isAlone)) {
       // Ask at the end of the tick, so that one sync covers all the changes of the tick.
       if (!this.#isRequestScheduled) this.#thread.schedule(() => this.requestSync(), true);
       this.#isRequestScheduled = true;

@@ -35,9 +35,10 @@ const SOLO_TRANSACTIONS = 16;
 
 /**
  * A thread that loses two rounds within CONTENDED_MS pauses before it reserves. The other writer can then run
- * many rounds in a row, which the paused threads apply in bulk.
+ * many rounds in a row, which the paused threads apply in bulk. Transactions that wait for the disk do not
+ * pause, because their threads leave gaps for each other while they sync.
  */
-const [CONTENDED_MS, CONTENDED_PAUSE_MS] = [20, 6];
+const [CONTENDED_MS, CONTENDED_PAUSE_MS] = [60, 20];
 
 const LOST = -1;
 
@@ -142,7 +143,8 @@ export class TransactionGroups {
       if (!fastPath.tryOpen()) return 0;
       const completed = this.#runRound(group);
       if (completed !== LOST) return completed;
-      if (client.context.now() - this.#lostRoundMs < CONTENDED_MS)
+      const isContended = client.context.now() - this.#lostRoundMs < CONTENDED_MS;
+      if (isContended && this.#runner.durableResults === undefined)
         yield* runProcedure(client, pause(CONTENDED_PAUSE_MS));
       this.#lostRoundMs = client.context.now();
       // Catch up once BEFORE the reservation, so that the other processes wait for less.
