@@ -11,7 +11,7 @@
  *   24 | first position (64 bit)                                       |
  *   32 | trim mark (64 bit)                                            |
  *   40 | number of positions                                           |
- *   44 | number of thread incarnations assigned so far                 |
+ *   44 | highest thread incarnation assigned so far                    |
  *   48 | number of segments in the file                                |
  *   52 | bits 0 to 15: the grant window     bits 16 to 28: `unsynced`  |
  *      | bit 29: `isTrimForced`             bit 30: `hasNoTrims`       |
@@ -227,6 +227,7 @@ export class BatchReader {
 
   /**
    * Like records(), for a verified range that may start and end inside batches. Returns the next position.
+   * If the range starts inside a batch, the positions of that batch's trim records are not valid.
    */
   recordsIn({ start, end, first, nextHeader }: RecordRange, visitor: RecordVisitor): number {
     const words = this.#words;

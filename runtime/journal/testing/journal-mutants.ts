@@ -194,10 +194,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     what: 'a segment is reused before its trim is durable',
     file: WRITER,
     edits: [
-      [
-        'const hasEndMark =',
-        'this.segments.trimmedTo(head.trimMark);\n        const hasEndMark =',
-      ],
+      ['const hasEndMark =', 'this.segments.trimmedTo(head.trimMark);\n        const hasEndMark ='],
     ],
     seenBy: [IMAGES, /FAIL/, FEW],
   },

@@ -1,4 +1,7 @@
-/** The base class of all replicated objects. Each thread builds its view by calling apply() in log order. */
+/**
+ * The base class of all replicated objects. Each thread builds its view by calling apply() in log order.
+ * Applications extend its subclass TangoObject, which adds update().
+ */
 
 import { types } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -201,7 +204,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   /**
    * Brings the state up to date, calls `read`, and returns its result. The state then includes every change
-   * that has completed in any thread of this process. With etcd, call `tango.sync()` first to include other
+   * that any thread has completed. With etcd, call `tango.sync()` first to include the changes of other
    * processes. In a transaction, the state is the transaction's snapshot plus its own changes. The call
    * blocks while it catches up, which includes waiting for an entry that is still being written.
    *
@@ -229,8 +232,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
    * @param find Returns a location that {@link apply} has stored, or `undefined`. It may be called again.
    * @param key The key that the result depends on. Omit it if the result depends on the whole object.
    * @returns The operation, or `undefined` if `find` returns `undefined`.
-   * @throws `ERR_TRIMMED` if the location was trimmed manually, or belongs to history that has been
-   *   trimmed.
+   * @throws `ERR_TRIMMED` if the location was trimmed manually, or if this object belongs to a snapshot and
+   *   the location has been trimmed since.
    * @throws `ERR_UNSUPPORTED` if it is called from `apply()`.
    */
   protected operationAt(
@@ -271,7 +274,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
    * @internal Appends an operation, and resolves to what apply() returns for it at its position in the
    *   log.
    * @param keys The keys that it changes and that its result depends on. If empty, the whole object.
-   * @param term Pass ANY_GENERATION to make the change even if the thread has lost its session.
+   * @param term The session generation. ANY_GENERATION makes the change even if the session was lost.
    */
   protected change<R>(
     operation: Operation,
