@@ -32,6 +32,7 @@ import { type Commit, streamOf } from '../records/record.ts';
 import { ANY_GENERATION } from '../sessions/own-session.ts';
 import { decodeKey } from '../values/object-key.ts';
 import { Attempt } from './attempt.ts';
+import { beginWaitingRead, nextReserveMs } from './other-processes.ts';
 import type { ChangeContext, PlainChange } from './plain-changes.ts';
 import {
   type CheckedTransact,
@@ -42,9 +43,6 @@ import {
 } from './transact-options.ts';
 import { Transaction } from './transaction.ts';
 import { type GroupedCall, TransactionGroups } from './transaction-groups.ts';
-
-/** The bounds of the time for which a transaction that has had a conflict asks other processes to wait. */
-const [RESERVE_MS_MIN, RESERVE_MS_MAX] = [20, 1000];
 
 export class Transactions {
   readonly #context: ChangeContext;
@@ -113,9 +111,8 @@ export class Transactions {
       if (calls.first !== undefined) scope = new AsyncResource('TangoTransaction');
       afterChange(false);
     });
-    const endRead = options !== undefined && calls.isPending ? this.#beginRead(options) : undefined;
-    if (endRead !== undefined) result.then(endRead, endRead);
-    return link.timeSliced(endRead === undefined ? result : result.then());
+    const endRead = options && calls.isPending && beginWaitingRead(link.client, options.readOnly);
+    return link.timeSliced(endRead ? result.finally(endRead) : result);
   }
 
   /** See Tango.transactSync. */
@@ -266,7 +263,7 @@ export class Transactions {
     const { openState, calls, link, afterChange } = this.#context;
     const deferred = new Deferred<T>();
     if (first === undefined) this.#checkCall();
-    const endRead = this.#beginRead(checked);
+    const endRead = beginWaitingRead(this.#context.client, checked.readOnly);
     try {
       calls.drain();
     } finally {
@@ -395,14 +392,6 @@ export class Transactions {
     }
   }
 
-  /** In a shared store, counts a read-only transaction as a waiting read until the result is called. */
-  #beginRead(options: TransactOptions | CheckedTransact): (() => void) | undefined {
-    const { sharedStore } = this.#context.client;
-    if (sharedStore === undefined || options?.readOnly !== true) return undefined;
-    sharedStore.waitingReads++;
-    return () => void sharedStore.waitingReads--;
-  }
-
   /** Wraps `caller` so that it is completed only when the last attempt is as durable as it has to be. */
   #whenDurable<T>(caller: Completion<T>): Completion<T> {
     const delayed = (): Completion<T> => this.durableResults?.wrap(caller) ?? caller;
@@ -439,11 +428,6 @@ export class Transactions {
     }
     return lowest;
   }
-}
-
-/** Returns 0 if an attempt outlasts every reservation, which would then only delay other processes. */
-function nextReserveMs(reserveMs: number, attemptMs: number): number {
-  return attemptMs > RESERVE_MS_MAX ? 0 : Math.max(RESERVE_MS_MIN, 2 * reserveMs, 2 * attemptMs);
 }
 
 /** Returns the stream that caused a conflict, or ANY_STREAM if the commit read from several streams. */

@@ -1,0 +1,26 @@
+/** Limits how long a transaction and the other processes of a shared store delay each other. */
+import type { LogClient } from '../records/log.ts';
+
+/** The bounds of the time for which a transaction that has had a conflict asks other processes to wait. */
+const [RESERVE_MS_MIN, RESERVE_MS_MAX] = [20, 1000];
+
+/**
+ * Returns the reservation for the next attempt, given the previous reservation and the duration of the failed
+ * attempt. Returns 0 if the attempt outlasts every reservation, which would then only delay other processes.
+ */
+export function nextReserveMs(reserveMs: number, attemptMs: number): number {
+  return attemptMs > RESERVE_MS_MAX ? 0 : Math.max(RESERVE_MS_MIN, 2 * reserveMs, 2 * attemptMs);
+}
+
+/**
+ * Counts a read-only transaction in SharedStoreCalls.waitingReads, until the returned function is called.
+ * Returns undefined for other transactions, and if the store is not shared.
+ */
+export function beginWaitingRead(
+  { sharedStore }: LogClient,
+  readOnly: boolean | undefined,
+): (() => void) | undefined {
+  if (sharedStore === undefined || readOnly !== true) return undefined;
+  sharedStore.waitingReads++;
+  return () => void sharedStore.waitingReads--;
+}
