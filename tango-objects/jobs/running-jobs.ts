@@ -269,7 +269,7 @@ export class RunningJobs<T> implements SlotOwner {
     try {
       this.checkOpen();
       if (!this.#context.sessions.isCutOff) return true;
-      const text = 'the process is cut off from the cluster, and other processes may take its jobs';
+      const text = "this process's lease has expired, and other processes may take its jobs";
       this.abortAll(new TangoError('ERR_SESSION_EXPIRED', text));
     } catch (error) {
       // The log is only slow: the next poll reads it again.

@@ -289,7 +289,7 @@ bodies('a transaction throws as soon as its changes exceed the size limit', asyn
   };
   const error = await tango.transact(tooMuch).catch((one) => one);
   assert.ok(error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE', String(error));
-  assert.match(error.message, /at most 16777216 bytes: divide it/);
+  assert.match(error.message, /at most 16777216 bytes; split it/);
   assert.is(made, Math.floor(2 ** 24 / 100_030));
   // Rolled-back changes do not count towards the limit.
   tango.transactSync(() => {
