@@ -40,7 +40,7 @@ export async function measureFigures(headings: readonly string[]): Promise<numbe
     for (const [heading, experiments] of sections) {
       if (headings.length > 0 && !headings.includes(heading)) continue;
       const exitCode = await benchCommand(experiments, { json });
-      // The run was interrupted, or the results file is not writable.
+      // The run was interrupted, the page names an unknown experiment, or the results file is not writable.
       if (exitCode > 1) return exitCode;
       worstExitCode = Math.max(worstExitCode, exitCode);
       const run = JSON.parse(readFileSync(json, 'utf8')) as ResultsFile;

@@ -26,7 +26,7 @@ const PAYLOAD_BYTES = { quick: [4096, 64], full: [4096, 64] } as const;
 const LIMIT_ROUNDS = { quick: { warmUp: 0, rounds: 1 }, full: { warmUp: 2, rounds: 5 } } as const;
 
 interface AppendLimits {
-  /** The appends per second that bare mailboxes could carry, by window. */
+  /** The appends per second that bare mailboxes could carry, by window (the appends in flight). */
   readonly byWindow: ReadonlyMap<number, number>;
   readonly copyBytesPerSecond: number;
 }

@@ -236,7 +236,10 @@ export const objectPlayback = pointsExperiment({
     ),
 });
 
-/** An idle view plays nothing. A view that is read every millisecond competes for the cores. */
+/**
+ * An idle view plays the log only when it has fallen far behind (`LAG_MAX` in playback/follower.ts). A view
+ * that is read every millisecond plays every change promptly, so its thread competes for the cores.
+ */
 export const objectViews = pointsExperiment({
   name: 'object-views',
   title: 'The cost of additional views',

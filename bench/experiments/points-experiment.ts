@@ -1,6 +1,6 @@
 /**
- * Builds an experiment from workload points (a point is one combination of a workload's knob values). Each
- * row names a point and the metric to report for it. Rows that name the same point share its trials.
+ * Builds an experiment from workload points (a point is one combination of a workload's knob values). A
+ * "row" describes one result: a point and the metric to report. Rows with the same point share its trials.
  * As in a sweep, every trial has its own process, and the trials of different points are interleaved. The
  * exception is a smoke test (see `SMOKE_SECONDS_LIMIT`).
  *
@@ -46,7 +46,10 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Point
    * measure, or a function of the median metrics of this row's trials.
    */
   readonly limit?: number | PointSpec | ((figures: Metrics) => number | Promise<number>);
-  /** Points whose value is reported for comparison. A peer that cannot run on this machine is omitted. */
+  /**
+   * Points whose value is reported for comparison. A peer is omitted if it is not installed, does not support
+   * the knobs, or fails in every trial.
+   */
   readonly peers?: Readonly<Record<string, PointSpec>>;
 }
 
@@ -123,7 +126,8 @@ class Points {
   }
 
   /**
-   * Adds a point. If the point cannot run on this machine, reports the reason in a note and returns false.
+   * Adds a point. If the workload rejects the point, for example because its store is not installed or does
+   * not support the knobs, reports the reason in a note and returns false.
    */
   add(spec: PointSpec): boolean {
     const key = keyOf(spec);
@@ -243,8 +247,8 @@ async function resultOf(row: Row, trials: readonly TrialResult[], points: Points
 }
 
 /**
- * For a latency, merges the histograms of all trials. For other metrics, uses their median, minimum and
- * maximum.
+ * If the unit is `ns` and the row has no `figure`, merges the histograms of all trials. Otherwise, returns
+ * the median of the trials and, unless the unit is `%`, their minimum and maximum.
  */
 function summarize(
   { name, unit, parameters, figure, histogram = 'latency', factor = 1 }: Row,

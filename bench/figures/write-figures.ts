@@ -16,6 +16,8 @@
  *   {get [keys=1000]}         the value             {set [] p99}               one of the details
  *   {get [keys=1000/9000]}    two values            {get [keys=1000] @lmdb}    the value of a peer
  *   {get [keys=1000] limit}   the limit             {get [keys=1000] ×lmdb}    the ratio to a peer
+ *
+ * In the brackets, `unit=ns` matches the unit of the result, and not a parameter named `unit`.
  */
 import { humanise } from '../../cli/text/table.ts';
 import type { Result } from '../harness/experiment.ts';

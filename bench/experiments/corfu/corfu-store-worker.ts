@@ -10,7 +10,7 @@ export interface CorfuStoreData {
   readonly handle: TangoHandle;
   readonly keys: number;
   readonly valueBytes: number;
-  /** The seed for the random keys. It must be nonzero, and different for each thread. */
+  /** The seed for the random keys. Give each thread a different seed. */
   readonly seed: number;
 }
 

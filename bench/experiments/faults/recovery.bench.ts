@@ -1,7 +1,7 @@
 /**
  * Measures how long it takes to rebuild state from the log, by the size of that state:
  *
- *   stream state       a new sequencer scans the log back to the last checkpoint of that state,
+ *   stream state       a new sequencer scans the log back to the last stream-state checkpoint,
  *                      or the whole log if there is no checkpoint
  *   a map              another thread opens the map from a checkpoint of all objects
  *   a store on disk    the store is closed and reopened, and the map in it is opened

@@ -19,7 +19,7 @@ export interface WaitRequest {
 export const ACCOUNTS = 'accounts';
 /** Few enough that threads conflict occasionally. */
 const ACCOUNTS_COUNT = 1000;
-/** Prime strides, so that the threads do not visit the accounts in lockstep. */
+/** These strides share no factor with `ACCOUNTS_COUNT`, so each of them visits every account. */
 const [FROM_STEP, TO_STEP] = [7, 13];
 
 class WaitTimer {

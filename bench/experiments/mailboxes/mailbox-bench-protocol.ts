@@ -42,7 +42,7 @@ export interface WorkerTask {
 
 /** The size of a record in words, including the length word. */
 export const RECORD_WORDS = 8;
-/** The index of the word that holds a record's kind. */
+/** The index of the word that holds a record's kind or, in a sink's answer, the number of records. */
 export const KIND_WORD = 1;
 /** Marks the last record of a round, which is the only record that a sink answers. */
 export const RecordKind = { NOT_LAST: 0, LAST: 1 } as const;

@@ -18,7 +18,8 @@ export interface SizeStore {
  *
  *   change   makes `changes` sets on 100 keys, and reports the resident memory
  *   reopen   times opening an existing store and reading one key
- *   load     sets `records` distinct keys, and reports the rate and the slowdown since the `first` records
+ *   load     sets `records` distinct keys, and reports the rate and the `slowdown`: the mean time per
+ *            record, divided by the mean time per record of the `first` records
  *   loop     repeats one call for `ms` to warm up and for `ms` again, and reports the rate of the second
  *            period (`rate`) and the mean of both (`overall`)
  */
