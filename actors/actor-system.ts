@@ -154,8 +154,8 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   /** Asks all threads to stop. Terminates any thread but the journal's that takes longer than STOP_MS_MAX. */
   async close(): Promise<void> {
     await this.#cancelStarts();
-    // Stop the journal FIRST. The monitor seals the log when a thread exits, and the journal could then no
-    // longer fill the holes among its last entries.
+    // Stop the journal FIRST. The housekeeper seals the log when a thread exits, and the journal could then
+    // no longer fill the holes among its last entries.
     const journal = this.#threads[journalThread(this.#options.memory.sizes)];
     journal?.worker.ref();
     await journal?.control.stop().catch(() => {});

@@ -53,7 +53,10 @@ export interface HostedActors {
   readonly watched?: Promise<void>;
   /** Called in a flight when the log is closed, BEFORE the thread exits. */
   readonly finish?: () => void;
-  /** True if an actor does network I/O, so the event loop must not be blocked. */
+  /**
+   * If true, the thread yields to its event loop after work, and sleeps as soon as it is idle. The gateway to
+   * etcd sets it, and so do the keeper and the housekeeper of a shared store.
+   */
   readonly servesIo?: boolean;
   /** Receives the host, for actors that send messages or set timers outside of ActorHost.poll(). */
   readonly hosted?: (host: Pick<ActorHost, 'flush' | 'msUntilTimer'>) => void;

@@ -18,7 +18,7 @@ export function checkEntryKind(kind: number, payload: Uint8Array, position: numb
   if (kind !== EntryKind.SYSTEM) {
     throw unknownFormat('kind of entry', `kind=${kind}, position=${position}`, { position });
   }
-  // An empty system entry is a placeholder for an empty position in a log that was migrated to a cluster.
+  // An empty system entry stands for a junk or trimmed position in a log that was migrated to a cluster.
   if (payload.length === 0 || payload.length === TRIM_BYTES || isCheckpointPart(payload)) return;
   throw unknownFormat('system entry', `bytes=${payload.length}, position=${position}`, {
     position,

@@ -16,7 +16,7 @@ export interface LogCapabilities {
    * in etcd or in a shared store, and every append must go through the gateway.
    */
   readonly appendsLocally: boolean;
-  /** Other processes use the log too, and the storage units hold this process's copy of it. */
+  /** Other processes may use the log too, and the storage units hold this process's copy of it. */
   readonly hasOtherProcesses: boolean;
   /**
    * Appending, and learning of other processes' entries, take a round trip over the network. Synchronous

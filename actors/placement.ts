@@ -28,25 +28,25 @@ export function actorThreadsFor(cores: number): number {
   return Math.min(ACTOR_THREADS_MAX, Math.max(1, Math.floor(cores / 4)));
 }
 
-/** Returns the journal's thread, or NO_THREAD if the log is not on disk. */
+/** Returns the thread of the journal (in a shared store, the keeper), or NO_THREAD for a log not on disk. */
 export function journalThread(threads: ActorThreads): ThreadIndex {
   return threads.isKept === true ? ioThread(threads) : NO_THREAD;
 }
 
-/** Returns the gateway's thread, or NO_THREAD if the log is not shared by a cluster. */
+/** Returns the thread of the gateway to etcd, or NO_THREAD if the log is not in etcd. */
 export function gatewayThread(threads: ActorThreads): ThreadIndex {
   return threads.isClustered === true ? ioThread(threads) : NO_THREAD;
 }
 
 /**
- * Returns the thread of the journal or the gateway. It waits for I/O, so it hosts no other actor. Returns
- * NO_THREAD for a log in memory.
+ * Returns the thread of the journal, the keeper or the gateway to etcd. It waits for I/O, so it hosts no
+ * other actor. Returns NO_THREAD for a log in memory.
  */
 export function ioThread({ actorThreads, isKept, isClustered }: ActorThreads): ThreadIndex {
   return isKept === true || isClustered === true ? actorThreads - 2 : NO_THREAD;
 }
 
-/** Returns the number of actor threads other than the housekeeper's, the journal's and the gateway's. */
+/** Returns the number of actor threads other than the housekeeper's thread and ioThread(). */
 export function hostingThreads(threads: ActorThreads): number {
   return threads.actorThreads - (ioThread(threads) === NO_THREAD ? 1 : 2);
 }

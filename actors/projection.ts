@@ -4,7 +4,8 @@
  *
  *   position ──▶ range ──▶ extent (position − from) mod n ──▶ address start + (position − from) ÷ n
  *
- * All replicas of an extent store a position at the same address.
+ * All replicas of an extent store a position at the same address. A "row" is one position in each extent of
+ * a range, and corresponds to one address in each unit.
  */
 
 import { assert } from '../shared-memory/assert.ts';

@@ -49,7 +49,10 @@ function pathOf({ address, threads, monitor }: MonitorLocation): string {
   return `${address.path}-${threads.incarnation(monitor)}`;
 }
 
-/** Runs the monitor's listener until its thread exits. Rejects with ERR_UNSUPPORTED if it cannot listen. */
+/**
+ * Starts the monitor's listener, which runs until its thread exits. Resolves once it is listening, and
+ * rejects with ERR_UNSUPPORTED if it cannot listen.
+ */
 export function watchThreads(location: MonitorLocation): Promise<void> {
   const { address, threads } = location;
   const server = createServer((socket) => {

@@ -142,7 +142,7 @@ export abstract class CacheStore extends EventEmitter {
   /** Does nothing. The log belongs to the application and stays open. */
   async disconnect(): Promise<void> {}
 
-  /** Returns the number of Keyv instances that use this store. */
+  /** Returns the number of Keyv 4 or 5 instances that use this store. keyv.ts also counts Keyv 6. */
   protected keyvs(): number {
     return this.olderKeyvs;
   }

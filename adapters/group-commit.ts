@@ -1,7 +1,7 @@
 /**
- * Batches small transactions without delaying any of them. Each call submits its transaction immediately.
- * If that transaction has to queue behind earlier calls, as it often does in a cluster, later calls join it
- * until it starts to run.
+ * Batches small transactions without delaying any of them. A call submits its transaction immediately.
+ * If that transaction has to queue behind earlier calls, as it often does with etcd, later calls join it
+ * instead of submitting their own, until it is full or starts to run.
  */
 import { TangoError } from '../index.ts';
 import type { AdapterLog } from './maps.ts';
@@ -34,8 +34,8 @@ export class GroupCommit {
   }
 
   /**
-   * Runs `callback` atomically, and resolves to its result. `callback` must change only `key`, and may run
-   * more than once.
+   * Runs `callback` atomically, and resolves to its result. `callback` may run more than once. It must
+   * change only `key`, because the size of a group is estimated from its keys.
    */
   run<T>(key: string, callback: () => T): Promise<T> {
     // A call within the application's transaction is part of that transaction, and its error fails it.

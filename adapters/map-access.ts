@@ -1,6 +1,9 @@
 /**
  * Linearizable access to a store's map. Without a cluster, every read of a map is linearizable. In a
  * cluster, a read first waits for one round trip to etcd, unless the store has the `stale` option.
+ *
+ * In this folder, a "store" is the plug-in that a package calls, not a log on disk. A "cluster" means etcd,
+ * and never `node:cluster` or `processes: true`.
  */
 import { TangoMap } from '../index.ts';
 import type { AdapterLog, AnyMap } from './maps.ts';

@@ -146,7 +146,7 @@ function isDeadlineCurrent(stored: number, wanted: number): boolean {
 /**
  * Returns true if the stored session has this cookie, ignoring the expiry date, which the map's deadline
  * holds. It compares the start of the JSON text, where the cookie is, because most requests end with a
- * touch and parsing a large session is slow.
+ * touch and parsing a large session is slow. If the cookie is not the first property, the result is false.
  */
 function hasCookieSettings(stored: string, cookie: string | undefined): boolean {
   if (cookie === undefined) return true;

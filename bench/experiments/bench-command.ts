@@ -28,7 +28,7 @@ export interface BenchOptions {
   readonly list?: boolean;
   /** Use small sizes for a smoke test. The results are not meaningful. */
   readonly quick?: boolean;
-  /** A file to write the results to. It is updated after each experiment. */
+  /** A file to write the results to. A regular file is updated after each experiment. */
   readonly json?: string;
 }
 
