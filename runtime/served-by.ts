@@ -12,6 +12,7 @@ import type { TangoParts } from './tango-handle.ts';
 /**
  * A component of the log whose thread {@link Tango.kill} and {@link Tango.stall} can target. A number is
  * the id of a storage unit. Only a log on disk has a `'journal'`, and only a log in etcd has a `'gateway'`.
+ * With `processes: true`, `'journal'` is this process's thread that syncs the file in the background.
  */
 export type ServedBy = 'sequencer' | 'housekeeper' | 'journal' | 'gateway' | number;
 

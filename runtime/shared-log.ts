@@ -65,7 +65,8 @@ export interface StreamCursor {
   /** The id of the stream that the cursor reads. */
   readonly stream: StreamId;
   /**
-   * Finds the entries that have been appended to the stream so far, so that the cursor can read them.
+   * Finds the entries that have been appended to the stream so far, so that the cursor can read them. In a
+   * log in etcd, call {@link Tango.sync} first to be sure of finding those of other processes.
    *
    * @returns The last position that the cursor knows of and has not read, or -1 if there is none.
    * @throws `ERR_TRIMMED` if a prefix trim has removed entries that the cursor has not read.
@@ -205,7 +206,7 @@ export class SharedLog {
     await this.#earlier;
   }
 
-  /** Appends an entry, and blocks the thread until the entry is in the log. See {@link append}. */
+  /** Appends an entry, and blocks the thread until {@link append} would resolve. */
   appendSync(payload: Uint8Array, options: AppendOptions = NO_OPTIONS): Position {
     const bytes = this.#checkAppend(payload, options);
     const streams = checkStreams(options.streams);
@@ -247,7 +248,8 @@ export class SharedLog {
 
   /**
    * Resolves to the tail of the log, which is the next free position. The tail is above every append that has
-   * completed in this process. Positions below it may still be unwritten.
+   * completed in this process or, with `processes: true`, in any process. Positions below it may still be
+   * unwritten.
    *
    * @throws `ERR_CLOSED` if the log is closed.
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
@@ -430,7 +432,7 @@ export class SharedLog {
    *   position.
    * @throws `ERR_LOG_FULL` if there are too few spare units to add (see {@link OpenOptions.spareUnits}), or
    *   the log has no space for another projection.
-   * @throws `ERR_UNSUPPORTED` if units are added to a log in etcd.
+   * @throws `ERR_UNSUPPORTED` if units are added to a log in etcd, or to a log with `processes: true`.
    * @throws `ERR_TIMEOUT` if the reconfiguration takes too long. It may still have taken effect.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example

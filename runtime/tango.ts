@@ -193,8 +193,8 @@ export class Tango implements AsyncDisposable {
 
   /**
    * Brings all of this thread's objects up to date. Afterwards they reflect every change that completed
-   * before the call, in any thread. For a log in etcd this costs one round trip, and includes the changes
-   * of other processes.
+   * before the call, in any thread of any process that shares the log. For a log in etcd this costs one round
+   * trip.
    *
    * @returns The position up to which the objects are current, exclusive.
    * @throws `ERR_CLOSED` if the log is closed.
@@ -292,8 +292,8 @@ export class Tango implements AsyncDisposable {
   /**
    * Trims the log below a position, without removing anything that objects still need. The trim stops at the
    * position that the last checkpoint covers, and at the oldest position that a running transaction or backup
-   * in any thread needs. Entries from `log.append` in the trimmed prefix are removed as well. If the log has
-   * no checkpoint, nothing is trimmed.
+   * in this process needs. It does not stop for this process's open feeds and snapshots. Entries from
+   * `log.append` in the trimmed prefix are removed as well. If the log has no checkpoint, nothing is trimmed.
    *
    * @param position The end of the prefix to trim, exclusive.
    * @throws `ERR_UNWRITTEN` if the position is beyond the tail.
@@ -322,9 +322,9 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Waits until this thread's earlier changes, and all changes that other threads have completed, are durable
-   * on disk. Use it after changes with `durability: 'later'`. A log in memory or in etcd has nothing to
-   * flush.
+   * Waits until this thread's earlier changes, and all changes that other threads and processes have
+   * completed, are durable on disk. Use it after changes with `durability: 'later'`. A log in memory or in
+   * etcd has nothing to flush.
    *
    * @throws `ERR_DISK_FAILED` if the disk has failed.
    * @throws `ERR_CLOSED` if the log is closed.
@@ -348,8 +348,8 @@ export class Tango implements AsyncDisposable {
    * @returns The position up to which the copy covers the log, exclusive.
    * @throws `ERR_INVALID_ARGUMENT` if the directory cannot be used, or already contains a store.
    * @throws `ERR_LOCKED` if the directory is in use.
-   * @throws `ERR_TRIMMED` if `log.trim`, `log.trimPrefix` or another process of the cluster keeps removing
-   *   entries before they are copied.
+   * @throws `ERR_TRIMMED` if `log.trim`, `log.trimPrefix` or another process keeps removing entries before
+   *   they are copied.
    * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the copy cannot be written.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
@@ -556,7 +556,8 @@ export class Tango implements AsyncDisposable {
 
   /**
    * Blocks the thread that hosts a component of the log, to simulate a stall in an experiment. Resolves
-   * when the time is up, or when the log detects the stall and terminates the thread.
+   * when the time is up, or when the log detects the stall and terminates the thread. A stall of the
+   * `'journal'` or the `'gateway'` is never detected, because it cannot be told from slow I/O.
    *
    * @param ms The duration of the stall, from 1 to 60,000 milliseconds.
    * @throws `ERR_INVALID_ARGUMENT` if `ms` is out of range, or no thread hosts the component.
@@ -574,7 +575,7 @@ export class Tango implements AsyncDisposable {
 
   /**
    * Closes this thread's connection to the log. If this thread opened the log, the log is closed for all
-   * threads. It is safe to call `close()` more than once.
+   * threads of this process. It is safe to call `close()` more than once.
    *
    * New operations fail with `ERR_CLOSED`, and operations in progress get up to 5 seconds to complete. After
    * that they fail with `ERR_CLOSED`, although their changes may be in the log. The call also waits until

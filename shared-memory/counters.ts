@@ -1,7 +1,7 @@
 /**
  * Statistics counters in shared memory, with one record per thread. Each thread writes only its own record.
- * It uses plain stores of doubles, which are much cheaper than atomic stores. The counters are therefore only
- * for display, and no logic may depend on the values that a reader sees.
+ * It uses plain stores of doubles, which are much cheaper than atomic stores. Other threads may therefore see
+ * stale values, so no logic may depend on another thread's counters.
  */
 import { alignUp, CACHE_LINE_BYTES, LONG_BYTES } from './words.ts';
 

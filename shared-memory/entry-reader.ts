@@ -101,8 +101,8 @@ export class EntryReader {
   }
 
   /**
-   * Locates the entry like locate(), but without checking the tenancy or the limits. Returns whether it was
-   * found. The caller must ensure that the memory is not reused meanwhile (see TailReplicas).
+   * Locates the entry like locate(), but without checking the tenancy or the address limit. Returns whether
+   * it was found. The caller must ensure that the memory is not reused meanwhile (see TailReplicas).
    */
   find(address: number, position: number): boolean {
     const reference = this.#slots.load(address);

@@ -45,7 +45,10 @@ export interface StoreAccess {
   nap(ms: number): void;
   /** Syncs the store's file without blocking the thread. */
   syncAsync(): Promise<void>;
-  /** Appends zeros until the store's file has `bytes`. It never overwrites anything, so it needs no lock. */
+  /**
+   * Appends zeros until the store's file has `bytes`. It never overwrites anything, so it needs no lock. Does
+   * nothing unless the access was opened with `mayGrow`.
+   */
   growTo(bytes: number): void;
   /** Calls `onWrite` after writes to the store. Returns a stop function, or undefined on failure. */
   watch(onWrite: () => void): (() => void) | undefined;
@@ -104,7 +107,10 @@ export async function openStoreAccess(
   }
 }
 
-/** Takes a shared lock. Rejects with ERR_CLOSED if the file stays locked, as it does for a new owner. */
+/**
+ * Takes a shared lock. Rejects with ERR_CLOSED if the file stays locked exclusively, which means that this
+ * log has been closed and the store has been opened again.
+ */
 export async function lockShared(handle: FileHandle): Promise<void> {
   for (let attempts = 1; !tryLock(handle, false); attempts++) {
     if (attempts === LOCK_ATTEMPTS_MAX) throw new TangoError('ERR_CLOSED', 'the log is closed');

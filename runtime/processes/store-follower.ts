@@ -31,9 +31,9 @@ import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { DIRECTORY_ID } from '../objects/base/checkpoint-index.ts';
 
-/** A cursor that is this many positions behind the tail jumps to where another thread has got to. */
+/** A cursor that is this many positions behind the tail skips the batches that other threads have applied. */
 const JUMP_POSITIONS_MIN = 8;
-/** How often to try the sequencer's lock. This spins several times as long as applying a batch takes. */
+/** How many times to try the sequencer's lock. This spins several times as long as applying a batch takes. */
 const LOCK_ATTEMPTS_MAX = 2000;
 
 export class StoreFollower implements BatchVisitor, RecordVisitor {
@@ -42,7 +42,7 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
   readonly #cursor: BatchCursor;
   /** Makes the file durable. */
   readonly #syncFile: () => void;
-  /** The stream headers of the entry in progress: those in the file, and the unused ones of the grant. */
+  /** The current entry's stream headers as read from the file, and scratch space for those of its grant. */
   readonly #headers: Int32Array;
   readonly #grantedHeaders: Int32Array;
   /** The batch in progress, and the words of the buffer that holds it. */
@@ -64,7 +64,8 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
 
   /**
    * Applies the batches that are new in the file. Returns true if this process now has every entry that was
-   * in the file when the call began. Never waits. Throws ERR_CORRUPT, ERR_UNSUPPORTED and system errors.
+   * in the file when the call began. Returns false instead of waiting for the sequencer, but may sync the
+   * file before it applies a trim. Throws ERR_CORRUPT, ERR_UNSUPPORTED and system errors.
    */
   tryFollow(): boolean {
     const cursor = this.#cursor;
@@ -237,7 +238,7 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
     this.place(position, entry, this.#headers);
   }
 
-  /** Only a process that has the store to itself writes such records. */
+  /** Skips positions without an entry, such as junk. Only a process with exclusive access records them. */
   absent(position: Position, count: number): void {
     const { sequencer } = this.#client.memory;
     if (position + count <= sequencer.tail()) return;

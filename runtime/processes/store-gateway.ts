@@ -4,7 +4,7 @@
  *
  *   append   take the write lock ──▶ follow the file ──▶ write a batch ──▶ apply it ──▶ release the lock
  *   read     follow the file, which takes one system call if nothing is new
- *   commit   sync the file, without the lock
+ *   flush    sync the file, without the lock
  *
  * A thread holds the write lock only within one synchronous call that runs no application code, and never
  * waits for another thread meanwhile. The system releases the lock if the thread or its process dies.
@@ -114,7 +114,8 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
       if (!this.#turns.tryLockBriefly()) return DECLINED;
       try {
         if (guard?.onlyAt !== undefined && guard.onlyAt !== this.cursor.mark) return DECLINED;
-        // No notice announces that the lease has expired. The slow path checks the caller's session.
+        // No notice announces that this process's lease has expired (process-watch.ts). So decline, and let
+        // the slow path check the caller's session.
         if (guard !== undefined && this.#mayHaveLostSessions()) return DECLINED;
         return this.#append({ payload, streams, kind, urgent: false }, guard?.notices);
       } finally {

@@ -114,7 +114,7 @@ export class StoreKeeper implements Actor {
     // Without an end mark, every read has to list the segments.
     if (gateway.cursor.reservedMs === undefined && gateway.cursor.bytesLeft > 0)
       gateway.tryWithLock(() => gateway.writer.writeEndMark());
-    // A thread that died with the write lock has left its mark. Taking and releasing the lock clears it.
+    // A thread that died with the write lock has left holding() set. Taking and releasing the lock clears it.
     if (client.memory.storeProgress?.holding() !== 0) gateway.tryWithLock(() => {});
     if (sequencer.rejectReason() === 0) client.outsideFlight(() => this.#space.maintain());
     this.#checkpointStreams();
@@ -123,11 +123,12 @@ export class StoreKeeper implements Actor {
     this.#dropped = mark;
   }
 
-  /** Applies the store's trims, except for what threads of this process hold or pin. */
+  /** Applies the store's trims. Holds and pins of this process defer them, unless the log is too large. */
   #applyTrims(): void {
     const { memory, space } = this.#client;
     this.#trims.add(Math.min(memory.storeProgress?.trimMark() ?? 0, memory.sequencer.tail()));
-    // A hold that outlasts the limit would let the file grow without bound. Its transaction is retried.
+    // Ignore holds once the log is far above its size limit, or the file could grow without bound. A
+    // transaction that loses its hold is retried.
     const isStuck = space.used() > OVERSHOOT * space.limit;
     const hold = isStuck ? Number.POSITIVE_INFINITY : this.#trims.lowestHold();
     const end = Math.min(this.#trims.unpinnedEnd(), hold);

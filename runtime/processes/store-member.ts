@@ -20,7 +20,10 @@ import { STORE_NAME, type StoreFile } from '../journal/store-file.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreWriter } from './store-writer.ts';
 
-/** The highest process number. It leaves 67 million incarnations to a process that has the store alone. */
+/**
+ * The highest process number. It leaves 67 million incarnations for processes that open the store without
+ * `processes: true`.
+ */
 export const PROCESS_MAX = 2 ** 15 - 2 ** 10;
 
 export interface MemberParts {
@@ -56,7 +59,8 @@ export class StoreMember {
   tryJoin(numberOf: () => number): boolean {
     const { file, shape } = this.#parts.store;
     this.hasJoined = this.#tryWithLock(() => {
-      // A sync does not report a failure from before this process opened the file.
+      // A sync does not report a failure from before this process opened the file, so write again what such
+      // a failure may have lost.
       const copies = copiesIn(this.cursor.segments.read());
       rewriteUnsynced(file, shape, { ...this.contents().end, copies });
       const threads = firstIncarnation(numberOf() + 1) - 1;
@@ -67,7 +71,10 @@ export class StoreMember {
     return this.hasJoined;
   }
 
-  /** Describes the store up to the cursor. Its grant window does not count: the other processes are alive. */
+  /**
+   * Describes the store up to the cursor. `window` is 0 because other processes are still using the store: no
+   * granted position has been lost, so none has to become junk.
+   */
   contents(): JournalContents {
     const { segments, last, offset } = this.cursor;
     const started = withoutOriginals(segments.read()).filter(({ number }) => number <= last.number);
@@ -114,7 +121,7 @@ export class StoreMember {
     this.#writer.sync();
   }
 
-  /** Follows the file, and calls `action` with the write lock. Returns false if the lock is taken. */
+  /** Calls `action` with the write lock and the cursor at the end. Returns false if the lock is taken. */
   #tryWithLock(action: () => void): boolean {
     const { writeLock } = this.#parts;
     while (!this.cursor.advance(NO_VISITOR));
@@ -137,7 +144,10 @@ export function nextProcessNumber(threads: number, taken: ReadonlySet<number>): 
   return number;
 }
 
-/** Gives a filled memory its process number. `batch` is the joining batch, or 0 if it is not written yet. */
+/**
+ * Records this process's number in `memory`, once the store has been loaded into it. `batch` is the number of
+ * the joining batch, or 0 if that batch is not written yet.
+ */
 export function setProcessNumber(memory: LogMemory, process: number, batch: number): void {
   memory.threads.setLastIncarnation(firstIncarnation(process));
   memory.processes?.raiseNewest(batch, process);

@@ -47,7 +47,7 @@ export class StoreSpace {
     if (this.#shrinking.isDue(writer.segments, nowMs)) this.#shrink();
   }
 
-  /** Returns the segments in use, or undefined if another process has changed them during the listing. */
+  /** Returns a writer that lists the segments in use, or undefined if they changed during the listing. */
   #segments(): JournalWriter | undefined {
     const { cursor, writer } = this.#gateway;
     const retainedFrom = this.#client.memory.storeProgress?.retainedFrom();

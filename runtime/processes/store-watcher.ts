@@ -11,7 +11,7 @@ import {
 import type { ViewTable } from '../../shared-memory/view-table.ts';
 import type { StoreAccess } from './store-access.ts';
 
-/** After an event that brought nothing for the waiting threads, the next check is delayed by this much. */
+/** If a check leaves threads waiting, an event within this time is handled only after a pause this long. */
 const PAUSE_MS = 1;
 /** The polling interval if the file cannot be watched, for example because the user has too many watches. */
 const POLL_MS = 4;
@@ -31,7 +31,10 @@ export class StoreWatcher {
     this.#trySync = trySync;
   }
 
-  /** Call it BEFORE the last check for new entries. Any later write makes this thread follow the file. */
+  /**
+   * Call it BEFORE the last check for new entries. Any later write makes this thread follow the file, as long
+   * as a thread of this process is waiting.
+   */
   watch(): void {
     if (this.#stop !== undefined || this.#timer !== undefined) return;
     this.#stop = this.#access.watch(this.#onEvent);

@@ -1,10 +1,10 @@
 /**
- * Writes batches to a store that processes share. Every method except sync() needs the write lock, and a
- * cursor that is at the end of the store.
+ * Writes batches to a store that processes share. Every method that writes to the file needs the write lock,
+ * and a cursor that is at the end of the store.
  *
- * A write does not sync. Other processes can read the batch at once, and it survives the death of this
- * process. Any thread syncs later, without the lock, for all processes. Three rules keep the file
- * recoverable after a power loss (protocol.md#shared-store):
+ * A write does not sync its batch. Other processes can read the batch at once, and it survives the death of
+ * this process. Any thread syncs later, without the lock, for all processes. Three rules keep the file
+ * recoverable after a power loss (protocol.md#shared-store). A write syncs first if a rule requires it.
  *
  * - Each header says how many earlier batches may be unsynced, so recovery can tell a loss from damage.
  * - Fewer than WINDOW batches are ever unsynced, so recovery knows which positions may have been granted.
@@ -30,7 +30,10 @@ import { segmentOffset, segmentsIn } from '../journal/segments.ts';
 import { shrinkStep } from '../journal/shrinking.ts';
 import type { StoreFile } from '../journal/store-file.ts';
 
-/** The grant window of a shared store. A batch has at most one position. It must not exceed UNSYNCED_MAX. */
+/**
+ * The grant window of a shared store. It counts batches as well as positions, because a batch has at most one
+ * position. WINDOW must not exceed UNSYNCED_MAX.
+ */
 export const WINDOW = 8000;
 /** Recovery turns the window into junk in memory, so it is also limited to this share of the slots. */
 const WINDOW_SLOTS_SHARE = 1 / 8;
@@ -85,7 +88,7 @@ export class StoreWriter {
     this.write(changes);
   }
 
-  /** Writes the end mark, which may be missing or may have another reservation. */
+  /** Writes the end mark (batch.ts), to restore a missing mark or to change its reservation. */
   writeEndMark(reservedMs = 0): void {
     const { store, cursor } = this.#parts;
     if (cursor.bytesLeft === 0) return;

@@ -2,9 +2,10 @@
  * Takes the write lock of a shared store for one thread. The system's own wait for a lock has no timeout, and
  * would freeze the event loop for as long as the holder is stopped. So threads poll.
  *
- * A transaction that has had a conflict can reserve the next batch, by storing a duration in the end mark.
- * Other writers then wait until that batch is written, or the duration has passed. A reservation is advisory
- * and needs no lock, so a transaction function that hangs, or whose process stops, delays other writers once.
+ * A transaction that has had a conflict can reserve the next batch, by storing a duration in the end mark
+ * (batch.ts). Other writers then wait until that batch is written, or the duration has passed. A reservation
+ * is advisory, and the lock is not held while it lasts. So a transaction function that hangs, or whose
+ * process stops, delays other writers only for that duration.
  */
 import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -25,7 +26,7 @@ const [NAP_MS, CONTENDED_NAP_MS] = [0.1, 0.4];
 const CONTENDED_MS = 3;
 /** tryLockBriefly() pauses for at most about this long. */
 const BLOCK_MS_MAX = 2;
-/** How often a read that waits for a change checks whether a frozen process holds the lock. */
+/** How often a change that a read is waiting for checks whether any process is frozen. */
 const FROZEN_POLL_MS = 50;
 
 /** What WriteTurns needs from StoreGateway. */
@@ -58,7 +59,7 @@ export class WriteTurns {
 
   /**
    * Takes the lock and follows the file to its end. Returns false, without the lock, if that is not possible
-   * at once. Throws if the log accepts no more changes.
+   * at once, or if another thread has reserved the next batch. Throws if the log accepts no more changes.
    */
   tryLock(): boolean {
     const gateway = this.#gateway;
@@ -81,7 +82,8 @@ export class WriteTurns {
   /** Like tryLock(), but blocks the thread for a millisecond or two if the lock is taken. */
   tryLockBriefly(): boolean {
     if (this.tryLock()) return true;
-    // Do not delay a reconfiguration, and do not wait again for a lock that is taken for long.
+    // Do not block in a flight, which would delay a reconfiguration. Nor block if this thread has already had
+    // to wait since the last batch, because the lock may then stay unavailable for long.
     if (this.#client.flight.depth > 0 || this.#waitingAt === this.#gateway.cursor.last.number)
       return false;
     const nowMs = this.#client.context.now();
@@ -129,8 +131,8 @@ export class WriteTurns {
 
   /**
    * Throws ERR_TIMEOUT at the deadline. The time that earlier calls have waited counts too, so that a queue
-   * of calls fails together. A read waits for its thread's earlier changes, so these changes fail earlier if
-   * the holder of the lock is frozen.
+   * of calls fails together. A read waits for its thread's earlier changes. So while a read is waiting, they
+   * fail after only FROZEN_MS if any process is frozen, which is then assumed to hold the lock.
    */
   #checkTimeout(deadline: Deadline): void {
     const waitedMs = this.#waitedMs();

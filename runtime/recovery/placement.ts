@@ -25,7 +25,7 @@ export function actorsAt(memory: LogMemory, map: ProjectionMap, thread: ThreadIn
 }
 
 /**
- * Returns the best live actor thread for an actor, or undefined if there is none.
+ * Returns the best live actor thread for an actor, or undefined if there is none. The I/O thread is excluded.
  * @param suspects The threads that are presumed dead although they have not exited. They are never chosen.
  * @param peers The other replicas of the actor's chains. A thread that hosts none of them is preferred.
  */

@@ -11,7 +11,7 @@ import { reconfigure } from './reconfigure.ts';
 
 /**
  * The change that {@link SharedLog.reconfigure} makes. Set at least one field. The fields are applied in
- * the order `remove`, `add`, `sequencer`.
+ * the order `remove`, `add`, `sequencer`. If one of them fails, the earlier ones remain in effect.
  */
 export interface ProjectionChange {
   /**
@@ -21,7 +21,8 @@ export interface ProjectionChange {
   readonly remove?: UnitId | undefined;
   /**
    * The number of storage units to add: a multiple of `replicas`. The log uses them for positions from the
-   * current tail on. They are taken from the `spareUnits`. A log in etcd does not support this.
+   * current tail on. They are taken from the `spareUnits`. A log in etcd or with `processes: true` does not
+   * support this.
    */
   readonly add?: number | undefined;
   /**

@@ -24,7 +24,10 @@ const ADDRESSES_PER_SLICE = 512;
 /** How long to wait before visiting an address again that could not be copied yet. */
 const RETRY_PAUSE_MS = 1;
 
-/** Performs the first pending rebuild, and adds the unit to its chain. Returns false if none is pending. */
+/**
+ * Performs the first pending rebuild, and adds the unit to its chain, unless a reconfiguration cancels the
+ * rebuild meanwhile. Returns false only if no rebuild was pending.
+ */
 export function* rebuildOne(client: LogAccess): Procedure<boolean> {
   client.refreshProjection();
   const pending = rebuildOf(client.map.projection);

@@ -42,7 +42,7 @@ export function* checkpointStreams(
   if (records === undefined) return;
   sequencer.raiseCheckpointPosition(base);
   const { backpointers, entryBytesMax } = client.memory.sizes;
-  // A scan ignores checkpoints without records, so a log without streams lists one empty stream.
+  // The scan of a store ignores checkpoints without records, so a log without streams lists one empty stream.
   if (records.length === 0) records.push({ stream: 0, positions: Array(backpointers).fill(-1) });
   for (const payload of encodeCheckpoint(base, records, backpointers, entryBytesMax)) {
     yield* appendSystemEntry(client, payload);

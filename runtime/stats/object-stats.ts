@@ -31,7 +31,7 @@ export function* lastSections({ client, playback }: HistoryContext): Procedure<S
 
 /**
  * Counts the changes of each stream in [from, to), including changes in aborted transactions. If there
- * are many positions, the counts are estimated from samples.
+ * are many positions, or some have been trimmed, the counts are estimated from samples.
  */
 export function* countChanges(
   { client, playback }: HistoryContext,

@@ -45,7 +45,7 @@ export class StateSizes {
     this.#views = views;
   }
 
-  /** The latest result. Reading it does not start a measurement. */
+  /** The latest result or, until there is one, the total of the last checkpoint. Starts no measurement. */
   get latest(): Sizes {
     return this.#sizes ?? { used: this.#views.client.memory.views.stateBytes(), bytes: new Map() };
   }

@@ -98,11 +98,17 @@ export interface ClusterStats {
 export interface DiskStats {
   /** The number of positions that are in the log but not yet durable. */
   readonly behind: number;
-  /** The number of batches that have been written and synced since the log was opened. */
+  /** The number of syncs with which this process has made batches durable since it opened the log. */
   readonly syncs: number;
-  /** The bytes that have been written and synced since the log was opened. */
+  /**
+   * The bytes that this process has written and synced since it opened the log. With `processes: true`, they
+   * are counted when they are written.
+   */
   readonly bytes: number;
-  /** The longest time that writing and syncing one batch has taken, in milliseconds. */
+  /**
+   * The longest time that writing and syncing one batch has taken, in milliseconds. With `processes: true`,
+   * only the sync is timed, and it may cover many batches.
+   */
   readonly slowestSyncMs: number;
   /** The size of the store's file in bytes. */
   readonly fileBytes: number;
