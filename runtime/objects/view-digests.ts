@@ -1,6 +1,7 @@
 /**
- * Detects a non-deterministic apply(). At each checkpoint mark, this thread computes a digest of its views.
- * When the checkpoint record arrives, the digests are compared with the ones that its writer stored.
+ * Detects a non-deterministic apply(). At the mark of another thread's checkpoint, this thread computes a
+ * digest of each of its small views. When the checkpoint record arrives, the digests are compared with the
+ * ones that its writer stored.
  */
 import { TangoError } from '../../common/tango-error.ts';
 import type { CheckpointIndex } from './base/checkpoint-index.ts';
@@ -120,7 +121,7 @@ export class ViewDigests {
         for (const piece of pieces) {
           state.add(piece);
           this.#encodedBytes += piece.length;
-          // An empty piece means that the state has many references, so it counts as large too.
+          // An empty piece means that the state has many log references, so it counts as large too.
           if (piece.length > 0 && state.length <= COMPARED_BYTES_MAX) continue;
           this.#large.add(object);
           return undefined;

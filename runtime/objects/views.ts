@@ -209,7 +209,7 @@ export class Views {
       },
       onMark: (mark, writer, position) => {
         this.checkpointer.onMark(mark, writer, position);
-        // Another thread has requested states. Make sure that they are sent even if this thread is idle.
+        // The mark may have requested states from this thread. They must be sent even if the thread is idle.
         if (this.compaction.isBusy) {
           this.fastPath.invalidate();
           this.link.kick();
@@ -365,13 +365,17 @@ export class Views {
     if (sharedStore?.trySync() === false) this.openState.runSync(() => this.link.syncStore());
   };
 
-  /** Brings the views up to date before a read. If the log has nothing new, this costs three atomic loads. */
+  /**
+   * Brings the views up to date before a read. If the log has nothing new, this costs three atomic loads,
+   * plus a system call in a shared store.
+   */
   #catchUp(): void {
     // apply() sees the view as it is.
     if (this.playback.isApplying) return;
     this.openState.checkSampled();
     // A read first completes this thread's pending changes, so it sees them even if they were not awaited.
-    // With etcd it skips this and may miss them, because waiting for etcd would block the whole thread.
+    // With etcd, or during a migration to it, the read skips this and may miss them, because waiting for etcd
+    // would block the whole thread.
     const { client } = this;
     const { mayBePending } = this.#plain;
     if (mayBePending && !client.memory.capabilities.isRemote && !client.isMigrating)

@@ -70,8 +70,9 @@ export interface OpenOptions {
    *
    * A store records this option. If you reopen it with a value above the recorded one, including `Infinity`,
    * the new value is recorded. A lower value applies only until the log is closed, and is rejected if the
-   * store's contents do not fit. A log in etcd also records a higher value, but rejects a value below its
-   * recorded limit.
+   * store's contents do not fit. If other processes have the store open, the value is neither recorded nor
+   * checked against the contents, and applies only to this process's changes. A log in etcd also records a
+   * higher value, but rejects a value below its recorded limit.
    * @default No limit: a store grows until the disk is full, and a log in memory or in etcd grows to 2 GiB.
    */
   readonly logBytes?: number | undefined;
@@ -87,13 +88,14 @@ export interface OpenOptions {
   readonly historyBytes?: number | undefined;
   /**
    * The largest payload that `log.append` accepts, from 1 byte to 64 MiB. `logBytes` must have space for two
-   * such entries and their headers. A store records this option: you can raise it later, but not lower it.
+   * such entries and their headers. A store records this option: you can raise it later, while no other
+   * process has the store open, but not lower it.
    * @default `65536`
    */
   readonly entryBytesMax?: number | undefined;
   /**
-   * The maximum number of threads that use the log at the same time, from 1 to 1024. The thread that opens
-   * the log counts as one.
+   * The maximum number of threads of this process that use the log at the same time, from 1 to 1024. The
+   * thread that opens the log counts as one.
    * @default Four per core, and at least 256.
    */
   readonly attachMax?: number | undefined;
@@ -107,7 +109,7 @@ export interface OpenOptions {
    * How long a thread's event loop may be blocked before the thread loses its locks and ephemeral nodes, from
    * 100 to 3,600,000 milliseconds. If the thread closes the log or dies, they are released immediately. With
    * `etcd`, the timeout must be at least 1000, and also applies to a process that has died or lost its
-   * connection. See docs/guides/sessions.md.
+   * connection. With `processes`, it also applies to a frozen process. See docs/guides/sessions.md.
    * @default `10000`
    */
   readonly sessionTimeoutMs?: number | undefined;
@@ -130,10 +132,10 @@ export interface OpenOptions {
   readonly compaction?: boolean | { readonly trigger?: number | undefined } | undefined;
   /**
    * Stores the log on disk in this directory, so that it survives a crash of the process or the machine. The
-   * directory is created if necessary, and an existing store is opened. Size options that you omit, except
-   * `historyBytes`, are taken from the store. While the store is open, another `open()` of it fails with
-   * `ERR_LOCKED`, even in the same process, unless both calls set `processes`. See
-   * docs/operations/durability.md.
+   * directory is created if necessary, and an existing store is opened. If you omit `logBytes`,
+   * `entryBytesMax`, `storageUnits`, `replicas` or `backpointers`, the value is taken from the store. While
+   * the store is open, another `open()` of it fails with `ERR_LOCKED`, even in the same process, unless both
+   * calls set `processes`. See docs/operations/durability.md.
    * @default None: the log is in memory only.
    */
   readonly directory?: string | undefined;
@@ -193,7 +195,7 @@ const ATTACH_MAX = 1024;
 const ATTACH_DEFAULT_MIN = 256;
 const ATTACH_PER_CORE = 4;
 const HOUSEKEEPER_THREADS = 1;
-/** The backend thread, which hosts the journal or the gateway. */
+/** The backend thread, which hosts the journal, the keeper of a shared store, or the gateway to etcd. */
 const BACKEND_THREADS = 1;
 const KEYS = (
   'link sequencer storageUnits spareUnits replicas actorThreads logBytes entryBytesMax attachMax ' +

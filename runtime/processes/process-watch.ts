@@ -1,10 +1,11 @@
 /**
  * Publishes this process's record, and reads those of the other processes (process-files.ts). It runs in the
- * housekeeper's thread, which never waits for a sync, so a slow disk does not make the process look frozen.
+ * housekeeper's thread, which never waits for a flush, so a slow disk does not make the process look frozen.
  *
  * A process counts as dead once its file is unlocked, or once its record has not changed for its lease. Other
  * processes then release what it holds. A frozen process learns this from its own clock: it checks the lease
- * while it holds the write lock, so a change that relies on a lost lock cannot follow the lock's release.
+ * while it holds the write lock, so a change that relies on a lost application lock cannot follow that lock's
+ * release in the log.
  */
 
 import { assert } from '../../shared-memory/assert.ts';
@@ -65,7 +66,7 @@ export class ProcessWatch {
   #own: ProcessRecord | undefined;
   #writtenMs = Number.NEGATIVE_INFINITY;
   #nextSurveyMs = 0;
-  /** The holding of the write lock that was last seen (see StoreProgress), and when it was first seen. */
+  /** The last value of StoreProgress.holding() (an acquisition of the write lock), and when it appeared. */
   #holding = { value: 0, sinceMs: 0 };
   /** Identifies the contents of the process table. */
   #published = '';
@@ -83,7 +84,7 @@ export class ProcessWatch {
   /** Throws system errors. */
   round(): void {
     const { directory } = this.#location;
-    // Read the mark FIRST, and the files last. A process that joins in between has a higher mark.
+    // Read the trim mark FIRST, and the files last. A process that joins later has no lower trim mark.
     const trimMark = this.#client.memory.sequencer.trimMark();
     const newest = this.#table.newest();
     while (newest !== this.#openedFor) {
@@ -149,7 +150,7 @@ export class ProcessWatch {
   }
 
   #report(nowMs: number): LivenessReport | undefined {
-    // No thread has ever had a session, so there is nothing to release.
+    // If no thread of this process has ever used a session, there is nothing to release.
     if (this.#client.memory.views.users() === 0) return undefined;
     while (nowMs >= this.#nextSurveyMs) {
       this.#survey.endStalledSessions();

@@ -45,7 +45,7 @@ import { blockedError } from './write-turns.ts';
 /** How long to wait for other processes to finish opening the store. The first one has to verify it. */
 const JOIN_MS_MAX = 60_000;
 const JOIN_POLL_MS = 2;
-/** How long close() waits for the write lock. Without the lock, it only syncs. */
+/** How long close() waits for the write lock. Without the lock, it only flushes the file. */
 const CLOSE_LOCK_MS = 200;
 
 export class SharedStore {
@@ -55,7 +55,7 @@ export class SharedStore {
   readonly #directory: StoreDirectory;
   /** Whether no other process had the store open when this one began to open it. */
   readonly #isFirst: boolean;
-  /** When open() was called. The wait for other processes to open the store counts toward the timeout. */
+  /** When open() was called. The time since then shortens the wait for the write lock in #join(). */
   #calledMs = 0;
   #writeLock: FileHandle | undefined;
   #processFile: FileHandle | undefined;
@@ -150,8 +150,8 @@ export class SharedStore {
   }
 
   /**
-   * Syncs the store and releases it. The actor threads have stopped. Returns the error of a failed sync
-   * instead of throwing it.
+   * Flushes the store and releases it. Call it AFTER the actor threads have stopped. Returns the error of a
+   * failed flush instead of throwing it.
    */
   async close(memory?: LogMemory): Promise<unknown> {
     let failure: unknown;
@@ -203,7 +203,7 @@ export class SharedStore {
 
   async #loadAsLater(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const index = await this.#takeProcessFile();
-    // Write the record with the lock, so that no segment above its trim mark is reused from then on.
+    // Write the process record under the write lock, so that no segment above its trim mark is reused later.
     const member = await this.#join(memory, (last) => this.#register(index, options, last));
     return this.#disk.fill(memory, options, member.contents());
   }
@@ -227,7 +227,7 @@ export class SharedStore {
     }
   }
 
-  /** Chooses the number after the one that `last` records, writes this process's record, and returns it. */
+  /** Writes this process's record. Returns its process number: the first free one after that of `last`. */
   #register(
     index: number,
     { sessionTimeoutMs }: LogOptions,

@@ -65,7 +65,7 @@ export class Playback {
   readonly #viewScans = new Set<ViewScan>();
   /** Every entry below this position has been played, and no other entry. Read-only outside this class. */
   position: Position = 0;
-  /** A bit mask of the streams that are or were hosted. A waiting thread asks to be woken for these. */
+  /** One bit per stream that is or was hosted, modulo WAKE_STREAM_BITS. A waiting thread wakes for these. */
   wakeMask = 1 << (CHECKPOINTS_ID % WAKE_STREAM_BITS);
   /** This playback ignores checkpoints that cover more than this position. */
   #coveredMax: Position = Number.POSITIVE_INFINITY;
@@ -222,7 +222,7 @@ export class Playback {
     yield* this.#jump(coveredMax);
   }
 
-  /** Whether it would take long to play everything below `end`. */
+  /** Whether playing up to `end` would take long. Its threshold is lower than isFarBehind()'s and FAR. */
   isFarFrom(end: Position): boolean {
     return isLongPlayback(this.#client, this.#streams, { from: this.position, limit: end });
   }
@@ -270,7 +270,7 @@ export class Playback {
     }
   }
 
-  /** Plays the next entries that can be played without waiting. Returns the number of their records. */
+  /** Plays the next few entries, if that needs no waiting. Returns their total recordCountOf(), or 0. */
   #playAvailable(end: Position): number {
     // Leave the flight once for all entries, instead of in each #applyEntry().
     if (this.#client.flight.depth > 0)
@@ -291,7 +291,7 @@ export class Playback {
     const { position } = this;
     const batch = yield* this.loader.load(position, this.#streams);
     if (this.#tryApplyEntry(batch) || typeof batch === 'string') return recordCountOf(batch);
-    // Do not reassemble a checkpoint record whose verdicts are known, since it may be very large.
+    // Without a listener, only a checkpoint's verdicts matter. If they are known, skip its large record.
     const isKnown = this.#listener === NO_LISTENER && this.judge.hasCheckpointAt(position);
     const records = isKnown ? [] : yield* this.judge.reassemble(position, batch.records);
     const aborted = yield* this.judge.decide(position, records);
@@ -427,7 +427,7 @@ export class Playback {
     }
   }
 
-  /** Skips the trimmed positions. Returns false if they may have contained changes to the hosted views. */
+  /** Skips the trimmed positions. Returns false if there are none, or if they may affect a hosted view. */
   *#skipTrimmed(end: Position): Procedure<boolean> {
     const trimmed = Math.min(end, this.#client.memory.sequencer.trimMark());
     if (trimmed <= this.position) return false;
@@ -438,7 +438,7 @@ export class Playback {
     return true;
   }
 
-  /** Call BEFORE a view changes or is removed, so that checkpoints in progress can capture it. */
+  /** Call BEFORE a view changes or is removed, so that checkpoints and digests can capture it first. */
   #beforeViewChange(object: ObjectId): void {
     for (const views of this.#viewScans) views.beforeChange(object);
   }

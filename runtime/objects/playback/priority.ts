@@ -9,7 +9,7 @@
  * A thread with a long backlog does not get priority, because playing the backlog may take hundreds of
  * milliseconds. If it cannot catch up, for example because the JIT has not optimized its code yet, it asks
  * the other threads to slow down: each of their changes then waits briefly. Priority is advisory and never
- * affects correctness, and every wait is bounded.
+ * affects correctness, and every wait is bounded. It applies only among the threads of one process.
  *
  * AdvisoryLock.PRECEDENCE (view-table.ts) stores the incarnation of the thread that has priority. The value
  * is negated once the transaction has succeeded; from then on, a waiting thread revokes the priority after
@@ -27,7 +27,7 @@ const CONFLICTS_BEFORE_EXCLUSIVE = 4;
 const FAR_BEHIND = 64;
 /** With this many positions to play, catching up takes too long to stop other threads for it. */
 const BACKLOG = 1024;
-/** For this long after a conflict, a thread asks for priority as soon as it falls far behind. */
+/** For this long after a conflict, a thread that is far behind asks for priority even if its lag shrinks. */
 const CONTESTED_MS = 200;
 /** How long other threads wait for a transaction that has priority for one object. */
 const STREAM_WAIT_MS_MAX = 100;
@@ -84,6 +84,7 @@ export class Priority {
   /**
    * Call after playing the log for a while. Makes a postponed request for priority. Otherwise asks for
    * priority if the thread is far behind, and either has had a recent conflict or has not reduced its lag.
+   * With a backlog, it only asks the other threads to slow down.
    * @param before How far behind the thread was before playing.
    */
   onPlayed(before = Number.POSITIVE_INFINITY): void {
@@ -107,7 +108,7 @@ export class Priority {
     this.#request(CATCHING_UP);
   }
 
-  /** Gives up priority, because this thread has caught up or its transaction has failed. */
+  /** Gives up priority after a catch-up or a transaction, except for the grace period after onCommit(). */
   end(): void {
     const { incarnation, memory } = this.#client;
     if (this.#hasRequested) memory.views.unlock(AdvisoryLock.PRECEDENCE, incarnation);
@@ -149,7 +150,7 @@ export class Priority {
       tail = this.#client.tail();
       const isIdle = owner < 0 && tail === last;
       const hasTimedOut = now - since >= this.#waitMsMax(owner);
-      // This change has waited long enough. The next change waits again.
+      // While a thread is catching up, a timeout ends only this change's wait. The next change waits again.
       if (hasTimedOut && this.#isCatchingUp && ++this.#waitedChanges < CATCH_UP_CHANGES_MAX) return;
       if (isIdle || hasTimedOut || !this.#isAlive(owner)) {
         views.unlock(AdvisoryLock.PRECEDENCE, owner);

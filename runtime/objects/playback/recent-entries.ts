@@ -22,7 +22,7 @@ export const EMPTY_ENTRY: JudgedEntry = { records: [], aborted: NONE_ABORTED, by
  */
 const ENTRIES_MAX = 256;
 const BYTES_MAX = 32 * 1024;
-/** Entries up to this size never trigger an eviction: ENTRIES_MAX of them fit in BYTES_MAX. */
+/** Adding an entry up to this size never enforces BYTES_MAX, because ENTRIES_MAX such entries fit in it. */
 const SHORT_BYTES_MAX = BYTES_MAX / ENTRIES_MAX;
 
 export class RecentEntries {

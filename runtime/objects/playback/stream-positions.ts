@@ -17,7 +17,10 @@ import { unlessTrimmed } from '../records/trimmed-range.ts';
 const DENSE_SHARE = 0.3;
 /** With this many entries to play, it is worth searching for a closer checkpoint. */
 const CHECKPOINT_SEARCH_ENTRIES_MIN = 1024;
-/** With this many entries to play, a thread that opens an object asks other threads to slow down. */
+/**
+ * With this many entries to play, a thread that opens an object asks other threads to slow down, and a
+ * playback of history looks for a closer checkpoint.
+ */
 const LONG_PLAYBACK_ENTRIES = 256;
 
 /** Writing and reading this many bytes of a checkpoint takes as long as playing one entry. */

@@ -14,9 +14,9 @@ export interface ThreadContext {
   /** Decides which thread has priority after repeated conflicts. */
   readonly priority: Priority;
   readonly run: <T>(procedure: Procedure<T>) => Promise<T>;
-  /** Plays the log to its tail, and blocks until that is done. */
+  /** Plays the log to its tail, and blocks until that is done. It does not read a shared store's file. */
   readonly play: () => void;
-  /** The async variant of play(). Resolves to the position of the views. */
+  /** Like syncStore() followed by play(), but async. Resolves to the position of the views. */
   readonly follow: () => Promise<Position>;
   /** Like follow(), but in a cluster it first waits for the latest entries of other processes. */
   readonly sync: () => Promise<Position>;

@@ -95,7 +95,10 @@ export function corruptPartError(position: Position): TangoError {
   return new TangoError('ERR_CORRUPT', text, { position });
 }
 
-/** Returns the lowest position that must still be in the log to decide whether the record takes effect. */
+/**
+ * Returns the lowest position that must still be in the log to decide whether the record takes effect, or
+ * Infinity if the record needs no earlier entry.
+ */
 export function lowestRequiredPosition(record: BatchRecord): Position {
   if (record.kind === RecordKind.COMMIT && record.reads.length > 0) return record.snapshot;
   return record.kind === RecordKind.LARGE ? lowestOf(record) : Number.POSITIVE_INFINITY;

@@ -6,13 +6,13 @@
  *   record      UPDATE      update
  *               COMMIT      snapshot · reads · updates
  *               PART        bytes of a larger record
- *               LARGE       snapshot · size · positions of the parts of an update or a commit
+ *               LARGE       snapshot · size · positions of the parts of a larger record
  *               MARK        number; a checkpoint captures the state at this position
  *               CHECKPOINT  the checkpoint's index, as a value
  *   update      object · keys · operation
  *   read        object · key, or the whole object
  *
- * Numbers are little-endian, and operations are encoded values (value-codec.ts). Reads are bounds-checked.
+ * Numbers are little-endian, and operations are encoded values (value-codec.ts). Decoding checks bounds.
  *
  * A record that does not fit in one entry is appended as PART records, followed by a LARGE record that
  * lists them. Only the LARGE record takes effect, so the parts are harmless if their writer dies in
@@ -123,7 +123,7 @@ export interface Part {
   readonly bytes: Uint8Array;
 }
 
-/** A record that lists the parts of a record too large for one entry. */
+/** A record that lists the parts of a record too large for one entry. `bytes` is their total size. */
 export interface Large {
   readonly kind: typeof RecordKind.LARGE;
   /** The snapshot of a commit that has reads. For any other record, the position of its first part. */

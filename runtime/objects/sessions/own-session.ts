@@ -45,7 +45,7 @@ export class OwnSession {
   #hasLeft = false;
   /** The number of holds granted under the current session and not yet released. */
   #held = 0;
-  /** The number of lost holds that the application has not been notified of. */
+  /** The number of lost holds that the application has neither been notified of nor released. */
   #unreported = 0;
   /** The number of sessions lost while they had holds. A change of a lower generation is rejected. */
   losses = 0;

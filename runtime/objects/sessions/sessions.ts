@@ -11,9 +11,10 @@
  * that finds the session in an object appends the end, even if B has died. An end that is recorded in the log
  * is final.
  *
- * In a cluster, each process's gateway does the polling and notifies all processes
- * (runtime/cluster/survivor-publisher.ts). Only the gateway knows when all of a thread's appends are in the
- * log.
+ * If several processes share the log, each process detects the stalls of its own threads and reports its live
+ * sessions, and this class reads those reports from the process table. In a shared store, the housekeeper's
+ * thread reports them (runtime/processes/process-watch.ts). With etcd, the gateway does, because only it
+ * knows when all of a thread's appends are in the log (runtime/cluster/survivor-publisher.ts).
  */
 
 import type { SessionState } from '../../../shared-memory/process-table.ts';
@@ -252,7 +253,7 @@ export class Sessions {
     return this.#memory.views.isLive(thread, numberOf(session));
   }
 
-  /** Returns the session's status from the process table, or undefined if only one process uses the log. */
+  /** Returns the session's status from the process table, or undefined without etcd or a shared store. */
   #publishedStatusOf(session: SessionId): SessionState | undefined {
     return this.#memory.processes?.sessionState(incarnationOf(session), numberOf(session));
   }

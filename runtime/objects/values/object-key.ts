@@ -47,7 +47,7 @@ export function decodeKey(key: ObjectKey): unknown {
   return decodeValue(Buffer.from(rest, 'latin1'));
 }
 
-/** Checks the length of a string key, or of the encoding of any other key. */
+/** Checks the length of a string key, or of the encoding of a key that is neither string nor number. */
 function checkLength({ length }: { readonly length: number }): void {
   if (length <= KEY_BYTES_MAX) return;
   const text = `a key may have at most ${KEY_BYTES_MAX} characters or encoded bytes: length=${length}`;

@@ -346,7 +346,7 @@ export class ValueEncoder {
         if (element !== undefined || i in value) this.#write(element);
         else if (++holes <= HOLES_MAX) this.#byte(format.HOLE);
         else throw new EncodeFailure('is one of too many missing elements');
-        // The next element may refer only to the outermost array.
+        // In a scoped array, the next element may refer to no earlier object except the outermost array.
         if (isScoped) this.#forgetFrom(1);
       }
     } catch (error) {

@@ -53,7 +53,7 @@ export class EncodeFailure {
   }
 }
 
-/** Prepends `path` to the path of an error. Wraps any other error, since getters and proxies can throw. */
+/** Prepends `path` to an EncodeFailure's path. Wraps other errors first: getters and proxies can throw. */
 export function failureAt(path: string, error: unknown): EncodeFailure {
   const failure =
     error instanceof EncodeFailure ? error : new EncodeFailure('cannot be read', error);
