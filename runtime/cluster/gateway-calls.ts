@@ -1,7 +1,7 @@
 /**
- * The requests that a thread sends to its process's gateway (docs/internals/messages.md). To append, the
- * thread stages the payload in a storage unit's memory, and the gateway copies it from there. No slot ever
- * refers to the staged payload. `extra` is the variable-length part of a message.
+ * The requests that a thread sends to its process's gateway to etcd (docs/internals/messages.md). To append,
+ * the thread stages the payload in a storage unit's memory, and the gateway copies it from there. No slot
+ * ever refers to the staged payload. `extra` is the variable-length part of a message.
  */
 
 import { clientActor, type UnitId } from '../../actors/actor-ids.ts';

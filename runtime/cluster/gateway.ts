@@ -159,7 +159,7 @@ export class Gateway implements Actor, ClusterListener {
   receive(message: Message, context: ActorContext): void {
     const { type, extra, extraCount } = message;
     const isRequest = type >= MessageType.GATEWAY_APPEND;
-    // The request was meant for a previous gateway. See sendRequest() in gateway-calls.ts.
+    // Ignore a request that was meant for a previous gateway. See sendRequest() in gateway-calls.ts.
     if (isRequest && extra[extraCount - 1] !== this.#client.incarnation) return;
     switch (type) {
       case MessageType.GATEWAY_APPEND:
@@ -335,7 +335,8 @@ export class Gateway implements Actor, ClusterListener {
       done: (isDone) => ended(isDone !== false),
       failed: (error) => {
         if (!(error instanceof TangoError)) throw error;
-        // The procedure stays marked as running, so nothing after the unknown entry is ever placed.
+        // After an entry of an unknown format, the procedure stays marked as running, so that no later entry
+        // is ever placed.
         if (error instanceof UnknownFormatError) return this.#endAtUnknownFormat(error);
         ended(false);
       },

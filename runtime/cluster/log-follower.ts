@@ -118,7 +118,8 @@ export class LogFollower {
 
   /**
    * Applies the cluster's trims to the copy, except for positions that a thread of this process holds or
-   * pins. Returns false if some of the trimming remains to be done.
+   * pins. Pins are ignored if the copy is nearly full. Returns false if some of the trimming remains to be
+   * done.
    */
   *trim(lowestHold = this.#trims.lowestHold): Procedure<boolean> {
     const client = this.#client;

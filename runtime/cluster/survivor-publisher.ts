@@ -46,7 +46,7 @@ export class SurvivorPublisher {
   /** Ends the sessions of stalled threads, and publishes the report if it has changed. */
   poll(log: ClusterLog): void {
     const { memory, context } = this.#client;
-    // No thread has ever had a session, so there is nothing to release.
+    // If no thread has ever had a session, there is nothing to release.
     if (memory.views.users() === 0) return;
     this.survey.endStalledSessions();
     if (this.#isPublishing || context.now() < this.#retryAtMs) return;

@@ -27,7 +27,11 @@ const RANGES_MAX = 8;
 /** How long a storage unit is listed in `newUnits` after it is first seen. */
 const NEW_UNIT_MS = 10_000;
 
-/** Rates per second since the previous sample. `positions` is the rate at which the tail advances. */
+/**
+ * Rates per second since the previous sample. `positions` is the rate at which the tail advances, and
+ * `trimmed` the rate at which the trim mark advances. If processes share the log, only these two cover all
+ * processes.
+ */
 export type Rates = Readonly<Record<ThreadCounter | 'positions' | 'trimmed', number>> & {
   /** The mean time from an append call until every replica has the entry, or 0 if no append was timed. */
   readonly appendNs: number;

@@ -4,7 +4,10 @@ import type { LayoutStore } from '../../actors/layout-store.ts';
 import { NO_SEQUENCER, type Projection } from '../../actors/projection.ts';
 
 export interface ThreadRoles {
-  /** Any of `sequencer`, `housekeeper`, `journal`, `gateway`, `owner` and `attached`. */
+  /**
+   * Any of `sequencer`, `housekeeper`, `journal`, `gateway`, `owner` and `attached`. The keeper of a shared
+   * store is listed as `journal`.
+   */
   readonly roles: readonly string[];
   readonly units: readonly UnitId[];
 }

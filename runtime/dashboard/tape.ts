@@ -15,7 +15,7 @@ export const POSITION_STATES = ['entry', 'junk', 'open', 'trimmed', 'lost'] as c
 export type PositionState = (typeof POSITION_STATES)[number];
 type Cell = Readonly<Partial<Record<PositionState, number>>>;
 
-/** The number of equal parts (cells) into which the tape is divided. */
+/** The number of equal parts (cells) into which the tape is divided, unless it has fewer positions. */
 const CELLS_MAX = 120;
 const SAMPLES_PER_CELL = 8;
 /** The number of positions before the tail that are shown individually. */

@@ -90,8 +90,8 @@ function* copy(
     // Read the trim mark again, because a trim may have begun before the hold was visible.
     const trimMark = sequencer.trimMark();
     const trimmedBefore = yield* countTrimmed(client, trimMark, client.tail());
-    // This tail defines the backup. Read it AFTER the count: trims are permanent, so any later trim makes
-    // the final count differ.
+    // This tail defines the backup. Read it AFTER the count: trims are permanent, so a position that is
+    // trimmed from now on, and before it is copied, makes the copy's count of trimmed positions differ.
     const end = client.tail();
     const writer = new JournalWriter(file, shape, { ...EMPTY, mark: trimMark, trimMark });
     const batches = new LogBatches(client, shape.segmentBytes);
@@ -107,7 +107,7 @@ function* copy(
       // Check the trim mark AFTER reading the entries.
       if (sequencer.trimMark() > writer.mark && writer.mark < end) return undefined;
       const isStuck = batches.batch.positions === 0 && writer.mark < end;
-      // The next position is undecided. Reading it waits briefly for its writer, then fills it.
+      // If the next position is undecided, read it. The read waits briefly for its writer, then fills it.
       if (isStuck) yield* readPosition(client, writer.mark);
       else write();
       holds.hold(writer.mark);

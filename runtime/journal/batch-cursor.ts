@@ -74,8 +74,8 @@ export class BatchCursor {
   last = NO_BATCH;
   offset = SHAPE_BYTES;
   /**
-   * The reservation in the end mark, in milliseconds, or undefined if there is no end mark. It is valid
-   * after advance() has returned true.
+   * The milliseconds for which a writer has reserved the next batch, according to the end mark, or undefined
+   * if there is no end mark. It is valid after advance() has returned true.
    */
   reservedMs: number | undefined;
   readonly segments: SegmentList;
@@ -158,7 +158,10 @@ export class BatchCursor {
     this.reservedMs = this.bytesLeft > 0 ? 0 : undefined;
   }
 
-  /** Moves past the batch at `offset`, if there is a later batch than the last one, and it ends by `tail`. */
+  /**
+   * Moves past the batch at `offset` without visiting it. Does nothing unless a valid header is there, the
+   * batch is later than `last`, and all its positions are below `tail`.
+   */
   tryJump(offset: number, tail: number): void {
     const batch = this.#headerAt(offset, 0);
     if (batch === undefined || batch.number <= this.last.number) return;
@@ -194,7 +197,8 @@ export class BatchCursor {
       this.enter(next);
       return 'moved';
     }
-    // Check AFTER the other reads. A segment is overwritten from its start, so they saw the original bytes.
+    // Check AFTER the other reads. A segment is overwritten from its start, so if the last batch's header is
+    // still in place, those reads saw the original bytes behind it.
     const isInPlace = this.#headerAt(this.offset, this.#displacement)?.checksum === last.checksum;
     if (isInPlace && !segments.some(({ number }) => number > last.number)) {
       this.reservedMs = undefined;
@@ -204,7 +208,8 @@ export class BatchCursor {
     const tail = visitor.tail();
     const startFor = (position: number): StartedSegment | undefined =>
       segments.findLast((one) => one.first <= position && (!isInPlace || one.number > last.number));
-    // Skip nothing while a segment may have the tail: this process may retain what the store has trimmed.
+    // Skip no positions while a segment may still contain the visitor's tail, even below the store's trim
+    // mark: this process may retain what the store has trimmed.
     // Start before the tail, because batches without positions may follow the last entry and record trims.
     const isAtTail = (one: StartedSegment) => one.first === tail && one.number > last.number;
     let start = startFor(tail - 1) ?? segments.find(isAtTail) ?? startFor(tail);
@@ -219,7 +224,10 @@ export class BatchCursor {
     return 'moved';
   }
 
-  /** Returns true if a header in the rest of the segment proves that the next batch has been durable. */
+  /**
+   * Returns true if a header in the rest of the segment proves that the next batch has been durable. That
+   * batch is then damaged, rather than unfinished.
+   */
   #isNextDamaged(): boolean {
     if (this.#searchedAfter === this.last.number) return false;
     const rest = new Uint8Array(this.bytesLeft);

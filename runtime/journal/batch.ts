@@ -1,6 +1,7 @@
 /**
  * Defines the layout of batches, and decodes them. A batch holds consecutive log positions and is the unit
- * that the journal writes and syncs (docs/reference/format.md).
+ * in which a store's file is written (docs/reference/format.md). In this file, a record is an element of a
+ * batch, not a part of an entry.
  *
  *    0 +---------------------------------------------------------------+
  *      | header checksum, seeded with the store id and the file offset |
@@ -28,9 +29,9 @@
  * The header has its own checksum. A valid header proves that all earlier batches were durable, except for
  * the last `unsynced` of them, even if the records of this batch are torn.
  *
- * While processes share a store, an end mark follows the last batch, and the next batch overwrites it. Its
- * first word is the batch's header checksum. Its second word is -1 minus the milliseconds for which a writer
- * has reserved the next batch.
+ * While processes share a store, an end mark follows the last batch if the segment has space for it, and the
+ * next batch overwrites it. Its first word is the batch's header checksum. Its second word is -1 minus the
+ * milliseconds for which a writer has reserved the next batch (protocol.md#shared-store).
  */
 
 import { crc32 } from 'node:zlib';

@@ -4,7 +4,8 @@
  *     lock   locked while the directory is in use; its contents identify the holder
  *     log    also locked once a store exists, in case `lock` is deleted
  *
- * Processes that share a store hold `lock` only while they open the store, and lock `log` in shared mode.
+ * Processes that share a store hold `lock` only while they open or migrate the store, and lock `log` in
+ * shared mode.
  *
  * Earlier versions of tangolog lock the directory by creating a folder named `lock`. The file of that name
  * prevents them from doing so. If such a version holds the folder, locking fails (folder-lock.ts).
@@ -57,8 +58,9 @@ export function lockDirectory(
 }
 
 /**
- * Resolves to the process that has the store open, or to undefined if there is none. Rejects with
- * ERR_INVALID_ARGUMENT if the directory cannot be read.
+ * Resolves to the process that has the store open exclusively, or to undefined if there is none. Processes
+ * that share the store do not count (see isShared()). Rejects with ERR_INVALID_ARGUMENT if the directory
+ * cannot be read.
  */
 export function holderOf(directory: string, quietMs = QUIET_MS) {
   const lock = join(directory, LOCK_NAME);
@@ -81,7 +83,7 @@ export async function isShared(directory: string): Promise<boolean> {
   return false;
 }
 
-/** Returns what the lock file says about the thread that holds it, or last held it. */
+/** Returns what the lock file says about its holder, which may have died. Empty if there is no lock file. */
 export function lockHolderOf(directory: string): DirectoryHolder {
   return readHolder(join(directory, LOCK_NAME));
 }
@@ -183,7 +185,8 @@ async function acquire(
     // The previous holder may have deleted the file after this thread opened it.
     if (!isSameFile(path, await file.stat({ bigint: true })))
       throw new Error('the lock was released concurrently');
-    // If the store is locked, its holder's lock file was deleted, or the holder is releasing it right now.
+    // If the store is locked exclusively, its holder's lock file was deleted, or the holder is releasing the
+    // lock right now.
     if (await isLocked(join(directory, STORE_NAME))) throw lockedError({}, directory);
     if (use !== 'join' && (await isShared(directory))) {
       throw sharedError(

@@ -6,6 +6,9 @@
  *   commit()   makes the first write to the store, once no check can reject the open() any more
  *
  * In between, the owner holds the file's write lock (WriteLock), so the journal does not touch the file.
+ *
+ * A shared store has no journal, and only the first process to open it calls commit()
+ * (processes/shared-store.ts).
  */
 
 import { randomInt } from 'node:crypto';
@@ -159,7 +162,8 @@ export class DiskStore {
 
   /**
    * Reads the store and initializes the log's memory from it. Does not modify the store.
-   * @param shared The contents of a store that other processes have open. It is not read or resized.
+   * @param shared The store's contents, if other processes have it open. The file is then neither scanned nor
+   *   copied to a larger store.
    */
   async fill(memory: LogMemory, options: LogOptions, shared?: JournalContents): Promise<Recovered> {
     const startedMs = performance.now();

@@ -4,9 +4,9 @@
  *
  *   position ──▶ segment, by its first batch header ──▶ page (segment-index.ts) ──▶ entry
  *
- * The journal reuses and moves segments without notifying readers. Every read is therefore verified by a
- * checksum, and after a mismatch the reader lists the segments again. A position that is still missing is
- * either trimmed or damaged.
+ * The journal, or any process of a shared store, reuses and moves segments without notifying readers. Every
+ * read is therefore verified by a checksum, and after a mismatch the reader lists the segments again. A
+ * position that is still missing is either trimmed or damaged.
  */
 import { crc32 } from 'node:zlib';
 import type { EntryFile, LogMemory } from '../../actors/log-memory.ts';
@@ -50,7 +50,10 @@ export class FileReader implements EntryFile {
   #loader: BatchLoader | undefined;
   /** The known segments, in position order. */
   #segments: SegmentIndex[] = [];
-  /** The durable mark at the last listing. Later positions may be in a segment that is not listed. */
+  /**
+   * The higher of the durable mark and the window mark at the last listing. Later positions may be in a
+   * segment that is not listed.
+   */
   #listedTo = 0;
   /** The highest trim mark in the first header of any segment. */
   #recordedTrimMark = 0;
@@ -115,7 +118,10 @@ export class FileReader implements EntryFile {
     return (this.#loader ??= new BatchLoader(this.#file, this.#shape));
   }
 
-  /** Calls `attempt` until it succeeds. Returns false if `position` is trimmed. Throws ERR_CORRUPT. */
+  /**
+   * Calls `attempt` until it succeeds, and lists the segments again after each failure. Returns false if
+   * `position` is trimmed. Throws ERR_CORRUPT if the attempt still fails after LISTINGS_MAX listings.
+   */
   #retry(position: number, attempt: () => boolean): boolean {
     if (position >= this.#listedTo) this.#list(false);
     for (let listings = 0; !attempt(); listings++) {
@@ -135,7 +141,8 @@ export class FileReader implements EntryFile {
 
   /**
    * Lists the segments by reading the first header of each. Unless `rereadsAll` is set, it reuses the known
-   * segments that begin above the trim mark, because the journal cannot have reused them.
+   * segments that begin above the trim mark, because the journal cannot have reused them. If such a segment
+   * was moved, or another process has reused it, the read fails and #retry() rereads all headers.
    */
   #list(rereadsAll: boolean): void {
     const { sequencer, sharedFile } = this.#memory;

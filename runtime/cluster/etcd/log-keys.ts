@@ -91,8 +91,8 @@ export class LogKeys {
   }
 
   /**
-   * Returns the key of a batch. It is unique because `writerId` identifies an Appender, and `number` counts
-   * its batches.
+   * Returns the key of a batch. It is unique because `writerId` identifies an Appender (or is 0 for a
+   * migration), and `number` counts that writer's batches.
    */
   batch(writerId: number, number: number, entries: number, bytes: number): string {
     return `${this.#log}${writerId}.${number}.${entries}.${bytes}`;

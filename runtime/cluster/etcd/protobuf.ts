@@ -31,8 +31,8 @@ export type MessageGiven<F extends Fields> = {
 };
 
 /**
- * A 64-bit integer, represented as a number. Do not declare fields that hold ids which etcd has chosen at
- * random, because they would lose precision.
+ * A non-negative 64-bit integer, represented as a number. Do not declare fields that hold ids which etcd has
+ * chosen at random, because they would lose precision.
  */
 export function int(number: number): Field<number> {
   return { number, kind: 'int' };
