@@ -105,7 +105,8 @@ export class Timekeeper implements ObjectTime {
     await follow();
     let endMs: number | undefined;
     for (const [swept, notBeforeMs] of this.#watched) {
-      // Skip a view that is being opened: it has not reached the position of the other views yet.
+      // Unwatch an object that needs no more sweeps or is no longer open. A view that is being opened stays
+      // watched, but is not swept: it has not reached the position of the other views yet.
       const isHosted = hosted.byId.get(swept.id)?.object === swept.object;
       if (isHosted ? !swept.keepsWatch() : !hosted.isOpening) this.#watched.delete(swept);
       else if (isHosted && notBeforeMs <= performance.now()) {

@@ -8,7 +8,8 @@
  * the round has changed. The transactions of a round are therefore independent, and running them on one
  * snapshot equals running them in order. The entry is appended at the snapshot's position or not at all, so
  * none of them can have a conflict. If another writer takes that position, the round is repeated with a
- * reservation. If that achieves nothing either, the first transaction takes the slow path.
+ * reservation, which asks all other writers to wait. If the repeated round completes no transaction either,
+ * the first transaction takes the slow path.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
@@ -28,7 +29,10 @@ import type { ChangeContext } from './plain-changes.ts';
 import type { CheckedTransact } from './transact-options.ts';
 import type { Transaction } from './transaction.ts';
 
-/** The limits for a round. Other processes wait while it runs. */
+/**
+ * The limits for a round. A reservation makes other writers wait for up to ROUND_MS_MAX. A round starts no
+ * further function after half of that time.
+ */
 const [ROUND_TRANSACTIONS_MAX, ROUND_BYTES_MAX, ROUND_MS_MAX] = [256, 32 * 1024, 20];
 /** After a group or a round with a single transaction, this many transactions run without either. */
 const SOLO_TRANSACTIONS = 16;
@@ -155,7 +159,7 @@ export class TransactionGroups {
       const repeated = this.#runRound(group);
       return repeated === LOST ? 0 : repeated;
     } catch (error) {
-      // Report the error for one transaction. It is not run, so that it does not wait for the lock again.
+      // Fail the first transaction without running it, so that it does not wait for the write lock again.
       group.take()?.caller.failed(error);
       return 1;
     } finally {
@@ -226,7 +230,10 @@ class ChangedKeys {
     }
   }
 
-  /** Also checks the changes: whether a change has an effect was decided by looking at the snapshot. */
+  /**
+   * Whether the transaction reads or changes something that the round has changed. Its changes count too,
+   * because whether they have an effect was decided on the snapshot, which lacks the round's changes.
+   */
   affects({ reads, changes }: Transaction): boolean {
     for (const { object, key } of reads) if (this.#has(object, key)) return true;
     for (const { object, keys } of changes) {

@@ -11,7 +11,8 @@
  * submitted to the outbox like a plain change, and may be appended on either of its paths.
  *
  * Each attempt (attempt.ts) runs the transaction function, called `body` here, against one snapshot. After
- * repeated conflicts, the thread gets priority over other threads (priority.ts).
+ * repeated conflicts, the thread gets priority over other threads (priority.ts). In a shared store, async
+ * transactions may instead be committed in groups (transaction-groups.ts).
  */
 
 import { AsyncResource } from 'node:async_hooks';
@@ -77,7 +78,7 @@ export class Transactions {
     return running.some((client) => !client.memory.isSameAs(memory));
   }
 
-  /** See Tango.transact. A nested call runs synchronously, so that its errors reach the caller. */
+  /** See Tango.transact. A nested call runs synchronously, and throws into the enclosing function. */
   transact<T>(body: () => T, options?: TransactOptions): Promise<T> {
     if (this.isInBody) return Promise.resolve(this.transactSync(body, options));
     const { openState, calls, link, session, afterChange } = this.#context;
@@ -202,8 +203,8 @@ export class Transactions {
   }
 
   /**
-   * Makes attempts until one succeeds or fails. Runs in the call queue, so no other call of this thread is in
-   * progress meanwhile.
+   * Makes attempts until one succeeds or fails. Runs in the call queue, so later calls in that queue wait
+   * until it has ended.
    * @param first The attempt that the fast path has made, if any.
    * @param generation The session generation when the transaction was called, however much later it runs.
    */
@@ -214,7 +215,7 @@ export class Transactions {
     generation: number,
   ): CallSteps<T> {
     const { client, outbox, priority } = this.#context;
-    // How long other processes wait for the next attempt. It is 0 until there has been a conflict.
+    // In a shared store, how long other writers are asked to wait for the next attempt. 0 until a conflict.
     let reserveMs = 0;
     try {
       priority.onPlayed();
@@ -276,7 +277,7 @@ export class Transactions {
     return openState.runSync(() => link.takeWhenDurable(deferred, durableResults));
   }
 
-  /** Runs the transaction function once no other thread has priority and this thread has caught up. */
+  /** Waits while another thread has priority, catches up (`stale` may skip that), and runs `body`. */
   *#runBodyWhenReady<T>(
     body: () => T,
     checked: CheckedTransact,
@@ -310,14 +311,14 @@ export class Transactions {
   /**
    * An attempt that throws or changes nothing has no commit record, so the log does not validate its reads.
    * Returns true if such an attempt may have missed a change that another process made before the call. The
-   * views include that change afterwards.
+   * views include that change afterwards. Only etcd needs this: a shared store is read before the attempt.
    */
   *#isOutdated<T>(attempt: Attempt<T>, { stale }: CheckedTransact): CallSteps<boolean> {
     const { client, playback } = this.#context;
     const { gateway } = client;
     if (gateway === undefined || stale) return false;
     if (attempt.status === 'trimmed' || attempt.record !== undefined) return false;
-    // Read BEFORE waiting: other calls of this thread may advance the views in the meantime.
+    // Read BEFORE waiting: reads in this thread may advance the views in the meantime.
     const snapshot = playback.position;
     yield* runProcedure(client, gateway.sync());
     if (client.isTail(snapshot)) return false;
@@ -327,7 +328,7 @@ export class Transactions {
 
   /**
    * Starts an attempt, and runs the transaction function against the views as they are. If the function
-   * changes something, the attempt is still pending and the caller must commit it.
+   * makes a change that has an effect, the attempt is still pending and the caller must commit it.
    * @param wasTrimmed Whether the previous attempt read a value that was trimmed.
    */
   runBody<T>(body: () => T, checked: CheckedTransact, wasTrimmed = false): Attempt<T> {

@@ -10,8 +10,9 @@ import { type LogClient, type Position, type Procedure, TimeSlice } from '../rec
 import { RecordKind } from '../records/record.ts';
 
 /**
- * Lists the aborted records between `limit` and `covered`, which a view that starts at `covered` cannot
- * judge itself. Lowers the limit if a large record in that range has parts below it.
+ * Lists the aborted records in [limit, covered), which a view that starts at `covered` cannot judge itself
+ * (see CheckpointSummary for both positions). A large record is stored in several entries, its parts. If one
+ * in that range has not aborted and depends on entries below `limit`, the returned `limit` is lowered.
  */
 export function* abortedFrom(
   client: LogClient,

@@ -8,7 +8,8 @@ import type { LogGarbage } from './log-garbage.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 
 /**
- * While a checkpoint is in progress or a hold prevents trimming, the log may exceed its limit by this factor.
+ * While a checkpoint is in progress or a hold prevents trimming, the log may exceed its size limit by this
+ * factor.
  */
 export const OVERSHOOT = 1.5;
 /** Changes wait once the log occupies this share of the slots in its storage units. */
@@ -40,7 +41,10 @@ export class Backpressure {
     this.#garbage = garbage;
   }
 
-  /** Whether a change of `bytes` would exceed the limit, or use space that the next checkpoint needs. */
+  /**
+   * Whether a change of `bytes` would exceed the log's size limit or use space that the next checkpoint
+   * needs, or the storage units are running out of slots.
+   */
   lacksSpace(bytes: number): boolean {
     const { isOn } = this.#compaction;
     return this.#exceeds(bytes, isOn && this.#compaction.isWriting ? OVERSHOOT : 1);
@@ -71,7 +75,8 @@ export class Backpressure {
       const isHeld = client.space.used(hold) >= this.#garbage.bytesMin();
       // Do not wait for this thread's own hold: the change may be the commit that releases it.
       if (isHeld && holds.lowest === hold) return bytes <= client.space.free();
-      // Force one more checkpoint. The last one may have replaced nothing, because a change was in flight.
+      // If neither a hold nor the disk is the cause, force one more checkpoint. The last one may have
+      // replaced nothing, because of a change that was appended while it was written (replaced-range.ts).
       if (!isHeld && !client.space.isBoundByDisk() && this.#forcedAt !== client.tail()) {
         yield* compaction.runForSpace(true);
         if (!compaction.isWriting) this.#forcedAt = client.tail();

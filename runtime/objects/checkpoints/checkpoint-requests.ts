@@ -1,7 +1,7 @@
 /**
  * Checkpoints on request, in addition to those that compaction writes. A thread that is far behind, such as
- * a new thread, requests a checkpoint. A thread that is up to date writes it, and the threads that are
- * behind start from it.
+ * a new thread, requests a checkpoint. A thread of the same process that is up to date writes it, and the
+ * threads that are behind start from it.
  *
  *   far behind ──▶ request ──▶ notice ──▶ another thread's next change writes a checkpoint ──▶ play the rest
  *
@@ -40,7 +40,7 @@ export class CheckpointRequests {
     this.#isPossible = isPossible;
   }
 
-  /** Whether another thread is waiting for a checkpoint. */
+  /** Whether another thread has requested a checkpoint, and this thread is not waiting for one itself. */
   get isDue(): boolean {
     return (
       this.#client.memory.views.requestedCheckpoint() > this.#handledUpTo &&

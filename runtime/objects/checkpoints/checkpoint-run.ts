@@ -3,6 +3,9 @@
  *
  *   append a mark ──▶ freeze every view at the mark ──▶ encode ──▶ append the parts ──▶ append the record
  *
+ * Each encoded state is split into pieces that fit in an entry, called parts. The checkpoint record holds the
+ * index, which has a section for each state, with the positions of the state's parts.
+ *
  * All states are taken at one position, so views that start from them are consistent with each other. A state
  * comes from a view of this thread, from another thread (state-offers.ts), or from a companion playback
  * (companions.ts). If this thread dies, it leaves only parts that no record refers to, which have no effect.
@@ -30,7 +33,10 @@ import { Relocation } from './relocation.ts';
 import type { CheckpointContext, StateEncoder } from './state-encoder.ts';
 import type { StateOffers } from './state-offers.ts';
 
-/** The most attempts to collect the states. An attempt fails if an object is created just before the mark. */
+/**
+ * The most attempts to collect the states. An attempt fails if it gets no state for an object that exists at
+ * the mark, for example because the object's view could not be encoded.
+ */
 const ATTEMPTS_MAX = 10;
 
 /** The components of the Checkpointer that outlive a run. */
@@ -98,7 +104,7 @@ export class CheckpointRun {
       if (!encoder.states.has(object)) sections.push(section);
     }
     encoder.clear();
-    // Omit the field if this run did not relocate, or if there was nothing to relocate.
+    // Omit `relocated` if this run did not relocate, or if there was nothing to relocate.
     const relocated =
       this.#relocated || lowestReferenceIn(sections) < covered ? this.#relocated : undefined;
     const index = { ...summary, ...(relocated !== undefined && { relocated }), sections };
@@ -191,13 +197,13 @@ export class CheckpointRun {
       pieces.push(piece);
       if (timeSlice.isOver()) yield* timeSlice.next();
     }
-    // A newer checkpoint has led to a trim, which may have removed the parts of this one.
+    // Give up if a newer checkpoint has led to a trim that may have removed the parts of this checkpoint.
     if (client.memory.sequencer.trimMark() > index.covered) throw overtakenError(index.covered);
     const record: BatchRecord = { kind: RecordKind.CHECKPOINT, index: concatPieces(pieces) };
     return yield* this.#tools.appender.record(record, [CHECKPOINTS_ID]);
   }
 
-  /** Publishes the size of the data at the mark to all threads, for the size limit. */
+  /** Publishes the size of the data at the mark to the threads of this process, for data-quota.ts. */
   #publishSize(stateSizes: readonly number[], usageSnapshot: UsageSnapshot): void {
     // Without relocation, the size of the values that stay in the log is unknown.
     if (this.#relocated === undefined) return;

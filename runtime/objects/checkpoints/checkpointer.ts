@@ -29,7 +29,7 @@ import { StateOffers } from './state-offers.ts';
 export interface Measurement {
   /** The encoded size of each object's state, in bytes. */
   readonly states: Map<ObjectId, number>;
-  /** The total that counts against the size limit. */
+  /** The total that counts against the data quota (data-quota.ts). */
   readonly dataBytes: number;
   /** The earliest deadline in the maps that this thread has not opened, or Infinity. */
   readonly nextDeadline: number;
@@ -103,7 +103,8 @@ export class Checkpointer {
 
   /**
    * Writes a checkpoint, after waiting for any checkpoint in progress. Returns the position that it covers
-   * (exclusive). Throws ERR_LOG_FULL, ERR_INVALID_ARGUMENT or ERR_TIMEOUT.
+   * (exclusive). Throws ERR_LOG_FULL, ERR_DISK_FULL, ERR_INVALID_ARGUMENT or ERR_TIMEOUT, or ERR_TRIMMED
+   * after OVERTAKEN_MAX attempts.
    */
   *checkpoint(): Procedure<Position> {
     for (let attempt = 1; ; attempt++) {
@@ -111,7 +112,8 @@ export class Checkpointer {
       try {
         return yield* this.#withHeartbeat(this.#write(true));
       } catch (error) {
-        // ERR_TRIMMED means that another thread has written a checkpoint and trimmed the log meanwhile.
+        // ERR_TRIMMED means that another thread is writing a checkpoint instead, or has written one and
+        // trimmed the log meanwhile.
         if (!isTrimmedError(error) || attempt === OVERTAKEN_MAX) throw error;
       } finally {
         this.#release();
@@ -131,8 +133,8 @@ export class Checkpointer {
 
   /**
    * Catches up with the log, and writes a checkpoint if `isDue()` returns true then. Does nothing if another
-   * thread is writing a checkpoint, unless `takesOver` is set: that thread then gives up when it notices.
-   * Throws ERR_LOG_FULL or ERR_DISK_FULL.
+   * thread is writing a checkpoint, unless `takesOver` is set and that thread is in this process: it then
+   * gives up when it notices. Throws ERR_LOG_FULL or ERR_DISK_FULL.
    */
   *tryWrite(isDue: () => boolean, { relocates = true, takesOver = false }): Procedure<void> {
     const { client, playback } = this.#context;
@@ -210,7 +212,7 @@ export class Checkpointer {
     return { states, dataBytes, nextDeadline };
   }
 
-  /** Runs `procedure` with a heartbeat at each step, so that other threads do not take over. */
+  /** Runs `procedure` with a heartbeat in shared memory at each step, to prevent a takeover (WriterWatch). */
   *#withHeartbeat<T>(procedure: Procedure<T>): Procedure<T> {
     const beat = (): boolean => {
       this.#context.client.memory.views.beatCheckpoint();

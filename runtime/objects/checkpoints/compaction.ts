@@ -1,14 +1,16 @@
 /**
- * Decides when to write a checkpoint and how much to trim. The rules are the same in memory, on disk and
- * over etcd:
+ * Decides when to write a checkpoint and how much to trim. The rules are the same for every backend:
  *
- *   checkpoint   when it would replace at least twice its own size, and at least 4 MiB (less in a small log)
+ *   checkpoint   when the garbage is at least twice the cost, and at least 4 MiB (less in a small log)
  *   trim         up to the newest checkpoint that has `historyBytes` of changes after it (history-trimmer.ts)
  *
- * Both happen earlier if the log nears its limit or the disk fills up, in which case less than `historyBytes`
- * is retained. Checkpoints are exempt from the limit, and changes must leave space for the next one. Changes
- * wait only if they have outrun the checkpoints, or if a hold prevents trimming (backpressure.ts).
- * log-garbage.ts defines the terms cost and garbage.
+ * The cost is the size of the checkpoint. The garbage is the part of the log that the checkpoint would
+ * replace, less the cost (log-garbage.ts).
+ *
+ * Checkpoints and trims happen earlier if the log nears its size limit or the disk fills up, in which case
+ * less than `historyBytes` is retained. Checkpoints are exempt from the size limit, and changes must leave
+ * space for the next one. Changes wait only if they have outrun the checkpoints, or if a hold prevents
+ * trimming (backpressure.ts).
  */
 
 import { nominalBytes } from '../../../actors/log-memory.ts';
@@ -33,11 +35,11 @@ import type { CheckpointContext } from './state-encoder.ts';
 import { WriterWatch } from './writer-watch.ts';
 
 /**
- * A checkpoint is due when it replaces this many times its own size. Checkpoints then add at most half to
+ * A checkpoint is due when the garbage is this many times its cost. Checkpoints then add at most half to
  * the bytes written, and a restart reads at most three times the data.
  */
 const GARBAGE_PER_COST = 2;
-/** The bounds for the default history size, as a share of the limit. `compaction.trigger` picks the value. */
+/** By default, the history's share of the log is `compaction.trigger`, clamped to these bounds. */
 const [HISTORY_SHARE_MIN, HISTORY_SHARE_MAX] = [1 / 4, 7 / 16];
 /** The log is too long if it fills these shares of its capacity or of its positions. */
 const [BYTES_SHARE, POSITIONS_SHARE] = [7 / 8, 1 / 2];

@@ -166,7 +166,8 @@ export class DataQuota {
   #mayBeTooLow({ bytes, untrackedBytes, hasBulkRemovals }: DataEstimate): boolean {
     const { client, checkpointer } = this.#context;
     const max = dataBytesMax(client);
-    // The parts of another process's checkpoint are untracked, and would trigger repeated measurements.
+    // Near the quota, do not measure while another process writes a checkpoint. Its entries count as
+    // untracked bytes here, and would trigger repeated measurements.
     if (checkpointer.turns.isHeldByOtherProcess && bytes > NEAR_SHARE * max) return false;
     if (hasBulkRemovals && client.context.now() >= this.#nextMeasurementMs) return true;
     return untrackedBytes > TOLERANCE * max && bytes + untrackedBytes > NEAR_SHARE * max;

@@ -1,5 +1,5 @@
 /**
- * Expires the map entries that are due, so that they do not count against the size limit. The commits are
+ * Expires the map entries that are due, so that they do not count against the data quota. The commits are
  * appended directly: the regular sweep would queue behind the change that is waiting for this expiry.
  */
 import type { Playback } from '../playback/playback.ts';

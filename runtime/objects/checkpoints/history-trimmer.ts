@@ -22,7 +22,7 @@ export class HistoryTrimmer {
     this.#historyBytes = historyBytes;
   }
 
-  /** Returns the lowest position that an open feed or snapshot of any thread needs, or Infinity. */
+  /** Returns the lowest position that an open feed or snapshot in this process needs, or Infinity. */
   lowestPin(): Position {
     const { threads, views } = this.#context.client.memory;
     return views.lowestPin(threads.count, (thread) => threads.state(thread) === ThreadState.ALIVE);

@@ -1,5 +1,6 @@
 /**
- * Estimates the size of the next checkpoint (its cost), and how much of the log it would replace (garbage).
+ * Estimates the size of the next checkpoint (its cost), and the space that it would free (the garbage): the
+ * bytes of the log that it would replace, less its cost.
  */
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
@@ -22,7 +23,7 @@ interface LastCheckpoint {
   /** The checkpoint's size in the log, and how much of that is relocated values. */
   readonly cost: number;
   readonly relocated: number;
-  /** The size of the data that counts against the size limit. */
+  /** The size of the data that counts against the data quota (data-quota.ts). */
   readonly dataBytes: number;
 }
 

@@ -1,6 +1,7 @@
 /**
  * Appends records directly, without the outbox: checkpoints, relocated values, expiries that free space, and
- * the parts of large changes. An `urgent` append is exempt from the log's size limit.
+ * the parts of large changes. A part is a piece of an encoded state or record, stored in an entry of its own.
+ * Appends are `urgent` by default, which exempts them from the log's size limit.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT, EntryKind, entryFootprint } from '../../../shared-memory/entry-layout.ts';

@@ -1,4 +1,10 @@
-/** Determines which prefix of the log a checkpoint replaces. */
+/**
+ * Determines which prefix of the log a checkpoint replaces. Three positions describe a checkpoint:
+ *
+ *   limit      the lowest snapshot that a commit after the checkpoint record may have; a lower one aborts
+ *   covered    the position after the checkpoint's mark; the states include every entry below it
+ *   position   the checkpoint record, which is appended last
+ */
 import type { PositionedSummary } from '../base/checkpoint-table.ts';
 import { lowestReferenceIn, newestCheckpoint, sectionsOf } from '../playback/checkpoints-in-log.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
@@ -6,7 +12,10 @@ import { lowestRequiredPosition } from '../records/large-record.ts';
 import { type LogClient, type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 
-/** Matches every stream. This skips the parts of states, which have no stream and depend on nothing. */
+/**
+ * Matches every entry that belongs to a stream. This skips the PART entries, which hold the pieces of an
+ * encoded state or of a large record. They belong to no stream and depend on no earlier entry.
+ */
 const ANY_STREAM = { has: () => true };
 
 /** Returns replacedBy() for the newest checkpoint, or 0 if there is no checkpoint. */
@@ -25,8 +34,7 @@ function* replacedByNewest(client: LogClient, loader: EntryLoader): Procedure<Po
 
 /**
  * Returns the position below which the checkpoint makes the log unnecessary. Returns 0 if a change that was
- * appended while the checkpoint was being written depends on entries below the checkpoint's limit. Throws
- * ERR_TRIMMED.
+ * appended while the checkpoint was being written depends on entries below `limit`. Throws ERR_TRIMMED.
  */
 export function* replacedBy(
   client: LogClient,
@@ -38,10 +46,12 @@ export function* replacedBy(
     if (timeSlice.isOver()) yield* timeSlice.next();
     const batch = yield* loader.load(position, ANY_STREAM);
     if (typeof batch === 'string') continue;
-    // The change's thread had died or had no hold on its snapshot. The next checkpoint will cover it.
+    // A change before the checkpoint record is not bound by `limit`, so its verdict may need entries below
+    // it. That happens if its thread had died or had no hold on its snapshot. In that case this checkpoint
+    // replaces nothing, and trimming has to wait for the next checkpoint, which includes the change.
     if (batch.records.some((record) => lowestRequiredPosition(record) < limit)) return 0;
   }
-  // Referenced values were relocated above the limit. Any that could not be relocated must stay.
+  // The states may refer to values in the log. Values that were not relocated above `limit` must stay.
   const lowest = lowestReferenceIn((yield* sectionsOf(client, loader, end)).values());
   return Math.min(limit, lowest);
 }

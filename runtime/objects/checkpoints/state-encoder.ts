@@ -22,7 +22,7 @@ export interface CheckpointContext extends ThreadContext {
     readonly dropped: ReadonlyMap<ObjectId, unknown>;
     objectOf(object: ObjectId): { readonly refers?: true } | undefined;
   };
-  /** Returns the lowest position that any live thread holds. */
+  /** Returns the lowest position that any live thread of this process holds. */
   readonly lowestHold: () => number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Lets other threads contribute states to a checkpoint. Each thread has views of the objects that it
- * changes, so the checkpointing thread need not play those changes itself.
+ * Lets other threads of the same process contribute states to a checkpoint. Each thread has views of the
+ * objects that it changes, so the checkpointing thread need not play those changes itself.
  *
  *   checkpointer   list of objects ──▶ mark ──▶ own states …… offers ──▶ record
  *   another thread                      └──▶ views frozen at the mark ──▶ parts ──▶ list of sections

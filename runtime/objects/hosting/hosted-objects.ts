@@ -128,7 +128,7 @@ export class HostedObjects {
   /** Creates a temporary view for an object that is not open in this thread, or whose view has failed. */
   detached(object: ObjectId): Player {
     const known = this.typeOf(object);
-    // A class whose apply() has failed would fail again, so only record the changes.
+    // Only record the changes if the class is unknown, or if the open view has failed, as a new one would.
     if (known === undefined || this.byId.has(object)) return this.recorded(object);
     try {
       const name = this.#context.directory.objectOf(object)?.name ?? '';

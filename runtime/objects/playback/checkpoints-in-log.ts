@@ -39,7 +39,7 @@ export class KnownCheckpoints {
 
   /**
    * Returns the untrimmed checkpoints from `start()` on, as of one moment. `start()` must never decrease. Do
-   * not filter the result by a later trim mark: after a newer checkpoint, the mark may be above all of them.
+   * not filter the result by a later trim mark: after a newer checkpoint, all of them may be trimmed.
    */
   *from(client: LogClient, loader: EntryLoader, start: () => Position): Procedure<CheckpointTable> {
     const lowest = (): Position => Math.max(client.memory.sequencer.trimMark(), start());
@@ -117,8 +117,9 @@ export function* checkpointsInLog(
 }
 
 /**
- * Finds the last checkpoint below `end`, and any others down to its limit, by reading backwards instead of
- * following backpointers from the tail. Throws ERR_TRIMMED, or ERR_CORRUPT if that range is damaged.
+ * Finds the last checkpoint below `end`, and any others down to its CheckpointSummary.limit, by reading
+ * backwards instead of following backpointers from the tail. Throws ERR_TRIMMED, or ERR_CORRUPT if that range
+ * is damaged.
  */
 function* scanForCheckpoints(
   client: LogClient,

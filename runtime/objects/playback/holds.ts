@@ -1,7 +1,7 @@
 /**
  * The positions that this thread needs, and that no thread may trim: for example the snapshot of a running
  * transaction, or the entries that it must play to learn the outcome of its change. Only the lowest hold is
- * published to other threads (view-table.ts).
+ * published, to the other threads of this process (view-table.ts).
  */
 import type { ThreadIndex, ThreadTable } from '../../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
@@ -31,7 +31,7 @@ export class Holds {
     return this.#lowest;
   }
 
-  /** Returns the lowest position that any live thread holds, or Infinity. */
+  /** Returns the lowest position that any live thread of this process holds, or Infinity. */
   lowestOfAll(threads: ThreadTable): Position {
     const isAlive = (thread: ThreadIndex): boolean => threads.state(thread) === ThreadState.ALIVE;
     return this.#table.lowestHold(threads.count, isAlive);

@@ -14,8 +14,10 @@
  * Otherwise the thread uses a verdict that another thread has cached (verdict-cache.ts), or reads the log.
  *
  * Two bounds limit this work, and both depend only on positions. A commit aborts if it is CONFLICT_WINDOW
- * or more positions above its snapshot. It also aborts if its snapshot is below the limit of the last
- * checkpoint record before it, because those entries may be trimmed.
+ * or more positions above its snapshot. It also aborts if its snapshot is below the checkpoint limit, because
+ * those entries may be trimmed. Each checkpoint record states the lowest snapshot that it allows for later
+ * commits (CheckpointSummary.limit), and the highest of these before the commit applies. A commit without
+ * reads is exempt from both bounds, but see limitAt() for large records.
  */
 import { type CheckpointSummary, CheckpointTable } from '../base/checkpoint-table.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
@@ -89,7 +91,8 @@ export class Judge {
   }
 
   /**
-   * Returns the checkpoint limit at `position`. A record there aborts if its snapshot or first part is lower.
+   * Returns the checkpoint limit at `position`. A commit there aborts if its snapshot is lower. So does a
+   * large record, which is stored in several entries (large-record.ts), if the first of them is lower.
    */
   limitAt(position: Position): Position {
     return this.#checkpoints.limitAt(position);
@@ -108,8 +111,8 @@ export class Judge {
       const record = records[index];
       if (record.kind === RecordKind.LARGE) return undefined;
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
-      // This thread's own commit reads only hosted objects, so it is valid if none has changed since its
-      // snapshot.
+      // An entry's first record needs no comparison if the entry is at its snapshot. If the commit is this
+      // thread's own, it has read only hosted objects, so it suffices that none has an entry in between.
       const isUnchanged =
         index === 0 && record.snapshot >= (isOwn ? this.recent.quietFrom : position);
       if (isUnchanged && !this.#isOutOfBounds(record, position)) continue;
@@ -118,7 +121,8 @@ export class Judge {
       isCompared ||= record.snapshot < position;
       if (!isValid) aborted = (aborted ?? new Set()).add(index);
     }
-    // Only the writer caches its verdict. Other threads would just contend for the same cache line.
+    // Here, only the thread that appended the entry caches the verdict. Others would just contend for the
+    // same cache line.
     if (isCompared && isOwn && !isSingleObjectCommit(records)) {
       this.#client.memory.verdicts.put(position, verdictsOf(records, aborted));
     }
