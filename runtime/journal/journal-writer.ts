@@ -53,7 +53,7 @@ export class JournalWriter {
   readonly segments: Segments;
   #end: BatchEnd;
 
-  /** @param end The end that JournalReader found. It must already be durable. */
+  /** @param end The end of the store. It must already be durable if write() is going to be used. */
   constructor(file: JournalFile, shape: StoreShape, end: JournalEnd, segmentCount?: number) {
     this.file = file;
     this.#shape = shape;
@@ -66,7 +66,7 @@ export class JournalWriter {
     return this.#end;
   }
 
-  /** Continues after another writer has appended and synced batches in the same segment. */
+  /** Continues after batches that another writer has appended to the same segment. */
   continueFrom(end: BatchEnd): void {
     this.#end = end;
     this.segments.trimmedTo(end.trimMark);
@@ -132,7 +132,7 @@ export class JournalWriter {
     return batch.bytes;
   }
 
-  /** Like write(), for a shared store. Adds an end mark, but neither syncs nor frees segments. */
+  /** Like write(), for a shared store. Adds an end mark if it fits, but neither syncs nor frees segments. */
   writeUnsynced(batch: BatchWriter, head: BatchFields, beginsSegment: boolean): void {
     this.#end = this.#put(batch, head, beginsSegment, true);
   }
@@ -186,7 +186,10 @@ export class JournalWriter {
     };
   }
 
-  /** True if the current segment has a durable batch, which means that all other segments are complete. */
+  /**
+   * True if the current segment has a batch, which means that all other segments are complete. The batch is
+   * durable, unless it came from writeUnsynced().
+   */
   get hasBegunSegment(): boolean {
     return this.#end.offset > 0;
   }

@@ -5,6 +5,8 @@
  * While no thread is waiting for the journal, it releases the file's write lock (WriteLock), so that
  * application threads (*callers*) can write batches themselves (caller-step.ts). If the journal's thread
  * dies, a new journal reads the file to find where to continue.
+ *
+ * A shared store has no journal. See runtime/processes/store-keeper.ts.
  */
 
 import type { Actor, ActorContext } from '../../actors/actor.ts';

@@ -62,8 +62,9 @@ export async function lockClosedStore(
 }
 
 /**
- * Locks the directory, after waiting for holders that have one of the `uses`. The lock's own use is 'join',
- * so a process that is opening the store waits for the check instead of failing.
+ * Locks the directory. Waits while it is locked for one of the `uses`, and otherwise rejects with ERR_LOCKED.
+ * The new lock's use is 'join', so that a process that is opening the store waits instead of failing while
+ * the caller checks whether the store can be migrated.
  */
 async function acquireAfter(
   path: string,

@@ -18,7 +18,7 @@ interface Move {
   readonly isOver?: boolean;
 }
 
-/** Tracks the migration of a store that this process has open. */
+/** Reads and changes the marker for one migration. The store need not be open. */
 export class StoreMove {
   readonly #directory: string;
   readonly #move: Move;

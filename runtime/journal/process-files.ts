@@ -6,7 +6,8 @@
  *
  * Every thread of a process locks that process's file in shared mode, so the file is unlocked only when none
  * of them can append any more. A new process takes over an unlocked file. The files are never deleted, so
- * opening needs no free disk space. Their contents mean nothing while unlocked, and are never synced.
+ * opening needs no free disk space unless all of them are locked. Their contents mean nothing while unlocked,
+ * and are never synced.
  *
  * A file holds a checksum (32 bit), a length (32 bit), and the record as JSON.
  */

@@ -1,6 +1,6 @@
 /**
- * Returns the free segments of a store's file to the file system. The journal writes other batches between
- * the steps:
+ * Returns the free segments of a store's file to the file system. The journal, or the keeper of a shared
+ * store, runs these steps. Other batches may be written between them:
  *
  *   switch to a low segment ──▶ move high segments down ──▶ write a batch with the new count ──▶ truncate
  *
@@ -68,7 +68,7 @@ export class ShrinkSchedule {
   /** If the file regrows to this many segments, the last shrink was premature. */
   #regrownCount = Number.POSITIVE_INFINITY;
 
-  /** Call at each step of the journal. Returns whether to call shrinkStep(). */
+  /** Call at each step of the journal, or round of the keeper. Returns whether to call shrinkStep(). */
   isDue(segments: SegmentCounts, nowMs: number): boolean {
     if (this.isInProgress) return true;
     if (segments.count >= this.#regrownCount) {

@@ -29,9 +29,9 @@ export interface StoreCopy extends StoreFile {
 }
 
 /**
- * Writes a closed store to `target`, without syncing it. The store has every batch that was complete in
- * `source` when the call began. Throws ERR_CORRUPT with the offset in `source`, ERR_TRIMMED if the writers
- * overtake every attempt, and system errors.
+ * Writes a copy of `source` to `target`, without syncing it. The copy is marked as cleanly closed, and has
+ * the untrimmed contents of every batch that was complete in `source` when the call began. Throws ERR_CORRUPT
+ * with the offset in `source`, ERR_TRIMMED if the writers overtake every attempt, and system errors.
  */
 export function copyStore(source: StoreFile, target: JournalFile): StoreCopy {
   const shape = { ...source.shape, id: randomInt(ID_END) };

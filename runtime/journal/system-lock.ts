@@ -24,7 +24,8 @@ const held = new Set<FileHandle>();
 let loaded: SystemLocks | undefined;
 
 /**
- * Locks a file, or returns false if it is already locked. Throws ERR_UNSUPPORTED if locks are unavailable.
+ * Locks a file, or returns false if a conflicting lock is held. Shared locks do not conflict with each other.
+ * Throws ERR_UNSUPPORTED if locks are unavailable.
  */
 export function tryLock(file: FileHandle, isExclusive = true): boolean {
   if (!tryLockDescriptor(file.fd, isExclusive)) return false;

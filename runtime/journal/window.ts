@@ -71,7 +71,7 @@ function countBytes({ usage }: LogMemory, { end, recordBytes }: JournalContents)
 
 /**
  * Drops durable positions from the storage units, except for the newest ones. If this thread dies after it
- * has advanced the window mark, the housekeeper notifies the units.
+ * has advanced the window mark, the hole filler makes the units drop the positions.
  */
 export function evict(client: LogAccess): void {
   const { sequencer, usage } = client.memory;

@@ -12,7 +12,10 @@ import {
 /** One listener per signal, shared by all callers, because Node warns about more than ten listeners. */
 const listeners = new WeakMap<AbortSignal, ReturnType<typeof listen>>();
 
-/** Calls `onAbort` when the signal is aborted. Returns a function that cancels the subscription. */
+/**
+ * Calls `onAbort` when the signal is aborted, but never if it is aborted already. Returns a function that
+ * cancels the subscription.
+ */
 export function whenAborted(signal: AbortSignal | undefined, onAbort: () => void): () => void {
   if (signal === undefined) return () => {};
   const listener = listeners.get(signal) ?? listen(signal);
@@ -41,7 +44,8 @@ function listen(signal: AbortSignal) {
 
 /**
  * Settles like `result`, or rejects with ERR_ABORTED as soon as the signal is aborted. The operation itself
- * is not cancelled, and its result is ignored.
+ * is not cancelled, and its result is ignored. A signal that is aborted already has no effect, so the caller
+ * must check for that first.
  */
 export async function unlessAborted<T>(
   result: Promise<T>,

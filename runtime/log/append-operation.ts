@@ -1,6 +1,6 @@
 /**
  * The state of one append on the slow path. An append takes this path if it uses messages, or if the Lane
- * (the fast path) has declined it. Appends to etcd go to the gateway instead.
+ * (the fast path) has declined it. Appends to etcd or to a shared store go to the gateway instead.
  *
  *   prepare   stage the payload (or copy it, if the chain depends on the position)
  *   begin     token ──▶ head ──▶ … ──▶ last replica ──▶ appended (protocol.md#chain-order)
@@ -147,7 +147,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
         return this.#interrupt(SlotOutcome.SEALED, message.position);
       }
       if (!this.grant(message.position, message.extra)) return this.#interrupt(SlotOutcome.FULL);
-      // Every replica of the position is lost.
+      // An empty chain means that every replica of the position is lost.
       if (this.extent.chain.length === 0) return this.#interrupt(SlotOutcome.SEALED);
       return this.#write();
     }

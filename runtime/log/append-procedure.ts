@@ -2,6 +2,8 @@
  * Finishes an append that was interrupted, following the tables of outcomes in docs/internals/messages.md.
  * The meaning of a reply depends on which replica of the chain sent it. An append recognizes its own entry by
  * the writer id in the header, never by the payload.
+ *
+ * On the direct link, and without a sequencer, this procedure performs the whole slow-path append.
  */
 
 import { unitActor } from '../../actors/actor-ids.ts';
@@ -275,9 +277,9 @@ function* isOurs(client: LogAccess, append: AppendOperation): Procedure<boolean>
 }
 
 /**
- * Determines the outcome of an append after the epoch has changed or a unit's thread has exited, when the
- * head may hold the entry (protocol.md#unknown-fate). A position at or above the new tail was never
- * written. A position below it is filled, and the writer id then shows whose entry it holds.
+ * Determines the outcome of an append whose entry the head may hold, after the epoch has changed, a unit's
+ * thread has exited, or the position was evicted (protocol.md#unknown-fate). A position at or above the new
+ * tail was never written. A position below it is filled, and the writer id then shows whose entry it holds.
  */
 function* resolveOutcome(
   client: LogAccess,

@@ -25,7 +25,8 @@ export class Arrivals {
 
   /**
    * Resolves when there may be new entries. The caller checks for them, and waits again if there are none.
-   * Rejects with ERR_ABORTED, or with the error that `hasArrived` throws.
+   * Rejects with ERR_ABORTED if the signal is aborted during the wait, or with the error that `hasArrived`
+   * throws.
    *
    * @param hasArrived Returns whether new entries have already arrived.
    * @param wakeMask A mask of the streams to wait for (see ViewTable). Defaults to any append.

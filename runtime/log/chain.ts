@@ -69,7 +69,10 @@ export class Chain {
     return this.client.memory.unit(this.units[index]).slots.stateOf(this.address);
   }
 
-  /** Sends a request to replica `index` and returns the outcome, or undefined if the epoch has changed. */
+  /**
+   * Sends a request to replica `index` and returns the outcome. Returns undefined if the epoch has changed or
+   * the unit's thread has exited.
+   */
   *request(index: number, type: MessageType, value = 0): Procedure<number | undefined> {
     const { address: position, epoch } = this;
     const to = unitActor(this.units[index]);
@@ -83,7 +86,7 @@ type RequestContext = Pick<Chain, 'client' | 'position' | 'deadline'>;
 
 /**
  * Retries `request` until the unit replies, and returns the outcome. Returns undefined if the epoch has
- * changed. At the deadline, it throws timeoutError(what, state).
+ * changed or the unit's thread has exited. At the deadline, it throws timeoutError(what, state).
  */
 function* requestFromUnit(
   { client, position, deadline }: RequestContext,

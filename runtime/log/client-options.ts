@@ -36,7 +36,8 @@ export const DEFAULT_TIMES: ClientTimes = {
  *   counts both kinds.
  *
  * Threads with different links can use the same log at the same time. With etcd, appends go through the
- * process's connection to etcd on either link.
+ * process's connection to etcd on either link. With `processes: true`, a thread writes its appends to the
+ * store's file itself on either link.
  */
 export type LinkKind = 'mailbox' | 'direct';
 

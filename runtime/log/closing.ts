@@ -1,6 +1,7 @@
 /**
  * What close() does for a log on disk. Changes with `durability: 'later'` are acknowledged before they are
- * durable, so close() either waits until the durable mark has reached the tail, or rejects.
+ * durable, so close() either waits until the durable mark has reached the tail, or rejects. A shared store
+ * uses only flushBeforeDetach(); its owner closes it in runtime/backends/shared-backend.ts.
  */
 
 import type { LogMemory } from '../../actors/log-memory.ts';

@@ -1,4 +1,7 @@
-/** Delays results until the entries that they depend on are durable (protocol.md#durable). */
+/**
+ * Delays results until the entries that they depend on are durable (protocol.md#durable). In a shared store,
+ * the requests to "the journal" go to the keeper, and only need a sync: the entries are already in the file.
+ */
 
 import { clientActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
@@ -190,7 +193,10 @@ export class DurableResults {
     return this.#waiting.length > 0;
   }
 
-  /** Returns a wrapper that forwards the outcome to `completion` once the log is durable. */
+  /**
+   * Returns a wrapper that forwards the outcome to `completion` once the log is durable. ERR_DISK_FULL is
+   * forwarded at once (see isDiskFullError()).
+   */
   wrap<T>(completion: Completion<T>): Completion<T> {
     return {
       done: (value) =>
@@ -204,10 +210,7 @@ export class DurableResults {
     };
   }
 
-  /**
-   * Settles like `result`, once the log is durable. It uses `await` so that async stack traces include the
-   * callers.
-   */
+  /** Like wrap(), for a promise. It uses `await` so that async stack traces include the callers. */
   async whenDurable<T>(result: Promise<T>): Promise<T> {
     let value: T;
     try {
@@ -248,7 +251,10 @@ export class DurableResults {
     this.#isWriteScheduled = true;
   }
 
-  /** Syncs the file in this thread, for a blocking call. Returns true if the whole log is now durable. */
+  /**
+   * Syncs the file in this thread, for a blocking call. Returns true if the whole log is now durable. Returns
+   * false at once if earlier results are waiting, because results are reported in order.
+   */
   trySyncInline(): boolean {
     if (this.#waiting.length > 0) return false;
     const { sequencer } = this.#client.memory;

@@ -91,7 +91,7 @@ function poll(): void {
       process.on('beforeExit', warn);
       pollTimer?.unref();
     }
-    // Workers keep the main thread alive, so `beforeExit` has not fired. Warn directly.
+    // `beforeExit` does not fire while workers keep the main thread alive. In that case, warn directly.
     if (idlePolls > IDLE_POLLS_MAX && isIdle()) warn();
   }
 }

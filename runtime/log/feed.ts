@@ -163,7 +163,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     this.#pauseMs = PAUSE_MS;
   }
 
-  /** Returns whether the log has grown past the last read. It also returns true once the feed has ended. */
+  /** Returns whether durableTail() has passed the limit of the last read, or the feed has ended. */
   readonly #hasNewEntries = (): boolean => {
     this.#bounds.checkOpen();
     checkCanBecomeDurable(this.#client);
@@ -200,7 +200,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
       tail = client.tail();
       // The log was idle during the wait, so reset the backoff to deliver the next entry promptly.
       if (tail === before) this.#pauseMs = PAUSE_MS;
-      // The new entries are not durable yet.
+      // If the new entries are not durable yet, pause before checking again.
       else if (client.sharedStore === undefined && !this.#hasNewEntries())
         await new Promise<void>((go) => void wakeAfter(PAUSE_MS, go));
     }

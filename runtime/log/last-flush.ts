@@ -28,8 +28,8 @@ export function cancelFlushBeforeExit(log: FlushableLog): void {
 }
 
 /**
- * Flushes each log to which this thread has appended since the last call. Node emits `beforeExit` again
- * after each flush. Appends by other threads are ignored, so that they cannot keep this thread alive.
+ * Flushes each log that may have unflushed changes. Node emits `beforeExit` again after each flush. A log is
+ * flushed again only if this thread has appended since, so that other threads cannot keep this thread alive.
  */
 function flushAll(): void {
   for (const [log, before] of logs) {

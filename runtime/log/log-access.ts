@@ -31,7 +31,7 @@ export interface AppendRequest {
   readonly streams: ArrayLike<number>;
   /**
    * Whether the entry is needed to free space, like a checkpoint. Neither the size limit nor a full disk
-   * rejects it.
+   * rejects it. In a shared store, however, the append writes the file, which can fail on a full disk.
    */
   readonly urgent: boolean;
   readonly kind: EntryKind;
@@ -174,7 +174,7 @@ export abstract class LogAccess {
 
   /**
    * Returns the next position to be granted. It first adopts the latest projection, which determines how the
-   * tail is computed.
+   * tail is computed. If other processes share the log, it is the tail of this process's copy, which may lag.
    */
   tail(): number {
     if (!this.isCurrent) this.refreshProjection();
@@ -252,7 +252,8 @@ export abstract class LogAccess {
   }
 
   /**
-   * Suspends the flight while application code runs, so that a reconfiguration need not wait for that code.
+   * Suspends the flight while `body` runs, so that a reconfiguration need not wait for application code or
+   * for the disk.
    */
   outsideFlight<T>(body: () => T): T {
     if (this.flight.depth === 0) return body();
