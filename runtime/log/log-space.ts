@@ -46,8 +46,8 @@ export class LogSpace {
   /** The value of `pending` at which it is added to the shared total. */
   readonly flushBytes: number;
   /**
-   * The part of free() that only deletions and checkpoints may use. The journal allocates it in the store's
-   * file in advance, so that other files cannot use it up. It is 0 unless the log is on disk.
+   * The part of free() that only deletions and checkpoints may use. It is allocated in the store's file in
+   * advance, so that other files cannot use it up. It is 0 unless the log is on disk.
    */
   readonly reserveBytes: number;
   /** The bytes that this thread has appended but not yet added to the shared total. */
@@ -171,7 +171,7 @@ export class LogSpace {
     return map.units().some((unit) => memory.unit(unit).slots.needsReclaim);
   }
 
-  /** Returns the bytes that the journal has yet to write. A shared store has no journal. */
+  /** Returns the bytes that the journal has yet to flush, or 0 without a journal, as in a shared store. */
   #backlog(): number {
     const { sequencer, usage, capabilities } = this.#client.memory;
     return capabilities.hasDurableMark && capabilities.appendsLocally

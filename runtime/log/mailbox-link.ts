@@ -154,7 +154,7 @@ export class MailboxLink {
 
   /** Call after starting an operation. Sends its messages, and makes sure that its replies are processed. */
   kick(): void {
-    // Send now, so that the gateway starts while this thread continues.
+    // If the log has a gateway, send now, so that the request is served while this thread continues.
     if (!this.client.memory.capabilities.appendsLocally) this.#host.flush();
     if (this.client.busy === 0) {
       // The operation has already completed, but may have queued a message for a storage unit.
@@ -258,7 +258,7 @@ export class MailboxLink {
 
   /**
    * Returns the value of a blocking call, or throws its error. With `durableResults`, first waits for
-   * durability.
+   * durability, unless the call has failed because the disk is full.
    */
   takeWhenDurable<T>(outcome: Deferred<T>, durableResults: DurableResults | undefined): T {
     this.noteBlockingCall();
@@ -266,7 +266,10 @@ export class MailboxLink {
     return outcome.take();
   }
 
-  /** Blocks until the log is durable up to its current tail. Throws ERR_DISK_FAILED or ERR_ACTOR_EXITED. */
+  /**
+   * Blocks until the log is durable up to its current tail. Does nothing unless the log is on disk. Throws
+   * ERR_DISK_FAILED or ERR_ACTOR_EXITED.
+   */
   readonly blockUntilDurable = (): void => {
     if (this.#disk === undefined || this.#disk.trySyncInline()) return;
     const ended = new Deferred<void>();

@@ -24,7 +24,10 @@ export function hasActorThreads({ sizes, threads }: LogMemory): boolean {
   return false;
 }
 
-/** Returns whether the journal's thread has died, and the owner has not replaced it yet. */
+/**
+ * Returns whether the journal's thread (in a shared store, the keeper's) has died, and the owner has not
+ * replaced it yet.
+ */
 export function isJournalMissing({ sizes, threads }: LogMemory): boolean {
   const thread = journalThread(sizes);
   return thread !== NO_THREAD && threads.state(thread) !== ThreadState.ALIVE;

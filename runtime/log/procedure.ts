@@ -11,7 +11,10 @@ export const NO_ANSWER = 64;
 /** The outcome if the actor's thread has exited. The request may or may not have been served. */
 export const ACTOR_EXITED = 65;
 
-/** A request to an actor. On the direct link, the client performs the actor's step itself. */
+/**
+ * A request to an actor. On the direct link, the client performs the actor's step itself, unless the request
+ * is for the journal or the gateway.
+ */
 export interface Call {
   /** Makes the client perform the step on shared memory on either link, even if no actor thread is alive. */
   readonly oneSided?: true;

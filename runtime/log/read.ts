@@ -57,8 +57,8 @@ export function unwrittenError(position: Position): TangoError {
 
 /**
  * Returns true if `position` is below the trim mark, or if it and every position below it have been trimmed
- * individually. The second case requires checking every chain, because one chain may be trimmed up to
- * `position` while other chains still hold earlier entries.
+ * individually. The second case is not detected for a log on disk. It requires checking every chain, because
+ * one chain may be trimmed up to `position` while other chains still hold earlier entries.
  */
 export function isPrefixTrimmed(client: LogAccess, position: Position): boolean {
   for (;;) {

@@ -1,8 +1,8 @@
 /**
  * Reads one stream in order (protocol.md#backpointers). sync() finds the stream's positions by following
  * backpointers from the tail, and next() reads them. next() never contacts the sequencer, so it sees only the
- * entries that the last sync() found. With etcd, sync() finds only the entries that this process has
- * received.
+ * entries that the last sync() found. With etcd or a shared store, sync() finds only the entries that this
+ * process has received.
  */
 
 import { MessageType } from '../../actors/message.ts';
@@ -289,7 +289,8 @@ export class StreamReader {
   }
 
   /**
-   * Scans backwards from `lowest` for an entry of the stream. Returns its position, or -1 if there is none.
+   * Scans backwards from `lowest` to #known for an entry of the stream. Adds its position to `found`, loads
+   * its backpointers into #pointers, and returns the position. Returns -1 if there is no such entry.
    */
   *#scanDown(lowest: Position, found: Position[], slice: TimeSlice): Procedure<Position> {
     for (let position = lowest - 1; position > this.#known; position--) {

@@ -1,7 +1,7 @@
 /**
  * The index stored in a checkpoint record (protocol.md#checkpoint). It lists the range that the checkpoint
  * covers, the location of each object's state, and the verdicts of earlier commits, which are needed to
- * decide later commits.
+ * decide later commits. `limit` is the lowest position allowed as a transaction's snapshot, not a size limit.
  *
  *                 limit             covered = mark + 1                     record
  *   ───────────────┬──────────────────┬───────────────────────────────────┬─────▶
@@ -18,7 +18,7 @@ import { decodeFirst, decodeValue, encodeValue } from '../values/value-codec.ts'
 import { SHAPED } from '../values/value-format.ts';
 import type { CheckpointSummary } from './checkpoint-table.ts';
 
-/** The id of the directory object. Stream ids from this one up are reserved for objects and checkpoints. */
+/** The id of the directory object. Objects and checkpoints use the stream ids from this one up. */
 export const DIRECTORY_ID: ObjectId = 2 ** 30;
 /** The stream of the marks that start checkpoints, and of the records that complete them. */
 export const CHECKPOINTS_ID: ObjectId = DIRECTORY_ID + 1;

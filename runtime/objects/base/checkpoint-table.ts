@@ -1,4 +1,7 @@
-/** A sorted table of the commit outcomes (verdicts) that the checkpoints in the log record. */
+/**
+ * A sorted table of the commit outcomes (verdicts) that the checkpoints in the log record. In this file, a
+ * "limit" is the lowest position allowed as a transaction's snapshot (CheckpointSummary.limit).
+ */
 
 import type { Position } from '../records/log.ts';
 import { countOf } from '../values/count-of.ts';
@@ -74,7 +77,10 @@ export class CheckpointTable {
     return Math.max(this.#limitBefore, first, fromLater, below);
   }
 
-  /** Returns whether the commit at `position` took effect, or undefined if no checkpoint records it. */
+  /**
+   * Returns whether the commit that is record `index` of the entry at `position` took effect, or undefined if
+   * no checkpoint records its verdict.
+   */
   verdictOf(position: Position, index: number): boolean | undefined {
     const all = this.#byCovered;
     for (let i = this.#countCovering(position); i < all.length; i++) {

@@ -61,11 +61,14 @@ export interface ObjectBinding {
   readonly time: ObjectTime | undefined;
   /** @internal Passes the object's view to the runtime. The object's constructor calls it once. */
   bind(player: ObjectPlayer): void;
-  /** @internal Brings the view up to date before a read of `key`, or of the whole object if undefined. */
+  /**
+   * @internal Call before a read of `key`, or of the whole object if `key` is undefined. Brings the view up
+   *   to date or, in a transaction, records the read.
+   */
   read(key: unknown): void;
   /**
-   * @internal Returns true while a transaction function of any log is running. Such a function cannot wait,
-   *   and errors must be thrown into it synchronously.
+   * @internal Returns true while a transaction function of this log client, or of another log, is running.
+   *   Such a function cannot wait, and errors must be thrown into it synchronously.
    */
   isInBody(): boolean;
   /** @internal Plays the log if another thread has dropped an object. change() and changeSync() do so too. */
@@ -82,7 +85,10 @@ export interface ObjectBinding {
     term?: number,
     operation?: unknown,
   ): Promise<RecordOutcome | undefined>;
-  /** @internal Appends an update and blocks. Returns the result of apply() if `asksResult` is true. */
+  /**
+   * @internal Appends an update and blocks or, in a transaction, buffers the update. Returns the result of
+   *   apply() if `asksResult` is true.
+   */
   changeSync(update: Update, asksResult: boolean, term?: number, operation?: unknown): unknown;
   /** @internal Runs `body` as a transaction, or as part of the running transaction. */
   transact<T>(body: () => T): Promise<T>;
@@ -111,7 +117,8 @@ export interface ObjectBinding {
   readonly syncCluster: (() => Promise<unknown>) | undefined;
   /**
    * @internal Sends this thread's pending changes without waiting for the event loop. Unless the log is in
-   *   etcd, it blocks, as a read does, until other threads can see them. Does nothing in a transaction.
+   *   etcd or this thread is migrating it, the call blocks, as a read does, until other threads can see the
+   *   changes. Does nothing in a transaction or in apply().
    */
   sendNow(): void;
 }

@@ -4,7 +4,11 @@ import type { Position, Procedure } from '../records/log.ts';
 import type { Mark, RecordBatch } from '../records/record.ts';
 import type { CheckpointIndex } from './checkpoint-index.ts';
 
-/** The outcome of a record. `results` holds what apply() returned for each update. */
+/**
+ * The outcome of a record. For a plain change (an UPDATE record), `results` holds one value, the result of
+ * apply(), and may be empty if that is undefined. For any other record, including the commit record of a
+ * transaction, it is empty.
+ */
 export type RecordOutcome =
   | { readonly committed: true; readonly results: readonly unknown[] }
   | { readonly committed: false };
@@ -14,13 +18,13 @@ export const COMMITTED: RecordOutcome = { committed: true, results: [] };
 export const ABORTED: RecordOutcome = { committed: false };
 export const RETURNED_TRUE: RecordOutcome = { committed: true, results: [true] };
 
-/** Returns what apply() returned for the first update, or undefined if the record did not commit. */
+/** Returns what apply() returned for a plain change, and undefined for any other outcome. */
 export function resultOf(outcome: RecordOutcome | undefined): unknown {
   return outcome?.committed ? outcome.results[0] : undefined;
 }
 
 export interface PlaybackListener {
-  /** Called after an entry that was read from the log has been played. */
+  /** Called after an entry that was read from the log has been played, with one outcome per record. */
   played(batch: RecordBatch, outcomes: readonly RecordOutcome[]): void;
   /** Called when playback has reached the mark at `position` and has played nothing above it. */
   onMark(mark: Mark, writer: number, position: Position): void;

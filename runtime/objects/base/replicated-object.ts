@@ -272,7 +272,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   /**
    * @internal Appends an operation, and resolves to what apply() returns for it at its position in the
-   *   log.
+   *   log. In a transaction, it buffers the change like changeSync(), and ignores `term`.
    * @param keys The keys that it changes and that its result depends on. If empty, the whole object.
    * @param term The session generation. ANY_GENERATION makes the change even if the session was lost.
    */
@@ -286,13 +286,16 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return timeSliced(this.#changeAsync<R>(operation, keys, term));
   }
 
-  /** @internal The blocking variant of change(). Returns what apply() returns. */
+  /** @internal Like change(), but blocks, or buffers the change in a transaction. Returns the result. */
   protected changeSync<R>(operation: Operation, keys: readonly unknown[] = [], term?: number): R {
     const update = this.#updateOf(operation, keys);
     return this.#result<R>(this.#binding.changeSync(update, true, term, operation));
   }
 
-  /** @internal Appends an operation without computing its result. Resolves once it is in the log. */
+  /**
+   * @internal Appends an operation without computing its result. Resolves once it is in the log or, in a
+   *   transaction, once it is buffered.
+   */
   protected write(operation: Operation, keys: readonly unknown[] = []): Promise<void> {
     if (this.#binding.isInBody()) return Promise.resolve(this.writeSync(operation, keys));
     try {
@@ -304,7 +307,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
   }
 
-  /** @internal The blocking variant of write(). Returns once the operation is in the log. */
+  /** @internal The blocking variant of write(). */
   protected writeSync(operation: Operation, keys: readonly unknown[] = []): void {
     this.#binding.changeSync(this.#updateOf(operation, keys), false, undefined, operation);
   }

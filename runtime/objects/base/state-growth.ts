@@ -10,7 +10,7 @@ export const OBJECT_BYTES = 200;
 /** For a value stored only in the log, the share of its record that counts as data (protocol.md#limit). */
 export const LOG_VALUE_WEIGHT = 2 / 3;
 /**
- * The growth of an operation that must be accepted even at the size limit, although it may free nothing. The
+ * The growth of an operation that must be accepted even at the data limit, although it may free nothing. The
  * limit never rejects a negative growth.
  */
 export const ALWAYS_ALLOWED = -1;
@@ -66,7 +66,7 @@ export function canEstimateGrowth(object: object): boolean {
 }
 
 /**
- * Returns the bytes that count against the size limit.
+ * Returns the bytes that count against the data limit.
  * @param states The size of the encoded state of each object.
  * @param logValueBytes The total size of the values that are stored only in the log.
  */

@@ -69,7 +69,10 @@ export class ViewScan {
     if (!next.done) this.beforeChange(next.value);
   }
 
-  /** Waits until the views are not being changed, then visits the next one. Returns false if none is left. */
+  /**
+   * Waits until the views are not being changed, then visits the next view. Returns false if there was no
+   * view left to visit.
+   */
   *visit(): Procedure<boolean> {
     while (this.unvisited.size > 0) {
       if (this.#tryVisit(() => this.visitNext())) return true;

@@ -6,7 +6,8 @@ const [RESERVE_MS_MIN, RESERVE_MS_MAX] = [20, 1000];
 
 /**
  * Returns the reservation for the next attempt, given the previous reservation and the duration of the failed
- * attempt. Returns 0 if the attempt outlasts every reservation, which would then only delay other processes.
+ * attempt. The result may exceed RESERVE_MS_MAX: SharedStoreCalls.reserve() caps it. Returns 0 if the attempt
+ * took longer than that maximum, because a reservation would then only delay other processes.
  */
 export function nextReserveMs(reserveMs: number, attemptMs: number): number {
   return attemptMs > RESERVE_MS_MAX ? 0 : Math.max(RESERVE_MS_MIN, 2 * reserveMs, 2 * attemptMs);

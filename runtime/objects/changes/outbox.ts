@@ -1,6 +1,6 @@
 /**
  * Appends a thread's changes to the log and reports their outcomes. Queued changes share entries. A thread
- * has at most one entry in flight, so its changes take effect in the order in which they were made
+ * appends only one entry at a time, so its changes take effect in the order in which they were made
  * (protocol.md#one-batch).
  *
  *   batch ─┬─▶ fast path: append within the call ─────────────────────────────┬─▶ play ──▶ report outcomes
@@ -134,7 +134,7 @@ export class Outbox {
     return this.#tryFastPath(batch, onlyAt);
   }
 
-  /** Sends the queued changes, after the entry in flight if there is one. Does not block. */
+  /** Sends the queued changes, after the append in progress if there is one. Does not block. */
   send(): void {
     // On the direct link the slow path often finishes at once and calls send() again. Loop, do not recurse.
     if (this.#isLooping) return;
@@ -283,7 +283,7 @@ export class Outbox {
   }
 
   /**
-   * Takes the first batch from the queue, and rejects the changes that exceed the data quota or whose session
+   * Takes the first batch from the queue, and rejects the changes that exceed the data limit or whose session
    * has ended. Returns the remaining changes, or undefined if there is nothing to append now.
    */
   *#takeAllowed(): CallSteps<ChangeBatch | undefined> {
@@ -358,7 +358,8 @@ export class Outbox {
   *#findAfterFailure(number: number, error: unknown): CallSteps<Position> {
     const { client } = this.#context;
     const position = error instanceof TangoError ? error.position : undefined;
-    // In a cluster, the position is only a lower bound for where the entry may be.
+    // Search only if this process alone assigns the positions. With etcd, for example, the position is only a
+    // lower bound for where the entry may be.
     if (position === undefined || !client.memory.capabilities.appendsLocally) throw error;
     let batch: LoadedBatch;
     try {

@@ -1,6 +1,6 @@
 /**
  * The changes that a thread makes outside of transactions. Async changes made in the same event-loop tick are
- * sent together; a blocking change is sent at once.
+ * sent together; a blocking change is sent as soon as the earlier calls have taken effect.
  *
  * A change that appears to be a no-op, such as the deletion of a missing key, goes into the call queue
  * instead, unless it can share an entry with changes that are already queued. When the calls before it have
@@ -62,7 +62,10 @@ export class PlainChanges {
     this.#context = context;
   }
 
-  /** Queues a change. It is sent at the end of this event-loop tick, together with other changes. */
+  /**
+   * Queues a change. It is sent at the end of this event-loop tick, together with other changes, unless it
+   * has to wait in the call queue behind an earlier call, such as a transaction.
+   */
   change(change: PlainChange): Promise<Outcome> {
     const { client, link, openState, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome, durableResults } = change;
