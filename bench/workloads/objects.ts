@@ -223,7 +223,7 @@ class Writer implements AsyncDisposable {
   }
 }
 
-/** Returns the options of `open()`. Throws a UsageError if the keys do not fit in memory. */
+/** Returns the options of `open()`. Throws a UsageError if the keys do not fit (see keysLogBytes). */
 function objectLogOptions(point: Point): OpenOptions {
   return logOptions(point, { logBytes: keysLogBytes(point, 1, 1) });
 }

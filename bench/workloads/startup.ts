@@ -49,7 +49,7 @@ const KNOBS: readonly KnobDefinition[] = [
   { ...knob.keys, defaultValue: 1000 },
 ];
 
-/** For each n in this list, the metric `first_<n>_ms` is the total time of the first n calls. */
+/** The metric `first_<n>_ms`, the total time of the first n calls, is reported if n calls were recorded. */
 const REPORTED_COUNTS = [1000, 10_000, 100_000, 1_000_000];
 
 export const startup: Workload = {

@@ -138,7 +138,10 @@ function taskOf(point: Point, location: TransactionLocation, client: number): Tr
 /** Maps the knob `objects` to `TransactionTask.own`. */
 const OWN_BY_KNOB = { shared: 'nothing', own: 'map', 'own-keys': 'keys' } as const;
 
-/** Computes the abort metrics. `aborted` counts attempts, and `retried` counts committed transactions. */
+/**
+ * Computes the abort metrics. `aborted` counts aborted attempts, and `retried` counts the committed
+ * transactions that needed more than one attempt.
+ */
 export function attemptMetrics({ counts }: Measured, seconds: number): Record<string, number> {
   const { attempts, committed, retried } = counts;
   const aborted = attempts - committed;
@@ -152,7 +155,7 @@ export function attemptMetrics({ counts }: Measured, seconds: number): Record<st
   };
 }
 
-/** Returns the options of `open()`. Throws a UsageError if the keys do not fit in memory. */
+/** Returns the options of `open()`. Throws a UsageError if the keys do not fit (see keysLogBytes). */
 function optionsOf(point: Point): OpenOptions {
   const common = numberOf(point, 'sharePercent') > 0 ? 1 : 0;
   const maps = wordOf(point, 'objects') === 'shared' ? 1 : numberOf(point, 'clients');

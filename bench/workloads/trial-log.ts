@@ -25,7 +25,7 @@ const LOG_BYTES_MIN = 16 * MIB;
 /** The bytes that one map entry uses in a storage unit and in a view. Measured with a million keys. */
 const KEY_BYTES_LOG = 55;
 const KEY_BYTES_VIEW = 145;
-/** The log is sized so that the maps fill this fraction of it. It rejects writes once they fill 45 %. */
+/** The log is sized so that the maps fill this fraction of it, well below the data limit of 45 %. */
 const OBJECT_DATA_SHARE = 0.3;
 /** The smallest log for a workload with keys. */
 const KEYS_LOG_BYTES_MIN = 256 * MIB;
@@ -34,7 +34,10 @@ const DEFAULT_REPLICAS = 2;
 const REMOVE_RETRIES_MAX = 3;
 const LOG_BYTES_MAX = 2048 * MIB;
 
-/** Returns the options of `open()` for a point. Options for which the workload has no knob stay undefined. */
+/**
+ * Returns the options of `open()` for a point; `given` overrides them. `entryBytesMax` and `attachMax` are
+ * always set. The other options stay undefined if the workload has no knob for them.
+ */
 export function logOptions(point: Point, given: OpenOptions = {}): OpenOptions {
   const { knobs } = point;
   const number = (name: string) => (name in knobs ? numberOf(point, name) : undefined);

@@ -2,6 +2,8 @@
  * The interface of a workload. A sweep calls `run` in a new process for each trial:
  *
  *   open a log ──▶ start clients ──▶ warm up ──▶ measure for `trial.seconds` ──▶ close everything
+ *
+ * In the benchmarks, a "store" is the database under test: tangolog, in memory or on disk, or a peer.
  */
 import type { KnobValue, Point, Trial, TrialResult } from '../sweep/trial.ts';
 

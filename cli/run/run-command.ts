@@ -244,7 +244,7 @@ function checkSizes(flags: RunFlags, entryBytes: number): void {
 function fits(logBytes: number, threads: number, entryBytes: number): boolean {
   // The size of the largest entry: it has the most streams, with 4 backpointers each.
   const footprint = entryFootprint(entryBytes, STREAMS_PER_ENTRY_MAX, 4);
-  // A unit needs at least two chunks.
+  // Check this first, because unitSizes() throws unless two chunks fit beside the slots.
   if (logBytes < 4 * footprint) return false;
   const { chunkCount } = unitSizes(logBytes, footprint);
   return chunkCount >= CHUNKS_PER_THREAD * (threads + OTHER_THREADS);

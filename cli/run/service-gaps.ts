@@ -17,7 +17,7 @@ const SLOT_MS = GAP_MS_MIN / 2;
 /** The number of slots, which cover about half a minute. */
 const SLOTS = 2 ** 18;
 
-/** Returns milliseconds on the process clock, which all threads share. */
+/** Returns milliseconds on the machine's monotonic clock, which all threads and processes share. */
 export function processMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
@@ -25,7 +25,7 @@ export function processMs(): number {
 export class ServiceMarks {
   readonly buffer: SharedArrayBuffer;
   readonly #marks: Uint8Array;
-  /** The offset from this thread's performance.now() to the process clock. */
+  /** The offset from this thread's performance.now() to processMs(). */
   readonly #offsetMs: number;
 
   constructor(buffer = new SharedArrayBuffer(SLOTS), offsetMs = processMs() - performance.now()) {

@@ -89,7 +89,7 @@ export interface Simulation {
 }
 
 /**
- * The number of events that --trace prints. Without --trace, a failure shows a tenth as many.
+ * The number of events that --trace prints. With --seed alone, a failure shows a tenth as many.
  */
 const TRACE_LINES = 400;
 

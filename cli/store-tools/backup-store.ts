@@ -12,9 +12,9 @@ import type { ReportProgress } from '../text/delayed-progress.ts';
 import { reportReads } from './read-only-log.ts';
 
 /**
- * Writes a backup of the store in `directory` to the directory `to`, and resolves to the contents of the
- * source. After a failure, `to` has no store. Rejects like withReadOnlyStore, or with ERR_LOCKED if `to` is
- * in use.
+ * Writes a backup of the store in `directory` to the directory `to`, and resolves to a description of
+ * the source. A copy that fails leaves no store in `to`. Rejects like withReadOnlyStore, with
+ * ERR_INVALID_ARGUMENT if `to` already contains a store, or with ERR_LOCKED if `to` is in use.
  */
 export async function backUpStore(
   directory: string,

@@ -30,7 +30,7 @@ export async function openInput(file: string | undefined): Promise<Readable> {
 /**
  * Decompresses the source if it is gzipped, and otherwise passes it through.
  *
- * @param isPartial Whether to tolerate truncated input.
+ * @param isPartial Whether to tolerate a truncated gzip stream.
  */
 export async function* unzipped(
   source: AsyncIterable<Uint8Array>,

@@ -170,7 +170,8 @@ async function writeObjects(
   const notes = marks.check(objects.lines, isPartial);
   notes.push(...(await objects.end(isPartial)));
   report?.(() => `${describe()}, writing a checkpoint`);
-  // Some imported state exists only in memory until this checkpoint, and earlier entries are not needed.
+  // The imported state of custom classes has no log entries, so only this checkpoint stores it. The entries
+  // before the checkpoint are not needed.
   await tango.forget(await tango.checkpoint());
   await tango.flush();
   // The checkpoint has measured the size of the data.
@@ -237,7 +238,7 @@ class NewObjects {
   readonly #started = new Map<string, StartedObject>();
   #pending: Promise<unknown>[] = [];
   #pendingLength = 0;
-  /** The number of entries skipped because they had expired. */
+  /** The number of map entries skipped because they had expired. */
   #expired = 0;
   /**
    * For an export written by tangolog: how many lines have times that do not look like milliseconds, and

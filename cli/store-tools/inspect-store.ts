@@ -33,11 +33,14 @@ export interface LogReport {
   readonly first: number;
   /** The next position to be written. */
   readonly tail: number;
-  /** True if the last process closed the store before it exited. */
+  /** True if the last process closed the store before it exited. Also true for a new backup. */
   readonly closed: boolean;
   /** The last complete batch of entries in the file, and the file offset at which it ends. */
   readonly lastBatch: { readonly number: number; readonly offset: number | null };
-  /** The size of an incomplete last batch, or 0. After a crash, it was never acknowledged as durable. */
+  /**
+   * The size of an incomplete last batch, or 0. After a crash, that batch was never acknowledged as durable.
+   * Always 0 for an open store, where such a batch is a write in progress.
+   */
   readonly cutBytes: number;
 }
 

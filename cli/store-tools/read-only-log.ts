@@ -38,7 +38,8 @@ export async function withReadOnlyStore<T>(
   if (!(await inPlace.mayHaveChanged())) {
     try {
       const result = await readStore(inPlace, use);
-      // Entries are verified as they are read, but a write in progress looks like an incomplete last batch.
+      // The result is valid even if a process has opened the store meanwhile, because entries are verified as
+      // they are read. Only an incomplete last batch is ambiguous: it may be a write in progress.
       if (inPlace.contents.cutBytes === 0 || !mayRepeat() || !(await inPlace.mayHaveChanged()))
         return result;
     } catch (error) {

@@ -7,12 +7,13 @@ import { open } from '../../index.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { interruptible, SIGNALS } from '../interrupts.ts';
 
-/** In a context of its own, a `Map` or `Date` would not be an instance of the library's classes. */
+/** Without `useGlobal`, the REPL has its own `Map` and `Date`, which fail tangolog's `instanceof` tests. */
 const REPL_OPTIONS = { useGlobal: true, ignoreUndefined: true };
 
 /**
  * Runs the shell until its input ends or a signal arrives, and closes the log. Resolves to false if piped
- * input has failed. Rejects like open(), or with ERR_INVALID_ARGUMENT if there is no store.
+ * input throws, ends within a statement, or is interrupted. Rejects like open(), or with
+ * ERR_INVALID_ARGUMENT if there is no store.
  */
 export async function runShell(directory: string): Promise<boolean> {
   // Throws if there is no store, where open() would create one.

@@ -185,7 +185,7 @@ class StreamPlayer {
   /** Plays up to `count` of the entries that the last sync() found, and resolves to the number played. */
   async playSome(count: number): Promise<number> {
     for (let played = 0; played < count; played++) {
-      // The async variant lets this thread append while the next entry is still being written.
+      // Unlike a blocking read, this lets the thread append while the next entry is still being written.
       const entry = await this.#cursor.readnext();
       if (entry?.kind !== 'data') return played;
       const { position, payload } = entry;

@@ -44,7 +44,7 @@ export const OBJECT_NAMES =
   /^(accounts|transfers|receipts|receipts filed|transfers of teller \d+ of thread \d+)$/;
 /** How many accounts one transaction creates. */
 const ACCOUNTS_PER_TRANSACTION = 200;
-/** How many receipts one transaction dequeues. */
+/** The most receipts that one transaction dequeues. */
 const RECEIPTS_PER_TRANSACTION = 128;
 
 /** Opens the bank's objects in a log or a snapshot, including the teller counters of `threads`. */
