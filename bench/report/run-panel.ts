@@ -42,7 +42,7 @@ export function runPanel(measured: Points, xName: string, yName: string): RunPan
 /** The axis for a run with a single point. */
 const SINGLE: Axis = { label: '', unit: '', scale: 'words', words: [''] };
 
-/** Finds a knob by its name in the paper's data: `write_ratio` is the knob `writeRatio`. */
+/** Finds a varying numeric knob by its name in the paper's data: `write_ratio` is the knob `writeRatio`. */
 function findKnob({ varying }: Points, name: string): Knob | undefined {
   const camel = name.replace(/_([a-z])/g, (_all, letter: string) => letter.toUpperCase());
   return varying.find((one) => one.isNumeric && [name, camel].includes(one.name));

@@ -1,7 +1,7 @@
 /**
  * Writes `report.html`, a self-contained file that loads no other resources.
  *
- *   a sweep, a model, experiments ──▶ figures (plot.ts) ──▶ page with uPlot and the code of page/
+ *   a sweep, a model, experiments ──▶ plots (`Figure` in plot.ts) ──▶ page with uPlot and the code of page/
  */
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
  * Adapters for lmdb and SQLite. All threads open the same file. Writes are flushed (fsync) only if
- * `isOnDisk` is set. Otherwise the file is in a memory file system.
+ * `isOnDisk` is set. That option does not move the file: the caller chooses its path.
  */
 import type { Distribution } from '../harness/random.ts';
 import {

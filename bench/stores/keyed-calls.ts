@@ -1,6 +1,6 @@
 /**
  * The interface between the `objects` workload and a store: blocking or async reads and writes of one
- * object. For stores that only map keys to numbers, every kind of object is built from keyed calls.
+ * object. For stores that only map keys to numbers, `objectOf` builds the object from `KeyedCalls`.
  */
 import type { KnobDefinition } from '../workloads/workload.ts';
 
@@ -38,7 +38,7 @@ export const LEDGER_ENTRIES = 5000;
  */
 export interface ObjectCalls {
   read(key: number): unknown;
-  /** @param sequence The sequence number of the write, which is also the written value. */
+  /** @param sequence The sequence number of the write. Most kinds of object store it as the value. */
   write(key: number, sequence: number): unknown;
 }
 

@@ -1,4 +1,7 @@
-/** The adapter for LevelDB. All threads open the same files. A thread's concurrent writes form one batch. */
+/**
+ * The adapter for LevelDB. All threads open the same files. The writes that a thread makes before the batch
+ * is sent, which happens in a microtask, form one batch.
+ */
 
 import { coalesce } from './coalesce.ts';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';

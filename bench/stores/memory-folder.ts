@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 
 const MEMORY_FOLDER = '/dev/shm';
 
-/** The environment variable that overrides the folder. A process that sets it also deletes that folder. */
+/** The environment variable that overrides the folder. A sweep sets it to each trial's scratch folder. */
 export const MEMORY_FOLDER_VARIABLE = 'TANGOLOG_MEMORY_FOLDER';
 
 export function memoryFolder(): string {

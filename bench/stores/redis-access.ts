@@ -15,7 +15,7 @@ export interface RedisLocation {
   readonly store: 'redis';
   /** The path of the server's Unix socket. */
   readonly socket: string;
-  /** The minimum number of changes that the stream retains. A copy that lags further behind fails. */
+  /** The minimum number of changes that the stream retains. A copy that lags further behind may fail. */
   readonly retainedChanges: number;
 }
 

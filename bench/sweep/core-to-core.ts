@@ -26,7 +26,10 @@ const ROUNDS = 5;
 const ROUND_MS_MAX = 100;
 /** No round starts after this time, even if fewer than ROUNDS were valid. */
 const TOTAL_MS_MAX = 5000;
-/** The samples per round. They are many and short, so that most are undisturbed even on a busy machine. */
+/**
+ * The valid samples after which a round ends, unless ROUND_MS_MAX ends it first. Samples are many and short,
+ * so that most are undisturbed even on a busy machine.
+ */
 const SAMPLES = 4000;
 /** The round trips per sample. */
 const ROUND_TRIPS = 10;

@@ -38,7 +38,10 @@ export interface RunTrial extends Omit<TrialResult, 'histograms'> {
   readonly repeat: number;
   /** ISO 8601, UTC. */
   readonly startedAt: string;
-  /** The fraction of the machine's CPU time, from 0 to 1, that other processes used during the trial. */
+  /**
+   * The fraction of the machine's CPU time, from 0 to 1, that other processes used during the trial. Servers
+   * and client processes that the trial started count as other processes. Meaningless if the trial failed.
+   */
   readonly otherLoad: number;
   /**
    * Maps the name of each histogram to its file, relative to the folder of run.json. For example, `latency`

@@ -18,7 +18,7 @@ export interface TrialRequest {
   readonly workloads?: string | undefined;
 }
 
-/** `cpuMs` is the CPU time of the trial's process, including all its threads. */
+/** `cpuMs` is the CPU time of the trial's process, including its threads but not its child processes. */
 export type TrialReply =
   | { readonly result: TrialResult; readonly cpuMs: number }
   | { readonly error: string };

@@ -21,9 +21,9 @@ const PROCESS = fileURLToPath(
 const PREPARATION_MS_MAX = 120_000;
 /** On a busy machine, a trial may take up to this multiple of its nominal duration. */
 const SLOWDOWN_MAX = 10;
-/** The time that the children of a killed process get to notice its exit and clean up. */
+/** The time that the children of a trial's process get to notice its exit and clean up. */
 const CLEAN_UP_MS_MAX = 500;
-/** The time to wait for the children after they have been killed too. */
+/** The time to wait for the children after they have been killed for exceeding that time. */
 const KILL_MS_MAX = 200;
 const POLL_MS = 10;
 /** The number of trailing characters of standard error that are retained to explain a crash. */

@@ -79,7 +79,10 @@ export class Deaths {
     return this.#victim === 'none' ? undefined : `${this.#victim} killed`;
   }
 
-  /** If the victim is a client, starts the next client to be killed. Call it once BEFORE `run()`. */
+  /**
+   * If the victim is a client, starts the next client to be killed. Call it once BEFORE `run()`, which then
+   * calls it again after each kill.
+   */
   async prepare(threads: ClientThreads): Promise<void> {
     if (this.#victimTask !== undefined) this.#victimClient = await threads.join(this.#victimTask);
   }

@@ -76,7 +76,10 @@ export const durability: KnobDefinition = {
   values: ['memory', 'disk'],
 };
 
-/** `usual` makes blocking calls where possible, and `promise` makes async calls where possible. */
+/**
+ * `usual` makes blocking calls if the window is 1 and the store has them. `promise` makes async calls if the
+ * store has them.
+ */
 export const CALLS = ['usual', 'promise'] as const;
 export type Call = (typeof CALLS)[number];
 

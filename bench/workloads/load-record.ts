@@ -4,7 +4,7 @@
  *   | calls per latency bucket | calls per service-time bucket | completed operations per interval |
  *
  * The service time of a call runs from its actual start. In a paced load, the latency runs from its scheduled
- * start. In an unpaced load the two are equal, and only the latency is recorded.
+ * start. In an unpaced load (no target rate) the two are equal, and only the latency is recorded.
  *
  * The buckets match an HdrHistogram with three significant digits, so the conversion is lossless. Recording
  * costs about 5 ns, and reading the clock 40 to 100 ns (Node 20). `recordValue` of hdr-histogram-js is not

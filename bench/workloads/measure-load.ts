@@ -44,7 +44,7 @@ export interface LoadSetup {
 
 /** The combined measurements of all clients. */
 export interface Measured extends LoadTotals {
-  /** The counters of the clients, summed by name. */
+  /** The counters of the clients in `tasks`, summed by name. Clients that joined later are not included. */
   readonly counts: Readonly<Record<string, number>>;
   /** True if all clients made blocking calls. */
   readonly blocked: boolean;

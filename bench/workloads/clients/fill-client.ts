@@ -62,7 +62,7 @@ function* makeHoles(client: LogClient): Procedure<Position[]> {
     const { sequencer: to, epoch } = client.map;
     const token = yield* call({ to, type: MessageType.SEQUENCER_NEXT, epoch });
     if (token.outcome === SlotOutcome.OK) holes.push(token.position);
-    // The log is full because another client has not filled its holes yet.
+    // FULL means that another client's holes have blocked trimming. They may have been filled since.
     else if (token.outcome === SlotOutcome.FULL) yield* trimPrefix(client, decidedEnd(client));
     else if (token.outcome === SEQUENCER_BUSY) yield* pause(BUSY_RETRY_MS);
     else throw new Error(`the sequencer rejected a token request: outcome=${token.outcome}`);
