@@ -127,8 +127,8 @@ export class Tango extends RuntimeTango {
   }
 
   /**
-   * Returns how many threads will be attached once every pool is at its maximum size. The threads of pools
-   * are counted through maxThreads, because a thread that is starting may not be attached yet.
+   * Returns how many threads will be attached once this thread's pools are at their maximum size. Their
+   * threads are counted through maxThreads, because a thread that is starting may not be attached yet.
    */
   #expectedThreads(): number {
     let otherThreads = this.stats().attached;
@@ -142,7 +142,7 @@ export class Tango extends RuntimeTango {
 
   /**
    * Closes this thread's connection to the log. If this thread opened the log, the log closes for every
-   * thread. Calling it again is safe.
+   * thread of this process. Calling it again is safe.
    *
    * Jobs that are running in the affected threads are aborted and requeued at once; to let them finish, call
    * {@link TangoJobs.drain} first. The call then closes this thread's pools, whose tasks get five seconds to
@@ -271,7 +271,7 @@ export class Tango extends RuntimeTango {
   /**
    * Lists the objects of all threads and processes in order of creation, without opening them. Locks are
    * not listed. The sizes are measured in the background. The call waits up to 500 ms for a measurement, so
-   * `bytes` may be out of date.
+   * `bytes` may be out of date. `elements` is present only for objects that are open in this thread.
    *
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
@@ -393,7 +393,8 @@ export class Tango extends RuntimeTango {
  *
  * @throws `ERR_INVALID_ARGUMENT` if an option is invalid. The message gives the valid range.
  * @throws `ERR_OUT_OF_MEMORY` if memory cannot be allocated. The message names the option to lower.
- * @throws `ERR_LOCKED` if `directory` is already in use.
+ * @throws `ERR_LOCKED` if `directory` is already in use, unless every process sets `processes: true`.
+ * @throws `ERR_TIMEOUT` if a frozen process holds the write lock of a shared store for 10 seconds.
  * @throws `ERR_CORRUPT` if the store in `directory` is damaged.
  * @throws `ERR_INVALID_ARGUMENT` if `directory` is read-only or cannot be accessed.
  * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the disk is full or reports an I/O error.

@@ -304,10 +304,10 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * Returns an async iterator over a node's events from now on, each once and in log order. The node need
    * not exist. The watch ends when its loop is left or the log is closed.
    *
-   * Changes that completed before this call, in any thread of this process, are not reported. To miss
-   * nothing, call `watch` first and then read the node. Events are buffered until they are consumed. If
-   * this thread falls so far behind that changes are trimmed before it applies them, the watch reports only
-   * each node's last change of each type.
+   * Changes that completed before this call are not reported. With etcd, await {@link Tango.sync} first to
+   * exclude the earlier changes of other processes too. To miss nothing, call `watch` first and then read
+   * the node. Events are buffered until they are consumed. If this thread falls so far behind that changes
+   * are trimmed before it applies them, the watch reports only each node's last change of each type.
    *
    * @throws `ERR_ABORTED` from the iterator if `signal` is aborted.
    * @throws `ERR_UNSUPPORTED` in a snapshot or a transaction.
@@ -447,7 +447,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     }
     const isMulti = operation[0] === MULTI;
     const result = isMulti ? changeNodes(operation[1], context) : changeNode(operation, context);
-    // A session now owns a node, so this object must be notified when sessions end.
+    // While the tree has ephemeral nodes, this object must be notified when sessions end.
     if (this.#tree.hasOwners()) this.#sessions?.watch(this);
     return result;
   }
@@ -495,7 +495,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     const rejection =
       result instanceof NodeRejection ? result : this.#expiredSessionRejection(operation);
     if (rejection === undefined) return result as R;
-    // This error reports the loss of the session, so later changes may be accepted again.
+    // ERR_SESSION_EXPIRED reports the loss of the session, so later changes may be accepted again.
     if (rejection.code === 'ERR_SESSION_EXPIRED') this.#sessions?.own.hear();
     throw rejection.error(this.name);
   }

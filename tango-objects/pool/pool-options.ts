@@ -71,7 +71,7 @@ export interface TaskOptions {
   /**
    * Aborting this signal cancels the task, and `run` rejects with `ERR_ABORTED`. A waiting task never runs.
    * A running task is terminated together with its thread, and `run` rejects once that thread has exited. A
-   * thread that is still starting is terminated once it has loaded.
+   * thread that is still starting is terminated once it has loaded the module, or after 10 seconds.
    */
   readonly signal?: AbortSignal | undefined;
   /**

@@ -73,7 +73,7 @@ export class PoolThreads {
     });
     this.#piscina.on('message', (message: unknown) => this.#onMessage(message));
     this.#piscina.on('workerDestroy', ({ id }: { id: number }) => this.#onThreadDestroyed(id));
-    // An uncaught error in an idle thread, for example from a timer that an earlier task left behind.
+    // An uncaught error in a starting or idle thread, for example from a timer that a task left behind.
     this.#piscina.on('error', (error: unknown) => {
       this.exits++;
       if (this.#hasOrphanedTasks) this.#lastError = error;

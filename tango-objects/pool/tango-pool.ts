@@ -53,8 +53,8 @@ export interface PoolStats {
   /** The number of tasks that have returned. */
   readonly completed: number;
   /**
-   * The number of tasks that threw, were aborted, were rejected by a full queue, were ended by `close()`,
-   * or died with their thread.
+   * The number of `run` calls that rejected, for example because the task threw, was aborted or found the
+   * queue full. Calls with an invalid option, and calls after `close()`, are not counted.
    */
   readonly failed: number;
   /**

@@ -17,7 +17,7 @@ export type PlainError =
       readonly cause?: PlainError;
       /** The errors of an AggregateError. */
       readonly errors?: readonly PlainError[];
-      /** The error's own properties, such as `code`. */
+      /** The error's own enumerable properties, such as `code`. */
       readonly fields: Readonly<Record<string, unknown>>;
     }
   | { readonly kind: 'value'; readonly value: unknown };

@@ -8,8 +8,8 @@
  *     console.log(users.get(1));    // { city: 'Rome' }
  *     ```
  *
- * If a program neither imports tangolog nor calls `require`, the main exports are imported for it. Such a
- * program also gets an open log named `tango`, unless it declares that variable.
+ * If a program neither imports from 'tangolog' (a subpath does not count) nor calls `require`, the main
+ * exports are imported for it. It then also gets an open log named `tango`, unless it declares that variable.
  *
  * A comment after a `console.log` call is a claim: a line that the program must print. In a claim, `…`
  * matches any text. A `//` line in the setup code adds another claim, which must be printed after the claims

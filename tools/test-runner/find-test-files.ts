@@ -23,8 +23,8 @@ const NEEDS_OWN_PROCESS =
   /heapBytes|(?:memory|cpu)Usage|\/proc\/self|node:(?:inspector|test)|fake-timers|^process\.|process\.on\(/m;
 
 /**
- * Returns the test files whose paths contain `filter`, longest-running first. The paths are absolute if
- * `folder` is.
+ * Returns the test files whose paths below `folder` contain `filter`, in the order of LONGEST_FIRST. The
+ * paths are absolute if `folder` is.
  */
 export function findTestFiles(folder: string, filter = ''): string[] {
   const found: string[] = [];

@@ -10,8 +10,9 @@
  * - `--skip-repeats` skips the files that do the same in both runs. Use it for a long run after a short run.
  * - `--concurrency` sets how many files run at once. The default is twice the number of cores.
  * - `--deadline-s` fails a file that makes no progress for this long.
+ * - `--files-per-process` sets how many files may run in turn in one process. See FILES_PER_PROCESS.
  *
- * The last line is `N passed, N failed`. The exit code is 1 if a test failed or none was found. verdict.ts
+ * The last line is `N passed, N failed`. The exit code is 1 if a test failed or none passed. verdict.ts
  * defines what counts as a failure.
  */
 import { availableParallelism } from 'node:os';

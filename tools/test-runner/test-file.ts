@@ -2,9 +2,9 @@
  * Runs test files in a child process with its own process group, so that the runner survives whatever a
  * file does or leaves running.
  *
- * A file has no time limit as long as it makes progress, which means finishing a test or printing a line. A
+ * A file has no time limit as long as it makes progress, which means sending an event or printing output. A
  * file that is silent for `deadlineS` seconds (longer on a busy machine) is asked for its active resources,
- * and then killed.
+ * and then killed. After its last test, printing no longer counts, and the limit is at most LINGER_MS_MAX.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { extname } from 'node:path';

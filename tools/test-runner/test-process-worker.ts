@@ -1,6 +1,6 @@
 /**
- * The entry point of a test process. It loads test files in turn and runs their suites. A file is finished
- * when the event loop is empty. After a failed file, the process exits.
+ * The entry point of a test process. It loads test files in turn and runs their suites. The next file starts
+ * once the event loop is empty. If a file has set the exit code, as a failed test does, the process exits.
  *
  *     node test-process-worker.js /abs/path/of/x.test.js … 3>events
  *

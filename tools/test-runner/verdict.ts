@@ -8,8 +8,8 @@
 import type { TestEvent } from './test-events.ts';
 
 /**
- * How the process exited. `isStuck` means that it was silent for `deadlineS` seconds and the runner killed
- * it.
+ * How the process exited. `isStuck` means that the runner ended it, because it was silent for `deadlineS`
+ * seconds or stayed alive too long after its last test.
  */
 export interface ProcessEnd {
   readonly code: number | null;

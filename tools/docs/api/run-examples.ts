@@ -1,6 +1,6 @@
 /**
- * Runs the `@example` blocks of doc comments. They follow the rules of ../programs.ts, but share one
- * process, because starting a process takes much longer than running an example.
+ * Runs the `@example` blocks of doc comments. Each is one `js` fence without marks, and follows the rules of
+ * ../programs.ts. They share one process, because starting a process takes much longer than an example.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
