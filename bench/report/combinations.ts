@@ -16,8 +16,8 @@ import type { Curve, Filter } from './plot.ts';
 import { capitalize, describeKnob, showKnob, wordsOf } from './words.ts';
 
 /**
- * If a plot has more curves than this, or more than there are colours, the reader selects curves with
- * filters.
+ * If a plot has more curves than this, or needs more than COLOURS colours, the reader selects curves with
+ * filters. Curves that differ only in line style share a colour.
  */
 const CURVES_MAX = 12;
 const COLOURS = 8;
@@ -98,8 +98,8 @@ function needsFilters(knobs: readonly Knob[], styles: Styles): boolean {
 }
 
 /**
- * Splits the knobs into those shown by colour and those shown by line style. A knob with two or three
- * values is shown by line style if another knob remains for the colours.
+ * Splits the knobs into those shown by colour and the one, if any, shown by line style: the last knob with
+ * two or three values, provided that `styles` allows it and another knob remains for the colours.
  */
 function splitByAppearance(
   knobs: readonly Knob[],

@@ -54,7 +54,10 @@ function eventOf(timeline: readonly TimelineRow[] = []): string | undefined {
   return timeline.find(({ event }) => event !== undefined)?.event;
 }
 
-/** Returns the median outage in milliseconds: `gap_median_ms`, or else an estimate from the timelines. */
+/**
+ * Returns the median outage in milliseconds: `gap_median_ms`, or else the median over the trials of the
+ * outage after each timeline's first event.
+ */
 function gapOf({ figures, trials }: MeasuredPoint): number {
   if (figures.gap_median_ms) return figures.gap_median_ms.median;
   return spreadOf(trials.map(({ timeline }) => outagesOf(timeline ?? [])[0]?.ms ?? 0)).median;

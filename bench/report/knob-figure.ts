@@ -37,7 +37,7 @@ export function knobFigure(run: MeasuredRun): Figure | undefined {
 
 /**
  * Chooses the metric to plot: the tail latency if the run had a target rate, otherwise the gap after a
- * failure if it was measured, and otherwise the rate.
+ * failure if it was measured, and otherwise the rate. Without any of these, chooses the first metric.
  */
 function mainMetric(run: MeasuredRun): string | undefined {
   const names = Object.keys(run.points[0]?.figures ?? {});

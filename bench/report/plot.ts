@@ -85,7 +85,7 @@ export interface Curve {
   readonly dots?: readonly (readonly [x: number, y: number])[];
   /** True if each y value is drawn as a horizontal step over the interval that ends at its x value. */
   readonly isStepped?: boolean;
-  /** The curve's value index for each filter of the view. */
+  /** For each filter of the view, an index into `Filter.values`, or -1 if the workload lacks that knob. */
   readonly values?: readonly number[];
   /** True for a reference line, which is not measured and may run off the plot. */
   readonly isGuide?: boolean;

@@ -1,4 +1,7 @@
-/** Lists all points with the median, minimum and maximum of their repeats, as an HTML table and as CSV. */
+/**
+ * Lists the points that have a successful trial, with the median, minimum and maximum of their repeats, as an
+ * HTML table and as CSV.
+ */
 import { csv } from '../sweep/results-csv.ts';
 import { knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
 import { escapeHtml } from './page/escape.ts';

@@ -99,7 +99,7 @@ export function factsOf({ file }: MeasuredRun, experiments: Experiments = []): F
     { name: 'Date', value: machine.date.replace('T', ' ').replace('Z', ' UTC') },
   ];
   const hasSweep = file.points.length > 0;
-  // The model's results do not depend on the machine.
+  // If nothing was measured, omit the facts about noise, which does not affect modelled results.
   if (!hasSweep && experiments.length === 0) return commonFacts;
   return [
     ...commonFacts,

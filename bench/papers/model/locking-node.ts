@@ -22,7 +22,7 @@ export class LockingNode {
   readonly #nodes: readonly LockingNode[];
   readonly #versions = new Map<number, number>();
   readonly #locked = new Set<number>();
-  /** If true, no transaction starts while this node waits for another node. */
+  /** If true, this node starts no transaction while one of its transactions with a remote write runs. */
   readonly #isOneByOne: boolean;
   /** True while `#isOneByOne` holds back new transactions, which are queued in `#waiting`. */
   #isPaused = false;
@@ -75,7 +75,10 @@ export class LockingNode {
     });
   }
 
-  /** Requests the remote locks. Once all owners have replied, asks them to write or only to unlock. */
+  /**
+   * Requests the remote locks. Once all owners have replied, asks each owner that granted a lock to unlock,
+   * and first to write if all locks were granted. `done` does not wait for this second round.
+   */
   #lockOthers(
     locations: readonly KeyLocation[],
     timestamp: number,

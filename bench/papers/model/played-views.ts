@@ -18,7 +18,10 @@ export interface Commit {
   readonly needsDecision: boolean;
 }
 
-/** Called once, when this node decides the commit. */
+/**
+ * Called once, when this node decides the commit. `takesEffect` is also false, whatever the outcome on other
+ * nodes, if this node has no view of any object that the commit writes.
+ */
 export type Decided = (takesEffect: boolean) => void;
 
 interface PlayedCommit {
@@ -90,7 +93,7 @@ export class PlayedViews {
 
   /** Returns whether the commit takes effect on this node, or undefined if that cannot be decided yet. */
   #outcomeOf({ commit, locations }: PlayedCommit): boolean | undefined {
-    // A commit has no effect here if this node has no view of any object that it writes.
+    // If this node has no view of any object that the commit writes, there is nothing to apply or wait for.
     if (!commit.writes.some(({ object }) => this.#views.has(object))) return false;
     if (this.#blockedKeys.size > 0 && locations.some((location) => this.#blockedKeys.has(location)))
       return undefined;

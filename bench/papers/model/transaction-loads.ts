@@ -42,7 +42,7 @@ export function ownMaps(nodes: number, units: number): TransactionLoad {
 }
 
 /**
- * T7: `percent` % of the transactions also write to another node's map. The other node has no view of the
+ * T7: in `percent` % of the transactions, one write goes to another node's map. That node has no view of the
  * keys that such a transaction read, so it needs a decision record.
  */
 export function crossMapWrites(percent: number, nodes = CLIENTS): TransactionLoad {
@@ -69,7 +69,7 @@ export function moves(nodes = CLIENTS): TransactionLoad {
   };
 }
 
-/** T8: `percent` % of the transactions also read and write a key of a map that all nodes share. */
+/** T8: in `percent` % of the transactions, one read and one write go to a map that all nodes share. */
 export function commonMap(percent: number): TransactionLoad {
   // The nodes' own maps are numbered from 0, and the common map has the next number.
   const common = COMMON_MAP_CLIENTS;

@@ -52,7 +52,7 @@ export function transactionRates(load: TransactionLoad, parameters: ModelParamet
 
 /**
  * Returns the rates with two-phase locking, where node i owns object i. If `isOneByOne` is true, a node
- * starts no other transaction while it waits for a remote lock.
+ * starts no other transaction until its transaction with a remote write has ended.
  */
 export function lockingRates(
   load: TransactionLoad,

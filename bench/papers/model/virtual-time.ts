@@ -63,7 +63,7 @@ export class Link {
 export interface Host {
   readonly processor: Station;
   readonly link: Link;
-  /** The cost of each message that the process sends or receives. */
+  /** The cost of sending (`sendMs`) or receiving (`receiveMs`) one message. */
   readonly sendMs: number;
   readonly receiveMs: number;
   /** The cost of receiving a request that reads or writes an entry. It replaces `receiveMs`. */

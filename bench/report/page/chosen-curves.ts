@@ -17,7 +17,7 @@ export function chooseCurves(
 ): Curve[] {
   if (filters === undefined) return [...curves];
   const keys: string[] = [];
-  // The index is -1 if the curve's workload lacks the knob.
+  // `value` is -1 if the curve's workload lacks the knob, and the filter then does not apply.
   const passes = (value: number, index: number) => value < 0 || chosen[index].includes(value);
   return curves
     .filter(({ values }) => values?.every(passes) ?? true)
