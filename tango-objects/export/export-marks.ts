@@ -49,7 +49,7 @@ export class ExportMarks {
   #hasOldFormat = false;
   /** The number of lines that the trailers declare in total. */
   #declaredLines = 0;
-  /** True if tangolog wrote the export, which is assumed if the header has all the size options. */
+  /** True if tangolog wrote the export, which is assumed if the last header read has all of SIZES. */
   isFromTangolog = false;
 
   /**

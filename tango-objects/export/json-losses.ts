@@ -14,8 +14,9 @@ const SAFE_DIGITS = 15;
 const DIGITS_MAX = 101;
 
 /**
- * Throws LineError if parsing `text`, which must be valid JSON, would lose information. Strings are skipped
- * with `indexOf`, because a regular expression overflows the stack on a string of a few megabytes.
+ * Throws LineError if parsing `text`, which must be valid JSON, would lose information, or if `text` is
+ * nested too deeply. Strings are skipped with `indexOf`, because a regular expression overflows the stack on
+ * a string of a few megabytes.
  */
 export function checkLossless(text: string): void {
   const tokens = /["{}[\]:]|-?\d[\d.eE+-]*/g;

@@ -249,8 +249,8 @@ function arrayOf(json: Json, tag: string): readonly Json[] {
 }
 
 /**
- * The longest run of array holes. The value encoder has the same limit, but this check comes before the
- * array is allocated.
+ * The longest run of array holes. The value encoder applies the same limit to all holes of an array together,
+ * but this check comes before the array is allocated.
  */
 const HOLES_MAX = 1 << 20;
 

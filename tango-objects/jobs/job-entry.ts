@@ -33,7 +33,10 @@ export interface JobSpec<T> {
 export interface Isolation {
   /** How many of the job's isolated attempts ended in a shared crash. */
   readonly sharedCrashes: number;
-  /** True if the latest attempt started beside other jobs, because the thread did not become idle. */
+  /**
+   * True if the latest attempt started beside other jobs, because the thread did not become idle. Reset when
+   * a shared crash releases the job.
+   */
   readonly hasJoined: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** How the operations of a TangoJobs change the size of its state. Only adding a job can hit the limit. */
+/** How the operations of a TangoJobs change the size of its state. Only an add can hit the data limit. */
 import {
   ALWAYS_ALLOWED,
   elementSize,
@@ -22,7 +22,7 @@ import type { JobTable } from './job-table.ts';
 
 /**
  * Estimates how many bytes `operation` adds to the encoded state. The result is negative if the operation
- * frees space, or if it must pass the size limit regardless (ALWAYS_ALLOWED).
+ * frees space, or if it is exempt from the data limit (ALWAYS_ALLOWED).
  */
 export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): number {
   checkOperation(operation);
@@ -30,7 +30,7 @@ export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): numb
     case SUBMIT:
       return submitGrowth(table, operation);
     case ADD: {
-      // ADD is the format 1 operation. It is equivalent to a SUBMIT at `dueAt` with a delay of 0.
+      // ADD is the format 1 operation. Estimate its growth as for a SUBMIT at `dueAt` with a delay of 0.
       const [, key, data, dueAt, ...options] = operation;
       return submitGrowth(table, [SUBMIT, key, data, dueAt, 0, ...options]);
     }

@@ -157,7 +157,7 @@ export type Operation<T> =
  * even if it had no effect there. The first property names the kind of change:
  *
  *  - `add`, `finish`, `fail`, `delete`: the key of the job that was added, was finished, had a failed
- *    attempt, or was deleted.
+ *    attempt, or was deleted. `fail` also reports an error that was thrown after `job.finish()`.
  *  - `take`: a thread asked for the next job.
  *  - `giveBack`: the keys of jobs whose attempts were interrupted by an orderly stop or a crash.
  *  - `pause`: a process called `drain()`.

@@ -14,7 +14,7 @@ import { decodeState, encodeStates } from './job-state.ts';
 
 /** How many failed jobs are retained. */
 const FAILED_MAX = 1000;
-/** How many drained processes are remembered. It exceeds the number of processes that a cluster can have. */
+/** How many drained processes are remembered. Beyond that, the oldest is forgotten and may take jobs. */
 const PAUSES_MAX = 256;
 /**
  * The maximum number of flagged threads. Beyond it, the oldest are forgotten. A limit is needed because a
@@ -70,7 +70,7 @@ export class JobTable<T> {
     return this.#jobs.get(key) !== undefined;
   }
 
-  /** Lists the jobs in a state. Waiting jobs come in the order in which they are taken once they are due. */
+  /** Lists the jobs in a state. Waiting jobs are in queue order (see JobQueue), with isolated jobs first. */
   *list(state: JobState): Iterable<JobEntry<T>> {
     if (state === 'waiting') {
       yield* this.#entries(this.#isolated.keys());

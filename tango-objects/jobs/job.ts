@@ -3,7 +3,10 @@ import { TangoError } from '../../common/tango-error.ts';
 import { mutableCopyOf } from '../base/stored-value.ts';
 import type { JobEntry } from './job-entry.ts';
 
-/** Connects a Job to its attempt. The finish calls return false if the thread no longer owns the job. */
+/**
+ * Connects a Job to its attempt. If the signal was aborted because the job is lost, the finish calls throw
+ * its reason. Otherwise they return false if the log no longer assigns the attempt to this thread.
+ */
 export interface JobControl {
   signal(): AbortSignal;
   isInBody(): boolean;
@@ -37,7 +40,8 @@ export class Job<T = unknown> {
    * A signal that is aborted when this thread loses the job. After that, the function's result or error is
    * ignored. `signal.reason.code` gives the cause:
    *
-   *  - `ERR_SESSION_EXPIRED`: the job was deleted, or the process was cut off from its cluster.
+   *  - `ERR_SESSION_EXPIRED`: the job was deleted, or other processes may consider this process dead,
+   *    because it was frozen or cut off from its cluster for `sessionTimeoutMs`.
    *  - `ERR_DROPPED`: the jobs object was dropped.
    *  - `ERR_CLOSED`: the log or the thread's pool was closed.
    *

@@ -132,7 +132,10 @@ export class RunningJobs<T> implements SlotOwner {
     return attempt;
   }
 
-  /** Calls `handler` unless the job is lost, and records the result. `stop` is the signal of `work`. */
+  /**
+   * Calls `handler` unless the job is lost, and records the result. `stop` is the signal of `work`. If it is
+   * already aborted, the job is released instead.
+   */
   async run(attempt: Attempt<T>, handler: JobHandler<T>, stop: AbortSignal): Promise<void> {
     try {
       const flagging = attempt.state === 'running' ? attempt.slot.start() : undefined;
@@ -272,7 +275,7 @@ export class RunningJobs<T> implements SlotOwner {
       const text = 'the process is cut off from the cluster, and other processes may take its jobs';
       this.abortAll(new TangoError('ERR_SESSION_EXPIRED', text));
     } catch (error) {
-      // The log is only slow: the next poll reads it again.
+      // A timeout means only that the log is slow, so the jobs continue. The next poll reads the log again.
       if (codeOf(error) === 'ERR_TIMEOUT') return true;
       this.abortAll(error);
     }

@@ -196,10 +196,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    *
    *  - Waiting: its data and options are replaced, and its attempt count is retained. If the new job does
    *    not repeat, the earlier of the two due times applies. A repeating job retains its next run unless
-   *    `everyMs` or `delayMs` has changed.
+   *    `everyMs` or `delayMs` has changed. A run that has begun is never skipped.
    *  - Running: the new job becomes its successor, which {@link list} does not show. The successor waits
-   *    until the running job has finished or failed permanently. If an attempt fails and the successor is
-   *    already due, the successor replaces the retry. Another `add` replaces the successor.
+   *    until the running job has finished or failed permanently. If an attempt fails or is interrupted, and
+   *    the successor is already due or both jobs repeat, the successor replaces the retry. Another `add`
+   *    replaces the successor, even while the job is waiting for a retry.
    *  - Failed: a new job replaces the failed one, and does not inherit its options. Use this to rerun a job.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or the data cannot be encoded.
@@ -231,7 +232,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * and its successor (see {@link add}) is removed too.
    *
    * @returns True if the key had a job.
-   * @throws `ERR_INVALID_ARGUMENT`, immediately, if the key is not a string of 1 to 1,024 characters.
+   * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
    */
   delete(key: string): Promise<boolean> {
     checkKey(key);
@@ -245,8 +246,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * Returns the jobs that are in the given state. Waiting jobs are in the order in which they are taken
-   * once they are due. Failed jobs are the last 1,000, oldest first.
+   * Returns the jobs that are in the given state. Waiting jobs are ordered by priority and then by due time,
+   * except that jobs suspected of crashing their thread come first. Failed jobs are the last 1,000, oldest
+   * first.
    *
    * @throws `ERR_INVALID_ARGUMENT` if `state` is not one of the three states.
    */
@@ -348,7 +350,10 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return Array.from(new Set([...workers, ...this.#table.flaggedThreads()]), firstSessionOf);
   }
 
-  /** @internal Recovers the jobs of a dead thread. Never called for a thread that is alive. */
+  /**
+   * @internal Recovers the jobs of a dead thread. A stalled thread does not count as dead, but the threads of
+   *   a process that is frozen or cut off from its cluster do.
+   */
   async endSession(session: SessionId): Promise<void> {
     const thread = incarnationOf(session);
     // If several threads of one process have died, a job in any of them may have crashed the process.

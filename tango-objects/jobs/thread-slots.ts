@@ -7,9 +7,12 @@
 import { isMainThread } from 'node:worker_threads';
 import { performance } from '../../shared-memory/real-time.ts';
 
-/** How long an isolated job prevents other jobs from starting. Doubles with each of its shared crashes. */
+/**
+ * How long an isolated job prevents other jobs from starting. Doubles with each of its shared crashes. A
+ * joining job (see TakeKind) blocks only other isolated jobs.
+ */
 const HOLD_MS = 10_000;
-/** How long an isolated job waits for an ordinary job to end before it starts beside that job. */
+/** An isolated job stops waiting for an idle thread once the oldest ordinary job has run for this long. */
 const WAIT_MS = 1000;
 /**
  * The ordinary phase lasts as long as the batch before it, up to HOLD_MS. This is its minimum length, which
@@ -72,7 +75,8 @@ export class Slot {
     slots.add(this);
     if (kind !== 'ordinary') isolatedSlots.add(this);
     addToCount(reserved, owner, 1);
-    // Flag BEFORE the take: after a crash, one jobs object cannot see that another object had a job here.
+    // If several jobs objects have slots, flag the thread in each of them BEFORE the take: after a crash, one
+    // jobs object cannot see that another object had a job here.
     if (reserved.size > 1) for (const slotOwner of reserved.keys()) void slotOwner.flagConcurrent();
   }
 
@@ -177,8 +181,8 @@ function addToCount(counts: Map<SlotOwner, number>, owner: SlotOwner, change: 1 
 
 /**
  * Flags this thread as crashed if it exits with running jobs. A worker's 'error' event fires while its
- * thread still counts as alive. If the listener closes the log, the crash would otherwise look like an
- * orderly stop, and a job that always crashes would never use up its retries.
+ * thread still counts as alive. If the application closes the log on that event, the crash would otherwise
+ * look like an orderly stop, and a job that always crashes would never use up its retries.
  */
 function watchExit(): void {
   if (watchesExit || isMainThread) return;

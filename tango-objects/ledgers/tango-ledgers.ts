@@ -79,7 +79,7 @@ export interface LedgerEntriesOptions {
 
 interface Ledger {
   /**
-   * The client ID (ReplicatedObject.writer) of the thread that may append, or undefined if the ledger is
+   * The incarnation (ReplicatedObject.writer) of the thread that may append, or undefined if the ledger is
    * sealed.
    */
   readonly writer: number | undefined;
@@ -112,7 +112,7 @@ interface EntryLocation extends ApplyContext {
 /** The conflict key for the list of ledgers. The conflict key of a ledger is its number. */
 const LIST_KEY = 'ledgers';
 const ENTRIES_MAX = 2 ** 32 - 1;
-/** The client ID of a read-only view, such as a view in a snapshot. */
+/** The value of ReplicatedObject.writer in a read-only view, such as a view in a snapshot. */
 const NO_WRITER = 0;
 
 /**
