@@ -27,7 +27,10 @@ export class Bank extends TangoObject<Transfer> {
     return this.updateSync([from, to, amount], [from, to]);
   }
 
-  /** The sum of all balances: 0, as the mint's is negative. In a transaction, any transfer conflicts. */
+  /**
+   * The sum of all balances. It is always 0, because the account 'mint' is overdrawn by what it has paid out.
+   * A transaction that reads the sum conflicts with every transfer.
+   */
   get total(): number {
     return this.query(() => [...this.#balances.values()].reduce((sum, value) => sum + value, 0));
   }

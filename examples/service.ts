@@ -139,7 +139,8 @@ async function serve(directory?: string, port = '0'): Promise<void> {
   console.log(`listening on ${base}`);
   await (directory === undefined ? runDemo(base, tango, worker) : stopSignal());
   isStopping = true;
-  // Only stop listening. server.close() also closes idle connections, on which a request may be arriving.
+  // Except in the demo, only stop listening. server.close() would also close idle connections, on which a
+  // request may be arriving.
   if (directory === undefined) server.close();
   else Server.prototype.close.call(server);
   await once(server, 'close');

@@ -43,7 +43,7 @@ async function main(): Promise<void> {
     );
   }
 
-  // Restore an entry that was deleted by mistake.
+  // Restore a map entry that was deleted by mistake.
   const pear = itemsThen.get('pear');
   if (pear !== undefined) await items.set('pear', pear);
   console.log(`restored: ${describe([...items])}`);

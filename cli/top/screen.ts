@@ -21,8 +21,8 @@ const CHART_WIDTH = 40;
 const LEVELS = '▁▂▃▄▅▆▇█';
 
 /**
- * The symbol for each position state, rarest first. A column shows the first state that occurs in its
- * range, so that rare states stay visible.
+ * The symbol for each position state, rarest first. Of the states that occur among its positions, a column
+ * shows the first in this list, so that rare states stay visible.
  */
 const SYMBOLS: readonly (readonly [PositionState, string])[] = [
   ['lost', '!'],
@@ -100,7 +100,7 @@ function tapeLines({ from, to, cells, last }: Tape): string[] {
     SYMBOLS.find(([state]) => occurs(state))?.[1] ?? ' ';
   const columns = Math.min(WIDTH, cells.length);
   const partAt = (column: number): number => Math.floor((column * cells.length) / columns);
-  // A column may cover two cells.
+  // The tape can have more cells (ranges of positions) than there are columns, so a column may cover two.
   const symbols = Array.from({ length: columns }, (_, column) => {
     const parts = cells.slice(partAt(column), partAt(column + 1));
     return symbolOf((state) => parts.some((cell) => cell[state] !== undefined));

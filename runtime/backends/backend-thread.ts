@@ -1,6 +1,7 @@
 /**
- * Selects the actor for the backend thread: the journal for a log on disk, or the gateway for a log in etcd.
- * The thread hosts no other actor, because it waits for I/O.
+ * Selects the actor for the backend thread: the journal for a store that one process has locked, the keeper
+ * for a shared store, or the gateway for a log in etcd. The thread hosts no other actor, because it waits for
+ * I/O.
  *
  * Every actor thread loads this module, so it must import other modules only on demand.
  */

@@ -1,7 +1,8 @@
 /**
- * A backend is the place where a log lives: memory, a directory on disk, or an etcd cluster. Threads always
- * read the log through shared memory. The backend decides what that memory starts with, where appended
- * entries go, and when they are durable.
+ * A backend is the place where a log lives: memory, a store that one process has locked, a shared store, or
+ * an etcd cluster. Threads read the log through shared memory, except for entries that a store has only in
+ * its file. The backend decides what that memory starts with, where appended entries go, and when they are
+ * durable.
  *
  * A backend has one part for each kind of thread:
  *
@@ -36,14 +37,15 @@ import type { TangoStats } from '../stats/tango-stats.ts';
  *   opening   load ─▶ share ─▶ (actor threads start) ─▶ connect ─▶ start
  *   closing   beginClose ─▶ (drain) ─▶ afterDrain ─▶ beforeThreadsStop ─▶ (actor threads stop) ─▶ close
  *
- * Opening can fail at any step, and the owner then calls only close(). A failed open must leave the log
- * as it was, so load(), share() and connect() must not modify it.
+ * Opening can fail at any step, and the owner then calls only close(). A failed open must leave the log's
+ * entries as they were, so load(), share() and connect() must not modify them. (With a shared store, load()
+ * may already create the file, or record the process's number in it.)
  */
 export interface Backend {
   /** The validated options. Sizes that the caller omitted come from the existing log, if there is one. */
   readonly options: LogOptions;
   readonly times: ClientTimes;
-  /** The signal that cancels the open, or undefined if the open can no longer be cancelled. */
+  /** The signal that cancels the open, or undefined if there is none or it is too late to cancel. */
   readonly signal: AbortSignal | undefined;
   /** The log's shared memory, allocated for `options`. */
   readonly buffers: LogBuffers;
@@ -98,7 +100,10 @@ export interface Backend {
   /** Does any last work that needs the owner's link. It must not reject. Skipped after a migration. */
   afterDrain(link: MailboxLink): Promise<void>;
 
-  /** Waits for the writes that attached threads have in progress. The log is already marked as closed. */
+  /**
+   * Does any last work that must precede the stop of the actor threads, such as waiting for an attached
+   * thread that is writing the file. The log is already marked as closed.
+   */
   beforeThreadsStop(): Promise<void>;
 
   /**

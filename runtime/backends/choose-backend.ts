@@ -27,6 +27,7 @@ export async function openBackend(
     return processesOf(options) ? openSharedDisk(directory, options) : openDisk(directory, options);
   }
   if (directory !== undefined) {
+    // Called only to validate the option.
     processesOf(options);
     const { needsMigration } = await import('../cluster/migrate.ts');
     const isNeeded = (): boolean => needsMigration(directory, etcd);

@@ -148,7 +148,7 @@ class DiskBackend extends MemoryBackend {
     if (this.#started !== undefined) rejectAppendsAndCheckFlushed(this.#started.link.client);
   }
 
-  /** Returns where the store's file is, and whether calls wait for it by default. */
+  /** Returns where the store's file is, and whether calls wait for the disk by default. */
   #access(): { readonly store: StoreLocation; readonly waitsForDisk: boolean } {
     const { directory, durability } = this.options;
     const { file } = this.#store;

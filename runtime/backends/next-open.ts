@@ -12,15 +12,15 @@ import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
 const GARBAGE_PER_COST = 8;
 const GARBAGE_BYTES_MIN = 256 * 1024;
 /**
- * The stream state is checkpointed after this many new positions. The next open scans fewer positions faster
- * than close() could sync a checkpoint.
+ * The minimum number of new positions for which close() checkpoints the stream state. With fewer, scanning
+ * them at the next open is faster than syncing a checkpoint. checkpointStreams() has the other conditions.
  */
 const STREAM_POSITIONS_MIN = 512;
 
 /** Starts the final checkpoints. close() waits for them like any operation, and ignores their failure. */
 export function prepareNextOpen({ client, compaction, hosted, link }: Views): void {
   const { sequencer } = client.memory;
-  // Write nothing if the disk rejects writes, or if the store has only been read.
+  // Write nothing if the disk rejects writes, or if this process has appended nothing.
   if (sequencer.rejectReason() !== 0 || client.memory.counters.sum().appends === 0) return;
   function* prepare(): Procedure<void> {
     if (hosted.byId.size > 0) yield* compaction.runAtClose(GARBAGE_PER_COST, GARBAGE_BYTES_MIN);
@@ -30,9 +30,9 @@ export function prepareNextOpen({ client, compaction, hosted, link }: Views): vo
 }
 
 /**
- * Completes any reconfiguration that is due or in progress. The journal has to fill the holes below the
- * tail when it stops, and cannot do that in a sealed log. If the repair fails,
- * rejectAppendsAndCheckFlushed() reports the loss.
+ * If some positions are not durable yet, completes any reconfiguration that is due or in progress. The
+ * journal has to fill the holes below the tail when it stops, and cannot do that in a sealed log. If the
+ * repair fails, rejectAppendsAndCheckFlushed() reports the loss.
  */
 export async function repairBeforeClosing(link: MailboxLink): Promise<void> {
   const { client } = link;

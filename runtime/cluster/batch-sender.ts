@@ -24,9 +24,9 @@ import { type PendingRequest, type Replies, requestOf } from './replies.ts';
 /** The maximum number of batches in flight. Each batch has to wait for the cluster's disks. */
 const BATCHES_MAX = 8;
 /**
- * The maximum size of a batch as a fraction of the log's size, although two entries of the largest size are
- * always within this limit. With more data in flight, the log could fill up before any process had played
- * the checkpoint that frees space.
+ * The maximum size of a batch as a fraction of the log's size limit. In a small log, the maximum is twice
+ * `entryBytesMax` instead. With more data in flight, the log could fill up before any process had played the
+ * checkpoint that frees space.
  */
 const BATCH_SHARE = 1 / 256;
 /** Sequence numbers wrap around at this value in keyOf(). */
@@ -294,7 +294,7 @@ export class BatchSender {
  * the retry may cross the reply. The stored result keeps the entry from being appended twice.
  *
  * Messages are delivered in order, so every append that was answered since the thread sent its retry was in
- * flight at that time. It is therefore enough to retain PROCEDURES_MAX results.
+ * flight at that time. A thread has at most PROCEDURES_MAX appends in flight, so that many results suffice.
  */
 class RecentResults {
   #latest = new Map<number, AppendResult>();

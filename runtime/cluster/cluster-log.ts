@@ -1,5 +1,5 @@
 /**
- * The interface between a gateway and the log that processes share. The shared log is a totally ordered
+ * The interface between a gateway and the log that a cluster's processes share. That log is a totally ordered
  * sequence of batches. Positions count entries, not batches. etcd/ has the real implementation, and
  * testing/ has one in memory.
  */
@@ -15,7 +15,7 @@ export interface ClusterShape {
   readonly backpointers: number;
   /**
    * The number of chains of storage units, each of which holds `logBytes`. All processes use the same
-   * number, because each has to hold the whole log. Defaults to 1.
+   * number, because each process has to hold the whole log. Defaults to 1.
    */
   readonly chains?: number;
   /** For a migrated log, how many process numbers had been used before the migration. */
@@ -44,7 +44,7 @@ export interface ClusterListener {
   trimmed(position: Position): void;
   /**
    * Reports that the next batch starts at `position`, because the batches before it were trimmed before the
-   * listener received them. A new listener starts at position 0.
+   * listener received them, or because a migrated log begins there. A new listener starts at position 0.
    */
   skippedTo(position: Position): void;
   /**
@@ -65,8 +65,8 @@ export interface ClusterListener {
   /**
    * Reports that the lease expired while this process was still running. The other processes consider it
    * dead, and have released what its threads held. Called BEFORE the process rejoins under the same number,
-   * and after all of its successful appends have been delivered. Its other appends have been rejected, and
-   * never arrive.
+   * and after all of its successful appends have been delivered or skipped (see skippedTo()). The appends
+   * that were not delivered have been rejected, and never arrive.
    */
   leaseExpired(): void;
   /**

@@ -149,7 +149,8 @@ export class Appender {
     const [storedHead, storedBase, storedLive, storedBatch] = found;
     if (storedBase === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
     const liveRevision = storedLive?.createRevision ?? 0;
-    // The other comparisons hold, so the last batch that the follower saw is missing: etcd was restored.
+    // If the batch is not stored, the `live` key is unchanged and there was no new trim, then etcd lacks the
+    // base or the last batch that the follower saw: it was restored.
     if (
       storedBatch === undefined &&
       liveRevision === expectedLiveRevision &&

@@ -44,7 +44,7 @@ interface Contents {
   readonly raisedLimit: number | undefined;
   /**
    * The batches in etcd, in order, including any that are trimmed but not yet deleted. Undefined if the
-   * caller has seen all batches.
+   * caller has seen all batches, or if the log has been deleted.
    */
   readonly stored: readonly StoredBatch[] | undefined;
 }
@@ -99,7 +99,7 @@ export async function readContents(client: EtcdClient, seenBatches?: number): Pr
     listed.push(...response.kvs);
     more = response.more;
   }
-  // The pages were read at different revisions. Batches added after the first page are left to the watch,
+  // Later pages are read at later revisions. Batches added after the first page are left to the watch,
   // but if the log was trimmed in between, everything is read again.
   if (first.more) {
     const mark = await readMark(client, { keepsAlive: false });
@@ -139,7 +139,7 @@ export async function continuesFrom(client: EtcdClient, seen: SeenLog): Promise<
   // readLinearizable().
   const failure = [{ delete: { key: keys.copy } }];
   const { found } = await client.transact({ success, failure }, { keepsAlive: false });
-  // The follower reports a deleted log with a more specific error.
+  // Return true for a deleted log, because the follower reports that case with a more specific error.
   if (found[0] === undefined) return true;
   const base = baseOf(found[0]);
   if (base.modRevision < seen.base.modRevision) return false;

@@ -72,16 +72,16 @@ export class CopiedLog {
       success: [{ put: { key: keys.head, value: EMPTY } }, { put: { key, value: bytes } }],
       failure: [{ range: { key, keysOnly: true } }],
     });
-    // If the key exists, an earlier attempt succeeded and its response was lost.
+    // If the key exists, the client has resent a request that had succeeded, but whose response was lost.
     if (!succeeded && found[0] === undefined) throw replacedError();
     this.#batches++;
   }
 
   /**
    * Turns the copy into the log, with its first entry at position `first`. If the transaction's outcome is
-   * unknown, the call keeps trying to delete the copy until etcd responds, and calls `wait` between
-   * attempts. A rejection therefore means that the copy never becomes the log, unless `wait` itself has
-   * rejected: then the outcome is unknown.
+   * unknown, the call keeps trying to delete the copy until etcd responds, and calls `wait` between tries.
+   * It resolves if the copy turns out to have become the log. A rejection therefore means that the copy never
+   * becomes the log, unless `wait` itself has rejected: then the outcome is unknown.
    */
   async complete(shape: ClusterShape, first: Position, wait: () => Promise<void>): Promise<void> {
     const { meta, base, origin, copy } = this.#client.keys;
@@ -130,7 +130,7 @@ export class CopiedLog {
 
   /**
    * Runs a transaction that completes or deletes the copy. If it does not succeed, returns 'isLog' if the
-   * copy had already become the log, and 'gone' if the copy no longer exists.
+   * copy had already become the log, and 'gone' if the copy no longer exists or has lost batches.
    */
   async #completeOrDelete(
     change: Transaction,

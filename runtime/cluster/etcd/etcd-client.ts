@@ -114,8 +114,8 @@ export class EtcdClient {
   }
 
   /**
-   * Starts a server-streaming call on the current endpoint. Returns undefined if the call could not be
-   * sent.
+   * Starts a server-streaming call on the current endpoint, without retries. If the call could not be sent,
+   * passes the failure to `listener.ended` and returns undefined.
    */
   async open<Request extends Fields>(
     method: Method<Request, Fields>,

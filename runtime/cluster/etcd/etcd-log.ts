@@ -153,7 +153,8 @@ class EtcdLog implements ClusterLog {
         await this.#follower.reach(mark, this.#client.timeoutMs, false);
       },
       leaseExpired: () => {
-        // Every successful append of this process has been delivered, so the remaining appends have failed.
+        // Every successful append of this process has been delivered, unless it was trimmed first
+        // (`mayBeSkipped`). The remaining appends can no longer take effect.
         const { expected } = this.#follower;
         for (const append of expected.values())
           append.end(leaseExpiredFailure(append.mayBeSkipped));

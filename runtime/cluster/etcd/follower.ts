@@ -127,7 +127,8 @@ export class Follower {
   }
 
   /**
-   * Reads the current end of the log. Rejects if the log is not a continuation of what has been delivered.
+   * Reads the current end of the log. If that end is behind what has been delivered, either etcd was restored
+   * and the call rejects, or the response was stale and the call reads again.
    */
   async readMark(requestOptions: RequestOptions): Promise<LogEnd> {
     const { batches, base } = this.#seen;
