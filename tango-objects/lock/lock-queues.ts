@@ -320,7 +320,7 @@ function* savedRequests(
   const tokens = new GrowingMap<string, number>();
   for (const { request, token: own = 0 } of mapCursor(nodes, ({ value }) => value)) {
     const { lock, session, number, permits } = request;
-    // Queues are roughly in the order of their requests, so this usually advances by at most one step.
+    // Both cursors are in insertion order, so this loop usually advances `queues` by at most one step.
     while (!tokens.has(lock) && queues.advance(BEFORE_ALL_DEADLINES))
       tokens.set(queues.key, queues.value.token);
     const saved = [lock, tokens.get(lock) as number, session, number] as const;

@@ -44,7 +44,7 @@ export class LocationEntries<K> extends KeyedMap<K, ValueLocation<K>> {
     super.set(key, location, version, deadline);
   }
 
-  /** Records that a value was copied from `from` to `to`. Does nothing if the key has since been changed. */
+  /** Records that a value was copied from `from` to `to`, unless the key has since been set or deleted. */
   move(key: K, from: ApplyContext, to: ApplyContext): void {
     const location = this.get(key);
     if (location === undefined || !isSameLocation(location.at, from)) return;

@@ -42,7 +42,7 @@ export class MapExpiry<K> implements Sweepable {
   readonly #map: ExpiringMap<K>;
   /** The entries that reads have found due, and whose EXPIRE is not in the log yet. */
   readonly #pendingExpiries = new Map<KeyId, DueEntry<K>>();
-  /** Halved whenever a slice is too large for a transaction, which happens if `entryBytesMax` is small. */
+  /** Halved whenever a sweep's slice is too large for a transaction, as with a small `entryBytesMax`. */
   #sliceKeysMax = SLICE_KEYS_MAX;
   #isSending = false;
   #isWatched = false;
@@ -68,7 +68,10 @@ export class MapExpiry<K> implements Sweepable {
     return this.#isWatched;
   }
 
-  /** Returns true if the key exists and is due. A key that was found due stays due if the clock goes back. */
+  /**
+   * Returns true if the key exists and is due. A key in #pendingExpiries stays due even if the clock goes
+   * back.
+   */
   isDue(key: K): boolean {
     const deadline = this.#map.entries.deadline(key);
     if (deadline === NEVER) return false;
@@ -93,7 +96,7 @@ export class MapExpiry<K> implements Sweepable {
 
   /**
    * Expires the entries that a read has skipped: within the current transaction if there is one, and
-   * otherwise in the background.
+   * otherwise in the background. A transaction that is read-only as a whole expires nothing.
    *
    * @param hasMore True if the read may skip due entries that `due` does not list. The current transaction
    *   then counts as a change of every key, so that no transaction that saw such an entry as present can
@@ -192,8 +195,8 @@ export class MapExpiry<K> implements Sweepable {
   }
 
   /**
-   * Expires as many entries of `due` as fit in one slice, and returns those entries. Runs in a background
-   * transaction.
+   * Takes as many entries of `due` as fit in one slice, and expires those whose deadlines are unchanged.
+   * Returns all entries that it took, whether or not it expired them. Runs in a background transaction.
    */
   #deleteSlice(due: Iterable<DueEntry<K>>, sweeper?: number): DueEntry<K>[] {
     const { entries, ready, writeSync } = this.#map;

@@ -72,6 +72,7 @@ type Expire<K> = readonly [typeof EXPIRE, key: K, deadline: number, sweeper?: nu
 
 /**
  * Deletes a range. `now` is the caller's time, because offset and limit do not count entries that are due.
+ * It is BEFORE_ALL_DEADLINES if the range has neither option.
  */
 export type ClearRange = readonly [typeof CLEAR_RANGE, range: KeyRange, now: number];
 

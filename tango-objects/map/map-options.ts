@@ -72,7 +72,7 @@ export interface MapOptions<K = unknown, V = unknown, I extends string = string>
   readonly indexes?: Readonly<Record<I, IndexDefinition<K, V>>> | undefined;
   /**
    * A custom encoding for the values. All threads must use the same codec. Reading a value that was set
-   * without the codec throws `ERR_TYPE_MISMATCH`.
+   * without the codec throws `ERR_TYPE_MISMATCH`, unless it is a `Uint8Array`, which is passed to `decode`.
    * @default The built-in encoding, for plain data, `Map`, `Set`, `Date`, `RegExp` and binary data.
    */
   readonly codec?: ValueCodec<V> | undefined;

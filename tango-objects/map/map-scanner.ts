@@ -1,7 +1,8 @@
 /**
  * The reads of a map that visit many entries: iteration, ranges, index lookups and getMany(). Each read sees
  * the entries at a single moment (ExpiryScan), so no entry becomes due in the middle of a read. A read skips
- * the due entries, and then deletes them with expireSkipped(), which may change the view.
+ * the due entries, and then deletes them with expireSkipped(), which may change the view. The exception is
+ * count(), which includes the due entries and deletes nothing.
  */
 import { invalid } from '../../common/arguments.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';

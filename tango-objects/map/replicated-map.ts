@@ -127,8 +127,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /**
    * Returns the entries that have `value` in a secondary index, in the map's order. Index values are
-   * compared like keys, and `undefined` matches nothing. In a transaction, the call conflicts with every
-   * change of the map.
+   * compared like the keys of a {@link TangoMap}, and `undefined` matches nothing. In a transaction, the call
+   * conflicts with every change of the map.
    *
    * @param index The name of an index in {@link MapOptions.indexes}.
    * @throws `ERR_INVALID_ARGUMENT` if there is no such index, or if the index function threw (see `cause`)

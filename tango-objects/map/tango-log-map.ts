@@ -31,8 +31,8 @@ export const LOG_MAP_ENTRY_LENGTH = 7;
  * half, compaction writes several times as much data as the application does.
  *
  * An iterator reads the values one by one, as they were when it was created. Outside a transaction, it
- * throws `ERR_TRIMMED` if such a value has since been overwritten and trimmed. {@link TangoObject} lists
- * the errors that every object can throw.
+ * throws `ERR_TRIMMED` if such a value has since been overwritten or deleted, and then trimmed.
+ * {@link TangoObject} lists the errors that every object can throw.
  */
 export class TangoLogMap<K = unknown, V = unknown, I extends string = string> extends ReplicatedMap<
   K,
@@ -75,7 +75,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    * Iterates over the `[key, value]` pairs as they are at this call. Each value is read from the log when
    * the iterator reaches it.
    *
-   * @throws `ERR_TRIMMED` if a value was overwritten and trimmed before the iterator reached it.
+   * @throws `ERR_TRIMMED` if a value was overwritten or deleted, and trimmed before the iterator reached it.
    */
   override entries(): IterableIterator<[K, V]> {
     return closable(super.entries());
@@ -118,7 +118,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return this.#valueOf(operation) as V;
   }
 
-  /** Builds the indexes on first use, because a checkpoint does not contain the values. */
+  /** After a restore, builds the indexes on first use, because a checkpoint does not contain the values. */
   protected override indexed(): KeyIndexes<K, V> {
     while (this.indexes === undefined) {
       const indexes = this.newIndexes();
@@ -214,7 +214,7 @@ function keyAndValueOf<K>(operation: Operation<K>): readonly [key: K, value: unk
   return [key as K, value];
 }
 
-/** Thrown when the value to be read has been overwritten and then trimmed. */
+/** Thrown when the value to be read has been overwritten or deleted, and then trimmed. */
 class ValueTrimmedError extends TangoError {
   constructor(object: string, position: number) {
     const text = `a value was changed and trimmed before it was read: object=${object}`;

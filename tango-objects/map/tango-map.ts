@@ -9,7 +9,7 @@ import { ReplicatedMap } from './replicated-map.ts';
  * Reads are synchronous. Changes return promises, and each has a blocking `Sync` variant for use in
  * transactions. Entries can expire (docs/guides/expiry.md) and can be found through secondary indexes.
  *
- * Primitive keys are compared as in a `Map`. Object keys are equal if they have the same properties in the
+ * Primitive keys are compared as in a `Map`. Object keys are equal if they have the same content in the
  * same order. A string key has at most 65,536 characters, and any other key at most 65,536 encoded bytes.
  * Iteration is in insertion order.
  *

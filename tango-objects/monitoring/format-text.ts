@@ -5,8 +5,8 @@ const NAME_LENGTH_MAX = 200;
 const VALUE_LENGTH_MAX = 1000;
 
 /**
- * Truncates a text, and escapes control characters, lone surrogates and bidirectional controls. The `html`
- * tag escapes markup.
+ * Truncates a text, and escapes control characters, lone surrogates and bidirectional controls. It does not
+ * escape markup, because the `html` template tag does.
  */
 export function formatText(text: string, maxLength = NAME_LENGTH_MAX): string {
   if (text === '') return '""';

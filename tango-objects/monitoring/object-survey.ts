@@ -39,7 +39,7 @@ const COUNTED_TYPE_NAMES = typeNames(
 export interface ObjectRow extends ListedObject {
   readonly bytes: number;
   readonly elements: number | undefined;
-  /** Changes per second since the previous survey. */
+  /** Changes per second since the previous survey, estimated from a sample of the log's entries. */
   readonly changes: number;
 }
 

@@ -24,6 +24,7 @@ export interface CreateOptions {
   /**
    * If true, a ten-digit number is appended to the path, which may then end in `/`. The number counts all
    * children previously created under the parent, including deleted and non-sequential children.
+   * {@link TangoNamespace.move} can cause numbers to be skipped.
    * @default `false`
    */
   readonly sequential?: boolean | undefined;

@@ -36,7 +36,7 @@ export function namespaceGrowth(operation: Operation, context: NodeContext): num
   // Each change of a multi sees the changes before it, as in hasEffect().
   const growth = context.tree.dryRun(() => applyAndMeasure(changes, context));
   if (growth !== undefined) return growth;
-  // The operation would be rejected in this view. If it only deletes, the size limit must not block it.
+  // The operation would be rejected in this view. If it only deletes, the data limit must not block it.
   const kinds = changes.map(([kind]) => kind).filter((kind) => kind !== CHECK);
   return kinds.length > 0 && kinds.every((kind) => kind === DELETE) ? ALWAYS_ALLOWED : 0;
 }

@@ -4,7 +4,7 @@ import { invalid } from '../../common/arguments.ts';
 export const ROOT = '/';
 /** The minimum number of digits in the suffix of a sequential node. */
 const DIGITS = 10;
-/** In characters. The limit leaves space for the prefix of a conflict key and for a sequential suffix. */
+/** In characters, including a sequential suffix. The limit leaves space for the prefix of a conflict key. */
 const PATH_LENGTH_MAX = 65_000;
 const ENDS_IN_NUMBER = new RegExp(`\\d{${DIGITS}}$`);
 

@@ -13,7 +13,7 @@ export const PERSISTENT: SessionId = 0;
 /**
  * The metadata of a node: ZooKeeper's `Stat` without the field for ACLs. The `zxid` fields hold log
  * positions, which unlike ZooKeeper's zxids are not unique: changes that are appended together share a
- * position. Inside a transaction, its own changes have the position `Number.MAX_SAFE_INTEGER`.
+ * position. A running transaction's own changes have the position `Number.MAX_SAFE_INTEGER`.
  */
 export interface Stat {
   /** The log position of the change that created the node. */
@@ -79,8 +79,8 @@ export const NODE_FIELDS = [
 type Names = GrowingMap<string, true>;
 
 /**
- * Reading or storing a node is O(1), but the first stat() of a node encodes its data to measure it. Undoing
- * speculative changes costs as much as making them.
+ * Reading or storing a node is O(1), but the first stat() after each put() of a node encodes its data to
+ * measure it. Undoing speculative changes costs as much as making them.
  */
 export class NodeTree {
   readonly #nodes = new KeyedMap<string, TreeNode>();
