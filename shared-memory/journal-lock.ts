@@ -17,6 +17,9 @@
  *                                                   └─ the file was replaced ─▶ REPLACED (final)
  *
  * During open(), the owner takes the lock from JOURNAL, and returns it once the open has succeeded.
+ *
+ * A shared store does not use this lock, and leaves it FREE. Its write lock is a kernel lock
+ * (protocol.md#shared-store).
  */
 import { WRITE_LOCK_OFFSET } from './sequencer-layout.ts';
 import { LONG_BYTES } from './words.ts';

@@ -1,4 +1,7 @@
-/** The journal's statistics and two status fields. The holder of the write lock updates the statistics. */
+/**
+ * The journal's statistics and two status fields. The holder of the write lock updates the statistics. In a
+ * shared store, so does any thread that syncs the file, even without the lock.
+ */
 import { JOURNAL_STATS_OFFSET } from './sequencer-layout.ts';
 
 /** Indexes into the statistics array. */

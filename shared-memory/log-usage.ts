@@ -18,7 +18,7 @@ const TOTAL = 0;
 const STEP = 1;
 /** The size limit of each chain, or 0 for no limit. */
 const LIMIT = 2;
-/** 1 + the bytes by which the store's file can still grow, or 0 if unknown. */
+/** 1 + the value of diskFree(), or 0 if unknown. */
 const DISK_FREE = 3;
 /** The current state of the objects does not depend on any position below this one. */
 const STATE_START = 4;
@@ -143,7 +143,7 @@ export class LogUsage {
     return k > 0 ? loadLong(this.#longs, this.#sampleAt(k)) : 0;
   }
 
-  /** Returns the `logBytes` option, or Infinity if there is no limit. */
+  /** Returns the size limit (`logBytes`, unless setLimit() has changed it), or Infinity if there is none. */
   limit(): number {
     return loadLong(this.#longs, LIMIT) || Number.POSITIVE_INFINITY;
   }
@@ -153,7 +153,10 @@ export class LogUsage {
     storeLong(this.#longs, LIMIT, Number.isFinite(limit) ? limit : 0);
   }
 
-  /** Returns how many bytes beyond the durable mark the store's file can hold, or Infinity if unknown. */
+  /**
+   * Returns how many more bytes the store's file can hold, or Infinity if unknown. The bytes count from the
+   * durable mark, or in a shared store from StoreProgress.diskFreeTotal().
+   */
   diskFree(): number {
     const stored = loadLong(this.#longs, DISK_FREE);
     return stored === 0 ? Number.POSITIVE_INFINITY : stored - 1;

@@ -2,7 +2,7 @@
  * Lists the live processes that share a log, and the live threads and sessions that each process has
  * reported. The log is either in etcd or in a "shared store": a directory that several processes have open.
  * One thread of this process writes the table: the gateway with etcd, and the housekeeper with a shared
- * store. The other threads read it.
+ * store. The other threads only read it, except that any thread may call raiseNewest().
  *
  *    0 +-----------------------------------------------------------------+
  *      | the time until which no other process can consider this one     |
@@ -35,7 +35,8 @@ export interface LivenessReport {
 
 /**
  * 'ended' means that the session has ended but its thread is alive. 'dead' means that the thread has
- * exited.
+ * exited, or that its process is no longer listed. The latter includes a process that is only frozen or cut
+ * off, and whose lease has expired.
  */
 export type SessionState = 'alive' | 'ended' | 'dead';
 

@@ -3,8 +3,8 @@
  * so reading still works if the process has dropped privileges since it opened the store.
  *
  *    0 +---------------------------------------------------------------+
- *      | the last batch that may record a trim of a single position:   |  the journal
- *      |   its number (64 bit) · trimsEnd() (64 bit)                   |
+ *      | the last batch that may record a trim of a single position:   |  any thread that writes or
+ *      |   its number (64 bit) · trimsEnd() (64 bit)                   |  applies batches
  *   16 | 1 + descriptor, or 0 if closed · store id · segment bytes     |  the owner
  *      +---------------------------------------------------------------+
  */

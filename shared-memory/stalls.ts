@@ -6,7 +6,7 @@
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
 import { hasHeartbeat, type ViewTable } from './view-table.ts';
 
-/** Sessions are polled at least every SESSION_POLL_MS_MAX, and POLLS_PER_SESSION times per timeout. */
+/** Sessions are polled POLLS_PER_SESSION times per timeout, but at least every SESSION_POLL_MS_MAX. */
 const SESSION_POLL_MS_MAX = 50;
 const POLLS_PER_SESSION = 20;
 /**

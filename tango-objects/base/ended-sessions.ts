@@ -27,7 +27,8 @@ export class EndedSessions {
   }
 
   /**
-   * Records the end of a session. `isDead` means that its thread has exited. See SessionHolder.endSession.
+   * Records the end of a session. `isDead` means that its thread has exited or closed the log, or that the
+   * lease of its process has expired. See SessionHolder.endSession.
    */
   end(session: SessionId, isDead: boolean): void {
     if (!isDead) {

@@ -26,8 +26,9 @@ export class WaitQueue {
   }
 
   /**
-   * Resolves when the caller has a slot, which it holds until release(). If `signal` is aborted, removes the
-   * caller from the queue and rejects with ERR_ABORTED.
+   * Resolves when the caller has a slot, which it holds until release(). If `signal` is aborted while the
+   * caller waits, removes the caller from the queue and rejects with ERR_ABORTED. A signal that is aborted
+   * already has no effect, so the caller must check for that itself.
    *
    * @param isRetry True for a caller that is retrying. It goes to the front of the queue.
    */
