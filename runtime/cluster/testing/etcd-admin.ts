@@ -33,7 +33,7 @@ const READ_AND_WRITE = 2;
 /** Member ids lose precision as JavaScript numbers, but equal ids still compare equal. */
 const STATUS = {
   ...method('Maintenance/Status', {}),
-  answer: { header: message(1, { member: int(2) }), leader: int(4) },
+  response: { header: message(1, { member: int(2) }), leader: int(4) },
 };
 
 export class EtcdAdmin {
