@@ -52,13 +52,14 @@ export function lockedError(holder: DirectoryHolder, directory: string): TangoEr
 }
 
 /** The error for a caller that needs exclusive use of a store that is open with `processes: true`. */
-export function sharedError(directory: string, pids: readonly number[]): TangoError {
+export function sharedError(directory: string, pids: readonly number[], use: DirectoryHolder['use']): TangoError {
   const details = `directory=${directory}${pids.length > 0 ? ` pid=${pids.join(',')}` : ''}`;
   const text = `the directory of a log is open with \`processes: true\`: ${details}`;
-  return new TangoError(
-    'ERR_LOCKED',
-    `${text}; use that option too, or close the log in every process`,
-  );
+  const remedy =
+    use === 'open'
+      ? 'use that option too, or close the log in every process'
+      : 'choose another directory, or close the log in every process';
+  return new TangoError('ERR_LOCKED', `${text}; ${remedy}`);
 }
 
 /** Returns the value of DirectoryHolder.machine for this process. */

@@ -189,10 +189,8 @@ async function acquire(
     // lock right now.
     if (await isLocked(join(directory, STORE_NAME))) throw lockedError({}, directory);
     if (use !== 'join' && (await isShared(directory))) {
-      throw sharedError(
-        directory,
-        listProcesses(directory).map(({ pid }) => pid),
-      );
+      const pids = listProcesses(directory).map(({ pid }) => pid);
+      throw sharedError(directory, pids, use);
     }
     ftruncateSync(file.fd);
     writeHolder(file, use);

@@ -1,5 +1,5 @@
 /**
- * Selects, names and styles the curves of a view. Runs when the page is written, and again in the browser
+ * Selects, names and styles the curves of a figure's view. Runs when the page is written, and again in the browser
  * when the reader changes a filter. The restrictions on browser code in axes.ts apply.
  */
 import type { Curve, Filter } from '../plot.ts';

@@ -352,7 +352,7 @@ export class Outbox {
   }
 
   /**
-   * An append that fails with a position may still have written its entry. Reads that position, and returns
+   * An append whose error has a `position` may still have written its entry. Reads that position, and returns
    * it if entry `number` of this thread is there. Throws otherwise.
    */
   *#findAfterFailure(number: number, error: unknown): CallSteps<Position> {
