@@ -19,7 +19,7 @@ const REQUESTS_PER_TICK = 1000;
 async function serve(handle: TangoHandle): Promise<void> {
   await using tango = await attach(handle);
   const flags = await tango.map<string, Flag>('flags');
-  const served = await tango.map<string, number>(`served by ${process.pid}`);
+  const served = await tango.map<string, number>('served');
   const feed = follow(tango);
   let requests = 0;
   try {
@@ -51,7 +51,7 @@ async function follow(tango: Awaited<ReturnType<typeof attach>>): Promise<void> 
 async function main(): Promise<void> {
   await using tango = await open();
   const flags = await tango.map<string, Flag>('flags');
-  const served = await tango.map<string, number>(`served by ${process.pid}`);
+  const served = await tango.map<string, number>('served');
   await flags.set('new checkout', { isOn: false, share: 10 });
 
   const workers = Array.from(
@@ -72,7 +72,8 @@ async function main(): Promise<void> {
   const since = (served.get('new') ?? 0) - whenOff;
   await tango.until(() => (reported === 2 * WORKERS ? true : undefined));
   console.log(`on, and off again: ${whenOff > 100 ? 'some' : 'too few'} requests had it`);
-  console.log(`${since <= WORKERS ? 'none' : since} since, and ${reported} changes were reported`);
+  const later = since <= WORKERS ? 'at most the requests in flight' : since;
+  console.log(`${later} since, and ${reported} changes were reported`);
 
   const exits = workers.map((worker) => once(worker, 'exit'));
   await tango.close();

@@ -1,4 +1,4 @@
-/** Tracks expired sessions, for objects in which a session can hold something (locks, ephemeral nodes). */
+/** Tracks ended sessions, for objects in which a session can hold something (locks, ephemeral nodes). */
 import {
   incarnationOf,
   type OwnSession,

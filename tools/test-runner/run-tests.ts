@@ -51,11 +51,10 @@ const found = findTestFiles(options.folder, options.filter);
 const files = found.filter((file) =>
   isSlow(file) ? options.includesSlow : options.includesRepeats || !isRepeat(file),
 );
-if (files.length < found.length) {
-  console.log(
-    `${found.length - files.length} files skipped: they belong to the ${IS_LONG ? 'short' : 'long'} run`,
-  );
-}
+const slowSkipped = options.includesSlow ? 0 : found.filter(isSlow).length;
+const repeatsSkipped = found.length - files.length - slowSkipped;
+if (slowSkipped > 0) console.log(`${slowSkipped} files skipped: they belong to the long run`);
+if (repeatsSkipped > 0) console.log(`${repeatsSkipped} files skipped: they belong to the short run`);
 if (files.length === 0) console.log(`no test file found in ${options.folder}`);
 const hasPassed = printSummary(await runAll(files, options));
 process.exitCode = hasPassed ? 0 : 1;
