@@ -89,6 +89,7 @@ export class FileReader implements EntryFile {
     if (offset < 0) return 'trimmed';
     this.#entryOffset = offset;
     if (!this.reader.find(position, position)) throw this.#damaged(position);
+    // Entries of objects are never trimmed individually.
     const mayBeTrimmed = !ignoresTrims && this.reader.kind !== EntryKind.OBJECTS;
     return mayBeTrimmed && this.#isTrimmedIndividually(position) ? 'trimmed' : 'entry';
   }
@@ -98,8 +99,10 @@ export class FileReader implements EntryFile {
     let suspected: number | undefined;
     const verifies = (): boolean => {
       const page = this.#pageOf(position);
+      // #pageOf() has just made the position's segment the most recently used.
       const segment = [...this.#indexed].at(-1);
       if (page?.checksum === undefined || segment === undefined) return false;
+      // Extend the segment's index up to the window mark, which verifies the checksums of its batches.
       segment.pageOf(this.#memory.sequencer.windowMark() - 1, this.#batches);
       const damaged = segment.firstDamaged(position);
       if (damaged !== undefined) {
@@ -128,7 +131,7 @@ export class FileReader implements EntryFile {
       // Check AFTER the read: a segment is reused only once the trim mark has passed it.
       if (position < this.#memory.sequencer.trimMark()) return false;
       if (position < this.#recordedTrimMark) {
-        // Another process has trimmed the position and reused its segment without waiting for this process.
+        // This process's lease expired, so another process has trimmed the position and reused its segment.
         const { sequencer } = this.#memory;
         sequencer.raiseTrimMark(Math.min(this.#recordedTrimMark, sequencer.tail()));
         return false;

@@ -28,7 +28,7 @@ const parameters = {
   valueBytes: { quick: 4096, full: 4096 },
   keysPerCall: { quick: [1, 8], full: [1, 2, 3, 4, 5, 6, 7, 8] },
   threads: { quick: [2], full: [1, 2] },
-  putsUnderWay: { quick: 16, full: 16 },
+  putsInFlight: { quick: 16, full: 16 },
   roundMs: { quick: 5, full: 150 },
   warmUp: { quick: 0, full: 1 },
   rounds: { quick: 1, full: 3 },
@@ -39,7 +39,7 @@ interface Plan extends Rounds {
   readonly valueBytes: number;
   readonly keysPerCall: readonly number[];
   readonly threads: readonly number[];
-  readonly putsUnderWay: number;
+  readonly putsInFlight: number;
   readonly roundMs: number;
 }
 
@@ -96,7 +96,7 @@ async function reportPuts(
   report: Report,
   afterEach: () => Promise<void>,
 ): Promise<void> {
-  const { logMib, valueBytes, putsUnderWay: window, roundMs: ms } = plan;
+  const { logMib, valueBytes, putsInFlight: window, roundMs: ms } = plan;
   for (const count of plan.threads) {
     for (const keysPerCall of plan.keysPerCall) {
       const putBytes = count * keysPerCall * valueBytes;

@@ -36,7 +36,7 @@ import { WriterWatch } from './writer-watch.ts';
 
 /**
  * A checkpoint is due when the garbage is this many times its cost. Checkpoints then add at most half to
- * the bytes written, and a restart reads at most three times the data.
+ * the bytes written, and a restart reads at most three times the data, or the data plus the minimum garbage.
  */
 const GARBAGE_PER_COST = 2;
 /** By default, the history's share of the log is `compaction.trigger`, clamped to these bounds. */
