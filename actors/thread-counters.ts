@@ -71,13 +71,13 @@ export const { APPENDS, APPENDED_BYTES } = Counter;
  * - `repairs`: Entries copied to a replica on behalf of a writer that had not finished.
  * - `fills`: Holes filled with junk.
  * - `trims`: Trims of a position or of a prefix.
- * - `checkpoints`: Checkpoints of the objects that the thread has written.
+ * - `checkpoints`: Checkpoints that the thread has written, not counting those of the stream state.
  * - `reconfigurations`: Changes of the projection, not counting a rebuilt unit joining its chain.
  * - `conflicts`: Transaction attempts that failed because of a conflict.
  */
 export type ThreadCounter = (typeof THREAD_COUNTERS)[number];
 
-/** The counters of one log client or actor host. It counts for itself, from 0, and also for its thread. */
+/** The counters of one log client or actor host. Each count is also added to the thread's record. */
 export class Tally {
   /** The counts of this tally alone. */
   readonly own: Float64Array = new Float64Array(THREAD_COUNTERS.length);

@@ -1,6 +1,6 @@
 /**
  * Ends the sessions of this process's stalled threads, and reports which sessions are alive. It is used if
- * other processes share the log, because they cannot read this process's view table.
+ * other processes share the log, because they cannot read the heartbeats in this process's memory.
  */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { LivenessReport } from '../../shared-memory/process-table.ts';
