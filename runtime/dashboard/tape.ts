@@ -1,6 +1,6 @@
 /**
- * Reads the *tape*, the dashboard's picture of the log, without locking. It has the states of a sample of all
- * untrimmed positions, and of each of the last positions.
+ * Reads the *tape*, the dashboard's picture of the log, without locking. The tape shows the state of
+ * positions that are sampled from the whole untrimmed log, and of every position just below the tail.
  */
 import { unitTenancy } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';

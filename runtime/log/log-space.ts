@@ -19,8 +19,8 @@ export const ENTRY_BYTES = ENTRY_HEADER_BYTES + PADDING_BYTES;
  */
 const COUNT_CHUNKS_SHARE = 1 / 4;
 /**
- * `reserveBytes` is this share of the log's nominal size, up to the maximum. It is thus at most half a
- * segment of the store's file.
+ * `reserveBytes` is this share of nominalBytes(), up to the maximum. Both constants are half of those that
+ * size a segment of the store's file (store-shape.ts), so the reserve is at most half a segment.
  */
 const [RESERVE_BYTES_MAX, RESERVE_SHARE] = [1024 * 1024, 1 / 64];
 

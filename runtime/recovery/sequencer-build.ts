@@ -219,7 +219,7 @@ class Scan {
   /** Records a checkpoint part. The first complete checkpoint ends the scan at its base. */
   #collect(part: CheckpointPart): void {
     // Ignore an empty checkpoint in a log that comes from a store: older versions could write one although
-    // the store had streams. While a store is being opened, the sequencer has never been built.
+    // the store had streams. A built epoch of 0 may mean that a store is still being opened.
     const { sequencer, capabilities } = this.#client.memory;
     const mayBeOfStore = capabilities.outlivesProcess || sequencer.builtEpoch() === 0;
     if (part.records.length === 0 && mayBeOfStore) return;
