@@ -346,11 +346,11 @@ export class Tango extends RuntimeTango {
    * Returns a feed of committed changes in log order. Each change is delivered once, and the updates of a
    * transaction are delivered together. The feed never skips a change silently. See docs/guides/history.md.
    *
-   * The feed starts at `from` (inclusive), by default the tail (the next free position). If `from` is
-   * beyond the tail, it waits until the log gets there. To resume after a change, read its `position` and
-   * `index`, and pass them as `from` in the form `{ position, index: index + 1 }`. Without `to`
-   * (exclusive), the feed continues until you leave the loop or close the log. A waiting feed keeps the
-   * thread alive.
+   * The feed starts at `from` (inclusive), by default the tail (the next free position). To resume after a
+   * change, read its `position` and `index`, and pass them as `from` in the form
+   * `{ position, index: index + 1 }`. With `to` (exclusive), the feed ends there or at the tail, whichever
+   * comes first. Without `to`, it waits for new changes, even if `from` is beyond the tail, until you leave
+   * the loop or close the log. A waiting feed keeps the thread alive.
    *
    * @typeParam O The type of the operations, such as `MapChange<string, User>`.
    * @throws `ERR_INVALID_ARGUMENT`, immediately, if an option is invalid.
@@ -391,12 +391,12 @@ export class Tango extends RuntimeTango {
  * process. Other threads connect with {@link attach}. Only operations in progress keep the process alive.
  * If `open()` fails, it leaves no threads or open files behind.
  *
- * @throws `ERR_INVALID_ARGUMENT` if an option is invalid. The message gives the valid range.
+ * @throws `ERR_INVALID_ARGUMENT` if an option is invalid (the message gives the valid range), or if
+ *   `directory` is read-only or cannot be accessed.
  * @throws `ERR_OUT_OF_MEMORY` if memory cannot be allocated. The message names the option to lower.
  * @throws `ERR_LOCKED` if `directory` is already in use, unless every process sets `processes: true`.
  * @throws `ERR_TIMEOUT` if a frozen process holds the write lock of a shared store for 10 seconds.
  * @throws `ERR_CORRUPT` if the store in `directory` is damaged.
- * @throws `ERR_INVALID_ARGUMENT` if `directory` is read-only or cannot be accessed.
  * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the disk is full or reports an I/O error.
  * @throws `ERR_CLUSTER` or `ERR_TIMEOUT` if etcd cannot be reached or rejects a request.
  * @throws `ERR_UNSUPPORTED` if the platform lacks a required feature, or the stored format is too new.

@@ -88,7 +88,10 @@ export class StoreWriter {
     this.write(changes);
   }
 
-  /** Writes the end mark (batch.ts), to restore a missing mark or to change its reservation. */
+  /**
+   * Writes the end mark (batch.ts), to restore a missing mark or to change its reservation: how long other
+   * writers leave the next batch to this thread (write-turns.ts).
+   */
   writeEndMark(reservedMs = 0): void {
     const { store, cursor } = this.#parts;
     if (cursor.bytesLeft === 0) return;
