@@ -77,14 +77,14 @@ function withGapLimit(row: Row, limit: number): Row {
   return row.name === 'gap in appends' ? { ...row, limit } : row;
 }
 
-/** A spare unit serves new positions immediately and copies the older entries in the background. */
+/** A spare serves new positions immediately, while the housekeeper copies the older entries to it. */
 export const replaceUnit = pointsExperiment({
   name: 'replace-unit',
   title: 'Storage unit failure under a light load',
   description: 'The pause in appends and the time to restore the chain, over a few hundred kills.',
   parameters: {
     ...TRIALS,
-    // Longer than in `failover`, because a spare must copy all entries after each kill.
+    // Longer than in `failover`, because all entries must be copied to a spare after each kill.
     seconds: { quick: 0.5, full: 120 },
     entries: { quick: 2000, full: 100_000 },
   },

@@ -1,6 +1,9 @@
 /**
  * The state of a TangoJobs: its jobs, indexed by state, and what is known about the threads that run them.
  * The transitions are in job-rules.ts. Starting a speculative change or a checkpoint costs O(1).
+ *
+ * A `thread` is identified by its incarnation. A `worker` is the session under which a thread runs a job.
+ * An isolated job is suspected of crashing its thread, and runs apart from other jobs (see thread-slots.ts).
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
@@ -39,7 +42,7 @@ export class JobTable<T> {
   /** The last sequence numbers given to an added job and to a failed job. */
   #added = 0;
   #failures = 0;
-  /** Ranges of drained threads, which take no more jobs. Maps the first thread of a range to the last. */
+  /** For each drained process, the range of its threads, which take no more jobs. Maps first to last. */
   #paused: ReadonlyMap<number, number> = new Map();
   /** The ThreadFlag bits of each thread. Like #paused, it is replaced on change, so it is cheap to save. */
   #flags: ReadonlyMap<number, number> = new Map();

@@ -4,7 +4,7 @@
  *
  *    node p      written when p is created, deleted or set
  *    exists p    written when p is created or deleted
- *    names p     written when a child of p is created or deleted, or p's `creates` counter is advanced
+ *    names p     written when a child of p is created or deleted, or p's next sequence number is advanced
  *    numbers p   written when a sequential child of p is created
  *
  * The path of a sequential node is known only once the operation is in the log, so its creation cannot

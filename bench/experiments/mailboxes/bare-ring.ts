@@ -102,7 +102,7 @@ export class BareRing implements AsyncDisposable {
   }
 }
 
-/** Records of about the size of an actor message without a body (`MESSAGE_HEADER_WORDS` is 8). */
+/** Records that are one word shorter than an actor message without a body (`MESSAGE_HEADER_WORDS`). */
 export const HEADER_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
 
 /**
