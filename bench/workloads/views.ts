@@ -73,7 +73,7 @@ export const views: Workload = {
   },
 };
 
-/** Returns the options of `open()`. New views get no compaction, so that no checkpoint shortens playback. */
+/** Returns the options of `open()`. `view=new` disables compaction, so no checkpoint shortens playback. */
 function optionsOf(point: Point): OpenOptions {
   return logOptions(point, { compaction: wordOf(point, 'view') === 'old' });
 }
