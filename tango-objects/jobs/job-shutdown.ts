@@ -70,7 +70,7 @@ export async function stopPool(views: Views, members: readonly number[]): Promis
   return false;
 }
 
-/** Releases the jobs of the threads, which take no more jobs. The writes are submitted synchronously. */
+/** Releases the threads' jobs and stops the threads from taking more. Submits the writes synchronously. */
 export async function stopThreads(views: Views, threads: readonly number[]): Promise<void> {
   if (threads.length > 0) await writeToAll(views, [STOP_THREADS, threads, Date.now()]);
 }
@@ -87,7 +87,7 @@ function ownedThreads({ client, link }: Views): number[] {
 function writeToAll(views: Views, operation: Operation<unknown>): Promise<unknown> {
   const write = (object: number): Promise<unknown> =>
     new Promise((done, failed) => {
-      // The update has no conflict keys, so that it conflicts with every transaction that finishes a job.
+      // An empty key list means the whole object, so this conflicts with any transaction that finishes a job.
       const update = updateOf(object, [], operation, () => 1);
       views.outbox.submit(update, false, { done, failed }, ANY_GENERATION);
       views.link.kick();
