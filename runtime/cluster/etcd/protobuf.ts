@@ -47,7 +47,7 @@ export function text(number: number): Field<string> {
 }
 
 /**
- * Keeps `Uint8Array<ArrayBufferLike>` out of the generated declarations, because TypeScript before 5.7
+ * Keeps the generic form of Uint8Array out of the generated declarations, because TypeScript before 5.7
  * rejects that type.
  */
 export interface Bytes extends Uint8Array {}
