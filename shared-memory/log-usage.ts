@@ -12,7 +12,7 @@
  */
 import { ceilPowerOfTwo, LONG_BYTES, loadLong, raiseLong, storeLong } from './words.ts';
 
-/** The total bytes of all entries counted so far. */
+/** The total bytes of all entries counted so far, in all chains together. */
 const TOTAL = 0;
 /** The step size: the number of bytes between two samples. */
 const STEP = 1;
@@ -154,8 +154,9 @@ export class LogUsage {
   }
 
   /**
-   * Returns how many more bytes the store's file can hold, or Infinity if unknown. The bytes count from the
-   * durable mark, or in a shared store from StoreProgress.diskFreeTotal().
+   * Returns how many more bytes the store's file can hold, or Infinity if unknown. The caller must still
+   * subtract the entries that are not durable yet or, in a shared store, the bytes by which total() exceeds
+   * StoreProgress.diskFreeTotal().
    */
   diskFree(): number {
     const stored = loadLong(this.#longs, DISK_FREE);

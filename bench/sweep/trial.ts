@@ -38,7 +38,7 @@ export interface TimelineRow {
 
 export interface TrialResult {
   /**
-   * The metrics, which become columns of results.csv. A name ends with its unit, if it has one:
+   * The measured values, which become columns of results.csv. A name ends with its unit, if it has one:
    * `rate_per_s`, `latency_p50_us`, `service_p99_us`, `count`, `aborted`.
    */
   readonly figures: Readonly<Record<string, number>>;
