@@ -2,7 +2,7 @@
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { UnitStats } from '../stats/tango-stats.ts';
 
-/** Sizes are summed over all chains, and count one replica. */
+/** `bytes` and `limit` are summed over all chains, and count one replica. */
 export interface LogSize {
   /** The approximate size of all untrimmed positions. */
   readonly bytes: number;

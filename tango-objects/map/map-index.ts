@@ -125,8 +125,8 @@ export class MapIndex<K> {
   }
 
   /**
-   * Returns the keys that have an index value, in the map's order. Throws ERR_INVALID_ARGUMENT if the index
-   * function threw for any entry.
+   * Returns the keys whose entries have the index value `value`, in the map's order. Throws
+   * ERR_INVALID_ARGUMENT if the index function threw for any entry.
    */
   find(value: unknown): K[] {
     this.#checkFailures();
