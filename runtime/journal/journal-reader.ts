@@ -8,6 +8,8 @@
  *
  * The reader searches for such headers at every 8-byte offset, including inside entries. An entry may
  * contain copies of the store's own batches, but never of a later batch, and never at the matching offset.
+ *
+ * A moved segment is one that was copied to a lower offset to shrink the file (protocol.md#shrinking).
  */
 
 import { TangoError } from '../../common/tango-error.ts';
@@ -145,7 +147,8 @@ export class JournalReader {
       last = { batch, segment, at };
       at += batch.bytes;
     }
-    // The segment starts with a valid batch, so the damage lies before it.
+    // No batch of this segment was accepted. Its first batch is known to be valid, so that batch does not
+    // follow `before`: the batches between the two are damaged or missing.
     if (last === undefined || last.segment !== segment) throw this.#damagedAfter(last);
     return last;
   }

@@ -156,10 +156,9 @@ export interface OpenOptions {
    * Stores the log in an etcd cluster, so that processes on this and other machines can share it. A change
    * is acknowledged once a majority of etcd's members has stored it. See docs/operations/etcd.md.
    *
-   * If `directory` also names a store, that store is migrated to the cluster, once. `logBytes` and
-   * `entryBytesMax` are the same in all processes, and default to the values of the process that created
-   * the log.
-   * @default None: the log belongs to this process.
+   * If `directory` also names a store, that store is migrated to the cluster, once. The process that creates
+   * the log sets `entryBytesMax` for all processes, and the default of `logBytes`.
+   * @default None: the log is in memory, or in `directory`.
    */
   readonly etcd?: EtcdOptions | undefined;
   /**

@@ -34,7 +34,7 @@ export class SessionSurvey {
     }
   }
 
-  /** Call it if other processes may have considered this process dead. */
+  /** Ends every thread's session. Call it if other processes may have considered this process dead. */
   endAllSessions(): void {
     const { threads, views } = this.#memory;
     for (let thread = 0; thread < threads.count; thread++) {

@@ -7,6 +7,8 @@
  *   other threads   advance the session word ──▶ append "session ended" for each object
  *   this thread     was blocked ───────────────▶ checks the word ──▶ changes are rejected
  *
+ * The session word holds the number of the thread's current session, and its heartbeat (view-table.ts).
+ *
  * Changes are rejected until the application has been notified of the loss. None is rejected if the session
  * held nothing, for example if the thread was only waiting for a lock. In this file, a hold is a granted
  * resource (SessionHold), not a position that must not be trimmed.
