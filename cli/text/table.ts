@@ -3,7 +3,7 @@
  *
  *     name                 value       limit   ratio   parameters
  *     mailbox           2.31 M/s    9.80 M/s    24 %   batch=16
- *     round trip p99      1.7 µs
+ *     round trip p99     1.70 µs
  */
 
 const TIMES = [

@@ -112,12 +112,16 @@ async function runAndSettle(tango: Tango, run: () => unknown): Promise<unknown> 
     return await run();
   } finally {
     await tango.settled().catch(() => {});
-    // Wait one tick, so that an unhandled rejection kills the thread before the task is reported as done.
+    // Yield to the event loop, so that an unhandled rejection kills the thread before the task is reported
+    // as done.
     await new Promise((resolve) => setImmediate(resolve));
   }
 }
 
-/** Runs a task and returns its outcome. Never rejects, because a posted error loses its class and code. */
+/**
+ * Runs a task and returns its outcome. Never rejects: an error is returned as plain data, because posting the
+ * error itself would lose its class and code.
+ */
 export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
   let startMs = performance.now();
   try {

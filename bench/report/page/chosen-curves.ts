@@ -1,6 +1,6 @@
 /**
- * Selects, names and styles the curves of a figure's view. Runs when the page is written, and again in the browser
- * when the reader changes a filter. The restrictions on browser code in axes.ts apply.
+ * Selects, names and styles the curves of a figure's view. Runs when the page is written, and again in the
+ * browser when the reader changes a filter. The restrictions on browser code in axes.ts apply.
  */
 import type { Curve, Filter } from '../plot.ts';
 import { escapeHtml } from './escape.ts';
@@ -8,7 +8,7 @@ import { escapeHtml } from './escape.ts';
 /**
  * Returns the curves that pass all filters. `chosen` has the selected value indexes of each filter. Without
  * filters, the curves are returned unchanged. Otherwise the remaining curves get new colours, and their
- * names omit the values that they have in common.
+ * names omit the value of each filter in which only one value is selected.
  */
 export function chooseCurves(
   curves: readonly Curve[],

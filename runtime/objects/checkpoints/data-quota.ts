@@ -1,7 +1,7 @@
 /**
  * Enforces the quota: the limit on the data of all objects, which is a share of `logBytes` or of the disk's
  * capacity. It leaves a margin, so an estimate of the data is sufficient. The quota never rejects a change
- * that frees data, although a full disk can. It does not apply if compaction is disabled.
+ * that frees data, although a full disk can. There is no quota if compaction is disabled.
  *
  * Each checkpoint measures the data, except one that another thread has requested. Well below the quota,
  * every byte appended since then counts as growth, and changes are not examined. Near the quota, each change
@@ -58,12 +58,11 @@ export function dataBytesMax({ space }: LogClient): number {
 
 export class DataQuota {
   readonly #context: QuotaContext;
-  /**
-   * From this thread's last measurement: the earliest deadline in maps that are not open, the earliest time
-   * for another measurement, and the tail.
-   */
+  /** The earliest expiry time in maps that are not open, as of this thread's last measurement. */
   #nextDeadline = Number.POSITIVE_INFINITY;
+  /** The earliest time for this thread's next optional measurement. */
   #nextMeasurementMs = 0;
+  /** The tail after this thread's last measurement. */
   #tail = -1;
 
   constructor(context: QuotaContext) {
