@@ -42,7 +42,7 @@ export class HitCounts {
     const keys = this.#keys;
     const isStale = keys.isClustered && !keys.needsSync;
     if (isStale) return keys.read(() => this.#read(key));
-    // A transaction reads the count and the deadline from one snapshot, and syncs with a cluster itself.
+    // A transaction reads the count and the window's end from one snapshot, and syncs with a cluster itself.
     return this.change(key, (hits) => hits);
   }
 

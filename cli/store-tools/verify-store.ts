@@ -15,8 +15,8 @@ import { withReadOnlyStore } from './read-only-log.ts';
 const ELEMENTS_PER_REPORT = 1024;
 
 /**
- * Resolves to a text report. Rejects with ERR_CORRUPT, naming the location of the damage, or like
- * withReadOnlyStore.
+ * Resolves to a text report. Rejects with ERR_CORRUPT, naming the location of the damage, or with any
+ * error of withReadOnlyStore.
  */
 export function verifyStore(directory: string, report?: ReportProgress): Promise<string> {
   const options = { report, verifiesAll: true };

@@ -98,8 +98,8 @@ class DiskBackend extends MemoryBackend {
   }
 
   override share(owner: number): SharedBackend {
-    // Take the file's write lock BEFORE the journal's thread starts. The owner holds it until start(), which
-    // keeps the journal from writing to the store while the open can still fail.
+    // Take the file's write lock BEFORE the journal's thread starts. The owner holds it until start(), so
+    // that the journal cannot write to the store while the open can still fail.
     this.memory.writeLock.transfer(WriteLockState.JOURNAL, owner);
     const { store, waitsForDisk } = this.#access();
     return {

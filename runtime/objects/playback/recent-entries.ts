@@ -22,7 +22,7 @@ export const EMPTY_ENTRY: JudgedEntry = { records: [], aborted: NONE_ABORTED, by
  */
 const ENTRIES_MAX = 256;
 const BYTES_MAX = 32 * 1024;
-/** Adding an entry up to this size never enforces BYTES_MAX, because ENTRIES_MAX such entries fit in it. */
+/** put() skips the check of BYTES_MAX for an entry up to this size: ENTRIES_MAX such entries fit in it. */
 const SHORT_BYTES_MAX = BYTES_MAX / ENTRIES_MAX;
 
 export class RecentEntries {
@@ -48,7 +48,7 @@ export class RecentEntries {
     this.#positions[at] = position;
     this.#bytes += entry.bytes - (this.#entries[at]?.bytes ?? 0);
     this.#entries[at] = entry;
-    // Retain the last entry at any size: every commit that was in flight with it is compared with it.
+    // Retain the newest entry, however large: every concurrent commit has to be compared with it.
     if (this.#bytes > BYTES_MAX && entry.bytes > SHORT_BYTES_MAX) this.#forgetBelow(position);
   }
 
