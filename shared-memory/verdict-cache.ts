@@ -14,7 +14,7 @@ const SLOTS = 2 ** 16;
 const RECORDS = 10;
 const RECORDS_FACTOR = 2 ** RECORDS;
 /** Higher positions are not cached, because a slot would exceed the 53 bits of a safe integer. */
-const POSITIONS_MAX = 2 ** 43;
+const POSITIONS_MAX = 2 ** 43 - 1;
 
 export function allocateVerdicts(): SharedArrayBuffer {
   return new SharedArrayBuffer(SLOTS * LONG_BYTES);
