@@ -119,8 +119,8 @@ function abortError({ reason: cause }: AbortSignal): Error {
 }
 
 /**
- * AbstractSnapshot, retyped because its declared type lacks the constructor's options. abstract-level 2 has
- * no such class and never creates a snapshot, so `Object` stands in for it.
+ * AbstractSnapshot, retyped because its declared type lacks the constructor's options. abstract-level 1 and 2
+ * have no such class and never create a snapshot, so `Object` stands in for it.
  */
 const Snapshot: new (options: object) => level.AbstractSnapshot = level.AbstractSnapshot ?? Object;
 

@@ -1,6 +1,7 @@
 /**
  * Temporary folders for a trial, one in memory and one on disk. The parent process removes them, because a
- * killed trial cannot clean up, and the files that it left would fill the memory or the disk.
+ * killed trial cannot clean up, and the files that it left would fill the memory or the disk. If the parent
+ * dies first, the trial's watchdog (orphan-worker.ts) removes them.
  */
 import { tmpdir } from 'node:os';
 import { MEMORY_FOLDER_VARIABLE, memoryFolder } from '../stores/memory-folder.ts';

@@ -5,7 +5,7 @@ const DELAY_MS = 1000;
 const TERMINAL_INTERVAL_MS = 100;
 const PLAIN_INTERVAL_MS = 5000;
 
-/** Sets the text that describes the task. The function is called only if the text is shown. */
+/** Sets the text that describes the task. `describe` is called only if the text is shown. */
 export type ReportProgress = (describe: () => string) => void;
 
 export interface ProgressOptions {

@@ -17,9 +17,9 @@ import type { Position } from '../log/log-entry.ts';
 const POSITIONS_SHARE = 15 / 16;
 
 /**
- * Returns the limit that the log gets in etcd. For a log in memory, it is the `logBytes` option. For a log
- * on disk, it is the larger of that option and the limit recorded in the store. Throws ERR_INVALID_ARGUMENT
- * if `logBytes` is below a recorded limit, because the migrated log could not be opened with that option.
+ * Returns the limit that the log gets in etcd: the `logBytes` option, or Infinity for a store that records
+ * no limit. Throws ERR_INVALID_ARGUMENT if the store records a limit above `logBytes`, because the migrated
+ * log could not be opened with that option.
  */
 export function limitAfterMigration({ sizes, sharedFile }: LogMemory): number {
   if (!sizes.hasWindow) return sizes.logBytes;

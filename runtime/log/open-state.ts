@@ -84,7 +84,7 @@ export class OpenState {
 
   /**
    * Rejects with the translated error, after a delay that lets the stack trace include the awaiting
-   * functions. To get that trace for a `new Promise`, resolve it with this promise instead of rejecting it.
+   * functions. To get that trace in a `new Promise`, call `resolve(failed(error))`, not `reject(error)`.
    */
   async failed(error: unknown): Promise<never> {
     // A promise that is resolved with another promise is linked to it only two microtasks later.

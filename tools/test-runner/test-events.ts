@@ -37,7 +37,7 @@ export type TestEvent =
   | { readonly type: 'Finished' }
   /** The reply to LIST_RESOURCES_SIGNAL. */
   | { readonly type: 'Stuck'; readonly resources: readonly string[] }
-  /** The last event of a file. `cpuS` includes the child processes that were waited for. */
+  /** The last event of a test file. `cpuS` includes the child processes that were waited for. */
   | { readonly type: 'Ended'; readonly seconds: number; readonly cpuS: number };
 
 /** The signal with which the runner asks a stalled test process to report its active resources. */
@@ -46,7 +46,7 @@ export const LIST_RESOURCES_SIGNAL = 'SIGUSR2';
 /** The descriptor of the event pipe in the test process; 0 to 2 are the standard streams. */
 export const EVENT_FD = 3;
 
-/** The separator between two files of one process, in both its events and its output. */
+/** The separator between two test files of one process, in both its events and its output. */
 export const NEXT_FILE = '\0next file\0';
 
 /** Writes an event, blocking until the pipe has accepted all of it. */
