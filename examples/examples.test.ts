@@ -17,7 +17,10 @@ const LINES: Readonly<Record<string, readonly RegExp[]>> = {
   ],
   'corfu-smr': [/^3 replicas executed 1500, 1500, 1500$/m, /^all in the same state$/m],
   'corfu-store': [/^1 of 2 puts/m, /^x=2, and both clients agree: true$/m, /: \[1,null\]$/m],
-  'feature-flags': [/^off: 0 requests/m, /^at most the requests in flight since, and 4 changes were reported$/m],
+  'feature-flags': [
+    /^off: 0 requests/m,
+    /^at most the requests in flight since, and 4 changes were reported$/m,
+  ],
   'http-limits': [/^200 requests to 3 servers/m, /^100 let through/m],
   'job-queue': [/^killing a worker/m, /^300 of 300 jobs done once each, 0 left$/m],
   'leader-election': [/^term 3: leader at work, killed$/m, /terms seen: 1 2 3 4$/m],

@@ -117,7 +117,10 @@ papers('writes report.html and a separate model.csv into an empty folder', async
     assert.match((await refusal(run)).message, '--out must be a new or an empty folder');
     await writeFile(join(folder, 'file'), '');
     const asFile = { out: join(folder, 'file') };
-    assert.match((await refusal(() => runPaper('C6', asFile))).message, '--out must be a writable folder');
+    assert.match(
+      (await refusal(() => runPaper('C6', asFile))).message,
+      '--out must be a writable folder',
+    );
     assert.equal(printed, []);
   } finally {
     await rm(folder, { recursive: true });

@@ -52,7 +52,11 @@ export function lockedError(holder: DirectoryHolder, directory: string): TangoEr
 }
 
 /** The error for a caller that needs exclusive use of a store that is open with `processes: true`. */
-export function sharedError(directory: string, pids: readonly number[], use: DirectoryHolder['use']): TangoError {
+export function sharedError(
+  directory: string,
+  pids: readonly number[],
+  use: DirectoryHolder['use'],
+): TangoError {
   const details = `directory=${directory}${pids.length > 0 ? ` pid=${pids.join(',')}` : ''}`;
   const text = `the directory of a log is open with \`processes: true\`: ${details}`;
   const remedy =

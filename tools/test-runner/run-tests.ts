@@ -54,7 +54,8 @@ const files = found.filter((file) =>
 const slowSkipped = options.includesSlow ? 0 : found.filter(isSlow).length;
 const repeatsSkipped = found.length - files.length - slowSkipped;
 if (slowSkipped > 0) console.log(`${slowSkipped} files skipped: they belong to the long run`);
-if (repeatsSkipped > 0) console.log(`${repeatsSkipped} files skipped: they belong to the short run`);
+if (repeatsSkipped > 0)
+  console.log(`${repeatsSkipped} files skipped: they belong to the short run`);
 if (files.length === 0) console.log(`no test file found in ${options.folder}`);
 const hasPassed = printSummary(await runAll(files, options));
 process.exitCode = hasPassed ? 0 : 1;
