@@ -10,6 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -21,6 +22,8 @@ import { open, type Tango } from '../../tango-objects/tango.ts';
 import { anyValue, checkRandom, inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';
+
+const WHOLE = { depth: null, maxArrayLength: null, maxStringLength: null };
 
 const roundTrip = suite('round trip');
 
@@ -67,7 +70,9 @@ async function copied(
   // state is encoded.
   const changing = /^.*"class":("jobs","key":"running"|"journal").*\n/gm;
   assert.fixture(running.replace(changing, ''), text.replace(changing, ''));
-  if (running !== text) assert.equal(await journalIn(running), await journalIn(text));
+  // Compare as text, because assert.equal() misreads objects that have a property named `constructor`.
+  if (running !== text)
+    assert.fixture(inspect(await journalIn(running), WHOLE), inspect(await journalIn(text), WHOLE));
   const copy = newDirectory();
   await importStore(copy, pieceOf(text));
   assert.equal(readdirSync(copy), ['log'], 'nothing else is left there');

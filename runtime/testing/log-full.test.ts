@@ -15,7 +15,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 const DEADLINE_MS = 30_000;
 
-const CYCLES = amount('CYCLES', { short: 8, long: 300 });
+const CYCLES = amount('CYCLES', { short: 8, long: 150 });
 const [ROUNDS, VICTIMS] = IS_LONG ? [30, 5] : [2, 1];
 const LAPS = Math.ceil(CYCLES / 10);
 

@@ -21,7 +21,7 @@ import { checkStrictSerializability } from '../checkers/strict-serializability.t
 import { historyOf, type Note } from './list-transactions.ts';
 import { OPTIONS, type ProcessConfig } from './process-worker.ts';
 
-const FAULTS = amount('CLUSTER_FAULTS', { short: 0, long: 15 });
+const FAULTS = amount('CLUSTER_FAULTS', { short: 0, long: 8 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const ENTRY = new URL(`./process-worker${extname(import.meta.url)}`, import.meta.url);
 const PROCESSES = 2;

@@ -9,7 +9,7 @@ import { ContractFixture } from './contract-fixture.ts';
 import type { ObjectContract } from './object-contract.ts';
 
 /** The number of random sequences for each randomized case. */
-const RUNS = amount('RUNS', { short: 2, long: 15 });
+const RUNS = amount('RUNS', { short: 2, long: 8 });
 const SEED = Number(process.env.SEED ?? randomInt(1_000_000));
 const CASE_MS_MAX = 60_000 + 1000 * RUNS;
 

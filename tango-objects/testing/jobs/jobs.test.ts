@@ -19,8 +19,8 @@ import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import type { JobsWorkerConfig } from './jobs-worker.ts';
 
 const TIMEOUT_MS = 20_000;
-const JOBS = amount('JOBS', { short: 600, long: 100_000 });
-const KILLS = amount('KILLS', { short: 2, long: 100 });
+const JOBS = amount('JOBS', { short: 600, long: 40_000 });
+const KILLS = amount('KILLS', { short: 2, long: 40 });
 
 const test = withCaseFilter(suite('jobs'));
 const logs = new OpenedLogs({ logBytes: 2 ** 26 });

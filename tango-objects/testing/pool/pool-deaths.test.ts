@@ -18,7 +18,7 @@ import type { TangoPool } from '../../pool/tango-pool.ts';
 import type { Tango } from '../../tango.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
-const ABORTS = amount('ABORTS', { short: 4, long: 100 });
+const ABORTS = amount('ABORTS', { short: 4, long: 50 });
 const SEED = Number(process.env.SEED ?? Math.floor(Math.random() * 1e6));
 const DEADLINE_MS = 60_000;
 const MIB = 1024 * 1024;

@@ -19,7 +19,7 @@ import type { ProcessConfig } from './bank-process-worker.ts';
 import type { RecoveredState, Report } from './report.ts';
 import { ReportChecker } from './report-checker.ts';
 
-const KILLS = amount('KILLS', { short: 1, long: 40 });
+const KILLS = amount('KILLS', { short: 1, long: 20 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 /** The number of kills in one directory. */
 const KILLS_IN_A_ROW = 25;

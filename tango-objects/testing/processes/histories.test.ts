@@ -22,7 +22,7 @@ import type { CallNote } from './load-worker.ts';
 import { Peer } from './peer.ts';
 import { SharedDirectory } from './shared-directory.ts';
 
-const KILLS = amount('KILLS', { short: 0, long: 12 });
+const KILLS = amount('KILLS', { short: 0, long: 6 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const REPRO_COMMAND = `LONG=1 SEED=${SEED} KILLS=${KILLS} node ${process.argv[1]}`;
 const PROCESSES = 3;

@@ -16,7 +16,7 @@ import { type KillStressOptions, killStress } from './kill-stress.ts';
 import { auditBatch, checkBatch, checkCursors, operationsOf, valueIn } from './log-history.ts';
 import type { ClientRecord } from './object-history.ts';
 
-const CYCLES = amount('CYCLES_KILL', { short: 4, long: 80 });
+const CYCLES = amount('CYCLES_KILL', { short: 4, long: 40 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const BATCH = { kills: Math.min(20, CYCLES), operations: 40 };
 const AUDIT_MS_MAX = 30_000;

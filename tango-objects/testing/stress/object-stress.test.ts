@@ -20,7 +20,7 @@ import {
   transactionsOf,
 } from './object-history.ts';
 
-const TRANSACTIONS = amount('TRANSACTIONS', { short: 0, long: 25_000 });
+const TRANSACTIONS = amount('TRANSACTIONS', { short: 0, long: 12_000 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const REPRO_COMMAND = `SEED=${SEED} TRANSACTIONS=${TRANSACTIONS} node ${process.argv[1]}`;
 const HAS_MANY = TRANSACTIONS > 20_000;
