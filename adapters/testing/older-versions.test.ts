@@ -89,7 +89,7 @@ testCases(
 );
 testCases({ '@fastify/rate-limit': 'fastify-rate-limit-10' }, fastifyLimitWithout('refunded'), 10);
 // Version 7 has no `logger` option, which the case for double counts needs.
-testCases({ 'express-rate-limit': 'express-rate-limit-7' }, '^express-rate-limit(?!.*twice)', 8);
+testCases({ 'express-rate-limit': 'express-rate-limit-7' }, '^express-rate-limit(?!.*twice)', 9);
 
 testProgram('fastify-session', { '@fastify/session': 'fastify-session-10', ...FASTIFY_4 });
 for (const keyv of ['keyv-4', 'keyv-5.0', 'keyv']) testProgram('keyv', { keyv });
