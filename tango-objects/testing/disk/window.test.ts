@@ -31,7 +31,7 @@ import {
 
 const MIB = 2 ** 20;
 /** The window holds 2 to 4 MiB. These steps write 11 MiB of history, or 70 MiB in a long run. */
-const STEPS = amount('STEPS', { short: 240, long: 800 });
+const STEPS = amount('STEPS', { short: 240, long: 1500 });
 /** The number of steps that fills more than the window and more than two segments. */
 const WINDOW_STEPS = 110;
 const WORKER = new URL(`./window-worker${extname(import.meta.url)}`, import.meta.url);
