@@ -71,7 +71,7 @@ export const { APPENDS, APPENDED_BYTES } = Counter;
  * - `repairs`: Entries copied to a replica on behalf of a writer that had not finished.
  * - `fills`: Holes filled with junk.
  * - `trims`: Trims of a position or of a prefix.
- * - `checkpoints`: Checkpoints that the thread has written, not counting those of the stream state.
+ * - `checkpoints`: Checkpoints that the thread has written, excluding stream state checkpoints.
  * - `reconfigurations`: Changes of the projection, not counting a rebuilt unit joining its chain.
  * - `conflicts`: Transaction attempts that failed because of a conflict.
  */

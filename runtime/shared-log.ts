@@ -66,7 +66,7 @@ export interface StreamCursor {
   readonly stream: StreamId;
   /**
    * Finds the entries that have been appended to the stream so far, so that the cursor can read them. In a
-   * log in etcd, call {@link Tango.sync} first to be sure of finding those of other processes.
+   * log in etcd, call {@link Tango.sync} first to include entries from other processes.
    *
    * @returns The last position that the cursor knows of and has not read, or -1 if there is none.
    * @throws `ERR_TRIMMED` if a prefix trim has removed entries that the cursor has not read.

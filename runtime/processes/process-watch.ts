@@ -1,5 +1,5 @@
 /**
- * Publishes this process's record, and reads those of the other processes (process-files.ts). It runs in the
+ * Publishes this process's record, and reads the other processes' records (process-files.ts). It runs in the
  * housekeeper's thread, which never waits for a flush, so a slow disk does not make the process look frozen.
  *
  * A process counts as dead once its file is unlocked, or once its record has not changed for its lease. Other

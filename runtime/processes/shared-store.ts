@@ -227,7 +227,7 @@ export class SharedStore {
     }
   }
 
-  /** Writes this process's record. Returns its process number: the first free one after that of `last`. */
+  /** Writes this process's record. Returns its number: the first free number after the one in `last`. */
   #register(
     index: number,
     { sessionTimeoutMs }: LogOptions,

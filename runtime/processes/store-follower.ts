@@ -42,7 +42,7 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
   readonly #cursor: BatchCursor;
   /** Makes the file durable. */
   readonly #syncFile: () => void;
-  /** The current entry's stream headers as read from the file, and scratch space for those of its grant. */
+  /** The current entry's stream headers from the file, and scratch space for the sequencer's headers. */
   readonly #headers: Int32Array;
   readonly #grantedHeaders: Int32Array;
   /** The batch in progress, and the words of the buffer that holds it. */

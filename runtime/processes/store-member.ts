@@ -136,7 +136,7 @@ export class StoreMember {
   }
 }
 
-/** Returns the first process number after that of the incarnation `threads` which is not `taken`. */
+/** Returns the next number that is not `taken`, starting after the process of the incarnation `threads`. */
 export function nextProcessNumber(threads: number, taken: ReadonlySet<number>): number {
   let number = processOf(threads);
   do number = number >= PROCESS_MAX ? 1 : number + 1;

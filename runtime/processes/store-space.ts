@@ -32,7 +32,7 @@ export class StoreSpace {
     this.#access = access;
   }
 
-  /** Call it AFTER following the file. Throws system errors other than those of a full disk. */
+  /** Call it AFTER following the file. Throws system errors, except for a full disk. */
   maintain(): void {
     const { cursor } = this.#gateway;
     const nowMs = this.#client.context.now();

@@ -39,7 +39,7 @@ export const WINDOW = 8000;
 const WINDOW_SLOTS_SHARE = 1 / 8;
 const NO_END_MARK = new Uint8Array(END_MARK_BYTES);
 
-/** The header fields that differ from those of the last batch. */
+/** Header fields to change. An omitted field gets its default, usually the last batch's value. */
 export type HeaderChanges = Partial<BatchFields>;
 
 export interface WriterParts {

@@ -90,7 +90,7 @@ export class UndoScopes {
 
   /**
    * Rolls back the innermost nesting level, which changed the objects in `changed`. Every scope of that level
-   * is closed, including those of other objects. If an object in `changed` does not support nested scopes,
+   * is closed, even on other objects. If an object in `changed` does not support nested scopes,
    * the changes of the outer levels are rolled back too, and the transaction applies them again when needed.
    */
   undo(level: number, changed: ReadonlySet<SpeculativePlayer>): void {

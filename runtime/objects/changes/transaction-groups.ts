@@ -44,6 +44,7 @@ const SOLO_TRANSACTIONS = 16;
  */
 const [CONTENDED_MS, CONTENDED_PAUSE_MS] = [60, 20];
 
+/** The result of a round that completed nothing, because another writer appended first. */
 const LOST = -1;
 
 /** A call of `transact`. */
