@@ -16,7 +16,6 @@ import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.t
 import {
   type Completion,
   type DurableResults,
-  pause,
   Queue,
   type SharedStoreCalls,
   TimeSlice,
@@ -28,6 +27,7 @@ import { type ChangeBatch, ChangeQueue } from './change-queue.ts';
 import type { ChangeContext } from './plain-changes.ts';
 import type { CheckedTransact } from './transact-options.ts';
 import type { Transaction } from './transaction.ts';
+import type { TurnTaking } from './turn-taking.ts';
 
 /**
  * The limits for a round. A reservation makes other writers wait for up to ROUND_MS_MAX. A round starts no
@@ -36,13 +36,6 @@ import type { Transaction } from './transaction.ts';
 const [ROUND_TRANSACTIONS_MAX, ROUND_BYTES_MAX, ROUND_MS_MAX] = [256, 32 * 1024, 20];
 /** After a group or a round with a single transaction, this many transactions run without either. */
 const SOLO_TRANSACTIONS = 16;
-
-/**
- * A thread that loses two rounds within CONTENDED_MS pauses before it reserves. The other writer can then run
- * many rounds in a row, which the paused threads apply in bulk. Transactions that wait for the disk do not
- * pause, because their threads leave gaps for each other while they sync.
- */
-const [CONTENDED_MS, CONTENDED_PAUSE_MS] = [60, 20];
 
 /** The result of a round that completed nothing, because another writer appended first. */
 const LOST = -1;
@@ -76,15 +69,16 @@ export class TransactionGroups {
   readonly #context: ChangeContext;
   readonly #runner: TransactionRunner;
   readonly #store: SharedStoreCalls;
+  readonly #turns: TurnTaking;
   /** The newest group, and its steps in the call queue. */
   #open: { readonly calls: Queue<GroupedCall>; readonly steps: CallSteps<void> } | undefined;
   #soloLeft = SOLO_TRANSACTIONS;
-  #lostRoundMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: ChangeContext, runner: TransactionRunner, store: SharedStoreCalls) {
+  constructor(context: ChangeContext, runner: TransactionRunner, turns: TurnTaking) {
     this.#context = context;
     this.#runner = runner;
-    this.#store = store;
+    this.#store = turns.store;
+    this.#turns = turns;
   }
 
   /** Returns whether a new transaction with these options should be passed to add(). */
@@ -148,10 +142,7 @@ export class TransactionGroups {
       if (!fastPath.tryOpen()) return 0;
       const completed = this.#runRound(group);
       if (completed !== LOST) return completed;
-      const isContended = client.context.now() - this.#lostRoundMs < CONTENDED_MS;
-      if (isContended && this.#runner.durableResults === undefined)
-        yield* runProcedure(client, pause(CONTENDED_PAUSE_MS));
-      this.#lostRoundMs = client.context.now();
+      yield* runProcedure(client, this.#turns.afterLostRound());
       // Catch up once BEFORE the reservation, so that the other processes wait for less.
       store.trySync();
       yield* caughtUp(client, playback);

@@ -44,9 +44,11 @@ import {
 } from './transact-options.ts';
 import { Transaction } from './transaction.ts';
 import { type GroupedCall, TransactionGroups } from './transaction-groups.ts';
+import { TurnTaking } from './turn-taking.ts';
 
 export class Transactions {
   readonly #context: ChangeContext;
+  readonly #turns: TurnTaking | undefined;
   readonly #groups: TransactionGroups | undefined;
   /** The transaction whose function is running. */
   current: Transaction | undefined;
@@ -64,7 +66,9 @@ export class Transactions {
   constructor(context: ChangeContext) {
     const { sharedStore } = context.client;
     this.#context = context;
-    this.#groups = sharedStore && new TransactionGroups(context, this, sharedStore);
+    const waitsForDisk = (): boolean => this.durableResults !== undefined;
+    this.#turns = sharedStore && new TurnTaking(context, sharedStore, waitsForDisk);
+    this.#groups = this.#turns && new TransactionGroups(context, this, this.#turns);
   }
 
   /** Whether a transaction function of this client, or of another log, is running. */
@@ -120,6 +124,11 @@ export class Transactions {
   transactSync<T>(body: () => T, options?: TransactOptions): T {
     const checked = checkTransact(body, options);
     if (this.current !== undefined) return this.#runNested(body, checked);
+    if (this.#turns === undefined || checked.readOnly) return this.#runBlocking(body, checked);
+    return this.#turns.runBlocking(() => this.#runBlocking(body, checked));
+  }
+
+  #runBlocking<T>(body: () => T, checked: CheckedTransact): T {
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
     const generation = this.#context.session.term;
     const first = this.#tryFastPath(body, checked, generation);

@@ -63,6 +63,11 @@ export class Compaction {
   readonly #garbage: LogGarbage;
   readonly #writer: WriterWatch;
   #isRunning = false;
+  /**
+   * Set when a checkpoint of a shared store has been played. Another process may have written it, so this
+   * process has to advance its own state start, while the checkpoint is still in memory and cheap to read.
+   */
+  #isStateStartDue = false;
   /** The values of usage.total() at which history is trimmed next, and a failed checkpoint is retried. */
   #trimAt = 0;
   #retryAt = 0;
@@ -107,6 +112,7 @@ export class Compaction {
 
   onCheckpoint(index: CheckpointIndex): void {
     this.#garbage.onCheckpoint(index);
+    this.#isStateStartDue = this.#context.client.sharedStore !== undefined;
   }
 
   /** See LogGarbage.onViewOpened(). */
@@ -134,7 +140,8 @@ export class Compaction {
       };
     }
     if (!this.isOn || this.#isRunning) return false;
-    return requests.isDue || (checks && (this.#isTrimDue() || this.#isCheckpointDue()));
+    if (requests.isDue) return true;
+    return checks && (this.#isStateStartDue || this.#isTrimDue() || this.#isCheckpointDue());
   }
 
   /** Call periodically. Deletions and closed feeds can make compaction due without adding much to the log. */
@@ -162,6 +169,10 @@ export class Compaction {
       // Take the request FIRST, so that a request that cannot be met is not retried at every change.
       const requested = requests.take();
       const written = client.counters.get(Counter.CHECKPOINTS);
+      if (this.#isStateStartDue) {
+        this.#isStateStartDue = false;
+        yield* this.history.advanceStateStart();
+      }
       if (this.#isTrimDue()) yield* this.#trim();
       if (isForced || this.#isCheckpointDue()) yield* this.#tryCheckpoint(isForced);
       else if (requested !== undefined) yield* checkpointer.cover(requested);
