@@ -16,23 +16,14 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
-import { Counter } from '../../../actors/thread-counters.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { running } from '../base/running.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import { ANY_STREAM } from '../playback/priority.ts';
-import {
-  type Completion,
-  Deferred,
-  type Durability,
-  type DurableResults,
-  publish,
-  type StreamId,
-} from '../records/log.ts';
-import { type Commit, streamOf } from '../records/record.ts';
+import { type Completion, Deferred, type Durability, type DurableResults } from '../records/log.ts';
 import { ANY_GENERATION } from '../sessions/own-session.ts';
-import { decodeKey } from '../values/object-key.ts';
 import { Attempt } from './attempt.ts';
+import { contestedStream, publishConflict } from './conflicts.ts';
 import { beginWaitingRead, nextReserveMs } from './other-processes.ts';
 import type { ChangeContext, PlainChange } from './plain-changes.ts';
 import {
@@ -124,13 +115,14 @@ export class Transactions {
   transactSync<T>(body: () => T, options?: TransactOptions): T {
     const checked = checkTransact(body, options);
     if (this.current !== undefined) return this.#runNested(body, checked);
-    if (this.#turns === undefined || checked.readOnly) return this.#runBlocking(body, checked);
-    return this.#turns.runBlocking(() => this.#runBlocking(body, checked));
-  }
-
-  #runBlocking<T>(body: () => T, checked: CheckedTransact): T {
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
     const generation = this.#context.session.term;
+    if (this.#turns === undefined || checked.readOnly || checked.signal?.aborted)
+      return this.#runBlocking(body, checked, generation);
+    return this.#turns.runBlocking(() => this.#runBlocking(body, checked, generation));
+  }
+
+  #runBlocking<T>(body: () => T, checked: CheckedTransact, generation: number): T {
     const first = this.#tryFastPath(body, checked, generation);
     if (first?.status !== 'succeeded') return this.#slowPathSync(body, checked, first, generation);
     if (this.durableResults !== undefined)
@@ -250,7 +242,7 @@ export class Transactions {
         if (startedMs !== undefined)
           reserveMs = nextReserveMs(reserveMs, client.context.now() - startedMs);
         priority.onConflict(count, record === undefined ? ANY_STREAM : contestedStream(record));
-        if (record !== undefined) this.#publishConflict(record, count);
+        if (record !== undefined) publishConflict(this.#context, record, count);
       }
     } finally {
       client.sharedStore?.cancelReservation();
@@ -417,18 +409,6 @@ export class Transactions {
     throw new TangoError('ERR_UNSUPPORTED', text);
   }
 
-  #publishConflict({ reads }: Commit, attempt: number): void {
-    const { client, nameOf } = this.#context;
-    client.counters.add(Counter.CONFLICTS);
-    publish('conflict', () => ({
-      attempt,
-      reads: reads.map(({ object, key }) => ({
-        object: nameOf(object),
-        key: key === undefined ? undefined : decodeKey(key),
-      })),
-    }));
-  }
-
   /** Returns the lowest log reference in this thread's views, or the views' position if there is none. */
   #lowestReference(): number {
     const { players, position } = this.#context.playback;
@@ -438,10 +418,4 @@ export class Transactions {
     }
     return lowest;
   }
-}
-
-/** Returns the stream that caused a conflict, or ANY_STREAM if the commit read from several streams. */
-function contestedStream({ reads }: Commit): StreamId {
-  const streams = new Set(reads.map(({ object }) => streamOf(object)));
-  return streams.size === 1 ? [...streams][0] : ANY_STREAM;
 }

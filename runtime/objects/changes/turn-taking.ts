@@ -9,6 +9,7 @@
  * because concurrent writers share its syncs.
  */
 import { JournalStat } from '../../../shared-memory/journal-stats.ts';
+import { running } from '../base/running.ts';
 import { type Position, type Procedure, pause, type SharedStoreCalls } from '../records/log.ts';
 import type { ChangeContext } from './plain-changes.ts';
 
@@ -25,7 +26,10 @@ const LOST_ROUNDS_MS = 60;
 /** A disk is fast if its last sync took less than this. */
 const FAST_SYNC_MS = 0.5;
 
-export type TurnContext = Pick<ChangeContext, 'client' | 'link' | 'openState' | 'playback'>;
+export type TurnContext = Pick<
+  ChangeContext,
+  'calls' | 'client' | 'link' | 'openState' | 'playback'
+>;
 
 export class TurnTaking {
   readonly store: SharedStoreCalls;
@@ -46,11 +50,11 @@ export class TurnTaking {
     this.#waitsForDisk = waitsForDisk;
   }
 
-  /** Runs a blocking transaction that may write. If its loop has had its turn, waits for the next turn first. */
+  /** Runs a blocking transaction that may write. If its loop has had its turn, pauses first. */
   runBlocking<T>(transact: () => T): T {
-    const { client, link, openState, playback } = this.#context;
+    const { client, link, openState } = this.#context;
     const isInLoop = client.context.now() - this.#endedMs < LOOP_GAP_MS_MAX;
-    const pauses = isInLoop && this.#isTurnOver && !client.flight.isOnStack && !playback.isBusy;
+    const pauses = isInLoop && this.#isTurnOver && this.#mayBlock();
     this.#isTurnOver = false;
     try {
       if (pauses) openState.runSync(() => link.runSync(this.#nextTurn()));
@@ -87,6 +91,16 @@ export class TurnTaking {
     this.#endedTail = tail;
   }
 
+  /**
+   * Returns false if a pause would delay earlier calls or an enclosing transaction of another log, or if the
+   * transaction is about to be rejected.
+   */
+  #mayBlock(): boolean {
+    const { calls, client, openState, playback } = this.#context;
+    if (calls.isPending || running.length > 0) return false;
+    return openState.isOpen && !client.flight.isOnStack && !playback.isBusy;
+  }
+
   #mayPause(): boolean {
     const { journalStats } = this.#context.client.memory;
     return !this.#waitsForDisk() || journalStats[JournalStat.LAST_MS] < FAST_SYNC_MS;
@@ -94,8 +108,10 @@ export class TurnTaking {
 
   /** Pauses, and then reserves the next batch, so that no other entry comes between snapshot and commit. */
   *#nextTurn(): Procedure<void> {
-    const { playback } = this.#context;
+    const { openState, playback } = this.#context;
     yield* this.#pause();
+    // The owner may have closed the log during the pause.
+    openState.check();
     // Catch up once BEFORE the reservation, so that the other processes wait for less.
     yield* playback.catchUp();
     yield* this.store.reserve(RESERVE_MS);
