@@ -1,5 +1,6 @@
 /** Tests trimming, size limits and a full disk with several processes. */
 import * as assert from 'uvu/assert';
+import { LogMemory } from '../../../actors/log-memory.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { Peer } from './peer.ts';
@@ -66,6 +67,20 @@ all('a process that falls behind the trim mark continues from a checkpoint', asy
   assert.is(await read(writer, 19), 399);
   await Promise.all([writer.closeLog(), sleeper.closeLog()]);
   await shared.verify();
+});
+
+all("a process advances its state start after another process's checkpoint", async () => {
+  const [tango, peer] = await shared.openBoth({ durability: 'later' });
+  const { usage } = new LogMemory(tango.handle.buffers);
+  const map = await tango.map('map');
+  for (let round = 0; round < 2; round++) {
+    await write(peer, KEYS_PER_STEP);
+    const tail = await tango.sync();
+    assert.ok(usage.stateStart() < tail);
+    await peer.run(({ tango }) => tango.checkpoint());
+    await map.set('own', round);
+    await until('the state start has advanced', () => map.has('own') && usage.stateStart() >= tail);
+  }
 });
 
 test('a feed and a snapshot pin history against the trims of another process', async () => {
