@@ -57,6 +57,8 @@ export class SharedStore {
   readonly #isFirst: boolean;
   /** When open() was called. The time since then shortens the wait for the write lock in #join(). */
   #calledMs = 0;
+  /** The `signal` option of open(). It ends the wait in #join(). */
+  #signal: AbortSignal | undefined;
   #writeLock: FileHandle | undefined;
   #processFile: FileHandle | undefined;
   /** This process's number, and the index of its file. */
@@ -84,6 +86,7 @@ export class SharedStore {
     try {
       const store = new SharedStore(disk, directory, !(await isShared(directory.path)));
       store.#calledMs = calledMs;
+      store.#signal = options.signal;
       return store;
     } catch (error) {
       await disk.close();
@@ -267,7 +270,7 @@ export class SharedStore {
     this.#member = member;
     const tryJoin = (): boolean => member.tryJoin(() => numberOf(member.cursor.last));
     const leftMs = this.#calledMs + DEFAULT_TIMES.operationMs - performance.now();
-    if (await retryFor(Math.max(leftMs, FROZEN_MS), tryJoin)) return member;
+    if (await retryFor(Math.max(leftMs, FROZEN_MS), tryJoin, this.#signal)) return member;
     throw blockedError(listProcesses(this.#directory.path));
   }
 
@@ -281,9 +284,14 @@ export class SharedStore {
   }
 }
 
-/** Calls `attempt` until it returns true. Resolves to false if `ms` pass first. */
-async function retryFor(ms: number, attempt: () => boolean): Promise<boolean> {
+/** Calls `attempt` until it returns true. Resolves to false after `ms`, and rejects if `signal` aborts. */
+async function retryFor(
+  ms: number,
+  attempt: () => boolean,
+  signal?: AbortSignal,
+): Promise<boolean> {
   for (const endMs = performance.now() + ms; !attempt(); await sleep(0)) {
+    if (signal?.aborted) throw abortedError(signal);
     if (performance.now() >= endMs) return false;
   }
   return true;
