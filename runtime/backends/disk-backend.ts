@@ -72,7 +72,11 @@ export async function openDiskToMigrate(
   return closeOnError(store, () => new ReadOnlyBackend(store, store.optionsFor(given)));
 }
 
-async function closeOnError(store: DiskStore, create: () => Backend): Promise<Backend> {
+/** Returns the backend that `create` returns. Closes the store if `create` throws. */
+export async function closeOnError(
+  store: { close(): Promise<unknown> },
+  create: () => Backend,
+): Promise<Backend> {
   try {
     return create();
   } catch (error) {

@@ -21,7 +21,7 @@ import type { SharedStore } from '../processes/shared-store.ts';
 import type { SharedStoreLocation } from '../processes/store-access.ts';
 import type { StoreGateway } from '../processes/store-gateway.ts';
 import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
-import { DiskBackendClient } from './disk-backend.ts';
+import { closeOnError, DiskBackendClient } from './disk-backend.ts';
 import { MemoryBackend } from './memory-backend.ts';
 import { prepareNextOpen } from './next-open.ts';
 
@@ -29,12 +29,7 @@ import { prepareNextOpen } from './next-open.ts';
 export async function openSharedDisk(directory: string, given: OpenOptions): Promise<Backend> {
   const { SharedStore } = await import('../processes/shared-store.ts');
   const store = await SharedStore.open(directory, given);
-  try {
-    return new SharedDiskBackend(store, store.optionsFor(given));
-  } catch (error) {
-    await store.close();
-    throw error;
-  }
+  return closeOnError(store, () => new SharedDiskBackend(store, store.optionsFor(given)));
 }
 
 class SharedDiskBackend extends MemoryBackend {
