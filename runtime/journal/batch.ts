@@ -48,6 +48,7 @@ import {
   streamHeaderWords,
 } from '../../shared-memory/entry-layout.ts';
 import { joinWords, LONG_BYTES, WORD_BYTES } from '../../shared-memory/words.ts';
+import { RESERVED_MS_MAX } from '../log/log-access.ts';
 
 /** The fields of the header, as indexes of 32-bit words. */
 export const HEADER_CHECKSUM = 0;
@@ -62,8 +63,6 @@ export const THREADS = 11;
 export const SEGMENTS = 12;
 export const WINDOW = 13;
 export const END_MARK_BYTES = 8;
-/** The longest reservation that an end mark can hold. */
-export const RESERVED_MS_MAX = 1000;
 export const BATCH_HEADER_BYTES = 56;
 /** The size of a record for a run of positions without entries. */
 export const RUN_BYTES = 8;

@@ -71,6 +71,9 @@ export interface FastAppender {
   ): number;
 }
 
+/** The longest reservation in a shared store. It is part of the file format: see runtime/journal/batch.ts. */
+export const RESERVED_MS_MAX = 1000;
+
 /** The calls that are specific to a shared store: a directory that several processes have open. */
 export interface SharedStoreCalls extends FastAppender {
   /**

@@ -17,7 +17,6 @@ import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { type AppendGuard, DECLINED } from '../../shared-memory/lane.ts';
-import { RESERVED_MS_MAX } from '../journal/batch.ts';
 import { BatchCursor } from '../journal/batch-cursor.ts';
 import { isFailedSync, isFull } from '../journal/journal-folder.ts';
 import { StoreReplaced } from '../journal/journal-writer.ts';
@@ -26,7 +25,12 @@ import { Deadline, RepairBackoff, timeoutError } from '../log/deadline.ts';
 import type { Completion } from '../log/deferred.ts';
 import { diskError } from '../log/disk-error.ts';
 import { type InlineSync, untilTrimsDurable } from '../log/durable-results.ts';
-import type { AppendRequest, GatewayCalls, SharedStoreCalls } from '../log/log-access.ts';
+import {
+  type AppendRequest,
+  type GatewayCalls,
+  RESERVED_MS_MAX,
+  type SharedStoreCalls,
+} from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
@@ -138,6 +142,8 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
     const isTrimForced = lowestHold === undefined;
     yield* this.#turns.withLock(() => {
       const { last } = this.cursor;
+      // A header can force only its own trim mark, which never decreases. Forcing that mark for a lower
+      // position would remove pinned entries above the position.
       if (position < last.trimMark || (position === last.trimMark && !isTrimForced)) return;
       this.#write(() => this.writer.writeEmpty({ trimMark: position, isTrimForced }));
       client.memory.storeProgress?.raiseTrimMark(position);

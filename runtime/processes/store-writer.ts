@@ -18,7 +18,12 @@ import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
-import { BATCH_HEADER_BYTES, END_MARK_BYTES, type FoundBatch } from '../journal/batch.ts';
+import {
+  BATCH_HEADER_BYTES,
+  END_MARK_BYTES,
+  type FoundBatch,
+  UNSYNCED_MAX,
+} from '../journal/batch.ts';
 import { type BatchCursor, NO_VISITOR } from '../journal/batch-cursor.ts';
 import { BatchWriter, endMarkOf } from '../journal/batch-writer.ts';
 import type { FileCheck } from '../journal/disk-folder.ts';
@@ -32,7 +37,7 @@ import type { StoreFile } from '../journal/store-file.ts';
 
 /**
  * The grant window of a shared store. It counts batches as well as positions, because a batch has at most one
- * position. WINDOW must not exceed UNSYNCED_MAX.
+ * position.
  */
 export const WINDOW = 8000;
 /** Recovery turns the window into junk in memory, so it is also limited to this share of the slots. */
@@ -62,6 +67,7 @@ export class StoreWriter {
   constructor(parts: WriterParts) {
     const { storeProgress, sizes } = parts.memory;
     assert(storeProgress !== undefined, 'a shared store must have a progress record');
+    assert(WINDOW <= UNSYNCED_MAX, 'a header can count all unsynced batches of the window');
     this.#parts = parts;
     this.#progress = storeProgress;
     this.#window = Math.min(WINDOW, WINDOW_SLOTS_SHARE * parts.memory.unit(0).slots.count);

@@ -27,7 +27,7 @@ export {
   feedIterable,
   type ReadLimit,
 } from '../../log/feed.ts';
-export type { SharedStoreCalls } from '../../log/log-access.ts';
+export { RESERVED_MS_MAX, type SharedStoreCalls } from '../../log/log-access.ts';
 export type { LogClient } from '../../log/log-client.ts';
 export type { Position, StreamId } from '../../log/log-entry.ts';
 export { describeSizes } from '../../log/log-space.ts';
