@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { extname } from 'node:path';
 import { Tinypool } from 'tinypool';
+import { Progress, showLine } from '../../cli/run/progress.ts';
 import { describeMachine, readMachine } from '../../cli/text/machine.ts';
 import { textTable } from '../../cli/text/table.ts';
 import { nearestWord } from '../../common/arguments.ts';
@@ -28,6 +29,8 @@ export interface BenchOptions {
   readonly list?: boolean;
   /** Use small sizes for a smoke test. The results are not meaningful. */
   readonly quick?: boolean;
+  /** Use the full sizes, with which an experiment can take many minutes. */
+  readonly full?: boolean;
   /** A file to write the results to. A regular file is updated after each experiment. */
   readonly json?: string;
 }
@@ -48,13 +51,13 @@ export async function benchCommand(
     printError(unknownName(unknown));
     return 2;
   }
+  if (options.quick && options.full) {
+    printError('--quick and --full cannot be combined');
+    return 2;
+  }
   if (options.list) {
-    print(
-      textTable(
-        ['name', 'description'],
-        experiments.map(({ name, description }) => [name, description]),
-      ),
-    );
+    const rows = experiments.map(({ name, description }) => [name, description]);
+    print(textTable(['name', 'description'], rows));
     return 0;
   }
   const { json } = options;
@@ -73,10 +76,13 @@ export async function benchCommand(
   const commit = await commitOfSource();
   const runs: ExperimentRun[] = [];
   const write = async (path: string): Promise<void> => {
-    const document = { machine, date: machine.date, ...commit, results: runs.map(withoutMachine) };
+    // The document records the machine only once.
+    const results = runs.map(({ machine: _machine, ...run }) => run);
+    const document = { machine, date: machine.date, ...commit, results };
     await writeFile(path, `${JSON.stringify(document, null, 2)}\n`);
   };
-  const tasks = chosen.map((name): ExperimentTask => ({ name, quick: options.quick ?? false }));
+  const size = options.quick ? 'quick' : options.full ? 'full' : 'default';
+  const tasks = chosen.map((name): ExperimentTask => ({ name, size }));
   const exitCode = await runAll(tasks, print, printError, async (run) => {
     runs.push(run);
     // A pipe cannot be rewritten, so it gets a single document at the end.
@@ -134,8 +140,7 @@ async function runAll(
   try {
     for (const task of tasks) {
       // Run one experiment at a time, so that they do not disturb each other.
-      const running = pool.run(task) as Promise<ExperimentRun>;
-      const run = await running.catch((error: unknown) => {
+      const run = await runWithProgress(pool, task).catch((error: unknown) => {
         if (!isInterrupted) printError(`\n${task.name} failed: ${describeError(error)}`);
       });
       if (run === undefined) exitCode = 1;
@@ -152,6 +157,17 @@ async function runAll(
   }
 }
 
+/** Shows progress on standard error. This process has the timer, because an experiment may block. */
+async function runWithProgress(pool: Tinypool, task: ExperimentTask): Promise<ExperimentRun> {
+  const startMs = performance.now();
+  let status = 'starting';
+  const line = () => `${task.name}, ${Math.round((performance.now() - startMs) / 1000)} s: ${status}`;
+  showLine(process.stderr, line());
+  const progress = new Progress(process.stderr, line);
+  const channel = { onMessage() {}, postMessage: (text: string) => void (status = text) };
+  return await pool.run(task, { channel }).finally(() => progress.stop());
+}
+
 /** An error from another process has the fields of an Error, but is not an instance of Error. */
 function describeError(error: unknown): string {
   const { stack, message } = error as Partial<Error>;
@@ -159,7 +175,7 @@ function describeError(error: unknown): string {
 }
 
 function describeRun(run: ExperimentRun): string {
-  const size = run.quick ? ', quick' : '';
+  const size = run.size === 'default' ? '' : `, ${run.size}`;
   const lines = [
     `${run.name}: ${run.title} (${run.seconds.toFixed(1)} s${size})`,
     listParameters(run.parameters),
@@ -168,11 +184,6 @@ function describeRun(run: ExperimentRun): string {
   ];
   if (run.notes.length > 0) lines.push('', ...run.notes);
   return lines.join('\n');
-}
-
-/** Removes the machine from a run, because the document records it once at the top level. */
-function withoutMachine({ machine: _machine, ...run }: ExperimentRun): object {
-  return run;
 }
 
 function unknownName(name: string): string {

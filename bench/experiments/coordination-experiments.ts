@@ -19,11 +19,13 @@ export const namespace = pointsExperiment({
     'TangoZK: calls, moves and watch events on 1 and 2 threads, compared with ZooKeeper.',
   parameters: {
     threads: { quick: [2], full: [1, 2] },
-    windows: { ...windows, quick: [0] },
+    windows: { ...windows, quick: [0], default: [0] },
+    /** A trial of ZooKeeper takes several seconds, so the default size has only its basic calls. */
+    allPeers: { quick: true, default: false, full: true },
     seconds: { quick: 0.01, full: 0.2 },
     repeats: { quick: 1, full: 2 },
   },
-  rows({ threads: counts, windows: windowSizes }, report) {
+  rows({ threads: counts, windows: windowSizes, allPeers }, report) {
     report.note(
       'With 18 clients, the Tango paper (section 6.3) reports about 200,000 transactions/s in ' +
         'independent namespaces, and about 20,000 atomic moves/s between two namespaces. ' +
@@ -39,12 +41,14 @@ export const namespace = pointsExperiment({
           .map((inFlight): Row => {
             const { parameters, window, call } = callStyleOf(inFlight);
             const knobs = { operation, clients: threads, window };
+            const isBasic = threads === 1 && ['create', 'set', 'get'].includes(operation);
+            const hasPeer = allPeers ? operation !== 'move' : isBasic;
             return {
               name: operation === 'multi' ? 'multi of 2' : operation,
               unit: 'calls/s',
               parameters: { threads, ...parameters },
               ...pointOn({ ...knobs, call, burst: inFlight === 0 ? CALLS_PER_BURST : 1 }),
-              ...(operation === 'move' ? {} : { peers: peersOf(knobs) }),
+              ...(hasPeer ? { peers: peersOf(knobs) } : {}),
             };
           }),
       ),

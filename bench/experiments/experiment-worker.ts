@@ -1,18 +1,18 @@
 /** The task of the process pool: runs one experiment in a new process. */
 
-import { type ExperimentRun, runExperiment } from '../harness/experiment.ts';
+import { type ExperimentRun, runExperiment, type Size } from '../harness/experiment.ts';
 import { findExperiment } from './experiments.ts';
 
 export interface ExperimentTask {
   readonly name: string;
-  readonly quick: boolean;
+  readonly size: Size;
 }
 
 // Exit if the parent is gone, because the results could not be delivered.
 process.once('disconnect', () => process.exit(1));
 
-export default async function runTask({ name, quick }: ExperimentTask): Promise<ExperimentRun> {
+export default async function runTask({ name, size }: ExperimentTask): Promise<ExperimentRun> {
   const experiment = findExperiment(name);
   if (experiment === undefined) throw new Error(`unknown experiment: name=${name}`);
-  return await runExperiment(experiment, { quick });
+  return await runExperiment(experiment, size, (status) => process.send?.(status));
 }

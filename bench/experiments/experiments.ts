@@ -8,27 +8,11 @@ import { failover, replaceUnit, unitFailure } from './fault-experiments.ts';
 import { experiment as recovery } from './faults/recovery.bench.ts';
 import { experiment as seal } from './faults/seal.bench.ts';
 import { experiment as waits } from './faults/waits.bench.ts';
-import {
-  appendLatency,
-  appendThroughput,
-  coLocation,
-  directAppendThroughput,
-  playback,
-  randomRead,
-} from './log-experiments.ts';
+import * as log from './log-experiments.ts';
 import { experiment as mailboxThroughput } from './mailboxes/one-to-one-mailbox-throughput.bench.ts';
 import { experiment as mailboxLatency } from './mailboxes/ping-pong-mailbox-latency.bench.ts';
 import { experiment as tokenThroughput } from './mailboxes/token-throughput.bench.ts';
-import {
-  durableSet,
-  objectGet,
-  objectPlayback,
-  objectSet,
-  objects,
-  objectViews,
-  plainLoops,
-  registerViews,
-} from './object-experiments.ts';
+import * as object from './object-experiments.ts';
 import { experiment as adapters } from './objects/adapters.bench.ts';
 import { experiment as cluster } from './objects/cluster.bench.ts';
 import { experiment as dashboard } from './objects/dashboard.bench.ts';
@@ -40,44 +24,39 @@ import { experiment as redis } from './objects/redis.bench.ts';
 import { experiment as size } from './objects/size.bench.ts';
 import { processes } from './process-experiments.ts';
 import { experiment as service } from './service/service.bench.ts';
-import {
-  firstCalls,
-  objectIncrement,
-  objectThreads,
-  objectTransactions,
-} from './transaction-experiments.ts';
+import * as transaction from './transaction-experiments.ts';
 
 export const experiments: readonly Experiment[] = [
   mailboxThroughput,
   mailboxLatency,
   tokenThroughput,
-  appendThroughput,
-  directAppendThroughput,
-  appendLatency,
-  coLocation,
-  randomRead,
-  playback,
+  log.appendThroughput,
+  log.directAppendThroughput,
+  log.appendLatency,
+  log.coLocation,
+  log.randomRead,
+  log.playback,
   failover,
   replaceUnit,
   unitFailure,
   seal,
   recovery,
-  objectGet,
-  objectSet,
-  durableSet,
+  object.objectGet,
+  object.objectSet,
+  object.durableSet,
   processes,
   cluster,
-  objectIncrement,
-  objectThreads,
-  firstCalls,
-  objectTransactions,
-  objectPlayback,
-  objectViews,
-  registerViews,
-  objects,
+  transaction.objectIncrement,
+  transaction.objectThreads,
+  transaction.firstCalls,
+  transaction.objectTransactions,
+  object.objectPlayback,
+  object.objectViews,
+  object.registerViews,
+  object.objects,
   elements,
   expiry,
-  plainLoops,
+  object.plainLoops,
   size,
   namespace,
   ledgers,

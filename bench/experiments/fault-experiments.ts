@@ -3,24 +3,18 @@
  * and `projected`, are defined at `timesOf` in workloads/failover.ts.
  */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
-import { noteCoreContention } from '../harness/experiment.ts';
 import type { Knobs } from '../workloads/workload.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
 const LINKS: readonly LinkKind[] = ['mailbox', 'direct'];
 /** Appends per second: a light, steady load. */
 const RATE = 5000;
-/**
- * The actor threads that the workload starts: one each for the sequencer and two storage units, and one
- * that starts idle.
- */
-const ACTOR_THREADS = 4;
 /** The outages that the Tango paper reports for the sequencer, and the CORFU paper for a storage unit. */
 const PAPER_OUTAGE_NS = { sequencer: 10e6, unit: 30e6 } as const;
 
 /** A full run has a single trial per point, with a few hundred kills. */
 const TRIALS = {
-  seconds: { quick: 0.5, full: 40 },
+  seconds: { quick: 0.5, default: 6, full: 40 },
   repeats: { quick: 1, full: 1 },
   killEveryMs: { quick: 100, full: 100 },
 } as const;
@@ -31,7 +25,7 @@ interface Fault {
   readonly killEveryMs: number;
 }
 
-/** Returns one row per phase. `phases` maps each result name to the name of a histogram of the trial. */
+/** Returns rows for the gap and its phases. `phases` maps further result names to histograms. */
 function phaseRows(
   { link, entries, killEveryMs }: Fault,
   kill: string,
@@ -40,7 +34,11 @@ function phaseRows(
 ): Row[] {
   const knobs = { kill, clients: 1, link, entries, killEveryMs };
   const rowBase = { unit: 'ns', parameters, workload: 'failover', knobs, rate: RATE };
-  return Object.entries(phases).map(([name, histogram]) => ({ name, ...rowBase, histogram }));
+  const limit = PAPER_OUTAGE_NS[kill === 'unit' ? 'unit' : 'sequencer'];
+  return [
+{ name: 'gap in appends', ...rowBase, histogram: 'gap', limit },
+...Object.entries(phases).map(([name, histogram]) => ({ name, ...rowBase, histogram })),
+{ name: 'projection to append', ...rowBase, histogram: 'resumed' }];
 }
 
 /** The sequencer is alone on its thread, so killing the thread affects no other actor. */
@@ -50,7 +48,6 @@ export const failover = pointsExperiment({
   description: 'The pause in appends and its phases, when the sequencer is killed or replaced.',
   parameters: { ...TRIALS, entries: { quick: 3000, full: 1_000_000 } },
   rows({ entries, killEveryMs }, report) {
-    noteCoreContention(report, ACTOR_THREADS);
     report.note('The limit for the gap is the 10 ms outage that the Tango paper reports.');
     return LINKS.flatMap((link) => {
       const fault = { link, entries, killEveryMs };
@@ -58,38 +55,29 @@ export const failover = pointsExperiment({
       const replaced = { link, sequencer: 'replaced', entries };
       return [
         ...phaseRows(fault, 'sequencer', killed, {
-          'gap in appends': 'gap',
           'terminate() to notice': 'noticed',
           'notice to projection': 'projected',
-          'projection to append': 'resumed',
         }),
         ...phaseRows(fault, 'handover', replaced, {
-          'gap in appends': 'gap',
           'reconfigure() to projection': 'projected',
-          'projection to append': 'resumed',
         }),
-      ].map((row) => withGapLimit(row, PAPER_OUTAGE_NS.sequencer));
+      ];
     });
   },
 });
-
-function withGapLimit(row: Row, limit: number): Row {
-  return row.name === 'gap in appends' ? { ...row, limit } : row;
-}
 
 /** A spare serves new positions immediately, while the housekeeper copies the older entries to it. */
 export const replaceUnit = pointsExperiment({
   name: 'replace-unit',
   title: 'Storage unit failure under a light load',
-  description: 'The pause in appends and the time to restore the chain, over a few hundred kills.',
+  description: 'The pause in appends and the time to restore the chain after each kill.',
   parameters: {
     ...TRIALS,
     // Longer than in `failover`, because all entries must be copied to a spare after each kill.
-    seconds: { quick: 0.5, full: 120 },
+    seconds: { quick: 0.5, default: 15, full: 120 },
     entries: { quick: 2000, full: 100_000 },
   },
   rows({ entries, killEveryMs }, report) {
-    noteCoreContention(report, ACTOR_THREADS);
     report.note(
       'The limit for the gap is the 30 ms outage that the CORFU paper reports. Copying is timed ' +
         'from the first copied entry; the housekeeper checks for entries to copy ten times per second.',
@@ -97,17 +85,13 @@ export const replaceUnit = pointsExperiment({
     return LINKS.flatMap((link) => {
       const parameters = { link, entries };
       const phases = phaseRows({ link, entries, killEveryMs }, 'unit', parameters, {
-        'gap in appends': 'gap',
         'terminate() to notice': 'noticed',
         'notice to projection': 'projected',
-        'projection to append': 'resumed',
         'projection to whole chain': 'whole',
       });
       const copied = { name: 'copied', unit: 'entries/s', figure: 'copied_per_s' };
-      return [
-        ...phases.map((row) => withGapLimit(row, PAPER_OUTAGE_NS.unit)),
-        { ...phases[0], ...copied },
-      ];
+      const { limit: _gapLimit, ...point } = phases[0];
+      return [...phases, { ...point, ...copied }];
     });
   },
 });
@@ -121,13 +105,13 @@ export const unitFailure = pointsExperiment({
   title: 'Reads and appends while a storage unit fails',
   description: 'The rate and the longest pause of reads and of appends, with and without kills.',
   parameters: {
-    seconds: { quick: 0.5, full: 7 },
+    seconds: { quick: 0.5, default: 3, full: 7 },
     repeats: { quick: 1, full: 1 },
     entries: { quick: 1000, full: 10_000 },
     killEveryMs: { quick: 100, full: 350 },
   },
   rows({ entries, killEveryMs }, report) {
-    noteCoreContention(report, 1 + ACTOR_THREADS);
+    report.note('On either link, a read of a complete entry uses shared memory and sends no message.');
     return LINKS.flatMap((link) =>
       ['append', 'read'].flatMap((operation) =>
         Object.entries({ stays: 'none', dies: 'unit' }).flatMap(([unit, kill]): Row[] => {

@@ -4,168 +4,105 @@
  * A "bare" mailbox carries records that no actor interprets (see mailboxes/bare-ring.ts).
  */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
-import type { Histogram } from '../../shared-memory/histogram.ts';
-import { noteCoreContention } from '../harness/experiment.ts';
+import { MIB } from '../harness/bench-log.ts';
 import { measureCopy, measurePieceCopies } from '../harness/limits.ts';
-import { latencyResult, recordWarm } from '../harness/measure.ts';
+import { latencyResult } from '../harness/measure.ts';
 import { randomNumbers } from '../harness/random.ts';
 import { PLAYED_BY } from '../workloads/clients/playback-client.ts';
 import { HEADER_RECORDS, ringLatency, ringRate } from './mailboxes/bare-ring.ts';
-import { pingMessages, startWorker } from './mailboxes/mailbox-bench-protocol.ts';
-import { pointsExperiment, type Row } from './points-experiment.ts';
+import { messageLatency } from './mailboxes/mailbox-bench-protocol.ts';
+import { type PointSpec, pointsExperiment, type Row } from './points-experiment.ts';
 
-const MIB = 2 ** 20;
 const REPLICAS = 2;
-/** The postMessage benchmark does not use the ring, so any valid size will do. */
-const SMALLEST_RING_WORDS = 64;
 /** An append makes one round trip for the token and one for each replica. */
 const ROUND_TRIPS = 1 + REPLICAS;
 /** From this payload size on, copying dominates the cost of an append. */
 const COPY_BYTES_MIN = 4096;
-const PAYLOAD_BYTES = { quick: [4096, 64], full: [4096, 64] } as const;
-const LIMIT_ROUNDS = { quick: { warmUp: 0, rounds: 1 }, full: { warmUp: 2, rounds: 5 } } as const;
-
-interface AppendLimits {
-  /** The appends per second that bare mailboxes could carry, by window (the appends in flight). */
-  readonly byWindow: ReadonlyMap<number, number>;
-  readonly copyBytesPerSecond: number;
-}
-
-/** Measures bare mailboxes and memcpy. `trips` is the number of mailbox round trips per timed round. */
-async function measureAppendLimits(
-  windows: readonly number[],
-  trips: number,
-): Promise<AppendLimits> {
-  const rounds = roundsOf(trips);
-  const byWindow = new Map<number, number>();
-  for (const window of windows) {
-    const rate = await ringRate(HEADER_RECORDS, { window, perRound: trips }, rounds);
-    byWindow.set(window, rate / ROUND_TRIPS);
-  }
-  return { byWindow, copyBytesPerSecond: await measureCopy(rounds) };
-}
-
-const LIMIT_TRIPS = { quick: 1500, full: 600_000 } as const;
+/** The number of entries per call of `appendMany`. One call is in flight at a time. */
+const BATCH = 256;
+const LINKS = ['direct', 'mailbox'] as const;
 
 /** Returns how many rounds to run for a limit. Infers a quick run from a small `count` of operations. */
 function roundsOf(count: number): { readonly warmUp: number; readonly rounds: number } {
-  return LIMIT_ROUNDS[count < 10_000 ? 'quick' : 'full'];
-}
-
-interface AppendLoad {
-  readonly link: LinkKind;
-  readonly entryBytes: number;
-  readonly window: number;
-  readonly clients: number;
+  return count < 10_000 ? { warmUp: 0, rounds: 1 } : { warmUp: 2, rounds: 5 };
 }
 
 /**
- * Returns a row for the append rate and, for large entries, a row for the copy rate with memcpy as its
- * limit.
+ * Returns an experiment that measures the public calls on both links, and then the internal callback
+ * interface on `callbackLink`. The parameter `window` of a result is the number of entries in flight.
  */
-function appendRows(
-  name: string,
-  call: string,
-  { link, entryBytes, window, clients }: AppendLoad,
-  { byWindow, copyBytesPerSecond }: AppendLimits,
-): Row[] {
-  const parameters = { payloadBytes: entryBytes, window, clients, link };
-  const knobs = { entryBytes, window, clients, link, call, streams: 0, logBytes: 256 * MIB };
-  const base = { workload: 'append', knobs, parameters };
-  const limit = byWindow.get(window);
-  const rate: Row = {
-    ...base,
+function appendExperiment(name: string, callbackLink: LinkKind, windows: readonly number[]) {
+  return pointsExperiment({
     name,
-    unit: 'appends/s',
-    ...(limit === undefined ? {} : { limit }),
-  };
-  if (entryBytes < COPY_BYTES_MIN) return [rate];
-  const factor = REPLICAS * entryBytes;
-  return [
-    rate,
-    { ...base, name: `${name}, copied`, unit: 'B/s', factor, limit: copyBytesPerSecond },
-  ];
+    title: 'Appends to two replicas',
+    description: `append, appendSync and appendMany on both links, and internal ${callbackLink} appends.`,
+    parameters: {
+      payloadBytes: { quick: [4096, 64], full: [64, 4096] },
+      windows: { quick: [256], default: [256], full: windows },
+      /** The numbers of clients that use the internal interface. The public calls have one client. */
+      clients: { quick: [2], default: [1], full: [1, 2] },
+      limitTrips: { quick: 1500, default: 200_000, full: 600_000 },
+    },
+    async rows({ payloadBytes, windows, clients: clientCounts, limitTrips }, report) {
+      report.note(
+        'The limit for single appends on the mailbox link is the rate of one client that makes three ' +
+          'round trips through bare mailboxes per append. The limit for B/s is the speed of memcpy. ' +
+          'The results named "callback" use an internal interface that applications cannot call.',
+      );
+      const rounds = roundsOf(limitTrips);
+      const copyLimit = await measureCopy(rounds);
+      const ringLimits = new Map<number, number>();
+      for (const window of new Set([1, ...windows])) {
+        const perRound = window === 1 ? limitTrips / 10 : limitTrips;
+        const trips = await ringRate(HEADER_RECORDS, { window, perRound }, rounds);
+        ringLimits.set(window, trips / ROUND_TRIPS);
+      }
+      const rowsOf = (name: string, load: AppendLoad): Row[] => {
+        const { link, entryBytes, call, window, clients = 1, batch = 1 } = load;
+        const labels = { payloadBytes: entryBytes, window: window * batch, clients, link };
+        const parameters = call === 'callback' ? { ...labels, api: 'internal' } : labels;
+        const point = { ...appendPoint(load), parameters };
+        const limit = link === 'mailbox' && batch === 1 ? ringLimits.get(window) : undefined;
+        const copied = { unit: 'B/s', factor: REPLICAS * entryBytes, limit: copyLimit };
+        return [
+          { ...point, name, unit: 'appends/s', ...(limit === undefined ? {} : { limit }) },
+          ...(entryBytes < COPY_BYTES_MIN ? [] : [{ ...point, name: `${name}, copied`, ...copied }]),
+          ...(call === 'usual' ? [{ ...point, name: `${name} latency`, unit: 'ns' }] : []),
+        ];
+      };
+      const publicRows = payloadBytes.flatMap((entryBytes) =>
+        LINKS.flatMap((link) => {
+          const load = { link, entryBytes, call: 'promise', window: 1 };
+          return [
+            ...windows.flatMap((window) => rowsOf('promise', { ...load, window })),
+            ...rowsOf('appendSync', { ...load, call: 'usual' }),
+            ...rowsOf('appendMany', { ...load, batch: BATCH }),
+          ];
+        }),
+      );
+      const internalRows = payloadBytes.flatMap((entryBytes) => {
+        const load = { link: callbackLink, entryBytes, call: 'callback' };
+        return clientCounts.flatMap((clients) =>
+          windows.flatMap((window) => rowsOf('callback', { ...load, window, clients })),
+        );
+      });
+      return [...publicRows, ...internalRows];
+    },
+  });
 }
 
-export const appendThroughput = pointsExperiment({
-  name: 'append-throughput',
-  title: 'Appends to two replicas',
-  description: 'Callback, promise and blocking appends, compared with bare mailboxes and memcpy.',
-  parameters: {
-    payloadBytes: PAYLOAD_BYTES,
-    windows: { quick: [1, 256], full: [1, 16, 64, 256] },
-    clients: { quick: [2], full: [1, 2] },
-    limitTrips: LIMIT_TRIPS,
-  },
-  async rows({ payloadBytes, windows, clients, limitTrips }, report) {
-    const limits = await measureAppendLimits(windows, limitTrips);
-    noteCoreContention(report, 1 + Math.max(...clients));
-    report.note(
-      'The limit for appends/s is the rate of one client that makes three round trips through ' +
-        'bare mailboxes per append. The limit for B/s is the speed of memcpy.',
-    );
-    return payloadBytes.flatMap((entryBytes) => {
-      const base = { link: 'mailbox', entryBytes, clients: 1 } as const;
-      const [blocking, ...copied] = appendRows(
-        'appendSync',
-        'usual',
-        { ...base, window: 1 },
-        limits,
-      );
-      const { limit: _rateLimit, ...latency } = blocking;
-      return [
-        ...clients.flatMap((count) =>
-          windows.flatMap((window) =>
-            appendRows('callback', 'callback', { ...base, window, clients: count }, limits),
-          ),
-        ),
-        ...windows.flatMap((window) =>
-          appendRows('promise', 'promise', { ...base, window }, limits),
-        ),
-        blocking,
-        ...copied,
-        {
-          ...latency,
-          name: 'appendSync latency',
-          unit: 'ns',
-          parameters: { payloadBytes: entryBytes },
-        },
-      ];
-    });
-  },
-});
+/** The knobs of the workload `append` that these experiments vary. */
+type AppendLoad = Record<'link' | 'call', string> &
+  Record<'entryBytes' | 'window', number> &
+  Partial<Record<'clients' | 'batch' | 'actorThreads', number>>;
 
-/**
- * A direct append completes before its call returns, so appends never overlap. The window only changes how
- * many promises are pending at a time, and a single window size is enough.
- */
-export const directAppendThroughput = pointsExperiment({
-  name: 'direct-append-throughput',
-  title: 'Appends to two replicas on the direct link',
-  description: 'Callback and promise appends, compared with bare mailboxes and memcpy.',
-  parameters: {
-    payloadBytes: PAYLOAD_BYTES,
-    window: { quick: 256, full: 256 },
-    clients: { quick: [1, 2], full: [1, 2] },
-    limitTrips: LIMIT_TRIPS,
-  },
-  async rows({ payloadBytes, window, clients, limitTrips }, report) {
-    const limits = await measureAppendLimits([window], limitTrips);
-    report.note(
-      'The limit for appends/s assumes three mailbox round trips per append. The direct link makes ' +
-        'none, so it can exceed that limit. The limit for B/s is the speed of memcpy.',
-    );
-    return payloadBytes.flatMap((entryBytes) => {
-      const base = { link: 'direct', entryBytes, window, clients: 1 } as const;
-      return [
-        ...clients.flatMap((count) =>
-          appendRows('callback', 'callback', { ...base, clients: count }, limits),
-        ),
-        ...appendRows('promise', 'promise', base, limits),
-      ];
-    });
-  },
-});
+function appendPoint(load: AppendLoad): PointSpec {
+  return { workload: 'append', knobs: { ...load, streams: 0, logBytes: 256 * MIB } };
+}
+
+export const appendThroughput = appendExperiment('append-throughput', 'mailbox', [1, 16, 64, 256]);
+/** A direct append completes before its call returns, so a single window size is enough. */
+export const directAppendThroughput = appendExperiment('direct-append-throughput', 'direct', [256]);
 
 /**
  * An append has three steps: it acquires a token and writes to each of two replicas. On the mailbox link,
@@ -183,8 +120,10 @@ export const appendLatency = pointsExperiment({
   async rows({ payloadBytes, trips, messages }, report) {
     const ring = await ringLatency(ROUND_TRIPS, trips);
     const limit = ring.percentile(50);
-    report.add(latencyResult('three round trips, bare mailboxes', ring, {}));
-    report.add(latencyResult('one round trip, postMessage', await measureMessages(messages), {}));
+    const bare = latencyResult('three round trips, bare mailboxes', ring, {});
+    report.add(bare, { succeeded: ring.count, threads: 2 });
+    const posted = latencyResult('one round trip, postMessage', await messageLatency(messages), {});
+    report.add(posted, { succeeded: messages, threads: 2 });
     report.note(
       'The limit is the median time for three consecutive round trips through bare mailboxes, ' +
         'with the fastest of three worker threads.',
@@ -193,8 +132,7 @@ export const appendLatency = pointsExperiment({
       name,
       unit: 'ns',
       parameters: { payloadBytes: entryBytes, link },
-      workload: 'append',
-      knobs: { entryBytes, link, call, streams: 0, logBytes: 256 * MIB },
+      ...appendPoint({ entryBytes, link, call, window: 1 }),
       limit,
     });
     return [
@@ -206,11 +144,6 @@ export const appendLatency = pointsExperiment({
     ];
   },
 });
-
-async function measureMessages(count: number): Promise<Histogram> {
-  await using benchWorker = await startWorker('message echo', SMALLEST_RING_WORDS);
-  return await recordWarm(count, (histogram, times) => pingMessages(benchWorker, histogram, times));
-}
 
 /** The knobs for each placement. The key says which threads serve the storage units. */
 const PLACEMENTS = {
@@ -225,29 +158,19 @@ export const coLocation = pointsExperiment({
   description: 'Appends with the units served by the clients, by one thread, or by a thread each.',
   parameters: {
     payloadBytes: { quick: 64, full: 64 },
-    windows: { quick: [16], full: [1, 16, 256] },
+    windows: { quick: [16], default: [1, 256], full: [1, 16, 256] },
     clients: { quick: [1, 2], full: [1, 2] },
   },
-  rows({ payloadBytes, windows, clients: counts }, report) {
-    noteCoreContention(report, PLACEMENTS['a thread each'].actorThreads + Math.max(...counts));
-    return Object.entries(PLACEMENTS).flatMap(([units, { link, actorThreads }]) =>
+  rows: ({ payloadBytes, windows, clients: counts }) =>
+    Object.entries(PLACEMENTS).flatMap(([units, placement]) =>
       windows.flatMap((window) =>
         counts.map((clients): Row => {
-          const knobs = {
-            link,
-            actorThreads,
-            window,
-            clients,
-            entryBytes: payloadBytes,
-            streams: 0,
-          };
-          const parameters = { units, payloadBytes, window, clients, link };
-          const base = { workload: 'append', knobs: { ...knobs, call: 'callback' }, parameters };
-          return { ...base, name: 'append', unit: 'appends/s' };
+          const load = { ...placement, window, clients, entryBytes: payloadBytes, call: 'promise' };
+          const parameters = { units, payloadBytes, window, clients, link: placement.link };
+          return { name: 'append', unit: 'appends/s', parameters, ...appendPoint(load) };
         }),
       ),
-    );
-  },
+    ),
 });
 
 /** Once every replica has stored an entry, reading it only accesses shared memory and sends no message. */

@@ -2,7 +2,6 @@
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { noteCoreContention } from '../harness/experiment.ts';
 import { measureCheckedGets } from '../harness/limits.ts';
 import { randomNumbers } from '../harness/random.ts';
 import type { ObjectKind } from '../stores/keyed-calls.ts';
@@ -18,12 +17,16 @@ const READS_PER_BURST = 64;
 
 const pointOn = (knobs: Knobs): PointSpec => ({ workload: 'objects', knobs });
 
-/** Returns the equivalent points for lmdb and SQLite. `sqliteKnobs` overrides `knobs` for SQLite. */
-function filePeers(knobs: Knobs, sqliteKnobs: Knobs = {}): Record<string, PointSpec> {
-  const { link: _link, ...shared } = knobs;
+/**
+ * Returns the equivalent points for lmdb and SQLite. SQLite has only blocking calls, so it runs the operations
+ * of a window as one transaction, which shares one commit as the other stores' operations do.
+ */
+function filePeers(knobs: Knobs): Record<string, PointSpec> {
+  const { window = 1 } = knobs;
+  const grouped = window === 1 ? {} : { window: 1, burst: window };
   return {
-    lmdb: pointOn({ ...shared, store: 'lmdb' }),
-    'better-sqlite3': pointOn({ ...shared, ...sqliteKnobs, store: 'sqlite' }),
+    lmdb: pointOn({ ...knobs, store: 'lmdb' }),
+    'better-sqlite3': pointOn({ ...knobs, ...grouped, store: 'sqlite' }),
   };
 }
 
@@ -81,7 +84,7 @@ export const objectSet = pointsExperiment({
   parameters: {
     keys: { quick: 1000, full: 100_000 },
     links: { quick: ['direct', 'mailbox'], full: ['direct', 'mailbox'] },
-    setsPerTurn: { quick: [100], full: [1, 100, 1000] },
+    setsPerTurn: { quick: [100], default: [1, 100], full: [1, 100, 1000] },
   },
   rows({ keys, links, setsPerTurn: burstSizes }) {
     return burstSizes.flatMap((setsPerTurn) => {
@@ -125,7 +128,7 @@ export const plainLoops = pointsExperiment({
   parameters: {
     loops: { quick: ['turn'], full: ['get', 'setSync', 'transaction', 'turn'] } as const,
     keys: { quick: ['strings'], full: ['strings', 'integers'] },
-    seconds: { quick: 0.01, full: 1 },
+    seconds: { quick: 0.01, default: 0.5, full: 1 },
   },
   rows: ({ loops, keys: kinds }) =>
     loops.flatMap((name) =>
@@ -154,7 +157,8 @@ export const durableSet = pointsExperiment({
   },
   rows({ keys, underWay: windowSizes, syncs }, report) {
     report.note(
-      'The limit is the rate if each flush cost only a plain write of the same size and an fdatasync.',
+      'The limit is the rate if each flush cost only a plain write of the same size and an fdatasync. ' +
+'SQLite commits the sets in flight as one transaction, because its calls block.',
     );
     const onDisk = { keys, writeRatio: 1, durability: 'disk' };
     const rows = windowSizes.flatMap((underWay) =>
@@ -165,8 +169,7 @@ export const durableSet = pointsExperiment({
           unit: 'sets/s',
           parameters: { underWay, blocks },
           ...pointOn(knobs),
-          // SQLite has only blocking calls, so its window is always 1.
-          peers: filePeers(knobs, { window: 1 }),
+          peers: filePeers(knobs),
           // The syncs per second of the raw disk, times the sets that tangolog flushed per sync.
           limit: ({ rate_per_s, syncs_per_s, sync_bytes }) =>
             (measureSyncRate(Math.ceil(sync_bytes), syncs) * rate_per_s) / syncs_per_s,
@@ -249,8 +252,7 @@ export const objectViews = pointsExperiment({
     setsPerTurn: { quick: 100, full: 100 },
     views: { quick: [0, 1], full: [0, 1, 2, 4] },
   },
-  rows({ keys, setsPerTurn: burst, views: viewCounts }, report) {
-    noteCoreContention(report, 1 + Math.max(...viewCounts));
+  rows({ keys, setsPerTurn: burst, views: viewCounts }) {
     const sets = { keys, burst, call: 'promise' };
     return viewCounts.flatMap((views): Row[] => {
       const base = { unit: 'sets/s', parameters: { views } };
@@ -279,8 +281,7 @@ export const registerViews = pointsExperiment({
     writesPerSecond: { quick: [0, 10_000], full: [0, 1_000, 5_000, 10_000, 20_000, 40_000] },
     readers: { quick: [1], full: [1, 2, 4, 8] },
   },
-  rows({ writesPerSecond: writeRates, readers: readerCounts }, report) {
-    noteCoreContention(report, 1 + Math.max(...readerCounts));
+  rows({ writesPerSecond: writeRates, readers: readerCounts }) {
     const reads = { object: 'register', writeRatio: 0 };
     const unpaced = writeRates.flatMap((writesPerSecond): Row[] => {
       const base = {
@@ -366,11 +367,12 @@ export const objects = pointsExperiment({
   parameters: {
     keys: { quick: 100, full: 10_000 },
     /** 0 selects blocking calls. A case that supports none of these windows uses its own first window. */
-    windows: { quick: [0], full: ALL_WINDOWS },
+    windows: { quick: [0], default: [0], full: ALL_WINDOWS },
+    postMessage: { quick: true, default: false, full: true },
     seconds: { quick: 0.01, full: 0.2 },
     repeats: { quick: 1, full: 2 },
   },
-  rows({ keys, windows }, report) {
+  rows({ keys, windows, postMessage }, report) {
     report.note(
       'A range query reads ten entries. A queue element counts once, when it is removed. ' +
         'With a window of 64, SQLite runs 64 operations in one transaction, because its calls block.',
@@ -381,18 +383,10 @@ export const objects = pointsExperiment({
         const window = Math.max(1, inFlight);
         const { clients = 1, writesPerSecond } = knobs;
         const threads = writesPerSecond === undefined ? clients : 2;
-        const allKnobs = {
-          keys,
-          object,
-          ...knobs,
-          window,
-          call: inFlight === 0 ? 'usual' : 'promise',
-        };
-        const sqliteKnobs = window === 1 ? {} : { window: 1, burst: window };
-        const peers = {
-          ...filePeers(allKnobs, sqliteKnobs),
-          postMessage: pointOn({ ...allKnobs, store: 'postMessage' }),
-        };
+        const call = inFlight === 0 ? 'usual' : 'promise';
+        const allKnobs = { keys, object, ...knobs, window, call };
+        const peers = filePeers(allKnobs);
+        if (postMessage) peers.postMessage = pointOn({ ...allKnobs, store: 'postMessage' });
         return {
           name,
           unit: 'operations/s',

@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
-import type { Experiment, Result } from '../harness/experiment.ts';
+import { type Experiment, runExperiment } from '../harness/experiment.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
 const EXPERIMENT_MS_MAX = 60_000;
@@ -28,32 +28,19 @@ const ROWS: readonly Row[] = [
   { ...append, name: 'impossible', unit: 'appends/s', knobs: { units: 3 } },
 ];
 
-async function run(values: object): Promise<{ results: Result[]; notes: string[] }> {
-  const found = { results: [] as Result[], notes: [] as string[] };
-  const one: Experiment = pointsExperiment({
-    name: 'made up',
-    title: 'Made up',
-    description: 'Appends.',
-    parameters: {},
-    rows: () => ROWS,
-  });
-  const report = {
-    add: (result: Result) => found.results.push(result),
-    note: (sentence: string) => found.notes.push(sentence),
-  };
-  const ran = one.run(values as Parameters<typeof one.run>[0], report);
-  await within(EXPERIMENT_MS_MAX, 'an experiment', ran);
-  return found;
+function run(seconds: number, repeats: number, budgetSeconds: number) {
+  const fixed = (value: number) => ({ quick: value, full: value });
+  const parameters = { seconds: fixed(seconds), repeats: fixed(repeats), budgetSeconds: fixed(budgetSeconds) };
+  const plan = { name: 'x', title: 'X', description: 'Appends.', parameters, rows: () => ROWS };
+  const experiment: Experiment = pointsExperiment(plan);
+  return within(EXPERIMENT_MS_MAX, 'an experiment', runExperiment(experiment, 'default'));
 }
 
-const TRIALS = {
-  'in this process': { seconds: 0.02, repeats: 1 },
-  'in separate processes': { seconds: 0.02, repeats: 2 },
-};
+const TRIALS = { 'in this process': 1, 'in separate processes, within the budget': 2 };
 
-for (const [how, values] of someOf(Object.entries(TRIALS), 1)) {
+for (const [how, repeats] of someOf(Object.entries(TRIALS), 1)) {
   points(`measures each point once for all its rows, ${how}`, async () => {
-    const { results, notes } = await run(values);
+    const { results, notes } = await run(0.02, repeats, 0.001);
     assert.equal(
       results.map(({ name }) => name),
       ['rate', 'latency', 'count'],
@@ -63,6 +50,8 @@ for (const [how, values] of someOf(Object.entries(TRIALS), 1)) {
     assert.is(rate.value, rate.peers?.['the same']);
     assert.is(rate.limit, 2 * rate.value);
     assert.ok(latency.value > 0 && (latency.details?.max ?? 0) >= latency.value);
+    assert.ok(rate.evidence && rate.evidence.succeeded > 0 && rate.evidence.busyThreads > 0);
+    assert.is(notes.includes('The time budget allowed 1 of 2 repeats.'), repeats === 2);
     assert.is(notes[0], 'Left out: units must be a multiple of replicas: units=3, replicas=2.');
   });
 }

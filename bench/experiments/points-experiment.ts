@@ -8,6 +8,7 @@
  */
 import hdr from 'hdr-histogram-js';
 import { UsageError } from '../../cli/text/option-values.ts';
+import { sumOfWork, type Work } from '../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report, Result } from '../harness/experiment.ts';
 import { latencyFromPercentiles, spreadOf } from '../harness/measure.ts';
 import { labelOf } from '../sweep/points.ts';
@@ -57,8 +58,10 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Point
 const TRIALS = {
   /** The duration of a trial. */
   seconds: { quick: 0.03, full: 0.5 },
-  /** Trials per point. */
+  /** The maximum number of trials per point. */
   repeats: { quick: 1, full: 3 },
+  /** The points are not repeated if that would exceed this total time. 0 means no limit. */
+  budgetSeconds: { quick: 0, default: 52, full: 0 },
 } as const;
 
 type ExperimentParameters = Experiment['parameters'];
@@ -82,14 +85,12 @@ const SEED_LIMIT = 2 ** 32;
 export function pointsExperiment<P extends ExperimentParameters>(
   plan: RowsPlan<P>,
 ): Experiment<P & typeof TRIALS> {
-  const { name, title, description } = plan;
   return {
-    name,
-    title,
-    description,
+    ...plan,
     parameters: { ...TRIALS, ...plan.parameters },
     async run(values, report) {
-      const { seconds, repeats } = values as ParameterValues<typeof TRIALS>;
+      const { seconds, repeats, budgetSeconds } = values as ParameterValues<typeof TRIALS>;
+      const deadlineMs = performance.now() + 1000 * (budgetSeconds || Number.POSITIVE_INFINITY);
       const rows = await plan.rows(values, report);
       const points = new Points(report);
       const measured = rows.filter((row) => points.add(row));
@@ -99,26 +100,27 @@ export function pointsExperiment<P extends ExperimentParameters>(
       }
       if (repeats === 1 && seconds < SMOKE_SECONDS_LIMIT)
         await points.runSmokeTrials(seconds, measured);
-      else await points.measure(seconds, repeats);
+      else await points.measure({ seconds, repeats, deadlineMs }, measured);
       for (const row of measured) {
-        const trials = points.trialsOf(row);
-        if (trials !== undefined) report.add(await resultOf(row, trials, points));
+        const trials = points.trialsOf(row) ?? [];
+        report.add(await resultOf(row, trials, points), sumOfWork(trials.map(workOf)));
       }
       for (const note of points.notes()) report.note(note);
     },
   };
 }
 
-interface PlannedPoint {
-  readonly workload: Workload;
-  readonly trial: Pick<Trial, 'point' | 'rate'>;
+interface Schedule {
+  readonly seconds: number;
+  readonly repeats: number;
+  readonly deadlineMs: number;
 }
 
 /** The distinct points of all rows, and their trials. */
 class Points {
   readonly #report: Report;
   readonly #rejected = new Set<string>();
-  readonly #points = new Map<string, PlannedPoint>();
+  readonly #points = new Map<string, Pick<Trial, 'point' | 'rate'>>();
   readonly #trials = new Map<string, TrialResult[]>();
 
   constructor(report: Report) {
@@ -132,8 +134,7 @@ class Points {
   add(spec: PointSpec): boolean {
     const key = keyOf(spec);
     if (this.#points.has(key)) return true;
-    const workload = workloads.find(({ name }) => name === spec.workload);
-    if (workload === undefined) throw new Error(`unknown workload: workload=${spec.workload}`);
+    const workload = workloadNamed(spec.workload);
     const point = pointOf(workload, spec.knobs);
     try {
       workload.check(point, spec.rate);
@@ -145,7 +146,7 @@ class Points {
       return false;
     }
     const { rate } = spec;
-    this.#points.set(key, { workload, trial: { point, ...(rate === undefined ? {} : { rate }) } });
+    this.#points.set(key, { point, ...(rate === undefined ? {} : { rate }) });
     return true;
   }
 
@@ -160,7 +161,8 @@ class Points {
   }
 
   async runSmokeTrials(seconds: number, rows: readonly Row[]): Promise<void> {
-    for (const [key, { workload, trial }] of this.#points) {
+    for (const [key, trial] of this.#points) {
+      const workload = workloadNamed(trial.point.workload);
       const run = (trialSeconds: number): Promise<TrialResult> =>
         workload.run({ ...trial, repeat: 1, seconds: trialSeconds }, SMOKE_WARM_UP_MS);
       let result = await run(seconds);
@@ -169,44 +171,57 @@ class Points {
         result.figures.count === 0 ||
         result.figures.rate_per_s === 0 ||
         rows.some((row) => usesPoint(row, key) && !hasValue(row, result));
-      for (
-        let trialSeconds = 0.1;
-        isEmpty() && trialSeconds < SMOKE_RETRY_SECONDS_MAX;
-        trialSeconds *= 4
-      )
-        result = await run(trialSeconds);
+      for (let longer = 0.1; isEmpty() && longer < SMOKE_RETRY_SECONDS_MAX; longer *= 4)
+        result = await run(longer);
       this.#trials.set(key, [result]);
     }
   }
 
-  /** Runs all trials and reports failed ones in notes. Rejects if every trial fails or on an interrupt. */
-  async measure(seconds: number, repeats: number): Promise<void> {
+  /**
+   * Runs every point once, and repeats all points while another repeat fits before the deadline. Rejects if
+   * the trial of a row fails, and on an interrupt. The failure of a peer or a limit becomes a note.
+   */
+  async measure({ seconds, repeats, deadlineMs }: Schedule, rows: readonly Row[]): Promise<void> {
     const stop = new AbortController();
     const onInterrupt = (): void => stop.abort();
     for (const signal of INTERRUPTS) process.once(signal, onInterrupt);
     try {
       const all = [...this.#points];
-      const seed = Math.floor(Math.random() * SEED_LIMIT);
-      const order = orderTrials(all.length, repeats, seed);
-      for (const planned of order) {
-        const [key, { trial }] = all[planned.point];
-        const { repeat } = planned;
-        const outcome = await runTrial({ ...trial, repeat, seconds }, { stop: stop.signal });
-        if (outcome === 'interrupted') throw new Error('the experiment was interrupted');
-        if ('failure' in outcome) {
-          const { point } = trial;
-          const label = labelOf(point, Object.keys(point.knobs));
-          const failure = `The trial ${point.workload} ${label} ${outcome.failure}.`;
-          if (planned === order.at(-1) && this.#trials.size === 0) throw new Error(failure);
-          this.#report.note(failure);
-          continue;
+      for (let repeat = 1; repeat <= repeats; repeat++) {
+        const startMs = performance.now();
+        const order = orderTrials(all.length, 1, Math.floor(Math.random() * SEED_LIMIT));
+        for (const [i, planned] of order.entries()) {
+          const [key, trial] = all[planned.point];
+          this.#report.progress(`point ${i + 1} of ${all.length}, repeat ${repeat}`);
+          const outcome = await runTrial({ ...trial, repeat, seconds }, { stop: stop.signal });
+          if (outcome === 'interrupted') throw new Error('the experiment was interrupted');
+          if ('failure' in outcome) {
+            const label = labelOf(trial.point, Object.keys(trial.point.knobs));
+            const failure = `The trial ${trial.point.workload} ${label} ${outcome.failure}.`;
+            if (rows.some((row) => keyOf(row) === key)) throw new Error(failure);
+            this.#report.note(failure);
+          } else this.#trials.set(key, [...(this.#trials.get(key) ?? []), outcome.result]);
         }
-        this.#trials.set(key, [...(this.#trials.get(key) ?? []), outcome.result]);
+        const repeatMs = performance.now() - startMs;
+        if (repeat < repeats && performance.now() + repeatMs > deadlineMs)
+          return this.#report.note(`The time budget allowed ${repeat} of ${repeats} repeats.`);
       }
     } finally {
       for (const signal of INTERRUPTS) process.off(signal, onInterrupt);
     }
   }
+}
+
+function workloadNamed(name: string): Workload {
+  const workload = workloads.find((one) => one.name === name);
+  if (workload === undefined) throw new Error(`unknown workload: workload=${name}`);
+  return workload;
+}
+
+function workOf({ figures }: TrialResult): Work {
+  const { succeeded, failed, retried, messages_per_operation: perOperation } = figures;
+  const messages = perOperation === undefined ? undefined : perOperation * succeeded;
+  return { succeeded, failed, retried, messages, threads: figures.busy_threads };
 }
 
 function keyOf({ workload, knobs, rate }: PointSpec): string {

@@ -26,27 +26,30 @@ export const processes = pointsExperiment({
   parameters: {
     processes: { quick: 2, full: 4 },
     /** Additional numbers of processes for unsynced updates with a window of 1. */
-    fewerProcesses: { quick: [], full: [1, 2] },
-    windows: { quick: [1], full: [1, 64] },
+    fewerProcesses: { quick: [], default: [], full: [1, 2] },
+    windows: { quick: [1], default: [1], full: [1, 64] },
     durabilities: { quick: ['later'], full: ['disk', 'later'] },
-    // Every trial also has the workload's warm-up of 11 s, so a single repeat takes about 5 minutes.
-    seconds: { quick: 0.1, full: 3 },
+    reads: { quick: true, default: false, full: true },
+    /** tangolog always has the workload's warm-up of 11 s. The peers are mostly native code. */
+    peerWarmUpMs: { quick: 2000, default: 2000, full: 11_000 },
+    seconds: { quick: 0.1, default: 1.5, full: 3 },
     repeats: { quick: 1, full: 1 },
   },
-  rows({ processes: count, fewerProcesses, windows, durabilities }) {
+  rows({ processes: count, fewerProcesses, windows, durabilities, reads, peerWarmUpMs: warmUpMs }) {
     const update = { operation: 'update', processes: count, durability: 'later', window: 1 };
     const points: Knobs[] = [
       ...durabilities.flatMap((durability) =>
         windows.map((window) => ({ ...update, durability, window })),
       ),
       ...fewerProcesses.map((fewer) => ({ ...update, processes: fewer })),
-      { ...update, operation: 'read', durability: 'disk' },
+      ...(reads ? [{ ...update, operation: 'read', durability: 'disk' }] : []),
     ];
     return RESULTS.flatMap((result) =>
       points.map((knobs): Row => {
-        const pointIn = (store: string) => ({ workload: 'processes', knobs: { ...knobs, store } });
-        const peers = { lmdb: pointIn('lmdb'), sqlite: pointIn('sqlite') };
-        return { ...result, parameters: knobs, ...pointIn('tangolog'), peers };
+        const workload = 'processes';
+        const peerIn = (store: string) => ({ workload, knobs: { ...knobs, store, warmUpMs } });
+        const peers = { lmdb: peerIn('lmdb'), sqlite: peerIn('sqlite') };
+        return { ...result, parameters: knobs, workload, knobs, peers };
       }),
     );
   },

@@ -1,6 +1,5 @@
 /** Experiments on transactions, by the number of threads, the number of keys, and what the threads share. */
 import { availableParallelism } from 'node:os';
-import { noteCoreContention } from '../harness/experiment.ts';
 import { measureCoreToCore } from '../sweep/core-to-core.ts';
 import type { Knobs } from '../workloads/workload.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
@@ -31,8 +30,7 @@ export const objectIncrement = pointsExperiment({
     threads: { quick: [1, 2], full: [1, 2, 4] },
     keys: { quick: [1], full: [1, 16] },
   },
-  rows({ threads: threadCounts, keys: keyCounts }, report) {
-    noteCoreContention(report, Math.max(...threadCounts));
+  rows({ threads: threadCounts, keys: keyCounts }) {
     return keyCounts.flatMap((keys) =>
       threadCounts.flatMap((threads) => {
         const parameters = { keys, distribution: 'uniform', threads };
@@ -52,7 +50,7 @@ export const objectTransactions = pointsExperiment({
   description: 'Transaction rate and abort percentage by key count and key distribution.',
   parameters: {
     threads: { quick: [2], full: [1, 2] },
-    keys: { quick: [10, 1000], full: [10, 1000, 100_000, 1_000_000, 10_000_000] },
+    keys: { quick: [10, 1000], default: [1000, 100_000], full: [10, 1000, 100_000, 1_000_000, 10_000_000] },
     distributions: { quick: ['uniform', 'zipf'], full: ['uniform', 'zipf'] },
     // Use few repeats, because each trial first sets all keys.
     repeats: { quick: 1, full: 2 },
@@ -89,7 +87,7 @@ export const objectThreads = pointsExperiment({
     const threadCounts = threads.filter((number) => number <= Math.max(2, cores));
     const coreToCoreNs = Math.round(await measureCoreToCore());
     const latency = { name: 'from one core to another', unit: 'ns', parameters: {} };
-    report.add({ ...latency, value: coreToCoreNs });
+    report.add({ ...latency, value: coreToCoreNs }, { succeeded: 1, threads: 2 });
     if (threadCounts.length < threads.length) {
       report.note(`Thread counts above ${Math.max(2, cores)} were skipped: cores=${cores}.`);
     }

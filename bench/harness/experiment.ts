@@ -4,23 +4,25 @@
  *     const parameters = { records: { quick: 10_000, full: 1_000_000 } };
  *     export const experiment: Experiment<typeof parameters> = {
  *       name: 'one-to-one-mailbox-throughput', title: '…', description: '…', parameters,
- *       async run({ records }, report) { report.add({ name: '…', unit: 'records/s', value: … }); },
+ *       async run({ records }, report) { report.add({ name: '…', … }, { succeeded: …, threads: 2 }); },
  *     };
  */
-import { availableParallelism } from 'node:os';
-import { count } from '../../cli/text/counts.ts';
 import { type Machine, readMachine } from '../../cli/text/machine.ts';
+import { type Evidence, evidenceOf, type Work } from './evidence.ts';
 
 export type ParameterValue = number | string | boolean | readonly number[] | readonly string[];
 
-/** Each parameter has a `quick` value, for a smoke test of about a second, and a `full` value. */
+/** `quick` is for a smoke test, `default` ends within a minute, and `full` has no time limit. */
+export type Size = 'quick' | 'default' | 'full';
+
+/** The value of each parameter for each size. A parameter without a `default` uses its `full` value. */
 export type Parameters = Readonly<
-  Record<string, { readonly quick: ParameterValue; readonly full: ParameterValue }>
+  Record<string, Record<'quick' | 'full', ParameterValue> & { default?: ParameterValue }>
 >;
 
 /** The parameter values of one run, by name. */
 export type ParameterValues<P extends Parameters> = {
-  readonly [Name in keyof P]: P[Name]['quick'] | P[Name]['full'];
+  readonly [Name in keyof P]: NonNullable<P[Name][keyof P[Name]]>;
 };
 
 /** One measured value. */
@@ -47,11 +49,16 @@ export interface Result {
    * from a control such as the same load without a failure.
    */
   readonly peers?: Readonly<Record<string, number>>;
+  /** Filled in by `Report.add`. */
+  readonly evidence?: Evidence;
 }
 
 /** Receives the results and notes of an experiment. */
 export interface Report {
-  add(result: Result): void;
+  /** Adds a result with the work that yielded it. Throws if no operation succeeded. */
+  add(result: Result, work: Work): void;
+  /** Shows what the experiment is doing. */
+  progress(status: string): void;
   /** Adds a sentence that is printed below the results. */
   note(sentence: string): void;
 }
@@ -70,6 +77,7 @@ export interface ExperimentRun {
   readonly name: string;
   readonly title: string;
   readonly quick: boolean;
+  readonly size?: Size;
   readonly parameters: Readonly<Record<string, ParameterValue>>;
   readonly machine: Machine;
   readonly results: readonly Result[];
@@ -77,50 +85,27 @@ export interface ExperimentRun {
   readonly seconds: number;
 }
 
-/** Runs an experiment with its quick or full parameters. Rejects if the experiment fails. */
+/** Runs an experiment with the parameters of the given size. Rejects if the experiment fails. */
 export async function runExperiment(
   experiment: Experiment,
-  options: { readonly quick: boolean },
+  size: Size,
+  progress: Report['progress'] = () => {},
 ): Promise<ExperimentRun> {
   const results: Result[] = [];
   const notes: string[] = [];
-  const report: Report = {
-    add: (result) => {
-      results.push(withRatio(result));
-    },
-    note: (sentence) => {
-      notes.push(sentence);
-    },
+  const add: Report['add'] = (result, work) => {
+    const { name, value, limit } = result;
+    const ratio = limit === undefined ? {} : { ratio: value / limit };
+    results.push({ ...result, ...ratio, evidence: evidenceOf(name, work) });
+    progress(`result ${results.length}: ${name}`);
   };
-  const parameters = chooseParameters(experiment.parameters, options.quick);
+  const parameters = Object.fromEntries(
+    Object.entries(experiment.parameters).map(([name, by]) => [name, by[size] ?? by.full]),
+  );
   const startMs = performance.now();
-  await experiment.run(parameters, report);
+  await experiment.run(parameters, { add, progress, note: (sentence) => notes.push(sentence) });
   const seconds = (performance.now() - startMs) / 1000;
   const { name, title } = experiment;
-  const machine = readMachine();
-  return { name, title, quick: options.quick, parameters, machine, results, notes, seconds };
-}
-
-/** Returns the quick or the full value of every parameter. */
-export function chooseParameters(
-  parameters: Parameters,
-  quick: boolean,
-): Record<string, ParameterValue> {
-  return Object.fromEntries(
-    Object.entries(parameters).map(([name, value]) => [name, quick ? value.quick : value.full]),
-  );
-}
-
-/** Adds a note if the experiment runs more busy threads than the machine has cores. */
-export function noteCoreContention(
-  report: Pick<Report, 'note'>,
-  threads: number,
-  cores = availableParallelism(),
-): void {
-  if (threads > cores) report.note(`Up to ${threads} threads compete for ${count(cores, 'core')}.`);
-}
-
-function withRatio(result: Result): Result {
-  if (result.limit === undefined || result.ratio !== undefined) return result;
-  return { ...result, ratio: result.value / result.limit };
+  const quick = size === 'quick';
+  return { name, title, quick, size, parameters, machine: readMachine(), results, notes, seconds };
 }

@@ -2,7 +2,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { humanise, textTable } from '../../cli/text/table.ts';
 import { newHistogram } from '../../shared-memory/histogram.ts';
-import { type Experiment, noteCoreContention, runExperiment } from './experiment.ts';
+import { open } from '../../index.ts';
+import { evidenceOf, watchLog } from './evidence.ts';
+import { type Experiment, runExperiment } from './experiment.ts';
 import { measureCheckedGets, measureCopy, measurePieceCopies } from './limits.ts';
 import { latencyResult, latencySpread, measureRate, recordLatencies, spreadOf } from './measure.ts';
 import { resultTable } from './result-table.ts';
@@ -23,7 +25,7 @@ function clockOf(elapsedMs: readonly number[]): () => number {
 harness('reports the median, min and max rate of the rounds after the warm-up', async () => {
   const clock = clockOf([9999, 10, 20, 40]);
   const rate = await measureRate(() => 100, { warmUp: 1, rounds: 3 }, clock);
-  assert.equal(rate, { median: 5000, min: 2500, max: 10_000, rounds: [10_000, 5000, 2500] });
+  assert.equal(rate, { median: 5000, min: 2500, max: 10_000, operations: 400 });
 });
 
 harness('averages the middle two values of an even count', () => {
@@ -115,38 +117,35 @@ harness('shows the details of a ratio in their own unit', () => {
   assert.is(resultTable([result]).split('\n')[1], 'get      2 ×   N 1.50 µs, 10 N 3 µs');
 });
 
-harness('notes when there are more threads than cores', () => {
-  const notes: string[] = [];
-  for (const threads of [1, 2, 9])
-    noteCoreContention({ note: (one) => notes.push(one) }, threads, 2);
-  assert.equal(notes, ['Up to 9 threads compete for 2 cores.']);
+harness('shows the evidence of a result, and rejects a result without work', () => {
+  const work = { succeeded: 10, failed: 1, retried: 2, messages: 60, threads: 3 };
+  const evidence = evidenceOf('get', work, 2);
+  const text = resultTable([{ name: 'get', unit: '', value: 7, parameters: {}, evidence }]);
+  assert.match(text, /^get +7 +10 +1 +2 +6\.00 +3 > 2 cores$/m);
+  assert.throws(() => evidenceOf('get', { ...work, succeeded: 0 }), /no operation succeeded/);
 });
 
-harness('runs an experiment with its quick or its full parameters', async () => {
-  const parameters = { size: { quick: 1, full: 100 }, kinds: { quick: ['a'], full: ['a', 'b'] } };
+harness('rejects operations that did not use their link', async () => {
+  await using tango = await open({ link: 'direct' });
+  const workOf = watchLog(tango, 1, 'mailbox');
+  for (let i = 0; i < 100; i++) tango.log.appendSync(new Uint8Array(1));
+  assert.throws(() => workOf(100), /did not use their link: link=mailbox/);
+});
+
+harness('runs an experiment with the parameters of each size', async () => {
+  const parameters = { a: { quick: 1, default: 10, full: 100 }, b: { quick: 4, full: 400 } };
   const experiment: Experiment<typeof parameters> = {
-    name: 'x',
-    title: 'X',
-    description: 'Adds one figure per kind.',
-    parameters,
-    async run({ size, kinds }, report) {
-      for (const kind of kinds) {
-        report.add({ name: kind, unit: 'ns', value: size, limit: 4 * size, parameters: { kind } });
-      }
+    ...{ name: 'x', title: 'X', description: 'Adds one result.', parameters },
+    async run({ a: value, b: limit }, report) {
+      report.add({ name: 'x', unit: '', value, limit, parameters: {} }, { succeeded: 5, threads: 1 });
       report.note('done');
     },
   };
-  const quick = await runExperiment(experiment, { quick: true });
-  assert.equal(quick.parameters, { size: 1, kinds: ['a'] });
-  assert.is(quick.results[0].ratio, 0.25);
-  assert.equal(quick.notes, ['done']);
-  const full = await runExperiment(experiment, { quick: false });
-  assert.equal(
-    full.results.map(({ name, value }) => `${name} ${value}`),
-    ['a 100', 'b 100'],
-  );
-  assert.match(resultTable(full.results), /^name +value +limit +ratio +parameters\n/);
-  assert.ok(full.machine.cores >= 1);
+  const ratios = { quick: 1 / 4, default: 1 / 40, full: 1 / 4 };
+  for (const size of ['quick', 'default', 'full'] as const) {
+    const { results, notes } = await runExperiment(experiment, size);
+    assert.equal([results[0].ratio, results[0].evidence?.succeeded, notes], [ratios[size], 5, ['done']]);
+  }
 });
 
 harness.run();

@@ -24,31 +24,45 @@ export interface Rounds {
   readonly rounds: number;
 }
 
-/** Operations per second: the rate of each measured round, and their median, minimum and maximum. */
-export interface Rate {
-  readonly median: number;
-  readonly min: number;
-  readonly max: number;
-  readonly rounds: readonly number[];
+export type Spread = ReturnType<typeof spreadOf>;
+
+/** The operations per second of the measured rounds. */
+export interface Rate extends Spread {
+  /** The number of operations in all rounds, including the warm-up. */
+  readonly operations: number;
 }
 
 /** A monotonic clock in milliseconds. */
 export type Clock = () => number;
 
-/** Measures the rate of `round`, which does the work once and returns its number of operations. */
+/**
+ * Measures the rate of `round`, which does the work once and returns its number of operations. `afterEach`
+ * runs after each round and is not timed.
+ */
 export async function measureRate(
   round: () => number | Promise<number>,
-  { warmUp, rounds }: Rounds,
+  { warmUp, rounds, afterEach }: Rounds & { readonly afterEach?: () => Promise<unknown> },
   clock: Clock = () => performance.now(),
 ): Promise<Rate> {
   const rates: number[] = [];
+  let operations = 0;
   for (let number = 0; number < warmUp + rounds; number++) {
     const startMs = clock();
-    const operations = await round();
+    const count = await round();
     const elapsedMs = clock() - startMs;
-    if (number >= warmUp) rates.push((operations * 1000) / elapsedMs);
+    operations += count;
+    if (number >= warmUp) rates.push((count * 1000) / elapsedMs);
+    await afterEach?.();
   }
-  return { ...spreadOf(rates), rounds: rates };
+  return { ...spreadOf(rates), operations };
+}
+
+/** Resolves to the duration of `work` in milliseconds. */
+export async function timeMs(work: () => unknown): Promise<number> {
+  const startMs = performance.now();
+  const pending = work();
+  if (pending instanceof Promise) await pending;
+  return performance.now() - startMs;
 }
 
 /** Returns the median, minimum and maximum of a non-empty list. An even count averages the middle two. */
@@ -70,20 +84,6 @@ export function recordLatencies(
   for (let number = 0; number < count; number++) {
     const startMs = clock();
     operation();
-    recordMs(histogram, clock() - startMs);
-  }
-}
-
-/** The variant of `recordLatencies` for an async operation. */
-export async function recordLatenciesAsync(
-  histogram: Histogram,
-  count: number,
-  operation: () => Promise<void>,
-  clock: Clock = () => performance.now(),
-): Promise<void> {
-  for (let number = 0; number < count; number++) {
-    const startMs = clock();
-    await operation();
     recordMs(histogram, clock() - startMs);
   }
 }
@@ -130,7 +130,7 @@ export function latencySpread(
 type Labels = Readonly<Record<string, ParameterValue>>;
 
 /** Builds a result with the median as its value, and min and max as details. `unit` ends in `/s`. */
-export function rateResult(name: string, unit: string, rate: Rate, parameters: Labels): Result {
+export function rateResult(name: string, unit: string, rate: Spread, parameters: Labels): Result {
   const { median, min, max } = rate;
   return { name, unit, value: median, parameters, details: { min, max } };
 }

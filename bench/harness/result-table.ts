@@ -1,10 +1,12 @@
 /** Formats the results of an experiment for the terminal. */
 import { humanise, textTable } from '../../cli/text/table.ts';
+import type { Evidence } from './evidence.ts';
 import type { ParameterValue, Result } from './experiment.ts';
 
 /** Returns the results as a text table, without empty columns. */
 export function resultTable(results: readonly Result[]): string {
   const headings = ['name', 'value', 'limit', 'ratio', 'details', 'beside', 'parameters'];
+  headings.push('succeeded', 'failed', 'retried', 'messages/op', 'threads');
   const rows = results.map((result) => [
     result.name,
     humanise(result.value, result.unit),
@@ -13,12 +15,22 @@ export function resultTable(results: readonly Result[]): string {
     listDetails(result),
     listPeers(result),
     listParameters(result.parameters),
+    ...(result.evidence ? evidenceCells(result.evidence) : []),
   ]);
-  const isUsed = headings.map((_heading, column) => rows.some((row) => row[column] !== ''));
+  const isUsed = headings.map((_heading, column) => rows.some((row) => row[column]));
   return textTable(
     headings.filter((_heading, column) => isUsed[column]),
     rows.map((row) => row.filter((_cell, column) => isUsed[column])),
   );
+}
+
+function evidenceCells(evidence: Evidence): string[] {
+  const { succeeded, failed, retried, messagesPerOperation, busyThreads, cores } = evidence;
+  return [
+    ...[succeeded, failed, retried].map((count) => humanise(count, '')),
+    messagesPerOperation?.toFixed(2) ?? '',
+    evidence.isOversubscribed ? `${busyThreads} > ${cores} cores` : `${busyThreads}`,
+  ];
 }
 
 function listDetails({ details = {}, unit, detailsUnit = unit }: Result): string {

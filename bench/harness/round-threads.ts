@@ -2,7 +2,6 @@
  * A group of threads that work in rounds. In each round, a thread executes at most one request, and the round
  * ends when the last request is answered. By default, an answer is a count of operations.
  */
-import { type Rate, type Rounds, spreadOf } from './measure.ts';
 import { RequestThread } from './request-thread.ts';
 
 export class RoundThreads<Request, Answer = number> implements AsyncDisposable {
@@ -49,23 +48,4 @@ export class RoundThreads<Request, Answer = number> implements AsyncDisposable {
   async #killAll(): Promise<void> {
     await Promise.all(this.#threads.map((thread) => thread.kill()));
   }
-}
-
-/** Measures the combined rate of all threads. `afterEach` runs after each round and is not timed. */
-export async function measureThreads<Request>(
-  threads: RoundThreads<Request>,
-  requests: readonly Request[],
-  { warmUp, rounds }: Rounds,
-  afterEach: () => unknown = () => {},
-): Promise<Rate> {
-  const rates: number[] = [];
-  for (let round = 0; round < warmUp + rounds; round++) {
-    const startMs = performance.now();
-    const counts = await threads.ask(requests);
-    const elapsedMs = performance.now() - startMs;
-    await afterEach();
-    const sum = counts.reduce((total, count) => total + count, 0);
-    if (round >= warmUp) rates.push((sum * 1000) / elapsedMs);
-  }
-  return { ...spreadOf(rates), rounds: rates };
 }

@@ -8,12 +8,12 @@ const LINKS = ['direct', 'mailbox'] as const;
 /** The axes of the CORFU-Store results: the rate by the number of keys per call. */
 const BY_KEYS = { x: 'keys', y: 'rate_per_s', parameter: 'keysPerCall' };
 
-/** One operation at a time, on the direct link and on the mailbox link. */
-const singleOperations: readonly SweepPoint[] = LINKS.flatMap((link) => [
-  { workload: 'append', knobs: { ...ENTRY, window: 1, link } },
-  { workload: 'read', knobs: { ...ENTRY, entries: 10_000, link } },
-  { workload: 'fill', knobs: { replicas: 2, link } },
-]);
+/** One operation at a time. A read is measured once, because it sends no message on either link. */
+const singleOperations: readonly SweepPoint[] = [
+  ...LINKS.map((link) => ({ workload: 'append', knobs: { ...ENTRY, window: 1, link } })),
+  { workload: 'read', knobs: { ...ENTRY, entries: 10_000 } },
+  ...LINKS.map((link) => ({ workload: 'fill', knobs: { replicas: 2, link } })),
+];
 
 export const corfuExperiments: readonly PaperExperiment[] = [
   {
@@ -21,7 +21,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     title: 'Latency of reads, appends and fills',
     paper:
       'Four kinds of storage unit: a server (TCP and flash, TCP and RAM, UDP and RAM), and an FPGA.',
-    here: 'One thread reads, appends and fills through shared memory. The model covers only the TCP server.',
+    here: 'One thread reads, and appends and fills on both links. The model covers only the TCP server.',
     sweep: singleOperations,
     model: models.latencies,
   },
@@ -30,7 +30,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     title: 'Distribution of latencies',
     paper:
       'Latency histograms of reads, appends and fills on a server and on an FPGA. Latencies vary little.',
-    here: 'Latency histograms of one thread that reads, appends and fills through shared memory.',
+    here: 'Latency histograms of one thread that reads, and appends and fills on both links.',
     sweep: singleOperations,
   },
   {
@@ -114,7 +114,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     paper:
       'Tokens per second, multi-gets and multi-puts of 10 keys, recovery from a hole and from a lost ' +
       'drive, flash wear, and power.',
-    here: 'Tokens, multi-gets, multi-puts and unit recovery are measured. Hole recovery is only modelled.',
+    here: 'Tokens, calls of up to 8 keys and unit recovery are measured. Hole recovery is only modelled.',
     experiments: ['token-throughput', 'corfu-store', 'replace-unit'],
     compared: [
       { names: ['tokens'], x: 'sequencers', y: 'rate_per_s' },

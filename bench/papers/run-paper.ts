@@ -49,6 +49,10 @@ export interface PaperOptions {
 }
 
 const EXIT_INTERRUPTED = 130;
+/** The time that a sweep takes by default, and the part of a trial that starts and warms up its clients. */
+const SWEEP_SECONDS = 30;
+const TRIAL_SETUP_SECONDS = 0.8;
+const TRIAL_SECONDS_MIN = 0.25;
 
 /**
  * Resolves to the exit code: 0 on success, 1 if a trial or an experiment failed (the others still run), and
@@ -136,7 +140,7 @@ async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptio
     throw new UsageError(`--${flag} applies to a sweep, and ${name} has none: --${flag}=${value}`);
   }
   const points = await pointsOf(sweep);
-  const defaults = quick ? QUICK_TRIALS : DEFAULT_TRIALS;
+  const defaults = quick ? QUICK_TRIALS : trialsWithinBudget(points.length);
   return {
     paper: name,
     command,
@@ -145,6 +149,14 @@ async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptio
     repeats: repeats ?? defaults.repeats,
     ...(seed === undefined ? {} : { seed }),
   };
+}
+
+/** Reduces the default repeats, and then the default duration, until the sweep fits in `SWEEP_SECONDS`. */
+function trialsWithinBudget(points: number): { seconds: number; repeats: number } {
+  const { seconds, repeats } = DEFAULT_TRIALS;
+  const fitting = Math.floor(SWEEP_SECONDS / points / (seconds + TRIAL_SETUP_SECONDS));
+  if (fitting === 0) return { seconds: TRIAL_SECONDS_MIN, repeats: 1 };
+  return { seconds, repeats: Math.min(repeats, fitting) };
 }
 
 /** Expands the sweep into points, with default values for all knobs that are not listed. */

@@ -14,7 +14,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { open } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
-import { type Experiment, noteCoreContention } from '../../harness/experiment.ts';
+import { type Experiment } from '../../harness/experiment.ts';
 import { type Rate, type Rounds, rateResult, spreadOf } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
 import type { ReplicaData, ReplicaRequest } from './corfu-smr-worker.ts';
@@ -26,14 +26,14 @@ const WORKER = new URL(
 
 const parameters = {
   logMib: { quick: 64, full: 1024 },
-  replicas: { quick: [1, 2], full: [1, 2, 4, 6, 8, 10, 12, 14] },
+  replicas: { quick: [1, 2], default: [1, 2, 4, 8, 14], full: [1, 2, 4, 6, 8, 10, 12, 14] },
   // The rate per replica: the paper's rate, and ten times that rate in order to saturate the replicas.
   commandsPerSecond: { quick: [7000], full: [7000, 70_000] },
   commandBytes: { quick: 576, full: 576 },
   commandsPerEntry: { quick: 7, full: 7 },
   roundMs: { quick: 20, full: 400 },
   warmUp: { quick: 0, full: 1 },
-  rounds: { quick: 1, full: 5 },
+  rounds: { quick: 1, default: 2, full: 5 },
 } as const;
 
 interface Plan extends Rounds {
@@ -57,7 +57,6 @@ export const experiment: Experiment<typeof parameters> = {
         report.add({ ...result, limit: proposed });
       }
     }
-    noteCoreContention(report, Math.max(...values.replicas));
     report.note(
       'Rates are per replica: the median, minimum and maximum over all replicas and rounds. ' +
         'The limit is the total proposed rate. In the CORFU paper (figure 10), each of n replicas ' +

@@ -48,7 +48,7 @@ const ACTOR_THREADS = 4;
 const ATTACH_HEADROOM = 8;
 
 const parameters = {
-  rounds: { quick: 1, full: 4 },
+  rounds: { quick: 1, default: 3, full: 4 },
   /** How long a thread writes before another thread attaches or reads. */
   writingMs: { quick: 20, full: 1500 },
   /** The size of the log for blocking transactions. It is small, so that compaction runs often. */
@@ -56,7 +56,7 @@ const parameters = {
   /** The length of one round of blocking transactions. */
   blockingMs: { quick: 50, full: 1500 },
   /** The number of measured periods for each kind of failure. */
-  deaths: { quick: 1, full: 6 },
+  deaths: { quick: 1, default: 4, full: 6 },
   /** The length of one measured period. The kill happens after a quarter of it. */
   deathMs: { quick: 60, full: 400 },
 } as const;
@@ -75,7 +75,6 @@ export const experiment: Experiment<typeof parameters> = {
     await reportFirstGets(values, report);
     await reportBlocking(values, report);
     await reportDeaths(values, report);
-    noteCoreContention(report, availableParallelism() + 1);
   },
 };
 

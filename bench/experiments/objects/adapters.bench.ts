@@ -6,14 +6,14 @@ import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { open } from '../../../index.ts';
-import { type Experiment, noteCoreContention } from '../../harness/experiment.ts';
+import { type Experiment } from '../../harness/experiment.ts';
 import type { Middleware, Samples } from './adapters-worker.ts';
 
 const WORKER = new URL('./adapters-worker.js', import.meta.url);
 const PACKAGES = ['express', 'express-rate-limit', 'express-session'];
 
 const parameters = {
-  uses: { quick: ['both'], full: ['both', 'sessions', 'rate limit'] },
+  uses: { quick: ['both'], default: ['both'], full: ['both', 'sessions', 'rate limit'] },
   threads: { quick: 1, full: 8 },
   /** Requests per thread in the cold phase and in the warm phase. */
   requests: { quick: [160], full: [4800, 3200] },
@@ -28,7 +28,6 @@ export const experiment: Experiment<typeof parameters> = {
   async run({ uses, threads, requests }, report) {
     if (!PACKAGES.every(isInstalled))
       return report.note(`Nothing was measured: this experiment needs ${PACKAGES.join(', ')}.`);
-    noteCoreContention(report, threads);
     report.note(
       "The adapter's share includes appending each change and playing it in every thread.",
     );

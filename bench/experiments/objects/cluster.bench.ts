@@ -24,11 +24,11 @@ const parameters = {
   members: { quick: 1, full: 3 },
   underWay: { quick: [16], full: [1, 64, 1024] },
   valueBytes: { quick: 100, full: 100 },
-  ms: { quick: 100, full: 2000 },
-  warmUp: { quick: 0, full: 3 },
-  rounds: { quick: 1, full: 5 },
+  ms: { quick: 100, default: 500, full: 2000 },
+  warmUp: { quick: 0, default: 2, full: 3 },
+  rounds: { quick: 1, default: 3, full: 5 },
   /** The number of rounds of kills. A round kills each member in turn, and therefore also the leader. */
-  failures: { quick: 0, full: 5 },
+  failures: { quick: 0, default: 1, full: 5 },
 } as const;
 
 const KEYS = 10_000;

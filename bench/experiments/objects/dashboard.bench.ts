@@ -16,7 +16,7 @@ const VIEWER = new URL('./dashboard-viewer-worker.js', import.meta.url);
 
 const parameters = {
   /** Each pair is one round with a viewer and one round without. */
-  pairs: { quick: 2, full: 40 },
+  pairs: { quick: 2, default: 10, full: 40 },
   /** The duration of a round. Use whole seconds, because the dashboard updates once per second. */
   ms: { quick: 50, full: 2000 },
   /** The number of transactions in flight. */

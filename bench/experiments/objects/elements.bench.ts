@@ -23,8 +23,8 @@ const ELEMENTS_MAX = 1_000_000;
 
 const parameters = {
   logMib: { quick: 32, full: 1024 },
-  kinds: { quick: ['map', 'queue'], full: KINDS },
-  elements: { quick: [3000], full: [10_000, 100_000, 1_000_000] },
+  kinds: { quick: ['map', 'queue'], default: ['map', 'sorted map', 'list', 'queue'], full: KINDS },
+  elements: { quick: [3000], default: [1_000_000], full: [10_000, 100_000, 1_000_000] },
   rounds: { quick: 1, full: 5 },
 } as const;
 

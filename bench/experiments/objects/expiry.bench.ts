@@ -18,7 +18,7 @@ const POLL_MS = 10;
 
 const parameters = {
   logMib: { quick: 32, full: 1024 },
-  kinds: { quick: ['map', 'jobs'], full: ['map', 'sorted map', 'jobs'] },
+  kinds: { quick: ['map', 'jobs'], default: ['map', 'jobs'], full: ['map', 'sorted map', 'jobs'] },
   entries: { quick: 10_000, full: 1_000_000 },
   /** The number of due jobs that are processed. */
   jobsDone: { quick: 500, full: 100_000 },

@@ -29,8 +29,8 @@ const PHASES = ['requests, cold', 'requests, warm'];
 const parameters = {
   clients: { quick: [2], full: [1, 64] },
   /** The number of visitors right after startup (cold), and the number that follow them (warm). */
-  visitors: { quick: [2, 2], full: [500, 3000] },
-  rounds: { quick: 1, full: 3 },
+  visitors: { quick: [2, 2], default: [500, 1500], full: [500, 3000] },
+  rounds: { quick: 1, default: 1, full: 3 },
 } as const;
 
 export const experiment: Experiment<typeof parameters> = {

@@ -120,7 +120,7 @@ export const ORIGINS: ReadonlyMap<ModelParameters, Origins> = new Map([
 /** The calibration points: for each experiment and series, the x values from which a parameter is derived. */
 const GIVEN: Readonly<Record<string, readonly number[]>> = {
   'C1 read': [1, 2],
-  'C1 append': [1],
+  'C1 append': [1, 2],
   'C8 multi-put': [1],
   'C9 commands, at the limit of playback': [11, 14],
   'C10 tokens, 2012': [1],
