@@ -161,7 +161,8 @@ async function runAll(
 async function runWithProgress(pool: Tinypool, task: ExperimentTask): Promise<ExperimentRun> {
   const startMs = performance.now();
   let status = 'starting';
-  const line = () => `${task.name}, ${Math.round((performance.now() - startMs) / 1000)} s: ${status}`;
+  const line = () =>
+    `${task.name}, ${Math.round((performance.now() - startMs) / 1000)} s: ${status}`;
   showLine(process.stderr, line());
   const progress = new Progress(process.stderr, line);
   const channel = { onMessage() {}, postMessage: (text: string) => void (status = text) };

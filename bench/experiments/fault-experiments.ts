@@ -36,9 +36,10 @@ function phaseRows(
   const rowBase = { unit: 'ns', parameters, workload: 'failover', knobs, rate: RATE };
   const limit = PAPER_OUTAGE_NS[kill === 'unit' ? 'unit' : 'sequencer'];
   return [
-{ name: 'gap in appends', ...rowBase, histogram: 'gap', limit },
-...Object.entries(phases).map(([name, histogram]) => ({ name, ...rowBase, histogram })),
-{ name: 'projection to append', ...rowBase, histogram: 'resumed' }];
+    { name: 'gap in appends', ...rowBase, histogram: 'gap', limit },
+    ...Object.entries(phases).map(([name, histogram]) => ({ name, ...rowBase, histogram })),
+    { name: 'projection to append', ...rowBase, histogram: 'resumed' },
+  ];
 }
 
 /** The sequencer is alone on its thread, so killing the thread affects no other actor. */
@@ -111,7 +112,9 @@ export const unitFailure = pointsExperiment({
     killEveryMs: { quick: 100, full: 350 },
   },
   rows({ entries, killEveryMs }, report) {
-    report.note('On either link, a read of a complete entry uses shared memory and sends no message.');
+    report.note(
+      'On either link, a read of a complete entry uses shared memory and sends no message.',
+    );
     return LINKS.flatMap((link) =>
       ['append', 'read'].flatMap((operation) =>
         Object.entries({ stays: 'none', dies: 'unit' }).flatMap(([unit, kill]): Row[] => {

@@ -9,8 +9,8 @@ import { measureCopy, measurePieceCopies } from '../harness/limits.ts';
 import { latencyResult } from '../harness/measure.ts';
 import { randomNumbers } from '../harness/random.ts';
 import { PLAYED_BY } from '../workloads/clients/playback-client.ts';
-import { HEADER_RECORDS, ringLatency, ringRate } from './mailboxes/bare-ring.ts';
-import { messageLatency } from './mailboxes/mailbox-bench-protocol.ts';
+import { ringLatency, ringRate } from './mailboxes/bare-ring.ts';
+import { HEADER_RECORDS, messageLatency } from './mailboxes/mailbox-bench-protocol.ts';
 import { type PointSpec, pointsExperiment, type Row } from './points-experiment.ts';
 
 const REPLICAS = 2;
@@ -66,7 +66,9 @@ function appendExperiment(name: string, callbackLink: LinkKind, windows: readonl
         const copied = { unit: 'B/s', factor: REPLICAS * entryBytes, limit: copyLimit };
         return [
           { ...point, name, unit: 'appends/s', ...(limit === undefined ? {} : { limit }) },
-          ...(entryBytes < COPY_BYTES_MIN ? [] : [{ ...point, name: `${name}, copied`, ...copied }]),
+          ...(entryBytes < COPY_BYTES_MIN
+            ? []
+            : [{ ...point, name: `${name}, copied`, ...copied }]),
           ...(call === 'usual' ? [{ ...point, name: `${name} latency`, unit: 'ns' }] : []),
         ];
       };

@@ -18,8 +18,8 @@ const READS_PER_BURST = 64;
 const pointOn = (knobs: Knobs): PointSpec => ({ workload: 'objects', knobs });
 
 /**
- * Returns the equivalent points for lmdb and SQLite. SQLite has only blocking calls, so it runs the operations
- * of a window as one transaction, which shares one commit as the other stores' operations do.
+ * Returns the equivalent points for lmdb and SQLite. SQLite has only blocking calls, so it runs the
+ * operations of a window as one transaction. They then share one commit, as in the other stores.
  */
 function filePeers(knobs: Knobs): Record<string, PointSpec> {
   const { window = 1 } = knobs;
@@ -52,21 +52,11 @@ export const objectGet = pointsExperiment({
       const readOnly = { keys, writeRatio: 0, burst: READS_PER_BURST };
       const withWriter = { ...readOnly, writesPerSecond, burst: writesAtOnce, call: 'promise' };
       const read = { unit: 'gets/s', parameters, limit };
+      const meanwhile = { parameters, ...pointOn(withWriter) };
       rows.push(
         { name: 'get', ...read, ...pointOn(readOnly), peers: filePeers(readOnly) },
-        {
-          name: 'get, while another sets',
-          ...read,
-          ...pointOn(withWriter),
-          peers: filePeers(withWriter),
-        },
-        {
-          name: 'set, meanwhile',
-          unit: 'sets/s',
-          parameters,
-          ...pointOn(withWriter),
-          figure: 'writes_per_s',
-        },
+        { name: 'get, while another sets', ...read, ...meanwhile, peers: filePeers(withWriter) },
+        { name: 'set, meanwhile', unit: 'sets/s', ...meanwhile, figure: 'writes_per_s' },
       );
     }
     return rows;
@@ -158,7 +148,7 @@ export const durableSet = pointsExperiment({
   rows({ keys, underWay: windowSizes, syncs }, report) {
     report.note(
       'The limit is the rate if each flush cost only a plain write of the same size and an fdatasync. ' +
-'SQLite commits the sets in flight as one transaction, because its calls block.',
+        'SQLite commits the sets in flight as one transaction, because its calls block.',
     );
     const onDisk = { keys, writeRatio: 1, durability: 'disk' };
     const rows = windowSizes.flatMap((underWay) =>
@@ -327,7 +317,7 @@ const READS = { writeRatio: 0 };
  * and take', one thread pushes while another shifts. In 'lock: handed on' and 'counter: add, both', two
  * threads use the same object.
  */
-const CASES: Readonly<Record<string, ObjectCase>> = {
+export const CASES: Readonly<Record<string, ObjectCase>> = {
   'set: add, delete': { object: 'set', knobs: WRITES, windows: ALL_WINDOWS },
   'set: has': { object: 'set', knobs: READS, windows: READ_WINDOWS },
   'list: append': { object: 'list', knobs: WRITES, windows: ALL_WINDOWS },

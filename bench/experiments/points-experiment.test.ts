@@ -30,7 +30,11 @@ const ROWS: readonly Row[] = [
 
 function run(seconds: number, repeats: number, budgetSeconds: number) {
   const fixed = (value: number) => ({ quick: value, full: value });
-  const parameters = { seconds: fixed(seconds), repeats: fixed(repeats), budgetSeconds: fixed(budgetSeconds) };
+  const parameters = {
+    seconds: fixed(seconds),
+    repeats: fixed(repeats),
+    budgetSeconds: fixed(budgetSeconds),
+  };
   const plan = { name: 'x', title: 'X', description: 'Appends.', parameters, rows: () => ROWS };
   const experiment: Experiment = pointsExperiment(plan);
   return within(EXPERIMENT_MS_MAX, 'an experiment', runExperiment(experiment, 'default'));

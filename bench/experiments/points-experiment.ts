@@ -91,7 +91,7 @@ export function pointsExperiment<P extends ExperimentParameters>(
     async run(values, report) {
       const { seconds, repeats, budgetSeconds } = values as ParameterValues<typeof TRIALS>;
       const deadlineMs = performance.now() + 1000 * (budgetSeconds || Number.POSITIVE_INFINITY);
-      const rows = await plan.rows(values, report);
+      const rows = await plan.rows(values as ParameterValues<P>, report);
       const points = new Points(report);
       const measured = rows.filter((row) => points.add(row));
       for (const { peers = {}, limit } of measured) {

@@ -11,6 +11,7 @@ import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.t
 import { type Experiment, type ExperimentRun, runExperiment } from '../harness/experiment.ts';
 import { benchCommand } from './bench-command.ts';
 import { experiments, findExperiment } from './experiments.ts';
+import { CASES as OBJECT_CASES } from './object-experiments.ts';
 import { CASES } from './objects/growth-cases.ts';
 
 const smoke = suite('experiments');
@@ -28,21 +29,26 @@ const SWEPT = new Set([
   'underWay',
 ]);
 
+/** Returns the names `first, second` for all combinations. An empty `second` yields only `first`. */
+function combine(firsts: readonly string[], seconds: readonly string[]): string[] {
+  return firsts.flatMap((first) =>
+    seconds.map((second) => (second ? `${first}, ${second}` : first)),
+  );
+}
+
+const APPEND_CALLS = ['promise', 'appendSync', 'appendMany', 'callback'];
+const APPENDS = [...combine(APPEND_CALLS, ['', 'copied']), 'appendSync latency'];
+const PHASES = ['terminate() to notice', 'notice to projection', 'projection to append'];
+const PAUSES = ['pause', 'collector in that pause', 'pause without collector'];
+const ENTRIES = ['one change an entry', 'a hundred changes an entry', 'one transaction an entry'];
+
 /** The result names of each experiment. */
 const RESULTS: Readonly<Record<string, readonly string[]>> = {
   'one-to-one-mailbox-throughput': ['mailbox', 'postMessage'],
   'ping-pong-mailbox-latency': ['mailboxes, spinning', 'postMessage', 'wait and notify'],
   'token-throughput': ['tokens'],
-  'append-throughput': [
-    'callback',
-    'callback, copied',
-    'promise',
-    'promise, copied',
-    'appendSync',
-    'appendSync, copied',
-    'appendSync latency',
-  ],
-  'direct-append-throughput': ['callback', 'callback, copied', 'promise', 'promise, copied'],
+  'append-throughput': APPENDS,
+  'direct-append-throughput': APPENDS,
   'append-latency': [
     'three round trips, bare mailboxes',
     'one round trip, postMessage',
@@ -51,21 +57,8 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   ],
   'random-read': ['readSync'],
   playback: ['sync, readnextSync', 'sync, playSync', 'entries()'],
-  failover: [
-    'gap in appends',
-    'terminate() to notice',
-    'notice to projection',
-    'reconfigure() to projection',
-    'projection to append',
-  ],
-  'replace-unit': [
-    'gap in appends',
-    'terminate() to notice',
-    'notice to projection',
-    'projection to append',
-    'projection to whole chain',
-    'copied',
-  ],
+  failover: ['gap in appends', ...PHASES, 'reconfigure() to projection'],
+  'replace-unit': ['gap in appends', ...PHASES, 'projection to whole chain', 'copied'],
   'object-get': ['get', 'get, while another sets', 'set, meanwhile'],
   'object-set': ['set', 'set, then get'],
   'durable-set': ['set', 'set that does not wait'],
@@ -83,48 +76,17 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   ],
   'first-calls': ['first calls'],
   'object-transactions': ['read three, write three', 'read three, write three, aborted'],
-  'object-playback': [
-    'played, one change an entry',
-    'opened, one change an entry',
-    'played, a hundred changes an entry',
-    'opened, a hundred changes an entry',
-    'played, one transaction an entry',
-    'opened, one transaction an entry',
-  ],
+  'object-playback': combine(['played', 'opened'], ENTRIES),
   'object-views': ['set, views at rest', 'set, views read'],
   'register-views': ['read', 'write, meanwhile', 'read by the clock'],
-  objects: [
-    'set: add, delete',
-    'set: has',
-    'list: append',
-    'list: at',
-    'queue: push, shift',
-    'queue: push and take',
-    'sorted map: set',
-    'sorted map: range',
-    'lock: acquire, release',
-    'lock: handed on',
-    'counter: add',
-    'counter: add, both',
-    'register: set',
-    'register: get',
+  objects: Object.keys(OBJECT_CASES),
+  elements: [...combine(['load', 'checkpoint', 'open'], ['', 'pause']), 'size of the checkpoint'],
+  expiry: [
+    ...combine(['sweep', 'work'], ['', ...PAUSES]),
+    ...combine(['load'], PAUSES),
+    'memory',
+    'first read of a backlog',
   ],
-  elements: [
-    'load',
-    'load, pause',
-    'checkpoint',
-    'checkpoint, pause',
-    'open',
-    'open, pause',
-    'size of the checkpoint',
-  ],
-  expiry: ['load', 'sweep', 'work']
-    .flatMap((phase) =>
-      ['pause', 'collector in that pause', 'pause without collector'].map(
-        (one) => `${phase}, ${one}`,
-      ),
-    )
-    .concat('memory', 'first read of a backlog', 'sweep', 'work'),
   namespace: [
     'create',
     'set',
@@ -139,19 +101,9 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   ledgers: ['append', 'read'],
   'plain-loops': ['turn'],
   size: [
-    'RSS',
-    'reopen',
-    'reopen, slowdown',
-    'loaded',
-    'load',
-    'load, slowdown',
-    'setSync',
-    'transaction',
-    'get',
-    'setSync, sustained',
-    'setSync, overall',
-    'transaction, sustained',
-    'transaction, overall',
+    ...combine(['reopen', 'load'], ['', 'slowdown']),
+    ...combine(['setSync', 'transaction'], ['', 'sustained', 'overall']),
+    ...['RSS', 'loaded', 'get'],
   ],
   adapters: ['both'],
   pool: ['empty task', 'task with a transaction'],
@@ -227,6 +179,7 @@ smoke('rejects an unwritable file before anything runs', async () => {
 
 // Skip these on one core, where two threads that spin for each other would run for minutes.
 for (const experiment of availableParallelism() > 1 ? experiments : []) {
+  if (!experiment.name.includes(process.env.CASE ?? '')) continue;
   inLongRun(smoke)(`${experiment.name} yields its results`, async () =>
     checkRun(await runQuickly(experiment)),
   );
@@ -237,7 +190,7 @@ smoke.run();
 async function runQuickly(experiment: Experiment): Promise<ExperimentRun> {
   // Linux cannot fork a process that maps more memory than exists, and closed logs count until collected.
   collectGarbage();
-  const run = runExperiment(narrowed(experiment), { quick: true });
+  const run = runExperiment(narrowed(experiment), 'quick');
   return within(EXPERIMENT_MS_MAX, `the experiment ${experiment.name}`, run);
 }
 
@@ -252,9 +205,13 @@ function narrowed(experiment: Experiment): Experiment {
 
 /** Checks only that the results exist and are positive, because a busy machine must not fail the test. */
 function checkRun({ name, results }: ExperimentRun): void {
-  assert.equal([...new Set(results.map((result) => result.name))].sort(), expected(name));
+  assert.equal(
+    [...new Set(results.map((result) => result.name))].sort(),
+    [...RESULTS[name]].sort(),
+  );
   for (const result of results) {
     const { value, limit = 1, ratio = 1, details = {}, peers = {} } = result;
+    assert.ok(result.evidence && result.evidence.busyThreads > 0, JSON.stringify(result));
     // A percentage may be zero.
     if (result.unit === '%') assert.ok(value >= 0 && value <= 100, JSON.stringify(result));
     const figures = [result.unit === '%' ? 1 : value, limit, ratio];
@@ -262,10 +219,6 @@ function checkRun({ name, results }: ExperimentRun): void {
       assert.ok(Number.isFinite(figure) && figure > 0, JSON.stringify(result));
     }
   }
-}
-
-function expected(name: string): string[] {
-  return [...(RESULTS[name] ?? [])].sort();
 }
 
 async function command(

@@ -50,7 +50,11 @@ export const objectTransactions = pointsExperiment({
   description: 'Transaction rate and abort percentage by key count and key distribution.',
   parameters: {
     threads: { quick: [2], full: [1, 2] },
-    keys: { quick: [10, 1000], default: [1000, 100_000], full: [10, 1000, 100_000, 1_000_000, 10_000_000] },
+    keys: {
+      quick: [10, 1000],
+      default: [1000, 100_000],
+      full: [10, 1000, 100_000, 1_000_000, 10_000_000],
+    },
     distributions: { quick: ['uniform', 'zipf'], full: ['uniform', 'zipf'] },
     // Use few repeats, because each trial first sets all keys.
     repeats: { quick: 1, full: 2 },

@@ -1,7 +1,7 @@
 /** The evidence of a result: how much work was done, on which path, and by how many threads. */
 import { availableParallelism } from 'node:os';
-import type { Tango } from '../../index.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
+import type { Tango } from '../../runtime/tango.ts';
 
 /** What an experiment counted while it measured a result. */
 export interface Work {
@@ -41,7 +41,7 @@ export function sumOfWork(parts: readonly Work[]): Work {
  * Starts counting the messages and retries of a log. The returned function takes the number of operations
  * that have succeeded since then. If `link` is given, it throws unless the operations used that link.
  */
-export function watchLog(tango: Tango, threads: number, link?: LinkKind) {
+export function watchLog(tango: Pick<Tango, 'stats'>, threads: number, link?: LinkKind) {
   const before = tango.stats().all;
   return (succeeded: number): Work => {
     const { received, conflicts, disturbedAppends } = tango.stats().all;

@@ -1,8 +1,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { humanise, textTable } from '../../cli/text/table.ts';
-import { newHistogram } from '../../shared-memory/histogram.ts';
 import { open } from '../../index.ts';
+import { newHistogram } from '../../shared-memory/histogram.ts';
 import { evidenceOf, watchLog } from './evidence.ts';
 import { type Experiment, runExperiment } from './experiment.ts';
 import { measureCheckedGets, measureCopy, measurePieceCopies } from './limits.ts';
@@ -137,14 +137,20 @@ harness('runs an experiment with the parameters of each size', async () => {
   const experiment: Experiment<typeof parameters> = {
     ...{ name: 'x', title: 'X', description: 'Adds one result.', parameters },
     async run({ a: value, b: limit }, report) {
-      report.add({ name: 'x', unit: '', value, limit, parameters: {} }, { succeeded: 5, threads: 1 });
+      report.add(
+        { name: 'x', unit: '', value, limit, parameters: {} },
+        { succeeded: 5, threads: 1 },
+      );
       report.note('done');
     },
   };
   const ratios = { quick: 1 / 4, default: 1 / 40, full: 1 / 4 };
   for (const size of ['quick', 'default', 'full'] as const) {
     const { results, notes } = await runExperiment(experiment, size);
-    assert.equal([results[0].ratio, results[0].evidence?.succeeded, notes], [ratios[size], 5, ['done']]);
+    assert.equal(
+      [results[0].ratio, results[0].evidence?.succeeded, notes],
+      [ratios[size], 5, ['done']],
+    );
   }
 });
 

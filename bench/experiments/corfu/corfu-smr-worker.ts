@@ -18,6 +18,8 @@ export interface ReplicaData {
 export type ReplicaRequest =
   /** Proposes and executes commands for `ms`. Returns the number of commands executed per second. */
   | { readonly operation: 'replicate'; readonly ms: number; readonly commandsPerSecond: number }
+  /** Returns the number of commands executed so far. */
+  | { readonly operation: 'count' }
   /** Executes all remaining commands. Returns a digest of the state. */
   | { readonly operation: 'catch up' };
 
@@ -50,6 +52,7 @@ class Replica {
   run(request: ReplicaRequest): number | Promise<number> {
     if (request.operation === 'replicate')
       return this.#replicate(request.ms, request.commandsPerSecond);
+    if (request.operation === 'count') return this.#executed;
     this.#execute();
     return this.#state.reduce((digest, value) => (Math.imul(digest, 31) + value) | 0, 0);
   }

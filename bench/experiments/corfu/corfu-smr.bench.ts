@@ -11,18 +11,15 @@
  * cores. After each round, the experiment checks that all replicas have the same state.
  */
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { open } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
-import { type Experiment } from '../../harness/experiment.ts';
-import { type Rate, type Rounds, rateResult, spreadOf } from '../../harness/measure.ts';
+import { watchLog } from '../../harness/evidence.ts';
+import type { Experiment, ParameterValues, Report } from '../../harness/experiment.ts';
+import { rateResult, spreadOf } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
 import type { ReplicaData, ReplicaRequest } from './corfu-smr-worker.ts';
 
-const WORKER = new URL(
-  `./corfu-smr-worker${extname(fileURLToPath(import.meta.url))}`,
-  import.meta.url,
-);
+const WORKER = new URL(`./corfu-smr-worker${extname(import.meta.url)}`, import.meta.url);
 
 const parameters = {
   logMib: { quick: 64, full: 1024 },
@@ -36,12 +33,7 @@ const parameters = {
   rounds: { quick: 1, default: 2, full: 5 },
 } as const;
 
-interface Plan extends Rounds {
-  readonly logMib: number;
-  readonly commandBytes: number;
-  readonly commandsPerEntry: number;
-  readonly roundMs: number;
-}
+type Plan = ParameterValues<typeof parameters>;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'corfu-smr',
@@ -50,12 +42,8 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run(values, report) {
     for (const commandsPerSecond of values.commandsPerSecond) {
-      for (const replicas of values.replicas) {
-        const rate = await measureReplicas(values, replicas, commandsPerSecond);
-        const proposed = replicas * commandsPerSecond;
-        const result = rateResult('executed', 'commands/s', rate, { replicas, commandsPerSecond });
-        report.add({ ...result, limit: proposed });
-      }
+      for (const replicas of values.replicas)
+        await measure(values, replicas, commandsPerSecond, report);
     }
     report.note(
       'Rates are per replica: the median, minimum and maximum over all replicas and rounds. ' +
@@ -65,28 +53,30 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-async function measureReplicas(
-  plan: Plan,
-  replicas: number,
-  commandsPerSecond: number,
-): Promise<Rate> {
+async function measure(plan: Plan, replicas: number, commandsPerSecond: number, report: Report) {
   const { logMib, commandBytes, commandsPerEntry, roundMs: ms, warmUp, rounds } = plan;
   await using tango = await open({ logBytes: logMib * MIB, link: 'direct', compaction: false });
   const { handle, log } = tango;
-  const dataOf = (_: unknown, i: number): ReplicaData => {
-    return { handle, seed: 1 + i, commandBytes, commandsPerEntry };
-  };
-  const data = Array.from({ length: replicas }, dataOf);
+  const shared = { handle, commandBytes, commandsPerEntry };
+  const data = Array.from(
+    { length: replicas },
+    (_, i): ReplicaData => ({ ...shared, seed: 1 + i }),
+  );
   await using threads = await RoundThreads.start<ReplicaRequest>(WORKER, data);
+  const askAll = (request: ReplicaRequest) => threads.ask(data.map(() => request));
+  const workOf = watchLog(tango, replicas, 'direct');
   const rates: number[] = [];
   for (let round = 0; round < warmUp + rounds; round++) {
-    const executed = await threads.ask(
-      data.map(() => ({ operation: 'replicate', ms, commandsPerSecond }) as const),
-    );
-    const digests = await threads.ask(data.map(() => ({ operation: 'catch up' }) as const));
+    const executed = await askAll({ operation: 'replicate', ms, commandsPerSecond });
+    const digests = await askAll({ operation: 'catch up' });
     if (new Set(digests).size > 1) throw new Error('the states of the replicas differ');
     await log.trimPrefix(log.tailSync());
     if (round >= warmUp) rates.push(...executed);
   }
-  return { ...spreadOf(rates), rounds: rates };
+  const [commands] = await askAll({ operation: 'count' });
+  const result = rateResult('executed', 'commands/s', spreadOf(rates), {
+    replicas,
+    commandsPerSecond,
+  });
+  report.add({ ...result, limit: replicas * commandsPerSecond }, workOf(commands));
 }

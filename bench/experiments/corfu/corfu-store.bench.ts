@@ -7,18 +7,15 @@
  * by commit records up to four keys, and by log appends beyond that. Values are 4 KiB, as in the paper.
  */
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { open } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
-import type { Experiment, Report } from '../../harness/experiment.ts';
-import { type Rounds, rateResult } from '../../harness/measure.ts';
-import { measureThreads, RoundThreads } from '../../harness/round-threads.ts';
+import { watchLog } from '../../harness/evidence.ts';
+import type { Experiment } from '../../harness/experiment.ts';
+import { measureRate, rateResult } from '../../harness/measure.ts';
+import { RoundThreads } from '../../harness/round-threads.ts';
 import type { CorfuStoreData, CorfuStoreRequest } from './corfu-store-worker.ts';
 
-const WORKER = new URL(
-  `./corfu-store-worker${extname(fileURLToPath(import.meta.url))}`,
-  import.meta.url,
-);
+const WORKER = new URL(`./corfu-store-worker${extname(import.meta.url)}`, import.meta.url);
 /** The fraction of the log that the puts of one round may fill. */
 const LOG_FRACTION_PER_ROUND = 1 / 4;
 
@@ -34,14 +31,11 @@ const parameters = {
   rounds: { quick: 1, full: 3 },
 } as const;
 
-interface Plan extends Rounds {
-  readonly logMib: number;
-  readonly valueBytes: number;
-  readonly keysPerCall: readonly number[];
-  readonly threads: readonly number[];
-  readonly putsInFlight: number;
-  readonly roundMs: number;
-}
+/** For each call, the log operations that it causes in addition to one per key, and their name. */
+const CALLS = [
+  { operation: 'multi-get', unit: 'gets/s', extra: 0, caused: 'reads' },
+  { operation: 'multi-put', unit: 'puts/s', extra: 1, caused: 'appends' },
+] as const;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'corfu-store',
@@ -49,22 +43,50 @@ export const experiment: Experiment<typeof parameters> = {
   description: 'Multi-gets and multi-puts of 1 to 8 keys, and the log operations that they cause.',
   parameters,
   async run(values, report) {
-    const { logMib, keys, valueBytes } = values;
+    const { logMib, keys, valueBytes, roundMs: ms, putsInFlight: window } = values;
     await using tango = await open({ logBytes: logMib * MIB, link: 'direct', compaction: false });
     const { handle, log } = tango;
-    const dataOf = (_: unknown, i: number): CorfuStoreData => {
-      return { handle, keys, valueBytes, seed: 1 + i };
-    };
-    const data = Array.from({ length: Math.max(...values.threads) }, dataOf);
+    const length = Math.max(...values.threads);
+    const data = Array.from(
+      { length },
+      (_, i): CorfuStoreData => ({ handle, keys, valueBytes, seed: 1 + i }),
+    );
     await using threads = await RoundThreads.start<CorfuStoreRequest>(WORKER, data);
     const preload = { operation: 'preload', keysPerCall: 1, ms: Number.POSITIVE_INFINITY } as const;
     await threads.ask([preload]);
-    await reportGets(threads, values, report);
-    await reportPuts(threads, values, report, async () => {
+    const trim = async (): Promise<void> => {
       // Every thread must play the entries BEFORE they are trimmed.
       await threads.ask(data.map(() => ({ operation: 'play', keysPerCall: 0, ms: 0 }) as const));
       await log.trimPrefix(log.tailSync());
-    });
+    };
+    for (const { operation, unit, extra, caused } of CALLS) {
+      for (const count of values.threads) {
+        for (const keysPerCall of values.keysPerCall) {
+          const putsMax =
+            (logMib * MIB * LOG_FRACTION_PER_ROUND) / (count * keysPerCall * valueBytes);
+          const isPut = operation === 'multi-put';
+          const request = {
+            operation,
+            keysPerCall,
+            ms,
+            window,
+            ...(isPut && { callsMax: Math.floor(putsMax) }),
+          };
+          const round = async () =>
+            (await threads.ask(Array(count).fill(request))).reduce((a, b) => a + b);
+          const workOf = watchLog(tango, count, 'direct');
+          const rate = await measureRate(round, { ...values, ...(isPut && { afterEach: trim }) });
+          const parameters = { threads: count, keysPerCall };
+          report.add(rateResult(operation, unit, rate, parameters), workOf(rate.operations));
+          const perCall = keysPerCall + extra;
+          const derived = { name: `${operation}, ${caused}`, unit: `${caused}/s`, parameters };
+          report.add(
+            { ...derived, value: rate.median * perCall },
+            workOf(rate.operations * perCall),
+          );
+        }
+      }
+    }
     report.note(
       'With 44 clients and 32 drives, the CORFU paper (figure 9) reports these rates for 1 to 8 keys, ' +
         'in thousands per second. Multi-gets: 416, 208, 139, 104, 84, 70, 60, 52. ' +
@@ -72,47 +94,3 @@ export const experiment: Experiment<typeof parameters> = {
     );
   },
 };
-
-async function reportGets(
-  threads: RoundThreads<CorfuStoreRequest>,
-  plan: Plan,
-  report: Report,
-): Promise<void> {
-  for (const count of plan.threads) {
-    for (const keysPerCall of plan.keysPerCall) {
-      const request: CorfuStoreRequest = { operation: 'multi-get', keysPerCall, ms: plan.roundMs };
-      const rate = await measureThreads(threads, Array(count).fill(request), plan);
-      const labels = { threads: count, keysPerCall };
-      report.add(rateResult('multi-get', 'gets/s', rate, labels));
-      const value = rate.median * keysPerCall;
-      report.add({ name: 'multi-get, reads', unit: 'reads/s', value, parameters: labels });
-    }
-  }
-}
-
-async function reportPuts(
-  threads: RoundThreads<CorfuStoreRequest>,
-  plan: Plan,
-  report: Report,
-  afterEach: () => Promise<void>,
-): Promise<void> {
-  const { logMib, valueBytes, putsInFlight: window, roundMs: ms } = plan;
-  for (const count of plan.threads) {
-    for (const keysPerCall of plan.keysPerCall) {
-      const putBytes = count * keysPerCall * valueBytes;
-      const callsMax = Math.floor((logMib * MIB * LOG_FRACTION_PER_ROUND) / putBytes);
-      const request: CorfuStoreRequest = {
-        operation: 'multi-put',
-        keysPerCall,
-        ms,
-        window,
-        callsMax,
-      };
-      const rate = await measureThreads(threads, Array(count).fill(request), plan, afterEach);
-      const labels = { threads: count, keysPerCall };
-      report.add(rateResult('multi-put', 'puts/s', rate, labels));
-      const value = rate.median * (keysPerCall + 1);
-      report.add({ name: 'multi-put, appends', unit: 'appends/s', value, parameters: labels });
-    }
-  }
-}

@@ -10,16 +10,11 @@ import { tmpdir } from 'node:os';
 import { untilDecided } from '../../../cli/run/log-health.ts';
 import { type OpenOptions, open } from '../../../index.ts';
 import { fillLog, MIB, openBenchLog } from '../../harness/bench-log.ts';
-import type { Experiment } from '../../harness/experiment.ts';
-import { latencySpread } from '../../harness/measure.ts';
-import { RoundThreads } from '../../harness/round-threads.ts';
+import { sumOfWork, type Work, watchLog } from '../../harness/evidence.ts';
+import type { Experiment, Result } from '../../harness/experiment.ts';
+import { latencySpread, timeMs } from '../../harness/measure.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
-import { load, openObject } from '../objects/elements.ts';
-import {
-  ELEMENTS_WORKER,
-  type OpenerData,
-  type OpenerRequest,
-} from '../objects/elements-worker.ts';
+import { load, openInNewThread, openObject } from '../objects/elements.ts';
 
 const PAYLOAD_BYTES = 64;
 const STREAMS = 64;
@@ -35,6 +30,9 @@ const parameters = {
   rounds: { quick: 1, full: 5 },
 } as const;
 
+/** One recovery and its duration. */
+type Sample = Work & { readonly ms: number };
+
 export const experiment: Experiment<typeof parameters> = {
   name: 'recovery',
   title: 'Rebuilding state from the log',
@@ -42,22 +40,34 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run({ logMib, entries, keys, rounds }, report) {
     const logBytes = logMib * MIB;
+    const add = (name: string, samples: Sample[], labels: Result['parameters']): void =>
+      report.add(
+        latencySpread(
+          name,
+          samples.map(({ ms }) => ms),
+          labels,
+        ),
+        sumOfWork(samples),
+      );
     for (const count of entries) {
       for (const hasCheckpoints of [false, true]) {
-        const times = await timeSequencerReplacements(logBytes, count, hasCheckpoints, rounds);
-        const labels = { entries: count, checkpoints: hasCheckpoints ? 'as usual' : 'none' };
-        report.add(latencySpread('sequencer', times, labels));
+        const samples = await timeSequencerReplacements(logBytes, count, hasCheckpoints, rounds);
+        add('sequencer', samples, {
+          entries: count,
+          checkpoints: hasCheckpoints ? 'as usual' : 'none',
+        });
       }
     }
+    const ways = {
+      'map from a checkpoint': timeOpenFromCheckpoint,
+      'store from disk': timeOpenFromDisk,
+    };
     for (const count of keys) {
-      const fromCheckpoint: number[] = [];
-      const fromDisk: number[] = [];
-      for (let round = 0; round < rounds; round++) {
-        fromCheckpoint.push(await timeOpenFromCheckpoint(logBytes, count));
-        fromDisk.push(await timeOpenFromDisk(logBytes, count));
+      for (const [name, time] of Object.entries(ways)) {
+        const samples: Sample[] = [];
+        while (samples.length < rounds) samples.push(await time(logBytes, count));
+        add(name, samples, { keys: count });
       }
-      report.add(latencySpread('map from a checkpoint', fromCheckpoint, { keys: count }));
-      report.add(latencySpread('store from disk', fromDisk, { keys: count }));
     }
     report.note(`The stores on disk were created in ${tmpdir()}.`);
   },
@@ -72,7 +82,7 @@ async function timeSequencerReplacements(
   entries: number,
   hasCheckpoints: boolean,
   rounds: number,
-): Promise<number[]> {
+): Promise<Sample[]> {
   await using bench = await openBenchLog({ link: 'direct', logBytes });
   if (!hasCheckpoints) bench.client.memory.sequencer.raiseCheckpointPosition(UNREACHABLE_POSITION);
   const ids = Array.from({ length: STREAMS }, (_, stream) => stream + 1);
@@ -80,24 +90,25 @@ async function timeSequencerReplacements(
   if (filled < entries)
     throw new Error(`the entries do not fit in the log: filled=${filled}, entries=${entries}`);
   await untilDecided(bench.client.memory);
-  const times: number[] = [];
-  for (let round = 0; round < rounds; round++) {
-    times.push(await timeMs(() => bench.tango.log.reconfigure({ sequencer: 'replace' })));
+  const samples: Sample[] = [];
+  while (samples.length < rounds) {
+    const workOf = watchLog(bench.tango, 1);
+    const ms = await timeMs(() => bench.tango.log.reconfigure({ sequencer: 'replace' }));
+    samples.push({ ms, ...workOf(1) });
   }
-  return times;
+  return samples;
 }
 
-async function timeOpenFromCheckpoint(logBytes: number, elements: number): Promise<number> {
+async function timeOpenFromCheckpoint(logBytes: number, elements: number): Promise<Sample> {
   await using tango = await open({ logBytes, link: 'direct', compaction: false });
   await load(tango, 'map', elements);
   await tango.checkpoint();
-  const data: OpenerData = { handle: tango.handle, kind: 'map', elements };
-  await using threads = await RoundThreads.start<OpenerRequest>(ELEMENTS_WORKER, [data]);
-  const [ms] = await threads.ask(['open']);
-  return ms;
+  const workOf = watchLog(tango, 1);
+  const { ms } = await openInNewThread({ handle: tango.handle, kind: 'map', elements });
+  return { ms, ...workOf(1) };
 }
 
-async function timeOpenFromDisk(logBytes: number, elements: number): Promise<number> {
+async function timeOpenFromDisk(logBytes: number, elements: number): Promise<Sample> {
   using folder = new TrialFolder(tmpdir());
   const options: OpenOptions = { directory: folder.path, logBytes, durability: 'later' };
   const before = await open(options);
@@ -109,11 +120,5 @@ async function timeOpenFromDisk(logBytes: number, elements: number): Promise<num
   const ms = performance.now() - startMs;
   if (found !== elements)
     throw new Error(`keys are missing after reopening: found=${found}, expected=${elements}`);
-  return ms;
-}
-
-async function timeMs(work: () => Promise<unknown>): Promise<number> {
-  const startMs = performance.now();
-  await work();
-  return performance.now() - startMs;
+  return { ms, succeeded: 1, messages: tango.stats().all.received, threads: 1 };
 }

@@ -13,6 +13,7 @@ import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import { call } from '../../../runtime/log/procedure.ts';
 import { reconfigure } from '../../../runtime/recovery/reconfigure.ts';
 import { type BenchLog, MIB, openBenchLog } from '../../harness/bench-log.ts';
+import { sumOfWork, type Work, watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { latencySpread } from '../../harness/measure.ts';
 
@@ -33,21 +34,32 @@ export const experiment: Experiment<typeof parameters> = {
     for (const link of LINKS) {
       for (const storageUnits of units) {
         await using bench = await openBenchLog({
-          ...{ link, storageUnits, spareUnits: 0 },
+          link,
+          storageUnits,
+          spareUnits: 0,
           logBytes: MIB,
         });
-        const sealedMs: number[] = [];
-        const installedMs: number[] = [];
+        const steps = {
+          seal: () => sealAll(bench, storageUnits),
+          'next projection': () => installNext(bench),
+        };
+        const measured = Object.entries(steps).map(([name, step]) => ({
+          name,
+          step,
+          times: [] as number[],
+          work: [] as Work[],
+        }));
         for (let round = 0; round < warmUp + rounds; round++) {
-          const sealMs = timeMs(() => sealAll(bench, storageUnits));
-          const projectionMs = timeMs(() => installNext(bench));
-          if (round < warmUp) continue;
-          sealedMs.push(sealMs);
-          installedMs.push(projectionMs);
+          for (const { step, times, work } of measured) {
+            const workOf = watchLog(bench.tango, link === 'direct' ? 1 : 2);
+            const startMs = performance.now();
+            step();
+            if (round >= warmUp) times.push(performance.now() - startMs);
+            work.push(workOf(1));
+          }
         }
-        const labels = { link, units: storageUnits };
-        report.add(latencySpread('seal', sealedMs, labels));
-        report.add(latencySpread('next projection', installedMs, labels));
+        for (const { name, times, work } of measured)
+          report.add(latencySpread(name, times, { link, units: storageUnits }), sumOfWork(work));
       }
     }
     report.note(
@@ -56,12 +68,6 @@ export const experiment: Experiment<typeof parameters> = {
     );
   },
 };
-
-function timeMs(work: () => void): number {
-  const startMs = performance.now();
-  work();
-  return performance.now() - startMs;
-}
 
 function sealAll({ client, link }: BenchLog, units: number): void {
   const { epoch } = client.map;
@@ -77,10 +83,11 @@ function sealAll({ client, link }: BenchLog, units: number): void {
 }
 
 /**
- * Installs the next projection. `reconfigure` first seals the units again, which costs almost nothing
- * because they are already sealed.
+ * Installs the next projection. `reconfigure` first seals the units again, so on the mailbox link
+ * its time includes a second round of messages.
  */
 function installNext({ client, link }: BenchLog): void {
   const { epoch } = client.map;
   link.runSync(reconfigure(client, () => (client.map.epoch === epoch ? {} : undefined)));
+  if (client.map.epoch === epoch) throw new Error(`no projection was installed: epoch=${epoch}`);
 }

@@ -1,6 +1,7 @@
 /** A thread of the `waits` experiment. Executes each request and returns how long it had to wait. */
-import { workerData } from 'node:worker_threads';
-import { attach, type Tango, type TangoHandle, type TangoMap } from '../../../index.ts';
+import { threadId, workerData } from 'node:worker_threads';
+import { attach, type TangoHandle } from '../../../index.ts';
+import { keysOf } from '../../harness/random.ts';
 import { serveRequests } from '../../harness/request-thread.ts';
 
 /**
@@ -19,83 +20,42 @@ export interface WaitRequest {
 export const ACCOUNTS = 'accounts';
 /** Few enough that threads conflict occasionally. */
 const ACCOUNTS_COUNT = 1000;
-/** These strides share no factor with `ACCOUNTS_COUNT`, so each of them visits every account. */
-const [FROM_STEP, TO_STEP] = [7, 13];
 
-class WaitTimer {
-  readonly #tango: Tango;
-  readonly #accounts: TangoMap<number, number>;
-  #operations = 0;
-
-  constructor(tango: Tango, accounts: TangoMap<number, number>) {
-    this.#tango = tango;
-    this.#accounts = accounts;
-  }
-
-  async run({ by, ms }: WaitRequest): Promise<number> {
-    const endMs = performance.now() + ms;
-    const transfer = (): void => this.#transfer();
-    switch (by) {
-      case 'transact':
-        return await longestCallUntil(endMs, () => this.#tango.transact(transfer));
-      case 'transactSync':
-        return longestCallUntilSync(endMs, () => this.#tango.transactSync(transfer));
-      case 'setSync':
-        longestCallUntilSync(endMs, () => this.#accounts.setSync(this.#nextAccount(), 0));
-        return this.#timeGet();
-      case 'set':
-        await longestCallUntil(endMs, () => this.#accounts.set(this.#nextAccount(), 0));
-        return this.#timeGet();
-    }
-  }
-
-  #nextAccount(): number {
-    return this.#operations++ % ACCOUNTS_COUNT;
-  }
-
-  #transfer(): void {
-    const from = (this.#operations * FROM_STEP) % ACCOUNTS_COUNT;
-    const to = (this.#operations++ * TO_STEP + 1) % ACCOUNTS_COUNT;
-    this.#accounts.setSync(from, (this.#accounts.get(from) ?? 0) - 1);
-    this.#accounts.setSync(to, (this.#accounts.get(to) ?? 0) + 1);
-  }
-
-  #timeGet(): number {
-    const startMs = performance.now();
-    this.#accounts.get(0);
-    return performance.now() - startMs;
-  }
+/** The wait in milliseconds, and the number of calls that completed. */
+export interface Wait {
+  readonly ms: number;
+  readonly calls: number;
 }
 
-/** Repeats `call` until the time `endMs`, and resolves to the longest duration in milliseconds. */
-async function longestCallUntil(endMs: number, call: () => Promise<unknown>): Promise<number> {
-  let longestMs = 0;
-  for (let lastMs = performance.now(); lastMs < endMs || longestMs === 0; ) {
-    await call();
-    const nowMs = performance.now();
-    longestMs = Math.max(longestMs, nowMs - lastMs);
-    lastMs = nowMs;
-  }
-  return longestMs;
-}
-
-/** The blocking variant of `longestCallUntil`. An await between calls would let the thread do other work. */
-function longestCallUntilSync(endMs: number, call: () => unknown): number {
-  let longestMs = 0;
-  for (let lastMs = performance.now(); lastMs < endMs || longestMs === 0; ) {
-    call();
-    const nowMs = performance.now();
-    longestMs = Math.max(longestMs, nowMs - lastMs);
-    lastMs = nowMs;
-  }
-  return longestMs;
-}
-
-void serveRequests<WaitRequest>(async () => {
+void serveRequests<WaitRequest, Wait>(async () => {
   const tango = await attach(workerData as TangoHandle);
-  const timer = new WaitTimer(tango, await tango.map(ACCOUNTS));
-  return {
-    run: (request) => timer.run(request),
-    [Symbol.asyncDispose]: () => tango.close(),
+  const accounts = await tango.map<number, number>(ACCOUNTS);
+  // Each thread has its own seed. Threads that visit the accounts in the same order would conflict in step.
+  const nextAccount = keysOf('uniform', ACCOUNTS_COUNT, threadId);
+  const transfer = (from: number, to: number) => (): void => {
+    accounts.setSync(from, (accounts.get(from) ?? 0) - 1);
+    accounts.setSync(to, (accounts.get(to) ?? 0) + 1);
   };
+  const callsBy = {
+    transact: () => tango.transact(transfer(nextAccount(), nextAccount())),
+    transactSync: () => tango.transactSync(transfer(nextAccount(), nextAccount())),
+    setSync: () => accounts.setSync(nextAccount(), 0),
+    set: () => accounts.set(nextAccount(), 0),
+  };
+  const run = async ({ by, ms }: WaitRequest): Promise<Wait> => {
+    const isBlocking = by.endsWith('Sync');
+    let [calls, longestMs, lastMs] = [0, 0, performance.now()];
+    for (const endMs = lastMs + ms; lastMs < endMs || calls === 0; calls++) {
+      const pending = callsBy[by]();
+      // An await between blocking calls would let the thread do other work.
+      if (!isBlocking) await pending;
+      const nowMs = performance.now();
+      longestMs = Math.max(longestMs, nowMs - lastMs);
+      lastMs = nowMs;
+    }
+    if (by.startsWith('transact')) return { ms: longestMs, calls };
+    accounts.get(0);
+    return { ms: performance.now() - lastMs, calls };
+  };
+  return { run, [Symbol.asyncDispose]: () => tango.close() };
 });

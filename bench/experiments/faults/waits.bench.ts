@@ -19,17 +19,13 @@ import { Worker } from 'node:worker_threads';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { unitAloneOnItsThread, untilRecovered } from '../../../cli/run/log-health.ts';
 import { open, type Tango } from '../../../index.ts';
-import {
-  type Experiment,
-  noteCoreContention,
-  type Report,
-  type Result,
-} from '../../harness/experiment.ts';
-import { spreadOf } from '../../harness/measure.ts';
+import { sumOfWork, type Work, watchLog } from '../../harness/evidence.ts';
+import type { Experiment, ParameterValues, Report, Result } from '../../harness/experiment.ts';
+import { spreadOf, timeMs } from '../../harness/measure.ts';
 import { RequestThread } from '../../harness/request-thread.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
 import type { AttachingData, StepDurations } from './attaching-worker.ts';
-import { ACCOUNTS, type WaitRequest } from './waits-worker.ts';
+import { ACCOUNTS, type Wait, type WaitRequest } from './waits-worker.ts';
 
 const WORKER = new URL('./waits-worker.js', import.meta.url);
 const ATTACHING_WORKER = new URL('./attaching-worker.js', import.meta.url);
@@ -61,7 +57,7 @@ const parameters = {
   deathMs: { quick: 60, full: 400 },
 } as const;
 
-type Values = { readonly [Name in keyof typeof parameters]: number };
+type Values = ParameterValues<typeof parameters>;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'waits',
@@ -88,6 +84,7 @@ function waitResult(name: string, waitsMs: readonly number[], parameters = {}): 
 async function reportOpening({ rounds }: Values, report: Report): Promise<void> {
   const opened: number[] = [];
   const changed: number[] = [];
+  const work = { succeeded: rounds, messages: 0, threads: 1 };
   for (let round = 0; round < rounds; round++) {
     const startMs = performance.now();
     await using tango = await open();
@@ -95,9 +92,10 @@ async function reportOpening({ rounds }: Values, report: Report): Promise<void> 
     const map = await tango.map<string, number>('first');
     await map.set('key', 1);
     changed.push(performance.now() - startMs);
+    work.messages += tango.stats().all.received;
   }
-  report.add(waitResult('open()', opened));
-  report.add(waitResult('open(), first object, first change', changed));
+  report.add(waitResult('open()', opened), work);
+  report.add(waitResult('open(), first object, first change', changed), work);
 }
 
 async function reportAttaching({ rounds, writingMs }: Values, report: Report): Promise<void> {
@@ -105,10 +103,11 @@ async function reportAttaching({ rounds, writingMs }: Values, report: Report): P
   await using writer = new BusyThread(tango);
   await writer.begin(Number.POSITIVE_INFINITY);
   await setTimeout(writingMs);
+  const workOf = watchLog(tango, 2);
   const samples: StepDurations[] = [];
   for (let round = 0; round < rounds; round++) samples.push(await timeAttaching(tango));
   const add = (name: string, durationOf: (durations: StepDurations) => number): void =>
-    report.add(waitResult(name, samples.map(durationOf)));
+    report.add(waitResult(name, samples.map(durationOf)), workOf(rounds));
   add('join: load the package', ({ load }) => load);
   add('join: attach', ({ attach }) => attach);
   add('join: first map', ({ map }) => map);
@@ -127,41 +126,37 @@ async function timeAttaching({ handle }: Tango): Promise<StepDurations> {
 async function reportFirstGets({ rounds, writingMs: ms }: Values, report: Report): Promise<void> {
   for (const by of ['setSync', 'set'] as const) {
     await using tango = await open();
-    await using writer = await RoundThreads.start<WaitRequest>(WORKER, [tango.handle]);
+    await using writer = await RoundThreads.start<WaitRequest, Wait>(WORKER, [tango.handle]);
     const idle = await tango.map<number, number>(ACCOUNTS);
+    const workOf = watchLog(tango, 1);
     const own: number[] = [];
     const others: number[] = [];
     for (let round = 0; round < rounds; round++) {
-      own.push(...(await writer.ask([{ by, ms }])));
-      const startMs = performance.now();
-      idle.get(0);
-      others.push(performance.now() - startMs);
+      own.push((await writer.ask([{ by, ms }]))[0].ms);
+      others.push(await timeMs(() => idle.get(0)));
     }
-    report.add(waitResult('first get after only writing', own, { by }));
-    report.add(waitResult('first get of an idle thread', others, { by }));
+    report.add(waitResult('first get after only writing', own, { by }), workOf(rounds));
+    report.add(waitResult('first get of an idle thread', others, { by }), workOf(rounds));
   }
 }
 
 async function reportBlocking(values: Values, report: Report): Promise<void> {
-  const { smallLogKib } = values;
-  await using tango = await open({ logBytes: smallLogKib * 1024 });
-  const longest = await longestBlockingCalls(tango, values);
-  report.add(waitResult('transactSync in a small log', longest, { logKib: smallLogKib }));
-  // Read the statistics AFTER the thread has closed, because it may not publish its counts earlier.
-  const { checkpoints } = tango.stats().all;
-  report.note(`Checkpoints written in the small log: ${checkpoints}.`);
+  const { smallLogKib: logKib, rounds, blockingMs: ms } = values;
+  await using tango = await open({ logBytes: logKib * 1024 });
+  await using thread = await RoundThreads.start<WaitRequest, Wait>(WORKER, [tango.handle]);
+  const workOf = watchLog(tango, 1);
+  const waits: Wait[] = [];
+  while (waits.length < rounds) waits.push(...(await thread.ask([{ by: 'transactSync', ms }])));
+  const longest = waits.map((wait) => wait.ms);
+  report.add(
+    waitResult('transactSync in a small log', longest, { logKib }),
+    workOf(callsOf(waits)),
+  );
+  report.note(`Checkpoints written in the small log: ${tango.stats().all.checkpoints}.`);
 }
 
-async function longestBlockingCalls(
-  tango: Tango,
-  { rounds, blockingMs: ms }: Values,
-): Promise<number[]> {
-  await using thread = await RoundThreads.start<WaitRequest>(WORKER, [tango.handle]);
-  const longest: number[] = [];
-  for (let round = 0; round < rounds; round++) {
-    longest.push(...(await thread.ask([{ by: 'transactSync', ms }])));
-  }
-  return longest;
+function callsOf(waits: readonly Wait[]): number {
+  return waits.reduce((sum, { calls }) => sum + calls, 0);
 }
 
 type InjectFailure = (tango: Tango, memory: LogMemory, busy: BusyThread) => Promise<unknown>;
@@ -181,38 +176,42 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
     attachMax: Math.max(32, cores + ATTACH_HEADROOM),
   });
   const handles = Array.from({ length: cores }, () => tango.handle);
-  await using survivors = await RoundThreads.start<WaitRequest>(WORKER, handles);
+  await using survivors = await RoundThreads.start<WaitRequest, Wait>(WORKER, handles);
   const requests = handles.map((): WaitRequest => ({ by: 'transact', ms: deathMs }));
   // Warm up the code before the first kill.
   await survivors.ask(requests);
-  const gaps = new Map(Object.keys(FAILURES).map((name) => [name, [] as number[]]));
+  const kinds = Object.entries(FAILURES).map(([name, inject]) => {
+    return { name, inject, gapsMs: [] as number[], work: [] as Work[] };
+  });
   const memory = new LogMemory(tango.handle.buffers);
   await using busy = new BusyThread(tango);
   for (let death = 0; death < deaths; death++) {
     // Interleave the kinds of failure, because the speed of the machine may drift.
-    for (const [name, inject] of Object.entries(FAILURES)) {
+    for (const { inject, gapsMs, work } of kinds) {
       const deadlineMs = performance.now() + RECOVERY_TIMEOUT_MS;
       await untilRecovered(memory, () => performance.now() > deadlineMs);
       // Trim the log, so that every recovery has the same amount to copy.
       await tango.forget(await tango.checkpoint());
       await busy.begin(deathMs);
-      const longest = survivors.ask(requests);
-      await Promise.all([longest, setTimeout(deathMs / 4).then(() => inject(tango, memory, busy))]);
-      gaps.get(name)?.push(Math.max(...(await longest)));
+      const workOf = watchLog(tango, cores + 1);
+      const injected = setTimeout(deathMs / 4).then(() => inject(tango, memory, busy));
+      const [waits] = await Promise.all([survivors.ask(requests), injected]);
+      gapsMs.push(Math.max(...waits.map(({ ms }) => ms)));
+      work.push(workOf(callsOf(waits)));
     }
   }
-  const undisturbed = waitResult('', gaps.get('nobody dies') ?? []).value;
-  for (const [name, gapsMs] of gaps) {
+  const peers = { 'nobody dies': waitResult('', kinds[0].gapsMs).value };
+  for (const { name, gapsMs, work } of kinds) {
     const result = waitResult(`gap, ${name}`, gapsMs, { threads: cores + 1 });
-    const isDeath = name !== 'nobody dies';
-    report.add(isDeath ? { ...result, peers: { 'nobody dies': undisturbed } } : result);
+    report.add(name in peers ? result : { ...result, peers }, sumOfWork(work));
   }
 }
 
 /** A thread that makes transfers and can be killed at any point. */
 class BusyThread implements AsyncDisposable {
   readonly #tango: Tango;
-  #thread: RequestThread<WaitRequest, number> | undefined;
+  #error: unknown;
+  #thread: RequestThread<WaitRequest, Wait> | undefined;
 
   constructor(tango: Tango) {
     this.#tango = tango;
@@ -221,13 +220,19 @@ class BusyThread implements AsyncDisposable {
   /** Starts the thread if necessary, and has it make transfers for `ms`. Does not wait for them to finish. */
   async begin(ms: number): Promise<void> {
     this.#thread ??= await RequestThread.start(WORKER, this.#tango.handle);
-    // Ignore the result, and the rejection that follows if the thread is killed.
-    this.#thread.run({ by: 'transact', ms }).catch(() => {});
+    const thread = this.#thread;
+    thread.run({ by: 'transact', ms }).catch((error) => {
+      // The request of a killed thread also rejects.
+      if (this.#thread === thread) this.#error = error;
+    });
   }
 
+  /** Rejects if the transfers have failed, because the measurement then lacked its load. */
   async kill(): Promise<void> {
-    await this.#thread?.kill();
+    const thread = this.#thread;
     this.#thread = undefined;
+    await thread?.kill();
+    if (this.#error !== undefined) throw this.#error;
   }
 
   [Symbol.asyncDispose](): Promise<void> {

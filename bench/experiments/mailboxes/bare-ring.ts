@@ -6,104 +6,50 @@
  *        ▲                                       │ one answer each
  *        └──────────────◀ [ mailbox ] ◀──────────┘
  */
-import { once } from 'node:events';
-import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { Worker } from 'node:worker_threads';
 import type { Histogram } from '../../../shared-memory/histogram.ts';
-import {
-  MailboxReceiver,
-  MailboxSender,
-  mailboxBytesFor,
-  NO_RECORD,
-} from '../../../shared-memory/mailbox.ts';
+import { NO_RECORD } from '../../../shared-memory/mailbox.ts';
 import { measureRate, type Rounds, recordLatencies, recordWarm } from '../../harness/measure.ts';
-import { spinForRecord } from './mailbox-bench-protocol.ts';
+import {
+  type BenchWorker,
+  HEADER_RECORDS,
+  PUBLISH_EVERY,
+  RING_WORDS,
+  type RingRecords,
+  spinForRecord,
+  startWorker,
+} from './mailbox-bench-protocol.ts';
 
-const WORKER = new URL(
-  `./bare-ring-worker${extname(fileURLToPath(import.meta.url))}`,
-  import.meta.url,
-);
-/** The default size of the mailboxes of a log (`MAILBOX_WORDS`). */
-const RING_WORDS = 32 * 1024;
-/** Both sides publish after this many records, as the host threads of actors do. */
-export const PUBLISH_EVERY = 16;
-
-/** The sizes of a request and of its answer in words, including the length word. */
-export interface RingRecords {
-  readonly requestWords: number;
-  readonly answerWords: number;
-}
-
-export interface RingTask extends RingRecords {
-  readonly buffer: SharedArrayBuffer;
-  readonly ringWords: number;
-}
-
-export class BareRing implements AsyncDisposable {
-  readonly #worker: Worker;
-  readonly #sender: MailboxSender;
-  readonly #receiver: MailboxReceiver;
-  readonly #requestWords: number;
-  #number = 0;
-
-  private constructor(worker: Worker, { buffer, ringWords, requestWords }: RingTask) {
-    const words = new Int32Array(buffer);
-    this.#worker = worker;
-    this.#sender = new MailboxSender(words, 0, ringWords);
-    this.#receiver = new MailboxReceiver(words, mailboxBytesFor(ringWords), ringWords);
-    this.#requestWords = requestWords;
-  }
-
-  /** Resolves when the worker is ready. */
-  static async start(records: RingRecords): Promise<BareRing> {
-    const buffer = new SharedArrayBuffer(2 * mailboxBytesFor(RING_WORDS));
-    const task: RingTask = { ...records, buffer, ringWords: RING_WORDS };
-    const worker = new Worker(WORKER, { workerData: task });
-    await once(worker, 'message');
-    return new BareRing(worker, task);
-  }
-
-  /** Makes `count` round trips with `window` in flight, and returns `count`. Blocks by spinning. */
-  roundTrips(count: number, window: number): number {
-    const receiver = this.#receiver;
-    const sender = this.#sender;
-    let sent = 0;
-    for (; sent < window && sent < count; sent++) this.#send();
-    sender.publish();
-    for (let answered = 0; answered < count; ) {
-      if (receiver.next() === NO_RECORD) {
-        receiver.release();
-        if (sender.unpublished) sender.publish();
-        spinForRecord(receiver);
-      }
-      if (sent < count) {
-        this.#send();
-        sent++;
-      }
-      if (++answered % PUBLISH_EVERY !== 0) continue;
+/** Makes `count` round trips with `window` in flight, and returns `count`. Blocks by spinning. */
+function roundTrips(
+  ring: BenchWorker,
+  requestWords: number,
+  count: number,
+  window: number,
+): number {
+  const { receiver, sender } = ring;
+  let sent = 0;
+  while (sent < window && sent < count) send(ring, requestWords, sent++);
+  sender.publish();
+  for (let answered = 0; answered < count; ) {
+    if (receiver.next() === NO_RECORD) {
       receiver.release();
-      sender.publish();
+      if (sender.unpublished) sender.publish();
+      spinForRecord(receiver);
     }
+    if (sent < count) send(ring, requestWords, sent++);
+    if (++answered % PUBLISH_EVERY !== 0) continue;
     receiver.release();
-    return count;
+    sender.publish();
   }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#worker.terminate();
-  }
-
-  #send(): void {
-    const { words } = this.#sender;
-    const index = this.#sender.claim(this.#requestWords);
-    if (index === NO_RECORD) throw new Error('the mailbox is full: the window is too large');
-    const number = this.#number++ | 0;
-    for (let word = 1; word < this.#requestWords; word++) words[index + word] = number;
-  }
+  receiver.release();
+  return count;
 }
 
-/** Records that are one word shorter than an actor message without a body (`MESSAGE_HEADER_WORDS`). */
-export const HEADER_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
+function send({ words, sender }: BenchWorker, requestWords: number, number: number): void {
+  const index = sender.claim(requestWords);
+  if (index === NO_RECORD) throw new Error('the mailbox is full: the window is too large');
+  for (let word = 1; word < requestWords; word++) words[index + word] = number;
+}
 
 /**
  * Resolves to the round trips per second of the best round, with `perRound` round trips per round. The rate
@@ -114,8 +60,9 @@ export async function ringRate(
   { window, perRound }: { readonly window: number; readonly perRound: number },
   rounds: Rounds,
 ): Promise<number> {
-  await using ring = await BareRing.start(records);
-  return (await measureRate(() => ring.roundTrips(perRound, window), rounds)).max;
+  await using ring = await startWorker('bare ring', RING_WORDS, records);
+  const round = () => roundTrips(ring, records.requestWords, perRound, window);
+  return (await measureRate(round, rounds)).max;
 }
 
 /** The latency between two threads can differ fourfold from one new worker to the next. */
@@ -126,20 +73,15 @@ const LATENCY_WORKERS = 3;
  * started workers, and returns the histogram with the lowest median.
  */
 export async function ringLatency(trips: number, count: number): Promise<Histogram> {
-  const countPerWorker = Math.ceil(count / LATENCY_WORKERS);
-  let best = await latencyWithNewWorker(trips, countPerWorker);
-  for (let i = 1; i < LATENCY_WORKERS; i++) {
-    const next = await latencyWithNewWorker(trips, countPerWorker);
-    if (next.percentile(50) < best.percentile(50)) best = next;
+  const histograms: Histogram[] = [];
+  while (histograms.length < LATENCY_WORKERS) {
+    await using ring = await startWorker('bare ring');
+    const sample = (): void => {
+      for (let trip = 0; trip < trips; trip++) roundTrips(ring, HEADER_RECORDS.requestWords, 1, 1);
+    };
+    const record = (histogram: Histogram, times: number) =>
+      recordLatencies(histogram, times, sample);
+    histograms.push(await recordWarm(Math.ceil(count / LATENCY_WORKERS), record));
   }
-  return best;
-}
-
-async function latencyWithNewWorker(trips: number, count: number): Promise<Histogram> {
-  await using ring = await BareRing.start(HEADER_RECORDS);
-  return await recordWarm(count, (histogram, times) => {
-    recordLatencies(histogram, times, () => {
-      for (let trip = 0; trip < trips; trip++) ring.roundTrips(1, 1);
-    });
-  });
+  return histograms.sort((a, b) => a.percentile(50) - b.percentile(50))[0];
 }

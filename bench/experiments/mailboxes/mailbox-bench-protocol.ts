@@ -1,22 +1,18 @@
 /** Starts the worker of the mailbox experiments, and defines the protocol between it and the main thread. */
 import { once } from 'node:events';
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { BATON_BYTES } from '../../../shared-memory/baton.ts';
-import type { Histogram } from '../../../shared-memory/histogram.ts';
+import { type Histogram, recordMs } from '../../../shared-memory/histogram.ts';
 import {
   MailboxReceiver,
   MailboxSender,
   mailboxBytesFor,
   NO_RECORD,
 } from '../../../shared-memory/mailbox.ts';
-import { recordLatenciesAsync } from '../../harness/measure.ts';
+import { recordWarm } from '../../harness/measure.ts';
 
-const WORKER = new URL(
-  `./mailbox-bench-worker${extname(fileURLToPath(import.meta.url))}`,
-  import.meta.url,
-);
+const WORKER = new URL(`./mailbox-bench-worker${extname(import.meta.url)}`, import.meta.url);
 /** A generous deadline for the other thread. If it expires, that thread is presumed dead. */
 export const TIMEOUT_MS = 10_000;
 const SPINS_PER_CLOCK_READ = 100_000;
@@ -24,16 +20,30 @@ const SPINS_PER_CLOCK_READ = 100_000;
 /**
  * The transport, and whether the worker answers every record (echo) or only the last of a round (sink).
  * `message` means postMessage. A baton is a shared word on which the two threads alternately sleep and wake
- * each other.
+ * each other. A bare ring is an echo that publishes in batches (see bare-ring.ts).
  */
 export type WorkerMode =
   | 'mailbox sink'
   | 'mailbox echo'
+  | 'bare ring'
   | 'message sink'
   | 'message echo'
   | 'baton echo';
 
-export interface WorkerTask {
+/** The sizes of a request and of its answer in words, including the length word. */
+export interface RingRecords {
+  readonly requestWords: number;
+  readonly answerWords: number;
+}
+
+/** Records that are one word shorter than an actor message without a body (`MESSAGE_HEADER_WORDS`). */
+export const HEADER_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
+/** Both sides of a bare ring publish after this many records, as the host threads of actors do. */
+export const PUBLISH_EVERY = 16;
+/** The default size of the mailboxes of a log (`MAILBOX_WORDS`). */
+export const RING_WORDS = 32 * 1024;
+
+export interface WorkerTask extends RingRecords {
   readonly mode: WorkerMode;
   /** Contains the outgoing mailbox, the return mailbox and the baton, in that order. */
   readonly buffer: SharedArrayBuffer;
@@ -48,15 +58,7 @@ export const KIND_WORD = 1;
 export const RecordKind = { NOT_LAST: 0, LAST: 1 } as const;
 
 /** The postMessage equivalent of a record, with the same number of fields. */
-export interface SmallMessage {
-  readonly kind: number;
-  readonly position: number;
-  readonly epoch: number;
-  readonly stream: number;
-  readonly length: number;
-  readonly first: number;
-  readonly second: number;
-}
+export type SmallMessage = ReturnType<typeof messageOf>;
 
 /** The byte offset in `WorkerTask.buffer` of the mailbox that carries records to the worker. */
 export const OUTGOING_OFFSET = 0;
@@ -81,9 +83,13 @@ export interface BenchWorker extends AsyncDisposable {
 }
 
 /** Starts the worker and resolves when it is ready. */
-export async function startWorker(mode: WorkerMode, ringWords: number): Promise<BenchWorker> {
+export async function startWorker(
+  mode: WorkerMode,
+  ringWords = RING_WORDS,
+  records = HEADER_RECORDS,
+): Promise<BenchWorker> {
   const buffer = new SharedArrayBuffer(batonOffset(ringWords) + BATON_BYTES);
-  const task: WorkerTask = { mode, buffer, ringWords };
+  const task: WorkerTask = { mode, buffer, ringWords, ...records };
   const worker = new Worker(WORKER, { workerData: task });
   await once(worker, 'message');
   const words = new Int32Array(buffer);
@@ -99,17 +105,22 @@ export async function startWorker(mode: WorkerMode, ringWords: number): Promise<
   };
 }
 
-/** Records the latency of postMessage round trips with a message the size of a record. */
-export async function pingMessages(
-  { worker }: Pick<BenchWorker, 'worker'>,
-  histogram: Histogram,
-  count: number,
-): Promise<void> {
-  const notLast = { kind: RecordKind.NOT_LAST, position: 1, epoch: 1, stream: 2 };
-  const message: SmallMessage = { ...notLast, length: 64, first: 3, second: 4 };
-  await recordLatenciesAsync(histogram, count, async () => {
-    worker.postMessage(message);
-    await once(worker, 'message');
+export function messageOf(number: number, isLast: boolean) {
+  const kind = isLast ? RecordKind.LAST : RecordKind.NOT_LAST;
+  return { kind, position: number, epoch: 1, stream: 2, length: 64, first: number, second: number };
+}
+
+/** Measures the latency of `count` postMessage round trips with a message the size of a record. */
+export async function messageLatency(count: number): Promise<Histogram> {
+  await using echo = await startWorker('message echo');
+  const message = messageOf(1, false);
+  return await recordWarm(count, async (histogram, times) => {
+    for (let trip = 0; trip < times; trip++) {
+      const startMs = performance.now();
+      echo.worker.postMessage(message);
+      await once(echo.worker, 'message');
+      recordMs(histogram, performance.now() - startMs);
+    }
   });
 }
 

@@ -10,6 +10,7 @@ import {
   batonOffset,
   KIND_WORD,
   OUTGOING_OFFSET,
+  PUBLISH_EVERY,
   RECORD_WORDS,
   RecordKind,
   returnOffset,
@@ -22,7 +23,8 @@ import {
 /** The sink frees the space of consumed records at least once per this many records. */
 const RELEASE_RECORDS = 64;
 
-function run({ mode, buffer, ringWords }: WorkerTask, port: MessagePort): void {
+function run(task: WorkerTask, port: MessagePort): void {
+  const { mode, buffer, ringWords } = task;
   const words = new Int32Array(buffer);
   const receiver = new MailboxReceiver(words, OUTGOING_OFFSET, ringWords);
   const sender = new MailboxSender(words, returnOffset(ringWords), ringWords);
@@ -32,6 +34,8 @@ function run({ mode, buffer, ringWords }: WorkerTask, port: MessagePort): void {
       return sinkRecords(receiver, sender);
     case 'mailbox echo':
       return echoRecords(receiver, sender);
+    case 'bare ring':
+      return answerInBatches(receiver, sender, task);
     case 'message sink':
       return sinkMessages(port);
     case 'message echo':
@@ -71,6 +75,25 @@ function echoRecords(receiver: MailboxReceiver, sender: MailboxSender): void {
     for (let word = 1; word < RECORD_WORDS; word++) words[answer + word] = words[index + word];
     receiver.release();
     sender.publish();
+  }
+}
+
+function answerInBatches(receiver: MailboxReceiver, sender: MailboxSender, task: WorkerTask): void {
+  const { words } = receiver;
+  const { requestWords, answerWords } = task;
+  for (let unpublished = 0, sum = 0; ; ) {
+    const index = receiver.next();
+    if (index === NO_RECORD || unpublished === PUBLISH_EVERY) {
+      if (sender.unpublished) sender.publish();
+      receiver.release();
+      unpublished = 0;
+      if (index === NO_RECORD) continue;
+    }
+    for (let word = 1; word < requestWords; word++) sum = (sum + words[index + word]) | 0;
+    const answer = sender.claim(answerWords);
+    if (answer === NO_RECORD) throw new Error('the mailbox is full: the window is too large');
+    for (let word = 1; word < answerWords; word++) words[answer + word] = sum;
+    unpublished++;
   }
 }
 

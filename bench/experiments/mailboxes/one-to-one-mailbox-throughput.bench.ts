@@ -13,6 +13,7 @@ import { measureRate, type Rate, rateResult } from '../../harness/measure.ts';
 import {
   type BenchWorker,
   KIND_WORD,
+  messageOf,
   RECORD_WORDS,
   RecordKind,
   type SmallMessage,
@@ -42,11 +43,12 @@ export const experiment: Experiment<typeof parameters> = {
   description: 'Throughput of a mailbox by batch size, compared with postMessage.',
   parameters,
   async run(values, report) {
+    const workOf = ({ operations }: Rate) => ({ succeeded: operations, threads: 2 });
     for (const batch of values.batches) {
       const rate = await mailboxRate(values, batch);
       const messages = await messageRate(values, batch);
-      report.add(rateResult('mailbox', UNIT, rate, { batch }));
-      report.add(rateResult('postMessage', UNIT, messages, { batch }));
+      report.add(rateResult('mailbox', UNIT, rate, { batch }), workOf(rate));
+      report.add(rateResult('postMessage', UNIT, messages, { batch }), workOf(messages));
       const times = (rate.median / messages.median).toFixed(1);
       report.note(`In batches of ${batch}, a mailbox is ${times} times as fast as postMessage.`);
     }
@@ -106,11 +108,6 @@ async function postMessages(
   }
   const [received] = (await answer) as [number];
   return checkCount(received, count);
-}
-
-function messageOf(number: number, isLast: boolean): SmallMessage {
-  const kind = isLast ? RecordKind.LAST : RecordKind.NOT_LAST;
-  return { kind, position: number, epoch: 1, stream: 2, length: 64, first: number, second: number };
 }
 
 function checkCount(received: number, count: number): number {

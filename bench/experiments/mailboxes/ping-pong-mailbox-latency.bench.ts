@@ -13,16 +13,14 @@ import type { Histogram } from '../../../shared-memory/histogram.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { latencyResult, recordLatencies, recordWarm } from '../../harness/measure.ts';
 import {
-  type BenchWorker,
   KIND_WORD,
-  pingMessages,
+  messageLatency,
   RECORD_WORDS,
   RecordKind,
   spinForRecord,
   spinForSpace,
   startWorker,
   TIMEOUT_MS,
-  type WorkerMode,
 } from './mailbox-bench-protocol.ts';
 
 const parameters = {
@@ -39,31 +37,24 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run(values, report) {
     const { ringWords, mailboxRoundTrips, messageRoundTrips, batonRoundTrips } = values;
-    const measure = async (
-      name: string,
-      mode: WorkerMode,
-      roundTrips: number,
-      ping: (echo: BenchWorker, histogram: Histogram, count: number) => void | Promise<void>,
-    ): Promise<void> => {
-      await using echo = await startWorker(mode, ringWords);
-      const histogram = await recordWarm(roundTrips, (samples, count) =>
-        ping(echo, samples, count),
-      );
-      report.add(latencyResult(name, histogram, { roundTrips }));
+    const add = (name: string, histogram: Histogram): void => {
+      const roundTrips = histogram.count;
+      report.add(latencyResult(name, histogram, { roundTrips }), {
+        succeeded: roundTrips,
+        threads: 2,
+      });
     };
-    await measure('mailboxes, spinning', 'mailbox echo', mailboxRoundTrips, pingMailbox);
-    await measure('postMessage', 'message echo', messageRoundTrips, pingMessages);
-    await measure('wait and notify', 'baton echo', batonRoundTrips, pingBaton);
+    add('mailboxes, spinning', await mailboxLatency(ringWords, mailboxRoundTrips));
+    add('postMessage', await messageLatency(messageRoundTrips));
+    add('wait and notify', await batonLatency(batonRoundTrips));
   },
 };
 
-function pingMailbox(
-  { words, sender, receiver }: BenchWorker,
-  histogram: Histogram,
-  count: number,
-): void {
+async function mailboxLatency(ringWords: number, count: number): Promise<Histogram> {
+  await using echo = await startWorker('mailbox echo', ringWords);
+  const { words, sender, receiver } = echo;
   let number = 0;
-  recordLatencies(histogram, count, () => {
+  const ping = (): void => {
     const index = spinForSpace(sender);
     words[index + KIND_WORD] = RecordKind.NOT_LAST;
     for (let word = KIND_WORD + 1; word < RECORD_WORDS; word++) words[index + word] = number;
@@ -72,17 +63,16 @@ function pingMailbox(
     if (words[answer + RECORD_WORDS - 1] !== number++)
       throw new Error('the echo differs from the sent record');
     receiver.release();
-  });
+  };
+  return await recordWarm(count, (histogram, times) => recordLatencies(histogram, times, ping));
 }
 
-function pingBaton(
-  { words, baton: index }: BenchWorker,
-  histogram: Histogram,
-  count: number,
-): void {
-  const baton = new Baton(words, index);
-  recordLatencies(histogram, count, () => {
+async function batonLatency(count: number): Promise<Histogram> {
+  await using echo = await startWorker('baton echo');
+  const baton = new Baton(echo.words, echo.baton);
+  const ping = (): void => {
     baton.pass(1);
     baton.waitFor(0, TIMEOUT_MS);
-  });
+  };
+  return await recordWarm(count, (histogram, times) => recordLatencies(histogram, times, ping));
 }

@@ -18,6 +18,7 @@ import type { RequestHandler } from '../../../runtime/log/request-table.ts';
 import { streamHeaderWords } from '../../../shared-memory/entry-layout.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { type BenchLog, MIB, openBenchLog, trimEverything } from '../../harness/bench-log.ts';
+import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { measureRate, rateResult } from '../../harness/measure.ts';
 import { ringRate } from './bare-ring.ts';
@@ -50,19 +51,29 @@ export const experiment: Experiment<typeof parameters> = {
     const { backpointers } = bench.client.memory.sizes;
     for (const streams of values.streams) {
       const ids = Array.from({ length: streams }, (_, stream) => stream + 1);
-      const rate = await measureRate(() => requestTokens(bench, tokens, window, ids), values);
       const records = {
         requestWords: MESSAGE_HEADER_WORDS + streams,
         answerWords: MESSAGE_HEADER_WORDS + streams * streamHeaderWords(backpointers),
       };
       const limit = await ringRate(records, { window, perRound: tokens }, values);
-      const mailboxLabels = { streams, window, link: 'mailbox' };
-      report.add({ ...rateResult('tokens', 'tokens/s', rate, mailboxLabels), limit });
-      const directRate = await measureRate(() => requestTokensDirectly(bench, tokens, ids), values);
-      report.add({
-        ...rateResult('tokens', 'tokens/s', directRate, { streams, link: 'direct' }),
-        limit,
-      });
+      for (const link of ['mailbox', 'direct'] as const) {
+        const isDirect = link === 'direct';
+        const workOf = watchLog(bench.tango, isDirect ? 1 : 2, link);
+        let retried = 0;
+        const rate = await measureRate(() => {
+          retried += isDirect
+            ? requestTokensDirectly(bench, tokens, ids)
+            : requestTokens(bench, tokens, window, ids);
+          trimEverything(bench);
+          return tokens;
+        }, values);
+        const result = rateResult('tokens', 'tokens/s', rate, {
+          streams,
+          ...(isDirect ? {} : { window }),
+          link,
+        });
+        report.add({ ...result, limit }, { ...workOf(rate.operations), retried });
+      }
     }
     report.note(
       'The limit is the round-trip rate of bare mailboxes with records of the same sizes.',
@@ -70,6 +81,7 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
+/** Returns the number of retries. */
 function requestTokens(bench: BenchLog, count: number, window: number, streams: number[]): number {
   const tokens = new TokenWindow(bench.client, count, streams);
   tokens.begin(window);
@@ -77,31 +89,30 @@ function requestTokens(bench: BenchLog, count: number, window: number, streams: 
   if (tokens.rejection !== SlotOutcome.OK) {
     throw new Error(`the sequencer rejected a token request: outcome=${tokens.rejection}`);
   }
-  trimEverything(bench);
-  return count;
+  return tokens.retried;
 }
 
 /**
  * Requests each token in a separate flight (`enter()` to `exit()`), so that a client that seals the
- * sequencer waits for at most one request.
+ * sequencer waits for at most one request. Returns the number of retries.
  */
 function requestTokensDirectly(bench: BenchLog, count: number, streams: readonly number[]): number {
   const { client } = bench;
   const { sequencer } = client.oneSided;
   const request = new Message();
   const reply = new Message();
-  for (let token = 0; token < count; token++) {
+  let retried = 0;
+  for (let attempt = 0; attempt < count + retried; attempt++) {
     client.enter();
     sequencer.serve(fillRequest(request, client, streams), reply);
     // Retry if the housekeeper is reading the stream state, which it does occasionally.
-    if (reply.outcome === SEQUENCER_BUSY) token--;
+    if (reply.outcome === SEQUENCER_BUSY) retried++;
     else if (reply.outcome !== SlotOutcome.OK) {
       throw new Error(`the sequencer rejected a token request: outcome=${reply.outcome}`);
     }
     client.exit();
   }
-  trimEverything(bench);
-  return count;
+  return retried;
 }
 
 function fillRequest(request: Message, { map }: LogClient, streams: readonly number[]): Message {
@@ -118,6 +129,7 @@ function fillRequest(request: Message, { map }: LogClient, streams: readonly num
 class TokenWindow implements RequestHandler {
   /** The outcome of a rejected request, or `OK` if no request was rejected. */
   rejection: number = SlotOutcome.OK;
+  retried = 0;
   readonly #client: LogClient;
   readonly #count: number;
   readonly #streams: readonly number[];
@@ -141,6 +153,7 @@ class TokenWindow implements RequestHandler {
 
   onReply(message: Message): void {
     if (message.outcome === SEQUENCER_BUSY) {
+      this.retried++;
       this.#requested--;
       return this.#requestToken();
     }

@@ -4,10 +4,11 @@ import type { Profiler } from 'node:inspector';
 import { Session } from 'node:inspector/promises';
 import { createRequire } from 'node:module';
 import { type AddressInfo, connect } from 'node:net';
-import { parentPort, threadId, workerData } from 'node:worker_threads';
+import { threadId, workerData } from 'node:worker_threads';
 import { store as limitStore } from '../../../adapters/express-rate-limit.ts';
 import { store as sessionStore } from '../../../adapters/express-session.ts';
 import { attach, type Tango } from '../../../index.ts';
+import { serveRequests } from '../../harness/request-thread.ts';
 
 /** The middleware that the server uses. */
 export type Middleware = 'both' | 'sessions' | 'rate limit';
@@ -43,7 +44,7 @@ async function serve(tango: Tango, use: Middleware): Promise<number> {
     Object.assign(request.session ?? {}, { visit: ++visits });
     response.send('hello!');
   });
-  const server = app.listen(0, '127.0.0.1');
+  const server = app.listen(0, '127.0.0.1').unref();
   await once(server, 'listening');
   return (server.address() as AddressInfo).port;
 }
@@ -88,19 +89,19 @@ function samplesOf({ nodes }: Profiler.Profile): Samples {
   return samples;
 }
 
-/** For each message, makes the given number of requests and posts the profile samples. */
-async function main(): Promise<void> {
-  const port = await serve(await attach(workerData.handle), workerData.use);
+// A request is a number of HTTP requests to make, and its answer is their profile.
+void serveRequests<number, Samples>(async () => {
+  const tango = await attach(workerData.handle);
+  const port = await serve(tango, workerData.use);
   const profiler = new Session();
   profiler.connect();
   await profiler.post('Profiler.enable');
-  parentPort!.on('message', async (requests: number) => {
+  const run = async (requests: number): Promise<Samples> => {
     await profiler.post('Profiler.start');
     await Promise.all(
       Array.from({ length: BROWSERS }, (_, i) => browse(port, i, requests / BROWSERS)),
     );
-    parentPort!.postMessage(samplesOf((await profiler.post('Profiler.stop')).profile));
-  });
-}
-
-void main();
+    return samplesOf((await profiler.post('Profiler.stop')).profile);
+  };
+  return { run, [Symbol.asyncDispose]: () => tango.close() };
+});

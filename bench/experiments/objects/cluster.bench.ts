@@ -4,20 +4,16 @@
  * batch. Then etcd members are killed, and the pause in sets is compared with the pause that a plain etcd
  * client sees at the same time.
  */
+import { setTimeout } from 'node:timers/promises';
 import { open } from '../../../index.ts';
 import { EtcdClient } from '../../../runtime/cluster/etcd/etcd-client.ts';
 import { TXN } from '../../../runtime/cluster/etcd/etcd-messages.ts';
 import { checkEtcdOptions, type EtcdOptions } from '../../../runtime/cluster/etcd/etcd-options.ts';
 import { LogKeys } from '../../../runtime/cluster/etcd/log-keys.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/local-etcd.ts';
-import type { Experiment, Report } from '../../harness/experiment.ts';
-import {
-  latencySpread,
-  measureRate,
-  type Rounds,
-  rateResult,
-  spreadOf,
-} from '../../harness/measure.ts';
+import { watchLog } from '../../harness/evidence.ts';
+import type { Experiment, ParameterValues, Report } from '../../harness/experiment.ts';
+import { latencySpread, measureRate, rateResult, spreadOf } from '../../harness/measure.ts';
 import { callFor } from '../../harness/timed-calls.ts';
 
 const parameters = {
@@ -33,7 +29,7 @@ const parameters = {
 
 const KEYS = 10_000;
 const WARM_UP_WINDOW = 16;
-const ONCE: Rounds = { warmUp: 0, rounds: 1 };
+const ONCE = { warmUp: 0, rounds: 1 };
 /** The time for the cluster to settle after a member is killed or restarted. */
 const SETTLE_MS = 3000;
 /** How long to wait for the end of a pause that lasts longer than `SETTLE_MS`. */
@@ -64,11 +60,7 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-interface SetsPlan extends Rounds {
-  readonly underWay: number;
-  readonly valueBytes: number;
-  readonly ms: number;
-}
+type SetsPlan = Omit<ParameterValues<typeof parameters>, 'underWay'> & { underWay: number };
 
 /** Alternates rounds of tangolog and plain etcd, so that both run under the same conditions. */
 async function measureSets(etcd: EtcdOptions, plan: SetsPlan, report: Report): Promise<void> {
@@ -77,6 +69,7 @@ async function measureSets(etcd: EtcdOptions, plan: SetsPlan, report: Report): P
   const tango = await open({ etcd, compaction: false });
   const map = await tango.map<number, string>('map');
   const value = 'x'.repeat(valueBytes);
+  const workOf = watchLog(tango, 1 + plan.members);
   let sets = 0;
   let puts = 0;
   const setAll = (window: number): Promise<number> =>
@@ -98,11 +91,10 @@ async function measureSets(etcd: EtcdOptions, plan: SetsPlan, report: Report): P
     rates.push(own.median);
     limits.push((plain.median * (sets - setsBefore)) / batches);
   }
+  const result = rateResult('set', 'sets/s', spreadOf(rates), { underWay, valueBytes });
+  report.add({ ...result, limit: spreadOf(limits).median }, workOf(sets));
   await tango.close();
   client.close();
-  const rate = { ...spreadOf(rates), rounds: rates };
-  const limit = spreadOf(limits).median;
-  report.add({ ...rateResult('set', 'sets/s', rate, { underWay, valueBytes }), limit });
 }
 
 async function put(client: EtcdClient, key: string, value: Uint8Array): Promise<void> {
@@ -129,6 +121,8 @@ async function measureGaps(
   const client = new EtcdClient(checkEtcdOptions(etcd));
   const tango = await open({ etcd });
   const map = await tango.map<number, number>('map');
+  const members = cluster.members.length;
+  const workOf = watchLog(tango, 1 + members);
   const own = new PauseMeter(() => map.set(1, 1));
   const plain = new PauseMeter(() => put(client, 'plain', new Uint8Array(100)));
   const longest: { own: number; plain: number }[] = [];
@@ -137,45 +131,35 @@ async function measureGaps(
     for (const member of cluster.members) {
       for (const meter of [own, plain]) meter.longestMs = 0;
       await member.kill();
-      await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
+      await setTimeout(SETTLE_MS);
       await Promise.all([own.nextSuccess(), plain.nextSuccess()]);
       const gap = { own: own.longestMs, plain: plain.longestMs };
       if (gap.plain > worst.plain) worst = gap;
       await member.start();
-      await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
+      await setTimeout(SETTLE_MS);
     }
     longest.push(worst);
   }
   await Promise.all([own.end(), plain.end()]);
+  const work = { ...workOf(own.successes), failed: own.failures };
   await tango.close();
   client.close();
-  const spread = (name: string, gapsMs: readonly number[]) =>
-    latencySpread(name, gapsMs, { members: cluster.members.length });
-  const peers = {
-    'plain transactions': spread(
-      '',
-      longest.map(({ plain: ms }) => ms),
-    ).value,
-  };
-  report.add({
-    ...spread(
-      "gap when the leader's process is killed",
-      longest.map(({ own: ms }) => ms),
-    ),
-    peers,
-  });
+  const spread = (name: string, msOf: (gap: (typeof longest)[number]) => number) =>
+    latencySpread(name, longest.map(msOf), { members });
+  const peers = { 'plain transactions': spread('', (gap) => gap.plain).value };
+  const ownGap = spread("gap when the leader's process is killed", (gap) => gap.own);
+  report.add({ ...ownGap, peers }, work);
   report.add(
-    spread(
-      'how much longer than for a plain client',
-      longest.map((gap) => Math.max(0, gap.own - gap.plain)),
-    ),
+    spread('how much longer than for a plain client', (gap) => gap.own - gap.plain),
+    work,
   );
 }
 
 /** Repeats an operation and tracks the longest time between two successes. */
 class PauseMeter {
   longestMs = 0;
-  #successes = 0;
+  successes = 0;
+  failures = 0;
   #isOver = false;
   readonly #ended: Promise<void>;
 
@@ -186,10 +170,10 @@ class PauseMeter {
   /** Resolves after the next success, when `longestMs` includes the pause that is now in progress. */
   async nextSuccess(): Promise<void> {
     const deadlineMs = performance.now() + PAUSE_MS_MAX;
-    for (const before = this.#successes; this.#successes === before; ) {
+    for (const before = this.successes; this.successes === before; ) {
       if (performance.now() > deadlineMs)
         throw new Error(`a pause did not end: ms=${PAUSE_MS_MAX}`);
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await setTimeout(POLL_MS);
     }
   }
 
@@ -200,15 +184,16 @@ class PauseMeter {
 
   async #repeat(operation: () => Promise<unknown>): Promise<void> {
     for (let last = performance.now(); !this.#isOver; ) {
-      // A failed operation does not end a pause.
-      const hasSucceeded = await operation().then(
-        () => true,
-        () => false,
-      );
-      if (!hasSucceeded) continue;
+      try {
+        await operation();
+      } catch {
+        // A failed operation does not end a pause.
+        this.failures++;
+        continue;
+      }
       const now = performance.now();
       this.longestMs = Math.max(this.longestMs, now - last);
-      this.#successes++;
+      this.successes++;
       last = now;
     }
   }

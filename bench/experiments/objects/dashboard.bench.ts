@@ -5,11 +5,13 @@
  *   main thread   ── transactions, and one dashboard update per second ──▶
  *   viewer        ── GET /events ─────────────┤  nothing  ├── GET /events ──
  */
-import { open, type Tango } from '../../../index.ts';
+import { open } from '../../../index.ts';
 import { ratioOf } from '../../compare/ratio.ts';
+import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
-import { rateResult, spreadOf } from '../../harness/measure.ts';
+import { measureRate, rateResult, spreadOf } from '../../harness/measure.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
+import { callFor } from '../../harness/timed-calls.ts';
 import type { ViewerRequest } from './dashboard-viewer-worker.ts';
 
 const VIEWER = new URL('./dashboard-viewer-worker.js', import.meta.url);
@@ -24,8 +26,6 @@ const parameters = {
   keys: { quick: 100, full: 10_000 },
 } as const;
 
-type Values = { readonly [Name in keyof typeof parameters]: number };
-
 export const experiment: Experiment<typeof parameters> = {
   name: 'dashboard',
   title: 'Overhead of the dashboard',
@@ -36,7 +36,18 @@ export const experiment: Experiment<typeof parameters> = {
     await using tango = await open();
     const { url } = await tango.dashboard();
     await using viewer = await RoundThreads.start<ViewerRequest>(VIEWER, [{}]);
-    const runRound = await prepareRounds(tango, values);
+    const { ms, underWay: window, keys } = values;
+    const map = await tango.map<number, number>('map');
+    const increment = (key: number) =>
+      tango.transact(() => void map.set(key, (map.get(key) ?? 0) + 1));
+    const workOf = watchLog(tango, 1, 'direct');
+    let transactions = 0;
+    const runRound = async (): Promise<number> => {
+      const round = () => callFor({ ms, window }, (n) => increment(n % keys));
+      const { median, operations } = await measureRate(round, { warmUp: 0, rounds: 1 });
+      transactions += operations;
+      return median;
+    };
     // Warm up the code before the first viewer connects.
     await runRound();
     const unwatched: number[] = [];
@@ -45,14 +56,15 @@ export const experiment: Experiment<typeof parameters> = {
     for (let pair = 0; pair < values.pairs; pair++) {
       // Alternate which kind of round comes first.
       for (const isWatched of pair % 2 === 0 ? [false, true] : [true, false]) {
-        const received = isWatched ? viewer.ask([{ url, ms: values.ms }]) : [0];
+        const received = isWatched ? viewer.ask([{ url, ms }]) : [0];
         (isWatched ? watched : unwatched).push(await runRound());
         updates += (await received)[0];
       }
     }
-    const rate = { ...spreadOf(watched), rounds: watched };
+    if (updates === 0 && ms >= 1000) throw new Error('the viewer received no update');
+    const result = rateResult('transactions', 'transactions/s', spreadOf(watched), {});
     const peers = { 'nobody looks': spreadOf(unwatched).median };
-    report.add({ ...rateResult('transactions', 'transactions/s', rate, {}), peers });
+    report.add({ ...result, peers }, workOf(transactions));
     report.note(`The viewer received ${updates} updates in ${values.pairs} rounds.`);
     report.note(describeCost(unwatched, watched));
   },
@@ -71,25 +83,4 @@ function describeCost(unwatched: readonly number[], watched: readonly number[]):
   if (interval === undefined) return `${cost}, but there are too few rounds to be sure.`;
   const { low, high } = interval;
   return `${cost} (95 % confidence interval: ${percentLost(high)} to ${percentLost(low)}).`;
-}
-
-/** Resolves to a function that runs one round of transactions and resolves to their rate per second. */
-async function prepareRounds(
-  tango: Tango,
-  { ms, underWay, keys }: Values,
-): Promise<() => Promise<number>> {
-  const map = await tango.map<number, number>('map');
-  let started = 0;
-  const transactUntil = async (endMs: number): Promise<void> => {
-    do {
-      const key = started++ % keys;
-      await tango.transact(() => void map.set(key, (map.get(key) ?? 0) + 1));
-    } while (performance.now() < endMs);
-  };
-  return async () => {
-    const before = started;
-    const startMs = performance.now();
-    await Promise.all(Array.from({ length: underWay }, () => transactUntil(startMs + ms)));
-    return ((started - before) * 1000) / (performance.now() - startMs);
-  };
 }

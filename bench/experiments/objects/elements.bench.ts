@@ -5,18 +5,15 @@
  *   main thread ── 250 elements, a tick, … ──▶ log             load
  *               ── checkpoint() ──▶ log ──▶ another thread      open from the checkpoint
  *
- * A pause is the longest time between two event-loop ticks, from perf_hooks.monitorEventLoopDelay with a
- * resolution of 1 ms. Every measurement uses a new log, and smaller sizes are measured several times.
+ * A pause is the longest time between two calls of a 1 ms timer. Every measurement uses a new log, and
+ * smaller sizes are measured several times.
  */
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { open } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
+import { sumOfWork, watchLog } from '../../harness/evidence.ts';
 import type { Experiment, Report } from '../../harness/experiment.ts';
 import { latencySpread, rateResult, spreadOf } from '../../harness/measure.ts';
-import { RoundThreads } from '../../harness/round-threads.ts';
-import { KINDS, type Kind, load, type Timing, timed } from './elements.ts';
-import { ELEMENTS_WORKER, type OpenerData, type OpenerRequest } from './elements-worker.ts';
+import { collectGarbage, KINDS, type Kind, load, openInNewThread, timed } from './elements.ts';
 
 /** Large objects get fewer rounds (at least one), so that elements × rounds stays within this number. */
 const ELEMENTS_MAX = 1_000_000;
@@ -28,12 +25,7 @@ const parameters = {
   rounds: { quick: 1, full: 5 },
 } as const;
 
-interface Measured {
-  readonly load: Timing;
-  readonly checkpoint: Timing;
-  readonly open: Timing;
-  readonly bytes: number;
-}
+type Measured = Awaited<ReturnType<typeof measure>>;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'elements',
@@ -52,47 +44,34 @@ export const experiment: Experiment<typeof parameters> = {
       }
     }
     report.note(
-      'A pause is the longest time between two event-loop ticks of the working thread ' +
-        '(perf_hooks.monitorEventLoopDelay, resolution 1 ms).',
+      'A pause is the longest time between two calls of a 1 ms timer in the working thread.',
     );
   },
 };
 
-async function measure(logBytes: number, kind: Kind, elements: number): Promise<Measured> {
+async function measure(logBytes: number, kind: Kind, elements: number) {
   collectGarbage();
   await using tango = await open({ logBytes, link: 'direct', compaction: false });
+  const workOf = watchLog(tango, 1, 'direct');
   const loaded = await timed(() => load(tango, kind, elements));
   const before = tango.stats().thread.appendedBytes;
   const checkpoint = await timed(() => tango.checkpoint());
   const bytes = tango.stats().thread.appendedBytes - before;
-  const data: OpenerData = { handle: tango.handle, kind, elements };
-  await using threads = await RoundThreads.start<OpenerRequest>(ELEMENTS_WORKER, [data]);
-  const [ms] = await threads.ask(['open']);
-  const [pauseMs] = await threads.ask(['pause']);
-  return { load: loaded, checkpoint, open: { ms, pauseMs }, bytes };
+  const opened = await openInNewThread({ handle: tango.handle, kind, elements });
+  return { load: loaded, checkpoint, open: opened, bytes, ...workOf(elements) };
 }
 
-/** Collects the garbage of the previous log, so that it does not cause a pause in the next measurement. */
-function collectGarbage(): void {
-  setFlagsFromString('--expose-gc');
-  (runInNewContext('gc') as () => void)();
-}
-
-function reportResults(
-  report: Report,
-  kind: Kind,
-  elements: number,
-  measured: readonly Measured[],
-): void {
+function reportResults(report: Report, kind: Kind, elements: number, measured: Measured[]): void {
+  const work = sumOfWork(measured);
   const labels = { kind, elements };
   for (const step of ['load', 'checkpoint', 'open'] as const) {
     const times = measured.map((round) => round[step]);
     const rates = times.map(({ ms }) => (elements * 1000) / ms);
-    const rate = { ...spreadOf(rates), rounds: rates };
-    report.add(rateResult(step, 'elements/s', rate, labels));
+    report.add(rateResult(step, 'elements/s', spreadOf(rates), labels), work);
     const pauses = times.map(({ pauseMs }) => pauseMs);
-    report.add(latencySpread(`${step}, pause`, pauses, labels));
+    report.add(latencySpread(`${step}, pause`, pauses, labels), work);
   }
   const bytes = spreadOf(measured.map((round) => round.bytes)).median;
-  report.add({ name: 'size of the checkpoint', unit: 'bytes', value: bytes, parameters: labels });
+  const size = { name: 'size of the checkpoint', unit: 'bytes', value: bytes, parameters: labels };
+  report.add(size, work);
 }

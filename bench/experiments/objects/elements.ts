@@ -1,7 +1,13 @@
 /** Helpers that load and open large objects, and that measure event-loop pauses. */
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import { extname } from 'node:path';
+import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import type { Tango, TangoMap, TangoSortedMap } from '../../../index.ts';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import type { Tango, TangoHandle, TangoMap, TangoSortedMap } from '../../../index.ts';
+import { RoundThreads } from '../../harness/round-threads.ts';
+
+const WORKER = new URL(`./elements-worker${extname(import.meta.url)}`, import.meta.url);
 
 /**
  * The kinds of object. 'log map' is a map with `values: 'log'`, and 'nodes' is a namespace. With 'ledgers',
@@ -24,9 +30,8 @@ export type Kind = (typeof KINDS)[number];
 /** The number of elements that are added and then awaited together. */
 const BATCH_SIZE = 250;
 const NAME = 'elements';
-const RESOLUTION_MS = 1;
-/** How many sampling intervals of the event-loop monitor to wait before and after the work. */
-const SETTLE_TICKS = 5;
+/** Pauses and garbage collections are reported within this time. */
+const SETTLE_MS = 10;
 
 /** An index in which 100 elements share each index value. */
 const INDEXED = { indexes: { byHundred: (value: number): number => Math.floor(value / 100) } };
@@ -47,7 +52,7 @@ function elementOf(number: number): string {
 }
 
 /** Returns an `Add` that starts one change per element and awaits them together. */
-function addEach(change: (number: number) => Promise<unknown>): Add {
+export function addEach(change: (number: number) => Promise<unknown>): Add {
   return (from, to) => Promise.all(numbers(from, to).map(change));
 }
 
@@ -96,7 +101,11 @@ async function mapOf(
 
 /** Fills an object. Resolves when all elements are in the log, possibly before the view has played them. */
 export async function load(tango: Tango, kind: Kind, elements: number): Promise<void> {
-  const add = await adderOf(tango, kind);
+  await addAll(await adderOf(tango, kind), elements);
+}
+
+/** Adds elements in batches, one batch per event-loop tick. */
+export async function addAll(add: Add, elements: number): Promise<void> {
   for (let from = 0; from < elements; from += BATCH_SIZE) {
     await add(from, Math.min(elements, from + BATCH_SIZE));
     // On the direct link a change completes immediately, so awaiting it does not yield to the event loop.
@@ -125,25 +134,54 @@ export async function openObject(tango: Tango, kind: Kind): Promise<number> {
   }
 }
 
-/** The duration and the longest pause of some work, in milliseconds. */
-export interface Timing {
-  readonly ms: number;
-  /** The longest time between two event-loop ticks (perf_hooks.monitorEventLoopDelay). */
-  readonly pauseMs: number;
+export interface OpenerData {
+  readonly handle: TangoHandle;
+  readonly kind: Kind;
+  readonly elements: number;
 }
 
-export async function timed(work: () => Promise<unknown>): Promise<Timing> {
-  const delays: IntervalHistogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
-  delays.enable();
-  // The monitor measures between its own timer ticks, so let it tick before the work starts.
-  await setTimeout(SETTLE_TICKS * RESOLUTION_MS);
-  delays.reset();
-  await setTimeout(SETTLE_TICKS * RESOLUTION_MS);
-  const startMs = performance.now();
-  await work();
-  const ms = performance.now() - startMs;
-  // The monitor records a pause only at the tick that ends it.
-  await setTimeout(SETTLE_TICKS * RESOLUTION_MS);
-  delays.disable();
-  return { ms, pauseMs: delays.max / 1e6 };
+/** Times opening the object in a new thread. Rejects if elements are missing. */
+export async function openInNewThread(data: OpenerData): Promise<Timing> {
+  await using threads = await RoundThreads.start<'open', Timing>(WORKER, [data]);
+  return (await threads.ask(['open']))[0];
+}
+
+export type Timing = Awaited<ReturnType<typeof timed>>;
+
+/**
+ * Resolves to four times in milliseconds: the duration of `work`, the longest pause between two calls of a
+ * 1 ms timer, the garbage collection within that pause, and the longest pause without garbage collection.
+ */
+export async function timed(work: () => Promise<unknown>) {
+  const collections: PerformanceEntry[] = [];
+  const observer = new PerformanceObserver((list) => collections.push(...list.getEntries()));
+  observer.observe({ entryTypes: ['gc'] });
+  const ticks = [performance.now()];
+  const timer = setInterval(() => ticks.push(performance.now()), 1);
+  try {
+    await work();
+    const ms = performance.now() - ticks[0];
+    await setTimeout(SETTLE_MS);
+    const pauses = ticks.slice(1).map((end, i) => {
+      const within = collections.filter(
+        ({ startTime }) => startTime >= ticks[i] && startTime < end,
+      );
+      return { pauseMs: end - ticks[i], gcMs: within.reduce((sum, one) => sum + one.duration, 0) };
+    });
+    const longest = pauses.reduce((max, pause) => (pause.pauseMs > max.pauseMs ? pause : max));
+    const withoutGcMs = pauses.reduce((max, one) => Math.max(max, one.pauseMs - one.gcMs), 0);
+    return { ms, ...longest, withoutGcMs };
+  } finally {
+    clearInterval(timer);
+    observer.disconnect();
+  }
+}
+
+/** Collects garbage and returns the bytes that the heap still uses. */
+export function collectGarbage(): number {
+  setFlagsFromString('--expose-gc');
+  (runInNewContext('gc') as () => void)();
+  // Reset the flag. While it is set, every new thread recompiles Node's built-in modules.
+  setFlagsFromString('--no-expose-gc');
+  return process.memoryUsage().heapUsed;
 }

@@ -3,17 +3,15 @@
  * are added. Maps are also measured without expiry, for comparison. The experiment then advances the clock
  * so that everything is due at once, and measures deleting the entries and processing the jobs.
  */
-import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
-import { setImmediate, setTimeout } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
-import { open, type TangoJobs, type TangoMap, type TangoSortedMap } from '../../../index.ts';
+import { setTimeout } from 'node:timers/promises';
+import { open, type Tango } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
+import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment, Report } from '../../harness/experiment.ts';
 import { latencySpread, rateResult, spreadOf } from '../../harness/measure.ts';
+import { addAll, addEach, collectGarbage, timed } from './elements.ts';
 
 const TTL_MS = 3_600_000;
-const BATCH_SIZE = 250;
 const POLL_MS = 10;
 
 const parameters = {
@@ -25,7 +23,13 @@ const parameters = {
 } as const;
 
 type Labels = { readonly kind: string; readonly entries: number; readonly expires: boolean };
-type AnyMap = TangoMap | TangoSortedMap;
+
+/** One log, and the labels of its results. */
+interface Case {
+  readonly tango: Tango;
+  readonly labels: Labels;
+  readonly report: Report;
+}
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'expiry',
@@ -36,15 +40,8 @@ export const experiment: Experiment<typeof parameters> = {
     for (const kind of kinds) {
       for (const expires of kind === 'jobs' ? [true] : [false, true]) {
         await using tango = await open({ logBytes: logMib * MIB, link: 'direct' });
-        const labels = { kind, entries, expires };
-        if (kind === 'jobs')
-          await measureJobs(await tango.jobs('m'), Math.min(jobsDone, entries), labels, report);
-        else
-          await measureMap(
-            await (kind === 'map' ? tango.map('m') : tango.sortedMap('m')),
-            labels,
-            report,
-          );
+        const one = { tango, labels: { kind, entries, expires }, report };
+        await (kind === 'jobs' ? measureJobs(one, Math.min(jobsDone, entries)) : measureMap(one));
         // Drop the object now, or it might be collected while the next case measures its memory.
         await tango.drop('m');
       }
@@ -52,53 +49,46 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-async function measureMap(map: AnyMap, labels: Labels, report: Report): Promise<void> {
+async function measureMap(one: Case): Promise<void> {
+  const { tango, labels, report } = one;
+  const map = await (labels.kind === 'map' ? tango.map('m') : tango.sortedMap('m'));
   const options = labels.expires ? { ttlMs: TTL_MS } : undefined;
-  await load((key, value) => map.set(key, value, options), labels, report);
+  await load(one, (key, value) => map.set(key, value, options));
+  if (map.size !== labels.entries) throw new Error(`entries are missing: size=${map.size}`);
   if (!labels.expires) return;
   await withClockAdvanced(async () => {
+    const workOf = watchLog(tango, 1);
     const startMs = performance.now();
     if (!map.keys().next().done) throw new Error('a read returned an expired entry');
-    report.add(latencySpread('first read of a backlog', [performance.now() - startMs], labels));
-    const ms = await timeAndReportPauses('sweep', labels, report, async () => {
+    const readMs = performance.now() - startMs;
+    report.add(latencySpread('first read of a backlog', [readMs], labels), workOf(1));
+    await measurePhase(one, 'sweep', 'entries/s', async () => {
       while (map.size > 0) await setTimeout(POLL_MS);
+      return labels.entries;
     });
-    const rounds = [(labels.entries * 1000) / ms];
-    report.add(rateResult('sweep', 'entries/s', { ...spreadOf(rounds), rounds }, labels));
   });
 }
 
-async function measureJobs(
-  jobs: TangoJobs,
-  count: number,
-  labels: Labels,
-  report: Report,
-): Promise<void> {
-  await load((key, value) => jobs.add(value, { key, delayMs: TTL_MS }), labels, report);
+async function measureJobs(one: Case, count: number): Promise<void> {
+  const jobs = await one.tango.jobs('m');
+  await load(one, (key, value) => jobs.add(value, { key, delayMs: TTL_MS }));
   const stop = new AbortController();
   let done = 0;
   const work = () => jobs.work(() => ++done >= count && stop.abort(), { signal: stop.signal });
-  const rounds = [
-    (count * 1000) /
-      (await withClockAdvanced(() => timeAndReportPauses('work', labels, report, work))),
-  ];
-  report.add(rateResult('work', 'ops/s', { ...spreadOf(rounds), rounds }, labels));
+  await withClockAdvanced(() => measurePhase(one, 'work', 'ops/s', () => work().then(() => done)));
 }
 
-async function load(
-  add: (key: string, value: number) => Promise<unknown>,
-  labels: Labels,
-  report: Report,
-): Promise<void> {
-  const before = heapBytes();
-  await timeAndReportPauses('load', labels, report, async () => {
-    for (let from = 0; from < labels.entries; from += BATCH_SIZE) {
-      const length = Math.min(BATCH_SIZE, labels.entries - from);
-      await Promise.all(Array.from({ length }, (_, i) => add(`entry-${from + i}`, i)));
-      await setImmediate();
-    }
+async function load(one: Case, add: (key: string, value: number) => Promise<unknown>) {
+  const { labels: parameters, report } = one;
+  const before = collectGarbage();
+  const work = await measurePhase(one, 'load', undefined, async () => {
+    await addAll(
+      addEach((n) => add(`entry-${n}`, n)),
+      parameters.entries,
+    );
+    return parameters.entries;
   });
-  report.add({ name: 'memory', unit: 'bytes', value: heapBytes() - before, parameters: labels });
+  report.add({ name: 'memory', unit: 'bytes', value: collectGarbage() - before, parameters }, work);
 }
 
 /**
@@ -115,48 +105,20 @@ async function withClockAdvanced<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/**
- * Resolves to the duration of `work` in milliseconds. A pause is the time between two calls of a 1 ms
- * interval timer. Reports the longest pause, the garbage collection time within that pause, and the longest
- * pause after subtracting garbage collection time.
- */
-async function timeAndReportPauses(
+/** Reports the pauses of `run`, which resolves to its operations, and its rate if there is a `unit`. */
+async function measurePhase(
+  { tango, labels, report }: Case,
   name: string,
-  labels: Labels,
-  report: Report,
-  work: () => Promise<void>,
-): Promise<number> {
-  const collections: PerformanceEntry[] = [];
-  const observer = new PerformanceObserver((list) => collections.push(...list.getEntries()));
-  observer.observe({ entryTypes: ['gc'] });
-  const ticks = [performance.now()];
-  const timer = setInterval(() => ticks.push(performance.now()), 1);
-  try {
-    await work();
-    const workMs = performance.now() - ticks[0];
-    // Pauses and collections are reported in later ticks.
-    await setTimeout(POLL_MS);
-    const pauses = ticks.slice(1).map((end, i) => {
-      const within = collections.filter(
-        ({ startTime }) => startTime >= ticks[i] && startTime < end,
-      );
-      return { ms: end - ticks[i], gcMs: within.reduce((sum, { duration }) => sum + duration, 0) };
-    });
-    const longest = pauses.reduce((max, pause) => (pause.ms > max.ms ? pause : max));
-    const withoutGcMs = pauses.reduce((max, { ms, gcMs }) => Math.max(max, ms - gcMs), 0);
-    report.add(latencySpread(`${name}, pause`, [longest.ms], labels));
-    report.add(latencySpread(`${name}, collector in that pause`, [longest.gcMs], labels));
-    report.add(latencySpread(`${name}, pause without collector`, [withoutGcMs], labels));
-    return workMs;
-  } finally {
-    clearInterval(timer);
-    observer.disconnect();
-  }
-}
-
-/** Collects garbage and returns the bytes that the heap still uses. */
-function heapBytes(): number {
-  setFlagsFromString('--expose-gc');
-  (runInNewContext('gc') as () => void)();
-  return process.memoryUsage().heapUsed;
+  unit: string | undefined,
+  run: () => Promise<number>,
+) {
+  const workOf = watchLog(tango, 1, 'direct');
+  let count = 0;
+  const { ms, pauseMs, gcMs, withoutGcMs } = await timed(async () => (count = await run()));
+  const work = workOf(count);
+  report.add(latencySpread(`${name}, pause`, [pauseMs], labels), work);
+  report.add(latencySpread(`${name}, collector in that pause`, [gcMs], labels), work);
+  report.add(latencySpread(`${name}, pause without collector`, [withoutGcMs], labels), work);
+  if (unit) report.add(rateResult(name, unit, spreadOf([(count * 1000) / ms]), labels), work);
+  return work;
 }

@@ -155,7 +155,10 @@ async function getFromLog(tango: Tango, count: number): Promise<TimedOperation> 
   return () => {
     const startMs = performance.now();
     // Use a large stride, because real lookups are scattered.
-    for (let i = 0; i < CALLS_PER_ROUND; i++) map.get((key = (key + 7919) % count));
+    for (let i = 0; i < CALLS_PER_ROUND; i++) {
+      key = (key + 7919) % count;
+      if (map.get(key) !== VALUE) throw new Error(`a value is missing: key=${key}`);
+    }
     return (performance.now() - startMs) / CALLS_PER_ROUND;
   };
 }
@@ -185,8 +188,10 @@ async function playSmall({ log }: Tango): Promise<TimedOperation> {
       log.appendSync(payload, { streams: [STREAM] });
       const startMs = performance.now();
       stream.syncSync();
-      stream.playSync(() => {});
+      let played = 0;
+      stream.playSync(() => void played++);
       ms += performance.now() - startMs;
+      if (played !== 1) throw new Error(`the entry was not played: played=${played}`);
     }
     return ms / CALLS_PER_ROUND;
   };

@@ -6,7 +6,8 @@
  *   log with size 10 N   ── operation ──▶ cost ┴▶ ratio: 1 if the size does not matter
  */
 import { open } from '../../../index.ts';
-import type { Experiment, Result } from '../../harness/experiment.ts';
+import { sumOfWork, watchLog } from '../../harness/evidence.ts';
+import type { Experiment, Report } from '../../harness/experiment.ts';
 import { type Rounds, spreadOf } from '../../harness/measure.ts';
 import { CASES, type GrowthCase, LOG_OPTIONS } from './growth-cases.ts';
 
@@ -33,17 +34,18 @@ export const experiment: Experiment<typeof parameters> = {
   parameters,
   async run(values, report) {
     for (const growthCase of CASES)
-      report.add(await measure(growthCase, values[growthCase.dimension], values));
+      await measure(growthCase, values[growthCase.dimension], values, report);
   },
 };
 
 /** Alternates between the two sizes, so that drift of the machine and code warm-up affect both equally. */
-async function measure(growthCase: GrowthCase, size: number, rounds: Rounds): Promise<Result> {
+async function measure(growthCase: GrowthCase, size: number, rounds: Rounds, report: Report) {
   const { name, dimension, options = () => ({}), prepare } = growthCase;
   const sizes = [size, size * SIZE_FACTOR];
   await using small = await open({ ...LOG_OPTIONS, ...options(sizes[0]) });
   await using large = await open({ ...LOG_OPTIONS, ...options(sizes[1]) });
   const timed = [await prepare(small, sizes[0]), await prepare(large, sizes[1])];
+  const watchers = [small, large].map((tango) => watchLog(tango, 1));
   const costs: number[][] = [[], []];
   for (let round = 0; round < rounds.warmUp + rounds.rounds; round++) {
     for (const [i, time] of timed.entries()) {
@@ -52,12 +54,13 @@ async function measure(growthCase: GrowthCase, size: number, rounds: Rounds): Pr
     }
   }
   const [smallCost, largeCost] = costs.map((samples) => spreadOf(samples).median);
-  return {
+  const details = { details: { N: smallCost, '10 N': largeCost }, detailsUnit: 'ns' };
+  const result = {
     name,
     unit: '×',
     value: largeCost / smallCost,
-    details: { N: smallCost, '10 N': largeCost },
-    detailsUnit: 'ns',
     parameters: { [dimension]: size },
   };
+  const work = watchers.map((workOf) => workOf(rounds.warmUp + rounds.rounds));
+  report.add({ ...result, ...details }, sumOfWork(work));
 }

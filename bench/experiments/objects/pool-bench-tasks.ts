@@ -1,7 +1,7 @@
 /** The tasks of the `pool` experiment: an empty task and a transaction. */
 import type { Tango } from '../../../index.ts';
 
-const MAP = 'keys';
+export const MAP = 'keys';
 const KEYS = 1000;
 
 /** Also used with bare piscina, which passes no `tango`. */

@@ -7,19 +7,17 @@
  * the pool's own work per task: its queue, the abort signal, timing and error handling.
  */
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Piscina } from 'piscina';
 import { open } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
+import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
-import { measureRate, type Rate, type Rounds, rateResult } from '../../harness/measure.ts';
+import { measureRate, rateResult } from '../../harness/measure.ts';
 import { callFor } from '../../harness/timed-calls.ts';
 import type * as tasks from './pool-bench-tasks.ts';
+import { MAP } from './pool-bench-tasks.ts';
 
-const TASKS = new URL(
-  `./pool-bench-tasks${extname(fileURLToPath(import.meta.url))}`,
-  import.meta.url,
-);
+const TASKS = new URL(`./pool-bench-tasks${extname(import.meta.url)}`, import.meta.url);
 
 const parameters = {
   logMib: { quick: 32, full: 256 },
@@ -29,10 +27,6 @@ const parameters = {
   warmUp: { quick: 1, full: 2 },
   rounds: { quick: 1, full: 5 },
 } as const;
-
-interface Plan extends Rounds {
-  readonly roundMs: number;
-}
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'pool',
@@ -49,27 +43,33 @@ export const experiment: Experiment<typeof parameters> = {
       });
       const filename = TASKS.href;
       const piscina = new Piscina({ filename, minThreads: threads, maxThreads: threads });
+      let increments = 0;
       for (const window of values.windows) {
-        const labels = { threads, window };
-        const empty = await measureTasks(values, window, () => pool.run('empty'));
-        const bare = await measureTasks(values, window, () =>
-          piscina.run(undefined, { name: 'empty' }),
+        const measure = async (name: string, run: (number: number) => unknown) => {
+          const workOf = watchLog(tango, 1 + threads, 'direct');
+          const rate = await measureRate(
+            () => callFor({ ms: values.roundMs, window }, run),
+            values,
+          );
+          return {
+            result: rateResult(name, 'tasks/s', rate, { threads, window }),
+            work: workOf(rate.operations),
+          };
+        };
+        const empty = await measure('empty task', () => pool.run('empty'));
+        const bare = await measure('piscina', () => piscina.run(undefined, { name: 'empty' }));
+        report.add({ ...empty.result, peers: { piscina: bare.result.value } }, empty.work);
+        const { result, work } = await measure('task with a transaction', (n) =>
+          pool.run('increment', n),
         );
-        const peers = { piscina: bare.median };
-        report.add({ ...rateResult('empty task', 'tasks/s', empty, labels), peers });
-        const withTransaction = await measureTasks(values, window, (n) => pool.run('increment', n));
-        report.add(rateResult('task with a transaction', 'tasks/s', withTransaction, labels));
+        report.add(result, work);
+        increments += work.succeeded;
       }
       await piscina.close();
+      const sum = [...(await tango.map<number, number>(MAP)).values()].reduce((a, b) => a + b, 0);
+      if (sum !== increments)
+        throw new Error(`increments were lost: sum=${sum}, tasks=${increments}`);
     }
     report.note("The pool's threads attach with the direct link, as in normal use.");
   },
 };
-
-function measureTasks(
-  { roundMs: ms, ...rounds }: Plan,
-  window: number,
-  run: (number: number) => unknown,
-): Promise<Rate> {
-  return measureRate(() => callFor({ ms, window }, run), rounds);
-}

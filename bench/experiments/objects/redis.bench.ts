@@ -5,7 +5,8 @@
  * view in each client.
  */
 import { tmpdir } from 'node:os';
-import { open } from '../../../index.ts';
+import { open, type Tango } from '../../../index.ts';
+import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { measureRate, rateResult } from '../../harness/measure.ts';
 import { callFor } from '../../harness/timed-calls.ts';
@@ -41,18 +42,25 @@ export const experiment: Experiment<typeof parameters> = {
     for (const disk of [false, true]) {
       for (const window of windows) {
         using folder = new TrialFolder(tmpdir());
-        await using tangolog = await openTangolog(disk ? folder.path : undefined, window);
+        const tango = await open({ directory: disk ? folder.path : undefined });
+        await using tangolog = await callsOn(tango, window);
         await using server =
           'program' in found ? await RedisServer.start(found.program, disk) : undefined;
         await using peer = server && openRedis(server.socket, window);
-        for (const store of [tangolog, peer])
-          await Promise.all(Array.from({ length: KEYS }, (_, n) => store?.set(n)));
+        for (const store of peer ? [tangolog, peer] : [tangolog]) {
+          await Promise.all(Array.from({ length: KEYS }, (_, n) => store.set(n)));
+          if ((await store.get(KEYS - 1)) !== VALUE)
+            throw new Error('a get did not return its value');
+        }
         for (const name of CALLS) {
           if (disk && name === 'get') continue;
           const rateOf = (store: StoreCalls) =>
             measureRate(() => callFor({ ms, window }, store[name]), rounds);
-          const result = rateResult(name, 'operations/s', await rateOf(tangolog), { disk, window });
-          report.add({ ...result, peers: peer ? { Redis: (await rateOf(peer)).median } : {} });
+          const workOf = watchLog(tango, 1, 'direct');
+          const rate = await rateOf(tangolog);
+          const work = workOf(rate.operations);
+          const peers = peer ? { Redis: (await rateOf(peer)).median } : {};
+          report.add({ ...rateResult(name, 'operations/s', rate, { disk, window }), peers }, work);
         }
       }
     }
@@ -74,11 +82,8 @@ function awaitableJobs(add: (n: number) => Promise<unknown>) {
   };
 }
 
-async function openTangolog(
-  directory: string | undefined,
-  concurrency: number,
-): Promise<StoreCalls> {
-  const tango = await open({ directory });
+/** Disposing of the calls closes `tango`. */
+async function callsOn(tango: Tango, concurrency: number): Promise<StoreCalls> {
   const values = await tango.map<string, string>('values');
   const counts = await tango.map<string, number>('counts');
   const jobs = await tango.jobs<number>('jobs');

@@ -40,6 +40,8 @@ interface OpenStore {
   set(key: string, value: unknown): Promise<unknown>;
   setSync(key: string, value: unknown): unknown;
   transact(body: () => void): unknown;
+  /** The counters of a tangolog store. */
+  counters?(): { readonly received: number; readonly conflicts: number };
   close(): Promise<void>;
 }
 
@@ -77,6 +79,7 @@ async function openerOf(store: SizeStore, flushes: boolean): Promise<() => Promi
       set: (key, value) => map.set(key, value),
       setSync: (key, value) => map.setSync(key, value),
       transact: (body) => tango.transactSync(body),
+      counters: () => tango.stats().all,
       close: () => tango.close(),
     };
   };
@@ -119,7 +122,7 @@ function pathOf(n: number): string {
 async function change(store: OpenStore, changes: number): Promise<SizeMetrics> {
   for (let done = 0; done < changes; done += BATCH)
     await setRecords(store, done, Math.min(changes, done + BATCH), CHANGED_KEYS);
-  return { rssMiB: process.memoryUsage.rss() / 2 ** 20 };
+  return { succeeded: changes, rssMiB: process.memoryUsage.rss() / 2 ** 20 };
 }
 
 /** Stops early if the store is full. Prints the metrics after each batch, since the process may be killed. */
@@ -127,8 +130,8 @@ async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promis
   const startMs = performance.now();
   let [records, ms, firstMsPerRecord, wasFull] = [0, 0, 0, 0];
   const metrics = (): SizeMetrics => ({
-    records,
-    wasFull,
+    succeeded: records,
+    failed: wasFull,
     rate: (1000 * records) / ms,
     slowdown: ms / records / firstMsPerRecord,
   });
@@ -153,7 +156,7 @@ function print(metrics: SizeMetrics): void {
 
 async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promise<SizeMetrics> {
   const keys = Array.from({ length: LOOP_KEYS }, (_, i) => `key${i}`);
-  let value = 0;
+  let [value, succeeded] = [0, 0];
   const calls = {
     get: (key: string) => store.get(key),
     setSync: (key: string) => store.setSync(key, value++),
@@ -168,24 +171,31 @@ async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promis
       for (const key of keys) call(key);
       await undefined;
     }
+    succeeded += count;
     return (1000 * count) / (performance.now() - startMs);
   };
   for (const key of keys) calls.setSync(key);
   const [warmUp, measured] = [await rate(), await rate()];
-  return { rate: measured, overall: (warmUp + measured) / 2 };
+  // The first key starts at 0, and every pass of transactions adds 1 to it.
+  if (task.loop === 'transaction' && store.get(keys[0]) !== succeeded / keys.length)
+    throw new Error('the counter does not match the number of transactions');
+  return { succeeded, rate: measured, overall: (warmUp + measured) / 2 };
 }
 
 async function measure(storeOptions: SizeStore, task: SizeTask): Promise<SizeMetrics> {
   const open = await openerOf(storeOptions, task.kind !== 'loop');
   const startMs = performance.now();
   const store = await open();
-  try {
-    if (task.kind === 'change') return await change(store, task.changes);
-    if (task.kind === 'load') return await load(store, task);
-    if (task.kind === 'loop') return await loop(store, task);
+  const run = async (): Promise<SizeMetrics> => {
+    if (task.kind === 'change') return change(store, task.changes);
+    if (task.kind === 'load') return load(store, task);
+    if (task.kind === 'loop') return loop(store, task);
     if (store.get(pathOf(0)) === undefined)
       throw new Error('a key is missing after reopening the store');
-    return { ns: 1e6 * (performance.now() - startMs) };
+    return { succeeded: 1, ns: 1e6 * (performance.now() - startMs) };
+  };
+  try {
+    return { ...(await run()), ...store.counters?.() };
   } finally {
     await store.close();
   }

@@ -9,7 +9,8 @@ import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import type { Experiment, ParameterValues, Report, Result } from '../../harness/experiment.ts';
+import { sumOfWork } from '../../harness/evidence.ts';
+import type { Experiment, ParameterValues, Report } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
 import { memoryFolder } from '../../stores/memory-folder.ts';
 import { isPeerInstalled } from '../../stores/peer-packages.ts';
@@ -55,14 +56,23 @@ class Samples {
     this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), metrics]);
   }
 
-  /** Returns tangolog's median as `value`, and the medians of the other contenders as `peers`. */
-  medians(metric: string): Pick<Result, 'value' | 'peers'> {
+  /** Reports tangolog's median as the value, and the medians of the other contenders as peers. */
+  report(report: Report, metric: string, name: string, unit: string, parameters = {}): void {
     const medians = [...this.#rounds].map(([name, rounds]) => [
       name,
       spreadOf(rounds.map((round) => round[metric])).median,
     ]);
     const { [TANGOLOG.name]: value, ...peers } = Object.fromEntries(medians);
-    return { value, peers };
+    const work = (this.#rounds.get(TANGOLOG.name) ?? []).map(
+      ({ succeeded, failed, conflicts: retried, received: messages }) => ({
+        succeeded,
+        failed,
+        retried,
+        messages,
+        threads: 1,
+      }),
+    );
+    report.add({ name, unit, parameters, value, peers }, sumOfWork(work));
   }
 }
 
@@ -105,11 +115,8 @@ async function runInNewProcess(
 ): Promise<SizeMetrics> {
   const argument = JSON.stringify([store, task]);
   const options = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
-  const { stdout } = await promisify(execFile)(
-    process.execPath,
-    [PROGRAM, argument],
-    options,
-  ).catch((error: { killed: boolean; stdout: string }) => {
+  const exited = promisify(execFile)(process.execPath, [PROGRAM, argument], options);
+  const { stdout } = await exited.catch((error: { killed: boolean; stdout: string }) => {
     if (error.killed && error.stdout !== '') return error;
     throw error;
   });
@@ -120,37 +127,30 @@ async function runInNewProcess(
  * Measures the memory after many changes to a few keys, and how much these changes slow down reopening
  * compared with a store that has the same keys but no history.
  */
-async function measureHistory(
-  contenders: Contender[],
-  sizes: Sizes,
-  report: Report,
-): Promise<void> {
+async function measureHistory(contenders: Contender[], sizes: Sizes, report: Report) {
   const [onDisk, inMemory, reopened] = [new Samples(), new Samples(), new Samples()];
   const change = { kind: 'change', changes: sizes.changes } as const;
   for (const contender of contenders) {
     using folder = new TrialFolder(tmpdir());
     const { build } = contender;
-    const [used, fresh] = ['used', 'fresh'].map((name) => ({
-      build,
-      directory: join(folder.path, name),
-    }));
+    const used = { build, directory: join(folder.path, 'used') };
+    const fresh = { build, directory: join(folder.path, 'fresh') };
     onDisk.add(contender, await runInNewProcess(used, change));
     await runInNewProcess(fresh, { kind: 'change', changes: FEWEST_CHANGES });
     for (let round = 0; round < sizes.rounds; round++) {
-      const { ns } = await runInNewProcess(used, { kind: 'reopen' });
+      const metrics = await runInNewProcess(used, { kind: 'reopen' });
       const { ns: freshNs } = await runInNewProcess(fresh, { kind: 'reopen' });
-      reopened.add(contender, { ns, ratio: ns / freshNs });
+      reopened.add(contender, { ...metrics, ratio: metrics.ns / freshNs });
     }
     if (build === undefined) continue;
     // An earlier build may not support this option.
     const historyBytes = contender === TANGOLOG ? 0 : undefined;
     inMemory.add(contender, await runInNewProcess({ build, historyBytes }, change));
   }
-  const memory = { name: 'RSS', unit: 'MiB' };
-  report.add({ ...memory, parameters: { place: 'disk' }, ...onDisk.medians('rssMiB') });
-  report.add({ ...memory, parameters: { place: 'memory' }, ...inMemory.medians('rssMiB') });
-  report.add({ name: 'reopen', unit: 'ns', parameters: {}, ...reopened.medians('ns') });
-  report.add({ name: 'reopen, slowdown', unit: '×', parameters: {}, ...reopened.medians('ratio') });
+  onDisk.report(report, 'rssMiB', 'RSS', 'MiB', { place: 'disk' });
+  inMemory.report(report, 'rssMiB', 'RSS', 'MiB', { place: 'memory' });
+  reopened.report(report, 'ns', 'reopen', 'ns');
+  reopened.report(report, 'ratio', 'reopen, slowdown', '×');
 }
 
 async function measureLoad(
@@ -161,35 +161,30 @@ async function measureLoad(
 ): Promise<void> {
   const samples = new Samples();
   const records = place === 'disk' ? sizes.recordsOnDisk : sizes.recordsInMemory;
-  for (const contender of contenders.filter(
-    ({ build }) => place === 'disk' || build !== undefined,
-  )) {
+  for (const contender of contenders) {
+    if (place === 'memory' && contender.build === undefined) continue;
     using folder = new TrialFolder(tmpdir());
     const directory = place === 'disk' ? join(folder.path, 'store') : undefined;
     const timeoutMs = contender === TANGOLOG ? 0 : sizes.peerLoadMs;
     const task = { kind: 'load', records, first: sizes.firstRecords } as const;
     const metrics = await runInNewProcess({ build: contender.build, directory }, task, timeoutMs);
     samples.add(contender, metrics);
-    if (metrics.records === records) continue;
-    const cause = metrics.wasFull ? 'ERR_LOG_FULL' : 'the time limit';
+    if (metrics.succeeded === records) continue;
+    const cause = metrics.failed ? 'ERR_LOG_FULL' : 'the time limit';
     report.note(
-      `${contender.name}, ${place}: ${cause} stopped loading at ${metrics.records} records.`,
+      `${contender.name}, ${place}: ${cause} stopped loading at ${metrics.succeeded} records.`,
     );
   }
-  const parameters = { place };
-  report.add({ name: 'loaded', unit: '', parameters, ...samples.medians('records') });
-  report.add({ name: 'load', unit: 'records/s', parameters, ...samples.medians('rate') });
-  report.add({ name: 'load, slowdown', unit: '×', parameters, ...samples.medians('slowdown') });
+  samples.report(report, 'succeeded', 'loaded', '', { place });
+  samples.report(report, 'rate', 'load', 'records/s', { place });
+  samples.report(report, 'slowdown', 'load, slowdown', '×', { place });
 }
 
 async function measureLoops(contenders: Contender[], sizes: Sizes, report: Report): Promise<void> {
-  const loops = [
-    { name: 'setSync', loop: 'setSync', ms: sizes.loopMs },
-    { name: 'transaction', loop: 'transaction', ms: sizes.loopMs },
-    { name: 'get', loop: 'get', ms: sizes.loopMs },
-    { name: 'setSync, sustained', loop: 'setSync', ms: sizes.sustainedMs },
-    { name: 'transaction, sustained', loop: 'transaction', ms: sizes.sustainedMs },
-  ] as const;
+  const loops = (['setSync', 'transaction', 'get'] as const).flatMap((loop) => [
+    { name: loop, loop, ms: sizes.loopMs },
+    ...(loop === 'get' ? [] : [{ name: `${loop}, sustained`, loop, ms: sizes.sustainedMs }]),
+  ]);
   for (const { name, loop, ms } of loops) {
     const samples = new Samples();
     for (let round = 0; round < sizes.rounds; round++) {
@@ -200,9 +195,7 @@ async function measureLoops(contenders: Contender[], sizes: Sizes, report: Repor
         samples.add(contender, await runInNewProcess({ build: contender.build, directory }, task));
       }
     }
-    report.add({ name, unit: 'ops/s', parameters: {}, ...samples.medians('rate') });
-    if (!name.endsWith('sustained')) continue;
-    const overall = samples.medians('overall');
-    report.add({ name: `${loop}, overall`, unit: 'ops/s', parameters: {}, ...overall });
+    samples.report(report, 'rate', name, 'ops/s');
+    if (name.endsWith('sustained')) samples.report(report, 'overall', `${loop}, overall`, 'ops/s');
   }
 }

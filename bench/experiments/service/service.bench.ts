@@ -54,7 +54,12 @@ export const experiment: Experiment<typeof parameters> = {
         const { median: value, ...details } = spreadOf(tangologRounds.map((rates) => rates[phase]));
         const sqliteRates = sqliteRounds.map((rates) => rates[phase]);
         const peers = sqliteRates.length === 0 ? {} : { [PEER]: spreadOf(sqliteRates).median };
-        report.add({ name, unit: 'requests/s', value, details, peers, parameters: { clients } });
+        const result = { name, unit: 'requests/s', value, details, peers, parameters: { clients } };
+        // This thread, the server and its job worker are busy. Any failed request rejects.
+        report.add(result, {
+          succeeded: rounds * visitors[phase] * REQUESTS_PER_VISIT,
+          threads: 3,
+        });
       }
     }
   },
