@@ -220,7 +220,7 @@ function workloadNamed(name: string): Workload {
 
 function workOf({ figures }: TrialResult): Work {
   const { succeeded, failed, retried, messages_per_operation: perOperation } = figures;
-  const messages = perOperation === undefined ? undefined : perOperation * succeeded;
+  const messages = perOperation * (succeeded + failed);
   return { succeeded, failed, retried, messages, threads: figures.busy_threads };
 }
 

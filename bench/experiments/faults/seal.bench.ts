@@ -64,7 +64,7 @@ export const experiment: Experiment<typeof parameters> = {
     }
     report.note(
       'In the CORFU paper (figure 8), sealing takes 2.7 ms for 4 drives and 5.2 ms for 32. Writing the ' +
-        'projection to a file share takes another 25 ms.',
+        'projection to a file share takes another 25 ms. Here, installing a projection sends no message.',
     );
   },
 };
@@ -83,8 +83,8 @@ function sealAll({ client, link }: BenchLog, units: number): void {
 }
 
 /**
- * Installs the next projection. `reconfigure` first seals the units again, so on the mailbox link
- * its time includes a second round of messages.
+ * Installs the next projection. `reconfigure` first seals the units again, which costs almost nothing
+ * because they are already sealed.
  */
 function installNext({ client, link }: BenchLog): void {
   const { epoch } = client.map;
