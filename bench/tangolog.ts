@@ -19,6 +19,7 @@ A sweep measures every combination of a workload's knobs several times and write
 
   tangolog bench append --clients 1,2 --window 1,16 --seconds 1 --repeat 5 --out DIR
   tangolog bench append --help      shows the knobs of append; --list names the workloads
+  tangolog bench ./my-workload.mjs  sweeps over the knobs of your own workload
   tangolog bench T5 --out DIR       runs an experiment from the CORFU or Tango paper`;
 
 const path = fileURLToPath(import.meta.url);

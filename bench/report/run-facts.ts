@@ -163,6 +163,9 @@ export function warningsOf(run: MeasuredRun, experiments: Experiments = []): str
   }
   if (failed > 0) warnings.push(`${failed} of ${planned} trials failed and are omitted.`);
   if (file.rate !== undefined) warnings.push(...missedRate(run, file.rate));
+  const crowded = done.filter(({ figures }) => figures.is_oversubscribed).length;
+  if (crowded > 0)
+    warnings.push(`Busy threads outnumbered the cores in ${crowded} of ${done.length} trials.`);
   const disturbed = done.filter(({ otherLoad }) => otherLoad > SHARE_MIN).length;
   if (disturbed > 0) {
     const most = percent(Math.max(...done.map(({ otherLoad }) => otherLoad)));

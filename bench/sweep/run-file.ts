@@ -39,8 +39,8 @@ export interface RunTrial extends Omit<TrialResult, 'histograms'> {
   /** ISO 8601, UTC. */
   readonly startedAt: string;
   /**
-   * The fraction of the machine's CPU time, from 0 to 1, that other processes used during the trial. Servers
-   * and client processes that the trial started count as other processes. Meaningless if the trial failed.
+   * The fraction of the machine's CPU time, from 0 to 1, that other processes used during the trial. The
+   * trial's own servers and clients count only on systems other than Linux. Meaningless if the trial failed.
    */
   readonly otherLoad: number;
   /**

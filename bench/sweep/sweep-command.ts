@@ -1,7 +1,6 @@
 /**
- * `tangolog bench WORKLOAD` sweeps over the knobs of a workload, and `tangolog bench T5` runs a paper's
- * experiment. The first argument determines the available options, so it is extracted before the options
- * are parsed.
+ * `tangolog bench WORKLOAD` sweeps over the knobs of a built-in workload or a module, and `tangolog bench T5`
+ * runs a paper's experiment. The first argument determines the available options, so it is extracted first.
  */
 import { Command, Option } from 'commander';
 import {
@@ -14,7 +13,7 @@ import { textTable } from '../../cli/text/table.ts';
 import type { Workload } from '../workloads/workloads.ts';
 import { DEFAULT_TRIALS, QUICK_TRIALS } from './default-trials.ts';
 import { addKnobs, type KnobLists } from './knob-options.ts';
-import { loadWorkloads } from './load-workloads.ts';
+import { loadWorkloads, moduleUrlOf } from './load-workloads.ts';
 import { combineKnobs } from './points.ts';
 import type { SweepContext } from './sweep.ts';
 
@@ -53,6 +52,11 @@ export async function sweepCommand(
   if (name === undefined || flags.includes('--list')) return undefined;
   const paper = normalizeSweepName(name);
   if (PAPERS.includes(paper)) return paperCommand(paper, args, onExit);
+  const url = moduleUrlOf(name);
+  if (url !== undefined) {
+    const [own] = await loadWorkloads(url.href);
+    return workloadCommand(own, args, onExit, { ...context, workloads: url });
+  }
   const workloads = await loadWorkloads(context.workloads?.href);
   const workload = workloads.find((one) => one.name === name);
   if (workload === undefined) return undefined;

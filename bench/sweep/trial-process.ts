@@ -2,6 +2,7 @@
  * The entry file of a trial's process. It receives one request, sends one reply, and exits when its parent
  * disconnects or dies.
  */
+import { existsSync, readFileSync } from 'node:fs';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { loadWorkloads } from './load-workloads.ts';
@@ -14,16 +15,17 @@ export interface TrialRequest {
   readonly parent: number;
   /** The folders that this process removes if the parent dies. */
   readonly folders: readonly string[];
-  /** The URL of the module that exports `workloads`. Defaults to the built-in workloads. */
+  /** The URL of the workload's module. Defaults to the built-in workloads. */
   readonly workloads?: string | undefined;
 }
 
-/** `cpuMs` is the CPU time of the trial's process, including its threads but not its child processes. */
+/** `cpuMs` is the CPU time of the trial's process, including its threads and its child processes. */
 export type TrialReply =
   | { readonly result: TrialResult; readonly cpuMs: number }
   | { readonly error: string };
 
 const ORPHAN_WORKER = new URL(`./orphan-worker${extname(import.meta.url)}`, import.meta.url);
+const STAT = '/proc/self/stat';
 
 let isMeasuring = false;
 
@@ -58,10 +60,20 @@ async function measure({ trial, workloads }: TrialRequest): Promise<TrialReply> 
     if (workload === undefined) throw new Error(`unknown workload: workload=${name}`);
     const result = await workload.run(trial);
     const { user, system } = process.cpuUsage();
-    return { result, cpuMs: (user + system) / 1000 };
+    return { result, cpuMs: (user + system) / 1000 + childrenCpuMs() };
   } catch (error) {
     return { error: describe(error) };
   }
+}
+
+/** Returns the CPU time of the clients and servers that have exited. Only Linux reports it. */
+function childrenCpuMs(): number {
+  if (!existsSync(STAT)) return 0;
+  // cutime and cstime are the 14th and 15th fields after the program's name, in ticks of 10 ms.
+  const fields = readFileSync(STAT, 'utf8')
+    .replace(/^.*\) /s, '')
+    .split(' ');
+  return 10 * (Number(fields[13]) + Number(fields[14]));
 }
 
 /** Describes an error in one line. For errors that indicate a bug, it adds the top stack frame. */

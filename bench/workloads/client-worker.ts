@@ -1,38 +1,119 @@
-/** The entry file of a client thread. Opens the client for its task and runs one load per request. */
-import { workerData } from 'node:worker_threads';
+/**
+ * The entry file of a client's thread or process. It answers each request with one reply:
+ *
+ *   open ──▶ load, load … ──▶ close
+ */
+import { parentPort } from 'node:worker_threads';
 import { processMs } from '../../cli/run/service-gaps.ts';
-import { type RequestHandler, serveRequests } from '../harness/request-thread.ts';
-import type { ClientAnswer, ClientData, LoadRequest } from './client-requests.ts';
-import { openClient } from './client-tasks.ts';
-import { isBlocking, paceOf, runLoad } from './load.ts';
-import { LoadRecord } from './load-record.ts';
+import type { OpenOptions, Tango, TangoHandle } from '../../index.ts';
+import type { Client } from '../define-workload.ts';
+import { type Counts, difference, statsOf } from './evidence.ts';
+import { isBlocking, paceOf, type RateShare, runLoad } from './load.ts';
+import { LoadRecord, type RecordPlan } from './load-record.ts';
+import { explain, Resources } from './module-calls.ts';
 import { ThreadTime } from './thread-time.ts';
+import type { TrialPlan } from './trial-plan.ts';
 
-async function open(data: ClientData): Promise<RequestHandler<LoadRequest, ClientAnswer>> {
-  const time = new ThreadTime();
-  const client = await openClient(data, time);
-  const record = new LoadRecord(data.plan, data.record);
-
-  async function run(request: LoadRequest): Promise<ClientAnswer> {
-    const { ms, window, share } = request;
-    // Convert the request's times from the process's clock to this thread's clock.
-    const offsetMs = processMs() - time.now();
-    const startMs = request.startMs === undefined ? time.now() : request.startMs - offsetMs;
-    const beginMs = request.beginMs === undefined ? startMs : request.beginMs - offsetMs;
-    const pace = share && paceOf(share, beginMs, client.operationsPerCall);
-    record.begin(startMs);
-    // Discard the counts from before this load.
-    client.takeCounts?.();
-    await time.wait(startMs, false);
-    await runLoad(client, { endMs: startMs + ms, window, pace }, record, time);
-    return {
-      operations: record.operations,
-      counts: client.takeCounts?.() ?? {},
-      blocked: isBlocking(client, window),
-    };
-  }
-
-  return { run, [Symbol.asyncDispose]: () => client[Symbol.asyncDispose]() };
+export interface OpenRequest extends Pick<TrialPlan, 'url' | 'knobs'> {
+  readonly index: number;
+  readonly data: unknown;
+  /** A thread attaches with a handle, and a process opens the directory with the options. */
+  readonly log: { readonly handle: TangoHandle } | { readonly options: OpenOptions } | undefined;
+  readonly plan: RecordPlan;
+  /** The buffer of a thread's `LoadRecord`. A process sends a copy of its record after each load. */
+  readonly buffer?: SharedArrayBuffer | undefined;
 }
 
-void serveRequests(() => open(workerData as ClientData));
+export interface LoadRequest {
+  /** The start of the load on the clock of `processMs()`. If absent, the load starts immediately. */
+  readonly startMs?: number;
+  /** When the killed predecessor of this client died. A paced client schedules its calls from then on. */
+  readonly beginMs?: number;
+  readonly ms: number;
+  readonly window: number;
+  /** The client's share of the target rate. If absent, the client runs at full speed. */
+  readonly share?: RateShare | undefined;
+  readonly calls?: number | undefined;
+}
+
+export type LoadAnswer = Awaited<ReturnType<typeof load>>;
+export type ClientRequest = { open: OpenRequest } | { load: LoadRequest } | { close: true };
+export type ClientReply = { readonly answer: LoadAnswer | undefined } | { readonly error: string };
+
+const time = new ThreadTime();
+const resources = new Resources();
+let url = import.meta.url;
+let client: Client;
+let record: LoadRecord;
+
+// Only `ClientHost` passes this argument.
+if (process.argv[2] === 'client') {
+  const reply = (one: ClientReply) =>
+    parentPort ? parentPort.postMessage(one) : process.send?.(one);
+  const fail = (step: string) => (error: unknown) =>
+    reply({ error: explain(step, error, url).message });
+  process.on('uncaughtException', fail('a background task'));
+  process.once('disconnect', () => process.exit());
+  (parentPort ?? process).on('message', (request: ClientRequest) => {
+    const send = (answer: unknown) => reply({ answer: answer as LoadAnswer | undefined });
+    if ('open' in request) open(request.open).then(send, fail('client'));
+    else if ('load' in request) load(request.load).then(send, fail('an operation'));
+    else resources.close().then(send, fail('closing a client'));
+  });
+}
+
+async function open({ log, plan, buffer, ...request }: OpenRequest): Promise<void> {
+  url = request.url;
+  record = new LoadRecord(plan, buffer);
+  const { use } = resources;
+  let tango: Tango | undefined;
+  if (log !== undefined) {
+    // Imported here, so that the library does not count towards the RSS of a peer's processes.
+    const library = await import('../../index.ts');
+    tango = use(await ('handle' in log ? library.attach(log.handle) : library.open(log.options)));
+  }
+  const module = await import(url);
+  const owner = typeof module.default?.client === 'function' ? module.default : module;
+  const { knobs, index, data } = request;
+  const untimed = <T>(work: () => T): T => time.runUntimed(work);
+  const opened = await owner.client({ knobs, index, data, tango, use, untimed });
+  client = checkClient(typeof opened === 'function' ? { call: opened } : opened);
+  const callSync = knobs.call === 'promise' && client.call ? undefined : client.callSync;
+  client = { ...client, callSync, tango: client.tango ?? tango };
+}
+
+function checkClient(opened: Client | undefined): Client {
+  const calls = [opened?.call, opened?.callSync].filter((call) => call !== undefined);
+  if (!opened || calls.length === 0 || calls.some((call) => typeof call !== 'function')) {
+    throw new Error('it must return a function, or an object with the function call or callSync');
+  }
+  const fields = ['call', 'callSync', 'operationsPerCall', 'counts', 'tango'];
+  const unknown = Object.keys(opened).find((name) => !fields.includes(name));
+  if (unknown)
+    throw new Error(`its result has no field ${unknown}: choose from ${fields.join(', ')}`);
+  const { operationsPerCall: count = 1 } = opened;
+  if (Number.isInteger(count) && count > 0) return opened;
+  throw new Error(`operationsPerCall must be a positive integer: operationsPerCall=${count}`);
+}
+
+async function load({ ms, window, share, calls, ...request }: LoadRequest) {
+  const { counts = {}, tango } = client;
+  for (const name of Object.keys(counts)) counts[name] = 0;
+  const before = statsOf(tango);
+  // Convert the request's times from the machine's clock to this thread's clock.
+  const offsetMs = processMs() - time.now();
+  const startMs = request.startMs === undefined ? time.now() : request.startMs - offsetMs;
+  const beginMs = request.beginMs === undefined ? startMs : request.beginMs - offsetMs;
+  const pace = share && paceOf(share, beginMs, client.operationsPerCall);
+  record.begin(startMs);
+  await time.wait(startMs, false);
+  await runLoad(client, { endMs: startMs + ms, window, pace, calls }, record, time);
+  return {
+    elapsedMs: time.now() - startMs,
+    counts: counts as Counts,
+    stats: difference(statsOf(tango), before),
+    isBlocking: isBlocking(client, window),
+    rssBytes: process.memoryUsage.rss(),
+    record: parentPort ? undefined : new Uint8Array(record.buffer).slice(),
+  };
+}

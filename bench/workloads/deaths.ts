@@ -5,7 +5,7 @@
  *   atMs       exitedMs              installedMs                   rebuiltMs
  */
 import { setTimeout } from 'node:timers/promises';
-import type { LogMemory } from '../../actors/log-memory.ts';
+import { LogMemory } from '../../actors/log-memory.ts';
 import { rebuildOf } from '../../actors/next-projection.ts';
 import {
   describeShortChain,
@@ -14,12 +14,9 @@ import {
   untilRecovered,
 } from '../../cli/run/log-health.ts';
 import { processMs } from '../../cli/run/service-gaps.ts';
+import type { Tango } from '../../index.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import type { BenchLog } from '../harness/bench-log.ts';
-import type { Trial } from '../sweep/trial.ts';
-import type { ClientTask } from './client-tasks.ts';
-import type { ClientThread, ClientThreads } from './client-threads.ts';
-import { numberOf, wordOf } from './knobs.ts';
+import type { RunningLoad } from '../define-workload.ts';
 
 /**
  * What to kill. With `handover`, a new sequencer takes over and no thread dies. With `none`, nothing
@@ -48,99 +45,42 @@ export interface Death {
   copiedPerSecond?: number;
 }
 
-/** Injects the failures of one trial, and records their times. */
-export class Deaths {
-  /** All failures. With the victim `none`, these are the times at which a thread would have been killed. */
-  readonly all: Death[] = [];
-  /** The tasks of the clients that are never killed. */
-  readonly survivors: readonly ClientTask[];
-  readonly #trial: Trial;
-  readonly #bench: BenchLog;
-  readonly #victim: Victim;
-  /** The task of the client that is repeatedly killed and replaced. */
-  readonly #victimTask: ClientTask | undefined;
-  #victimClient: ClientThread | undefined;
-
-  constructor(trial: Trial, bench: BenchLog, tasks: readonly ClientTask[]) {
-    this.#trial = trial;
-    this.#bench = bench;
-    this.#victim = wordOf<Victim>(trial.point, 'kill');
-    this.#victimTask = this.#victim === 'client' ? tasks[tasks.length - 1] : undefined;
-    this.survivors = this.#victimTask === undefined ? tasks : tasks.slice(0, -1);
-  }
-
-  get kills(): number {
-    return this.#victim === 'none' || this.#victim === 'handover' ? 0 : this.all.length;
-  }
-
-  /** The label of a failure in the timeline. */
-  get event(): string | undefined {
-    if (this.#victim === 'handover') return 'sequencer replaced';
-    return this.#victim === 'none' ? undefined : `${this.#victim} killed`;
-  }
-
-  /**
-   * If the victim is a client, starts the next client to be killed. Call it once BEFORE `run()`, which then
-   * calls it again after each kill.
-   */
-  async prepare(threads: ClientThreads): Promise<void> {
-    if (this.#victimTask !== undefined) this.#victimClient = await threads.join(this.#victimTask);
-  }
-
-  /** Injects failures until the load ends. Before each failure, waits for the log to recover. */
-  async run(threads: ClientThreads, startMs: number): Promise<void> {
-    const everyMs = numberOf(this.#trial.point, 'killEveryMs');
-    const endMs = startMs + this.#trial.seconds * 1000;
-    const { memory } = this.#bench.client;
-    this.#startVictimLoad(startMs, startMs);
-    for (let dueMs = startMs + everyMs / 2; dueMs < endMs; ) {
-      await setTimeout(Math.max(0, dueMs - processMs()));
-      await untilRecovered(memory, () => processMs() > dueMs + REPAIR_TIMEOUT_MS);
-      const diedMs = processMs();
-      if (diedMs >= endMs) return;
-      const death: Death = { atMs: diedMs - startMs };
-      this.all.push(death);
-      await (this.#victimClient === undefined
-        ? this.#injectFailure(death, startMs)
-        : this.#victimClient.kill());
-      await this.prepare(threads);
-      this.#startVictimLoad(startMs, diedMs);
-      dueMs = diedMs + everyMs;
-    }
-  }
-
-  /** Starts the load of the next client to be killed. `beginMs` is when its predecessor died. */
-  #startVictimLoad(startMs: number, beginMs: number): void {
-    const { point, rate: perSecond, seconds } = this.#trial;
-    const clients = numberOf(point, 'clients');
-    const share = perSecond === undefined ? undefined : { perSecond, clients, client: clients - 1 };
-    const window = numberOf(point, 'window');
-    const request = { startMs, beginMs, ms: seconds * 1000, window, share };
-    // The request is rejected if the client is killed before the load ends.
-    this.#victimClient?.run(request).catch(() => {});
-  }
-
-  async #injectFailure(death: Death, startMs: number): Promise<void> {
-    const { tango, client } = this.#bench;
-    const { memory } = client;
-    if (this.#victim === 'none') return;
+/**
+ * Injects failures until the load ends, and resolves to their times. Before each failure, waits for the log
+ * to recover. With the victim `none`, the times are those at which a thread would have been killed.
+ */
+export async function injectFailures(
+  tango: Tango,
+  { kill, killEveryMs, clients }: { kill: Victim; killEveryMs: number; clients: number },
+  { startMs, endMs, replaceClient }: RunningLoad,
+): Promise<Death[]> {
+  const memory = new LogMemory(tango.handle.buffers);
+  const deaths: Death[] = [];
+  const now = (): number => processMs() - startMs;
+  for (let dueMs = startMs + killEveryMs / 2; dueMs < endMs; ) {
+    await setTimeout(Math.max(0, dueMs - processMs()));
+    await untilRecovered(memory, () => processMs() > dueMs + REPAIR_TIMEOUT_MS);
+    if (processMs() >= endMs) break;
+    const death: Death = { atMs: now() };
+    deaths.push(death);
+    dueMs = processMs() + killEveryMs;
+    if (kill === 'client') await replaceClient(clients - 1);
+    if (kill === 'client' || kill === 'none') continue;
     const { epoch } = latestProjection(memory);
-    const now = (): number => processMs() - startMs;
-    const inject = async (): Promise<void> => {
-      if (this.#victim === 'sequencer') await tango.kill('sequencer');
-      if (this.#victim === 'unit') await tango.kill(unitAloneOnItsThread(memory));
-      if (this.#victim !== 'handover') death.exitedMs = now();
-      else await tango.log.reconfigure({ sequencer: 'replace' });
+    const inject = async (): Promise<unknown> => {
+      if (kill === 'handover') return await tango.log.reconfigure({ sequencer: 'replace' });
+      await tango.kill(kill === 'unit' ? unitAloneOnItsThread(memory) : 'sequencer');
+      death.exitedMs = now();
     };
     const injected = inject();
     await until(() => memory.layoutStore.newestEpoch() > epoch);
     death.installedMs = now();
     await injected;
-    if (this.#victim !== 'unit') return;
-    const copied = await measureRebuild(memory, epoch);
+    if (kill !== 'unit') continue;
+    death.copiedPerSecond = await measureRebuild(memory, epoch);
     death.rebuiltMs = now();
-    death.copiedPerSecond = copied;
   }
+  return deaths;
 }
 
 async function until(isReached: () => boolean): Promise<void> {

@@ -9,54 +9,16 @@
  * is then replaced. With `handover`, the sequencer is replaced without a kill. With `none`, the same
  * schedule runs without failures and shows the gaps that the machine itself causes.
  */
-
-import { UsageError } from '../../cli/text/option-values.ts';
-import type { LinkKind } from '../../runtime/log/client-options.ts';
-import { type BenchLog, fillLog } from '../harness/bench-log.ts';
+import type { Findings } from '../define-workload.ts';
 import { spreadOf } from '../harness/measure.ts';
-import type { Point, TimelineRow } from '../sweep/trial.ts';
-import type { ClientTask } from './client-tasks.ts';
-import { type Death, Deaths, VICTIMS, type Victim } from './deaths.ts';
-import * as knob from './knobs.ts';
-import { numberOf, wordOf } from './knobs.ts';
-import { measureLoad } from './measure-load.ts';
-import { checkLogOptions, logBytesFor, logOptions, openTrialLog } from './trial-log.ts';
-import { resultOf } from './trial-result.ts';
-import type { KnobDefinition, Workload } from './workload.ts';
-
-const KNOBS: readonly KnobDefinition[] = [
-  { ...knob.clients, defaultValue: 2 },
-  knob.window,
-  {
-    name: 'operation',
-    description: 'the call to make; transaction: three reads and three writes',
-    defaultValue: 'append',
-    values: ['append', 'transaction', 'read'],
-  },
-  {
-    name: 'kill',
-    description:
-      'the thread to kill; none: no failures; handover: replace the sequencer without a kill',
-    defaultValue: 'sequencer',
-    values: VICTIMS,
-  },
-  {
-    name: 'killEveryMs',
-    description: 'milliseconds between two kills, or longer if the log has not yet recovered',
-    defaultValue: 200,
-    values: { min: 10, max: 60_000 },
-  },
-  knob.entryBytes,
-  knob.replicas,
-  knob.units,
-  knob.link,
-  {
-    ...knob.entries,
-    description: 'entries in the log before the load starts; appending clients retain as many',
-    defaultValue: 0,
-    values: { min: 0, max: 10_000_000 },
-  },
-];
+import type { CLIENTS } from './clients/failover-client.ts';
+import type { TransactionTask } from './clients/transaction-client.ts';
+import { type Death, injectFailures, VICTIMS, type Victim } from './deaths.ts';
+import { choice, entryBytes, range } from './knobs.ts';
+import { appendEntries, appendTaskOf } from './log-workloads.ts';
+import { logBytesFor } from './trial-log.ts';
+import { sumsOf } from './trial-result.ts';
+import { builtIn, checkAtLeast } from './workload.ts';
 
 /** Completed operations are counted in intervals of this length. A gap is accurate to two intervals. */
 const INTERVAL_MS = 0.1;
@@ -64,110 +26,80 @@ const INTERVAL_MS = 0.1;
 const ROW_MS = 5;
 /** Actor threads in addition to one per storage unit: one for the sequencer and one that starts idle. */
 const EXTRA_ACTOR_THREADS = 2;
-const TRANSACTION = {
-  reads: 3,
-  writes: 3,
-  updates: 0,
-  keys: 10_000,
-  distribution: 'uniform',
-  own: 'nothing',
-  sharePercent: 0,
-} as const;
+const OPERATIONS = ['append', 'transaction', 'read'] satisfies (keyof typeof CLIENTS)[];
+const TRANSACTION = { reads: 3, writes: 3, updates: 0, keys: 10_000, sharePercent: 0 };
 
-export const failover: Workload = {
+export const failover = builtIn('failover', {
   name: 'failover',
   summary: 'append, read or transact while threads are killed',
-  knobs: KNOBS,
-  check(point) {
-    knob.checkKnobs(point, KNOBS);
-    checkLogOptions(point, optionsOf(point));
-    const victim = wordOf<Victim>(point, 'kill');
-    if (victim === 'client' && numberOf(point, 'clients') === 1) {
-      throw new UsageError('clients must be two or more if a client is killed: clients=1');
-    }
-    if (wordOf(point, 'operation') === 'read' && numberOf(point, 'entries') === 0) {
-      throw new UsageError('entries must be one or more if the operation is read: entries=0');
-    }
-    if (victim === 'unit' && numberOf(point, 'replicas') === 1) {
-      throw new UsageError('replicas must be two or more if a unit is killed: replicas=1');
-    }
+  knobs: {
+    clients: 2,
+    window: 1,
+    operation: choice('the call to make; transaction: three reads and three writes', OPERATIONS),
+    kill: choice('the thread to kill; handover: replace the sequencer without a kill', VICTIMS),
+    killEveryMs: range('time between two kills, unless recovery takes longer', 200, 10, 60_000),
+    entryBytes,
+    replicas: 2,
+    units: 2,
+    link: 'direct',
+    entries: range('initial entries; appending clients retain as many', 0, 0, 10_000_000),
   },
-  async run(trial, warmUpMs) {
-    const { point } = trial;
-    failover.check(point);
-    await using bench = await openTrialLog(optionsOf(point));
-    fillLog(bench, numberOf(point, 'entryBytes'), numberOf(point, 'entries'));
-    const tasks = Array.from({ length: numberOf(point, 'clients') }, (_, client) =>
-      taskOf(point, bench, client),
-    );
-    const deaths = new Deaths(trial, bench, tasks);
-    const measured = await measureLoad({
-      trial,
-      tasks: deaths.survivors,
-      clients: tasks.length,
-      window: numberOf(point, 'window'),
-      warmUpMs,
-      intervalMs: INTERVAL_MS,
-      prepare: (threads) => deaths.prepare(threads),
-      duringLoad: (threads, startMs) => deaths.run(threads, startMs),
-    });
-    const times = timesOf(measured.ended, deaths.all);
-    const { gap, copied } = times;
-    const gapMetrics = (): Record<string, number> => {
-      const { median, max } = spreadOf(gap);
-      return { gap_median_ms: median, gap_max_ms: max };
-    };
-    return resultOf(trial, measured, {
-      operations: OPERATIONS[wordOf<keyof typeof OPERATIONS>(point, 'operation')],
-      figures: {
-        ...(gap.length > 0 ? gapMetrics() : {}),
-        kills: deaths.kills,
-        ...(copied.length > 0 ? { copied_per_s: spreadOf(copied).median } : {}),
-      },
-      intervalMs: INTERVAL_MS,
-      timeline: timelineOf(measured.ended, deaths),
-      // The copy rates are not times, so they get no histogram.
-      times: { ...times, copied: [] },
-      notes: [
-        `A gap is the longest time in which no operation completed, accurate to ${2 * INTERVAL_MS} ms.`,
-      ],
-    });
+  check({ kill, clients, operation, entries, replicas, window }) {
+    if (kill === 'client' && clients === 1)
+      return 'clients must be two or more if a client is killed: clients=1';
+    if (operation === 'read' && (entries === 0 || window > 1)) {
+      return `read needs entries and a window of 1: entries=${entries}, window=${window}`;
+    }
+    if (kill !== 'unit' || replicas > 1) return undefined;
+    return 'replicas must be two or more if a unit is killed: replicas=1';
   },
-};
-
-function optionsOf(point: Point) {
-  const actorThreads = numberOf(point, 'units') + EXTRA_ACTOR_THREADS;
-  const hasEntries = numberOf(point, 'entries') > 0;
-  return logOptions(point, {
-    actorThreads,
-    ...(hasEntries && { logBytes: logBytesFor(point, 1) }),
-  });
-}
-
-function taskOf(point: Point, { tango }: BenchLog, client: number): ClientTask {
-  const { handle } = tango;
-  const link = wordOf<LinkKind>(point, 'link');
-  if (wordOf(point, 'operation') === 'append') {
-    const entryBytes = numberOf(point, 'entryBytes');
-    const retainedEntries = numberOf(point, 'entries');
-    const defaults = { streams: 1, call: 'usual', window: 1 } as const;
-    return { kind: 'append', handle, link, entryBytes, ...defaults, retainedEntries };
-  }
-  if (wordOf(point, 'operation') === 'read') {
-    const tail = tango.log.tailSync();
+  settings(knobs) {
+    const logBytes = knobs.entries > 0 ? logBytesFor(knobs, 1) : undefined;
+    const log = { actorThreads: knobs.units + EXTRA_ACTOR_THREADS, logBytes };
+    return { log, intervalMs: INTERVAL_MS, attach: knobs.operation !== 'transaction' };
+  },
+  async setUp({ knobs, tango, duringLoad, afterLoad }) {
+    const { operation, entries: retained, link } = knobs;
+    const readTask = await appendEntries(tango, knobs, 0);
+    const deaths: Death[] = [];
+    duringLoad(async (load) => deaths.push(...(await injectFailures(tango, knobs, load))));
+    afterLoad(({ ended, operations }) => {
+      const appended = { append: operations, transaction: Math.min(1, operations), read: 0 };
+      checkAtLeast('appends', tango.log.tailSync() - readTask.tail, appended[operation]);
+      return findingsOf(ended, deaths, knobs.kill);
+    });
+    if (operation === 'read') return readTask;
+    const appends = { ...knobs, streams: 1, batch: 1, call: 'usual', retained };
+    if (operation === 'append') return await appendTaskOf(tango, appends);
+    const location = { store: 'tangolog', handle: tango.handle, link } as const;
     return {
-      kind: 'read',
-      handle,
-      link,
-      entryBytes: numberOf(point, 'entryBytes'),
-      tail,
-      seed: client,
-    };
-  }
-  return { kind: 'transaction', store: 'tangolog', handle, link, client, ...TRANSACTION };
-}
+      ...location,
+      ...TRANSACTION,
+      distribution: 'uniform',
+      objects: 'shared',
+    } satisfies TransactionTask;
+  },
+});
 
-const OPERATIONS = { append: 'appends', read: 'reads', transaction: 'transactions' } as const;
+function findingsOf(ended: readonly number[], deaths: readonly Death[], kill: Victim): Findings {
+  const { copied, ...times } = timesOf(ended, deaths);
+  const gap = times.gap.length > 0 ? spreadOf(times.gap) : undefined;
+  const figures = {
+    ...(gap && { gap_median_ms: gap.median, gap_max_ms: gap.max }),
+    kills: kill === 'none' || kill === 'handover' ? 0 : deaths.length,
+    ...(copied.length > 0 && { copied_per_s: spreadOf(copied).median }),
+  };
+  const event = kill === 'handover' ? 'sequencer replaced' : `${kill} killed`;
+  const timeline = sumsOf(ended, ROW_MS / INTERVAL_MS).map((operations, row) => {
+    const hasEvent =
+      kill !== 'none' && deaths.some(({ atMs }) => Math.floor(atMs / ROW_MS) === row);
+    return { ms: (row + 1) * ROW_MS, operations, ...(hasEvent && { event }) };
+  });
+  const note = gap
+    ? `A gap is the longest time in which no operation completed, accurate to ${2 * INTERVAL_MS} ms.`
+    : 'The trial ended before the first failure was due: increase --seconds.';
+  return { figures, times, timeline, notes: [note] };
+}
 
 /**
  * Returns these lists, with one element per failure that has the value. Times are in milliseconds.
@@ -220,19 +152,4 @@ function gapAfter(
     longest = Math.max(longest, emptyIntervals);
   }
   return longest * INTERVAL_MS;
-}
-
-function timelineOf(completedCounts: readonly number[], { all, event }: Deaths): TimelineRow[] {
-  const intervalsPerRow = ROW_MS / INTERVAL_MS;
-  const rows: TimelineRow[] = [];
-  for (let first = 0; first < completedCounts.length; first += intervalsPerRow) {
-    const operations = completedCounts
-      .slice(first, first + intervalsPerRow)
-      .reduce((sum, count) => sum + count, 0);
-    const ms = (first / intervalsPerRow + 1) * ROW_MS;
-    const hasEvent =
-      event !== undefined && all.some(({ atMs }) => atMs >= ms - ROW_MS && atMs < ms);
-    rows.push({ ms, operations, ...(hasEvent ? { event } : {}) });
-  }
-  return rows;
 }

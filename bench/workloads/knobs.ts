@@ -1,109 +1,62 @@
-/** The knobs that several workloads share, and functions to read and validate knobs. */
+/** The knobs that several workloads share, and functions to define, read and validate knobs. */
 import { UsageError } from '../../cli/text/option-values.ts';
+import type { Knob, KnobSpecs, StandardKnobs, WorkloadDefinition } from '../define-workload.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
-import type { KnobDefinition } from './workload.ts';
+
+export type Durability = StandardKnobs['durability'];
+
+/** A knob with its camel-case name and all its required fields. */
+export type KnobDefinition = Knob &
+  Required<Pick<Knob, 'description' | 'values'>> & { name: string };
 
 const MIB = 2 ** 20;
 
-export const clients: KnobDefinition = {
-  name: 'clients',
-  description: 'threads that generate the load',
-  defaultValue: 1,
-  values: { min: 1, max: 64 },
-};
+export function range(description: string, defaultValue: number, min: number, max: number) {
+  return { description, defaultValue, values: { min, max } };
+}
 
-export const window: KnobDefinition = {
-  name: 'window',
-  description: 'calls in flight per client',
-  defaultValue: 1,
-  values: { min: 1, max: 4096 },
-};
+/** Defines a knob whose default is the first of its words. */
+export function choice<const W extends string>(description: string, values: readonly W[]) {
+  return { description, defaultValue: values[0], values };
+}
 
-export const entryBytes: KnobDefinition = {
-  name: 'entryBytes',
-  description: 'payload size of an entry',
-  defaultValue: 64,
-  values: { min: 1, max: MIB },
-  isBytes: true,
-};
+const STANDARD: Readonly<Record<string, Knob>> = {
+  clients: range('clients that generate the load', 1, 1, 64),
+  clientsAs: choice('where the clients run', ['threads', 'processes']),
+  window: range('calls in flight per client', 1, 1, 4096),
+  call: choice('usual: blocking calls at a window of 1, if there are any; promise: async calls', [
+    'usual',
+    'promise',
+  ]),
+  link: choice('how clients reach the sequencer and the storage units', ['direct', 'mailbox']),
+  replicas: range('storage units that hold a copy of an entry', 2, 1, 8),
+  units: range('storage units; must be a multiple of --replicas', 2, 1, 64),
+  logBytes: {
+    ...range('size limit of the log, per chain', 64 * MIB, MIB, 2048 * MIB),
+    isBytes: true,
+  },
+  durability: choice('where the data is when a write completes', ['memory', 'disk', 'later']),
+} satisfies Record<keyof StandardKnobs, Knob>;
 
-export const entries: KnobDefinition = {
-  name: 'entries',
-  description: 'entries in the log before the load starts',
-  defaultValue: 100_000,
-  values: { min: 1, max: 10_000_000 },
-};
+export const entryBytes = { ...range('payload size of an entry', 64, 1, MIB), isBytes: true };
+export const entries = range('entries in the log before the load starts', 100_000, 1, 10_000_000);
+export const keys = range('number of keys', 10_000, 1, 10_000_000);
+export const distribution = choice(
+  'how keys are chosen; zipf: skewed, as in YCSB; strings: uniform, with string keys',
+  ['uniform', 'zipf', 'strings'],
+);
 
-export const replicas: KnobDefinition = {
-  name: 'replicas',
-  description: 'storage units that hold a copy of an entry',
-  defaultValue: 2,
-  values: { min: 1, max: 8 },
-};
-
-export const units: KnobDefinition = {
-  name: 'units',
-  description: 'storage units; must be a multiple of --replicas',
-  defaultValue: 2,
-  values: { min: 1, max: 64 },
-};
-
-export const link: KnobDefinition = {
-  name: 'link',
-  description: 'how clients reach the sequencer and the storage units',
-  defaultValue: 'direct',
-  values: ['direct', 'mailbox'],
-};
-
-export const logBytes: KnobDefinition = {
-  name: 'logBytes',
-  description: 'size limit of the log, per chain of storage units',
-  defaultValue: 64 * MIB,
-  values: { min: MIB, max: 2048 * MIB },
-  isBytes: true,
-};
-
-/**
- * Where the data is when an operation completes. With `later`, it is in memory and is flushed to disk
- * afterwards.
- */
-export type Durability = 'memory' | 'disk' | 'later';
-
-export const durability: KnobDefinition = {
-  name: 'durability',
-  description: 'where the data is when a write completes',
-  defaultValue: 'memory',
-  values: ['memory', 'disk'],
-};
-
-/**
- * `usual` makes blocking calls if the window is 1 and the store has them. `promise` makes async calls if the
- * store has them.
- */
-export const CALLS = ['usual', 'promise'] as const;
-export type Call = (typeof CALLS)[number];
-
-export const call: KnobDefinition = {
-  name: 'call',
-  description:
-    'usual: blocking calls if the window is 1 and the store has them; promise: async calls',
-  defaultValue: 'usual',
-  values: CALLS,
-};
-
-export const keys: KnobDefinition = {
-  name: 'keys',
-  description: 'number of keys',
-  defaultValue: 10_000,
-  values: { min: 1, max: 10_000_000 },
-};
-
-export const distribution: KnobDefinition = {
-  name: 'distribution',
-  description: 'how keys are chosen; zipf: skewed, as in YCSB; strings: uniform, with string keys',
-  defaultValue: 'uniform',
-  values: ['uniform', 'zipf', 'strings'],
-};
+/** Expands the short forms of a definition's knobs, and adds the standard knobs. */
+export function knobsOf({ knobs, standardKnobs = true }: WorkloadDefinition): KnobDefinition[] {
+  const specs: KnobSpecs = { ...(standardKnobs ? STANDARD : {}), ...knobs };
+  return Object.entries(specs).map(([name, spec]) => {
+    const list = Array.isArray(spec) && { defaultValue: spec[0], values: spec };
+    const knob = list || (typeof spec === 'object' ? (spec as Knob) : { defaultValue: spec });
+    const isFraction = typeof knob.defaultValue === 'number' && knob.defaultValue % 1 !== 0;
+    const values = { min: 0, max: Number.MAX_SAFE_INTEGER };
+    return { description: name, values, isFraction, ...STANDARD[name], ...knob, name };
+  });
+}
 
 /** Returns the value of a numeric knob. */
 export function numberOf({ knobs }: Point, name: string): number {
@@ -126,7 +79,7 @@ export function checkKnobs(point: Point, definitions: readonly KnobDefinition[])
   }
 }
 
-function checkValue({ name, values, isFraction }: KnobDefinition, value?: KnobValue): void {
+export function checkValue({ name, values, isFraction }: KnobDefinition, value?: KnobValue): void {
   if ('min' in values) {
     const { min, max } = values;
     const isNumber = typeof value === 'number' && (isFraction || Number.isInteger(value));

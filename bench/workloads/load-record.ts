@@ -1,7 +1,7 @@
 /**
  * Records the operations of one client in shared memory, so that the data survives if its thread is killed:
  *
- *   | calls per latency bucket | calls per service-time bucket | completed operations per interval |
+ *   | latency buckets | service-time buckets | buckets of each kind | operations | operations per interval |
  *
  * The service time of a call runs from its actual start. In a paced load, the latency runs from its scheduled
  * start. In an unpaced load (no target rate) the two are equal, and only the latency is recorded.
@@ -32,6 +32,8 @@ export interface RecordPlan {
   readonly ms: number;
   /** Completed operations are counted in intervals of this length. */
   readonly intervalMs: number;
+  /** See `Settings.kinds`. */
+  readonly kinds?: readonly string[] | undefined;
 }
 
 export class LoadRecord {
@@ -41,51 +43,65 @@ export class LoadRecord {
   readonly #service: Float64Array;
   readonly #ended: Float64Array;
   readonly #intervalMs: number;
+  readonly #kinds: ReadonlyMap<unknown, Float64Array> | undefined;
+  readonly #operations: Float64Array;
   #startMs = 0;
-  #operations = 0;
 
-  constructor({ ms, intervalMs }: RecordPlan, buffer?: SharedArrayBuffer) {
+  constructor({ ms, intervalMs, kinds }: RecordPlan, buffer?: SharedArrayBuffer) {
     // The epsilon prevents a rounding error from adding an interval, as with 0.3 s in tenths.
     const intervals = Math.ceil(ms / intervalMs - 1e-6);
-    const bytes = (2 * BUCKETS + intervals) * Float64Array.BYTES_PER_ELEMENT;
+    const buckets = (2 + (kinds?.length ?? 0)) * BUCKETS;
+    const bytes = (buckets + 1 + intervals) * Float64Array.BYTES_PER_ELEMENT;
     this.buffer = buffer ?? new SharedArrayBuffer(bytes);
     const counts = new Float64Array(this.buffer);
-    this.#latency = counts.subarray(0, BUCKETS);
-    this.#service = counts.subarray(BUCKETS, 2 * BUCKETS);
-    this.#ended = counts.subarray(2 * BUCKETS);
+    const histogram = (i: number) => counts.subarray(i * BUCKETS, (i + 1) * BUCKETS);
+    this.#latency = histogram(0);
+    this.#service = histogram(1);
+    this.#kinds = kinds && new Map(kinds.map((kind, i) => [kind, histogram(2 + i)]));
+    this.#operations = counts.subarray(buckets, buckets + 1);
+    this.#ended = counts.subarray(buckets + 1);
     this.#intervalMs = intervalMs;
   }
 
-  /** The number of operations that this instance has recorded since `begin()`. */
+  /** The number of operations since `begin()`, including those that completed after the load. */
   get operations(): number {
-    return this.#operations;
+    return this.#operations[0];
   }
 
   /** Clears the record. The load starts at `startMs` on the calling thread's clock. */
   begin(startMs: number): void {
-    for (const counts of [this.#latency, this.#service, this.#ended]) counts.fill(0);
+    new Float64Array(this.buffer).fill(0);
     this.#startMs = startMs;
-    this.#operations = 0;
   }
 
-  /** Records an unpaced call that performed `operations` operations. */
-  add(beganMs: number, endedMs: number, operations: number): void {
-    this.#latency[bucketOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
-    this.#count(beganMs, endedMs, operations);
+  /** Records an unpaced call that performed `operations` operations and returned `result`. */
+  add(beganMs: number, endedMs: number, operations: number, result?: unknown): void {
+    this.#addLatency(endedMs - beganMs, result);
+    this.count(beganMs, endedMs, operations);
   }
 
-  /** Records a paced call that was scheduled for `scheduledMs`. */
-  addPaced(scheduledMs: number, beganMs: number, endedMs: number, operations: number): void {
+  /** Records a paced call that was scheduled for `dueMs`. */
+  addPaced(dueMs: number, beganMs: number, endedMs: number, count: number, result?: unknown): void {
     this.#service[bucketOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
-    this.#latency[bucketOf((endedMs - scheduledMs) * NANOSECONDS_PER_MS)]++;
-    this.#count(beganMs, endedMs, operations);
+    this.#addLatency(endedMs - dueMs, result);
+    this.count(beganMs, endedMs, count);
+  }
+
+  #addLatency(ms: number, kind: unknown): void {
+    const bucket = bucketOf(ms * NANOSECONDS_PER_MS);
+    this.#latency[bucket]++;
+    if (this.#kinds === undefined) return;
+    const counts = this.#kinds.get(kind);
+    if (counts === undefined)
+      throw new Error(`a call must return one of the kinds: result=${kind}`);
+    counts[bucket]++;
   }
 
   /**
    * Counts completed operations. Those that complete after the last interval do not count towards the rate.
    */
-  #count(beganMs: number, endedMs: number, operations: number): void {
-    this.#operations += operations;
+  count(beganMs: number, endedMs: number, operations: number): void {
+    this.#operations[0] += operations;
     if (operations > 1) return this.#spread(beganMs, endedMs, operations);
     const interval = Math.floor((endedMs - this.#startMs) / this.#intervalMs);
     if (interval < this.#ended.length) this.#ended[interval] += operations;
@@ -113,6 +129,10 @@ export class LoadRecord {
   addTo(totals: LoadTotals): void {
     addBuckets(this.#latency, totals.latency);
     addBuckets(this.#service, totals.service);
+    for (const [kind, counts] of this.#kinds ?? []) {
+      totals.kinds[String(kind)] ??= emptyHistogram();
+      addBuckets(counts, totals.kinds[String(kind)]);
+    }
     for (const [i, operations] of this.#ended.entries()) {
       totals.ended[i] = (totals.ended[i] ?? 0) + operations;
     }
@@ -120,18 +140,19 @@ export class LoadRecord {
 }
 
 export interface LoadTotals {
-  /** Both histograms are in nanoseconds. */
+  /** All histograms are in nanoseconds. */
   readonly latency: Histogram;
   readonly service: Histogram;
+  readonly kinds: Record<string, Histogram>;
   /** The number of completed operations in each interval. */
   readonly ended: number[];
 }
 
 export function emptyTotals(): LoadTotals {
-  return { latency: emptyHistogram(), service: emptyHistogram(), ended: [] };
+  return { latency: emptyHistogram(), service: emptyHistogram(), kinds: {}, ended: [] };
 }
 
-function emptyHistogram(): Histogram {
+export function emptyHistogram(): Histogram {
   // Loaded lazily, because client threads only record and start faster without this package.
   const hdr: typeof import('hdr-histogram-js') = createRequire(import.meta.url)('hdr-histogram-js');
   return hdr.build({

@@ -1,6 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type LoadClient, type LoadTime, paceOf, runLoad } from './load.ts';
+import type { Client } from '../define-workload.ts';
+import { type LoadTime, paceOf, runLoad } from './load.ts';
 import type { LoadRecord } from './load-record.ts';
 import { ThreadTime } from './thread-time.ts';
 
@@ -37,13 +38,12 @@ function recorder(): { rows: Row[]; record: LoadRecord } {
 }
 
 /** Returns a client whose call i takes `costs[i]` ms. The last cost applies to all later calls. */
-function blockingClient(time: FakeTime, costs: readonly number[]): LoadClient {
+function blockingClient(time: FakeTime, costs: readonly number[]): Client {
   let calls = 0;
   return {
     callSync: () => {
       time.ms += costs[Math.min(calls++, costs.length - 1)];
     },
-    async [Symbol.asyncDispose]() {},
   };
 }
 
@@ -53,13 +53,12 @@ class PendingStore {
   most = 0;
   inFlight = 0;
 
-  readonly client: LoadClient = {
+  readonly client: Client = {
     call: async () => {
       this.most = Math.max(this.most, ++this.inFlight);
       await new Promise<void>((resolve) => this.waiting.push(resolve));
       this.inFlight--;
     },
-    async [Symbol.asyncDispose]() {},
   };
 }
 
@@ -86,7 +85,7 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 30 }]) {
     let ms = 0;
     const time = new ThreadTime(() => ms);
     const { rows, record } = recorder();
-    const client: LoadClient = {
+    const client: Client = {
       callSync: () => {
         ms += 10;
         time.runUntimed(() => {
@@ -94,7 +93,6 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 30 }]) {
         });
         ms += 20;
       },
-      async [Symbol.asyncDispose]() {},
     };
     await runLoad(client, { endMs: 90, window: 1, pace }, record, time);
     assert.equal(rows, [
@@ -155,7 +153,7 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 1 }]) {
     const call = async (): Promise<void> => {
       throw new Error('the store failed');
     };
-    const client: LoadClient = { call, async [Symbol.asyncDispose]() {} };
+    const client: Client = { call };
     const plan = { endMs: 100, window: 2, pace };
     try {
       await runLoad(client, plan, recorder().record, new FakeTime());

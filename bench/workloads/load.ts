@@ -6,23 +6,8 @@
  *             `window` calls are in flight. A call that has not started when the load ends is dropped.
  *             Latency is measured from the scheduled start, so it includes the wait for earlier calls.
  */
+import type { Client } from '../define-workload.ts';
 import type { LoadRecord } from './load-record.ts';
-
-/** The operation that one thread repeats. At least one of `callSync` and `call` is present. */
-export interface LoadClient extends AsyncDisposable {
-  /** Blocks until the operation has taken effect. Used if the window is 1. */
-  readonly callSync?: (() => void) | undefined;
-  readonly call?: (() => Promise<unknown>) | undefined;
-  /** The number of operations that one call performs. Defaults to 1. */
-  readonly operationsPerCall?: number;
-  /**
-   * Returns and resets the client's own counters, such as the attempts of transactions. The trial sums them
-   * over all clients.
-   */
-  takeCounts?(): Counts;
-}
-
-export type Counts = Readonly<Record<string, number>>;
 
 /** All times are on the clock of the load's `LoadTime`. */
 export interface LoadPlan {
@@ -30,6 +15,8 @@ export interface LoadPlan {
   readonly window: number;
   /** If absent, the client runs at full speed. */
   readonly pace?: Pace | undefined;
+  /** See `Settings.calls`. */
+  readonly calls?: number | undefined;
 }
 
 export interface Pace {
@@ -63,8 +50,8 @@ export interface LoadTime {
 const YIELD_EVERY_MS = 20;
 
 /** Resolves when the last call has completed. Rejects with the first error of a call. */
-export function runLoad(
-  client: LoadClient,
+export async function runLoad(
+  client: Client,
   plan: LoadPlan,
   record: LoadRecord,
   time: LoadTime,
@@ -73,18 +60,20 @@ export function runLoad(
   const { callSync, call } = client;
   const blocks = isBlocking(client, plan.window);
   if (blocks && callSync !== undefined) {
+    if (plan.calls !== undefined) return runCounted(callSync, plan.endMs, plan.calls, load);
     return plan.pace === undefined
       ? runBlockingUnpaced(callSync, plan, load)
       : runBlockingPaced(callSync, plan, plan.pace, load);
   }
-  if (call === undefined) throw new Error(`the client has no async call: window=${plan.window}`);
+  if (call === undefined)
+    throw new Error(`a window above 1 needs a client with call: window=${plan.window}`);
   return plan.pace === undefined
     ? runAsyncUnpaced(call, plan, load)
     : runAsyncPaced(call, plan, plan.pace, load);
 }
 
 /** Returns true if the load uses blocking calls, which are fastest when only one call is in flight. */
-export function isBlocking({ callSync }: LoadClient, window: number): boolean {
+export function isBlocking({ callSync }: Client, window: number): boolean {
   return window === 1 && callSync !== undefined;
 }
 
@@ -101,18 +90,37 @@ interface Load {
   readonly operations: number;
 }
 
+function checkBlocked(result: unknown): unknown {
+  if (result instanceof Promise) throw new Error('callSync returned a promise: use call instead');
+  return result;
+}
+
+/** Records the first calls only afterwards, because the recording code is not yet optimized either. */
+function runCounted(callSync: () => unknown, endMs: number, calls: number, load: Load): void {
+  const { record, time, operations } = load;
+  const endedMs = new Float64Array(calls + 1);
+  endedMs[0] = time.now();
+  for (let call = 1, now = 0; call <= calls || now < endMs; call++) {
+    checkBlocked(callSync());
+    now = time.now();
+    if (call <= calls) endedMs[call] = now;
+    else record.count(now, now, operations);
+  }
+  for (let call = 0; call < calls; call++) record.add(endedMs[call], endedMs[call + 1], operations);
+}
+
 async function runBlockingUnpaced(
-  callSync: () => void,
+  callSync: () => unknown,
   { endMs }: LoadPlan,
   { record, time, operations }: Load,
 ): Promise<void> {
   for (let beganMs = time.now(); beganMs < endMs; beganMs = time.now()) {
     const yieldAtMs = Math.min(beganMs + YIELD_EVERY_MS, endMs);
     while (beganMs < yieldAtMs) {
-      callSync();
+      const result = checkBlocked(callSync());
       // Read the clock once per call: the end of one call is the start of the next.
       const endedMs = time.now();
-      record.add(beganMs, endedMs, operations);
+      record.add(beganMs, endedMs, operations, result);
       beganMs = endedMs;
     }
     await time.yieldToEventLoop();
@@ -120,16 +128,16 @@ async function runBlockingUnpaced(
 }
 
 async function runAsyncUnpaced(
-  call: () => Promise<unknown>,
+  call: () => unknown,
   { endMs, window }: LoadPlan,
   { record, time, operations }: Load,
 ): Promise<void> {
   const callRepeatedly = async (): Promise<void> => {
     let beganMs = time.now();
     while (beganMs < endMs) {
-      await call();
+      const result = await call();
       const endedMs = time.now();
-      record.add(beganMs, endedMs, operations);
+      record.add(beganMs, endedMs, operations, result);
       beganMs = endedMs;
     }
   };
@@ -137,7 +145,7 @@ async function runAsyncUnpaced(
 }
 
 async function runBlockingPaced(
-  callSync: () => void,
+  callSync: () => unknown,
   { endMs }: LoadPlan,
   { firstMs, everyMs }: Pace,
   { record, time, operations }: Load,
@@ -149,9 +157,9 @@ async function runBlockingPaced(
     if (time.now() < scheduledMs) await time.wait(scheduledMs, true);
     const beganMs = time.now();
     if (beganMs >= endMs) return;
-    callSync();
+    const result = checkBlocked(callSync());
     const endedMs = time.now();
-    record.addPaced(scheduledMs, beganMs, endedMs, operations);
+    record.addPaced(scheduledMs, beganMs, endedMs, operations, result);
     if (endedMs < yieldAtMs) continue;
     await time.yieldToEventLoop();
     yieldAtMs = endedMs + YIELD_EVERY_MS;
@@ -159,7 +167,7 @@ async function runBlockingPaced(
 }
 
 async function runAsyncPaced(
-  call: () => Promise<unknown>,
+  call: () => unknown,
   { endMs, window }: LoadPlan,
   { firstMs, everyMs }: Pace,
   { record, time, operations }: Load,
@@ -167,8 +175,8 @@ async function runAsyncPaced(
   const inFlight = new CallsInFlight();
   const callOnce = async (scheduledMs: number): Promise<void> => {
     const beganMs = time.now();
-    await call();
-    record.addPaced(scheduledMs, beganMs, time.now(), operations);
+    const result = await call();
+    record.addPaced(scheduledMs, beganMs, time.now(), operations, result);
   };
   for (let number = 0; ; number++) {
     const scheduledMs = firstMs + number * everyMs;

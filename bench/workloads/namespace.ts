@@ -4,95 +4,61 @@
  */
 import { MessageChannel } from 'node:worker_threads';
 import { processMs } from '../../cli/run/service-gaps.ts';
-import { UsageError } from '../../cli/text/option-values.ts';
-import { NODE_CALLS, type NodeAccess, type NodeCall, nodeOf } from '../stores/node-calls.ts';
-import { checkInstalled, openLocations } from '../stores/open-locations.ts';
-import { type NodeLocation, type NodeTask, openNodes } from './clients/node-client.ts';
-import * as knob from './knobs.ts';
-import { type Call, numberOf, wordOf } from './knobs.ts';
-import { measureLoad } from './measure-load.ts';
-import { logOptions } from './trial-log.ts';
-import { resultOf } from './trial-result.ts';
-import type { KnobDefinition, Workload } from './workload.ts';
+import { NODE_CALLS, type NodeAccess, nodeOf } from '../stores/node-calls.ts';
+import { type NodeLocation, type NodeTask, openNodes, READS } from './clients/node-client.ts';
+import { choice, range } from './knobs.ts';
+import { startStore, storeSettings } from './store-locations.ts';
+import { builtIn, checkAtLeast } from './workload.ts';
 
 /** A newly started JVM is slow, so the server needs a long warm-up. */
 const ZOOKEEPER_WARM_UP_MS = 5000;
 
-const KNOBS: readonly KnobDefinition[] = [
-  knob.clients,
-  knob.window,
-  {
-    name: 'operation',
-    description:
-      'the call to make; multi: set two nodes; watch: set a node that another thread watches',
-    defaultValue: 'set',
-    values: [...NODE_CALLS, 'watch'],
-  },
-  {
-    name: 'store',
-    description: 'the store that holds the nodes',
-    defaultValue: 'tangolog',
-    values: ['tangolog', 'zookeeper'],
-  },
-  knob.call,
-  {
-    name: 'burst',
-    description: 'consecutive operations per call',
-    defaultValue: 1,
-    values: { min: 1, max: 10_000 },
-  },
-  { ...knob.logBytes, defaultValue: 1024 * 2 ** 20 },
-];
+const OPERATIONS =
+  'the call to make; multi: set two nodes; watch: set a node that a thread watches';
 
-export const namespace: Workload = {
+export const namespace = builtIn('node', {
   name: 'namespace',
   summary: 'create, read, set, move or watch nodes, in tangolog or in ZooKeeper',
-  knobs: KNOBS,
-  check(point) {
-    knob.checkKnobs(point, KNOBS);
-    const { operation, store, clients, window, burst } = point.knobs;
-    checkInstalled(wordOf(point, 'store'));
+  knobs: {
+    clients: 1,
+    window: 1,
+    operation: { ...choice(OPERATIONS, [...NODE_CALLS, 'watch']), defaultValue: 'set' },
+    store: choice('the store that holds the nodes', ['tangolog', 'zookeeper']),
+    call: 'usual',
+    burst: range('consecutive operations per call', 1, 1, 10_000),
+    logBytes: 2 ** 30,
+  },
+  check({ operation, store, clients, window, burst }) {
     if (operation === 'move' && (store !== 'tangolog' || window !== 1)) {
-      throw new UsageError(
-        `move needs tangolog and a window of 1: store=${store}, window=${window}`,
-      );
+      return `move needs tangolog and a window of 1: store=${store}, window=${window}`;
     }
-    if (operation === 'watch' && [clients, window, burst].some((value) => value !== 1)) {
-      const given = `clients=${clients}, window=${window}, burst=${burst}`;
-      throw new UsageError(`watch needs clients, window and burst to be 1: ${given}`);
-    }
+    if (operation !== 'watch' || clients * window * burst === 1) return undefined;
+    const given = `clients=${clients}, window=${window}, burst=${burst}`;
+    return `watch needs clients, window and burst to be 1: ${given}`;
   },
-  async run(trial, givenWarmUpMs) {
-    const { point } = trial;
-    namespace.check(point);
-    const store = wordOf<NodeLocation['store']>(point, 'store');
-    await using locations = await openLocations(store, point, logOptions(point));
-    const location = locations.next() as NodeLocation;
-    const operation = wordOf<NodeCall | 'watch'>(point, 'operation');
-    await using watcher = operation === 'watch' ? await Watcher.open(location) : undefined;
-    const tasks = Array.from(
-      { length: numberOf(point, 'clients') },
-      (_, client): NodeTask => ({
-        ...location,
-        kind: 'node',
-        client,
-        call: wordOf<Call>(point, 'call'),
-        burst: numberOf(point, 'burst'),
-        ...(watcher?.task ?? { operation: operation as NodeCall }),
-      }),
-    );
-    const measured = await measureLoad({
-      trial,
-      tasks,
-      window: numberOf(point, 'window'),
-      warmUpMs: givenWarmUpMs ?? (store === 'zookeeper' ? ZOOKEEPER_WARM_UP_MS : undefined),
-      // Discard the delays of the warm-up.
-      prepare: async () => void watcher?.delaysMs.splice(0),
+  settings: ({ store, operation }) => ({
+    ...storeSettings(store),
+    otherThreads: Number(store === 'zookeeper') + Number(operation === 'watch'),
+    warmUpMs: store === 'zookeeper' ? ZOOKEEPER_WARM_UP_MS : undefined,
+  }),
+  async setUp(context): Promise<NodeTask> {
+    const { operation, burst } = context.knobs;
+    const location = (await startStore<NodeLocation>(context))();
+    if (operation !== 'watch') return { ...location, operation, burst };
+    const watcher = context.use(await Watcher.open(location));
+    // Discard the delays of the warm-up.
+    context.duringLoad(() => watcher.delaysMs.splice(0));
+    context.afterLoad(({ succeeded }) => {
+      checkAtLeast('events', watcher.delaysMs.length, succeeded - 1);
+      return { times: { event: watcher.delaysMs } };
     });
-    const times = { event: watcher?.delaysMs ?? [] };
-    return resultOf(trial, measured, { operations: 'operations', times });
+    return { ...location, ...watcher.task, burst };
   },
-};
+  verify({ knobs: { store, operation }, stats, succeeded }) {
+    if (store !== 'tangolog' || READS.includes(operation)) return;
+    checkAtLeast('appends', stats.appends, Math.min(1, succeeded));
+  },
+});
 
 /** Watches node 0 of client 0 from the main thread, and measures the time from each set to its event. */
 class Watcher implements AsyncDisposable {

@@ -23,7 +23,7 @@ workload('counts attempts and retries', async () => {
 workload('uses one map per client and a common map', async () => {
   const knobs = { keys: 100, clients: 2, objects: 'own', sharePercent: 50, window: 4 };
   const { notes } = await runTiny(transactions, knobs);
-  assert.match(notes[0], /^Measured: transact\. /);
+  assert.match(notes[0], /^Measured: async/);
 });
 
 inLongRun(workload)('increments separate keys in one map without aborts', async () => {
@@ -36,7 +36,7 @@ for (const [store, name] of [['lmdb', 'lmdb'] as const, ['sqlite', 'better-sqlit
   workload(`runs transactions in ${store}, and rejects unsupported knobs`, async () => {
     if (!isPeerInstalled(name)) return;
     const { notes } = await runTiny(transactions, { store, keys: 100, updates: 1 });
-    assert.match(notes[0], /never aborts one/);
+    assert.match(notes[1], /never aborts one/);
     assert.match(
       rejectionOf(transactions, { store, window: 2 }),
       /^window applies only to tangolog/,

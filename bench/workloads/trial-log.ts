@@ -4,17 +4,10 @@ import { freemem, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
-import { checkOpenOptions } from '../../runtime/options/open-options.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import { type BenchLog, MIB, openBenchLog } from '../harness/bench-log.ts';
-import type { Point } from '../sweep/trial.ts';
-import { type Durability, numberOf, wordOf } from './knobs.ts';
+import type { Durability } from './knobs.ts';
 
-/** A client may attach twice: once for its load, and once to inspect the log. */
-const THREADS_PER_CLIENT = 2;
-/** Headroom in `attachMax` for attachments that are not clients, such as the main thread's. */
-const EXTRA_THREADS = 8;
-const DEFAULT_ENTRY_BYTES_MAX = 64 * 1024;
 /** The default number of backpointers per stream in an entry's header. */
 const BACKPOINTERS = 4;
 /** Smaller entries count as this size, because each entry also needs one of a unit's slots. */
@@ -35,46 +28,15 @@ const REMOVE_RETRIES_MAX = 3;
 const LOG_BYTES_MAX = 2048 * MIB;
 
 /**
- * Returns the options of `open()` for a point; `given` overrides them. `entryBytesMax` and `attachMax` are
- * always set. The other options stay undefined if the workload has no knob for them.
- */
-export function logOptions(point: Point, given: OpenOptions = {}): OpenOptions {
-  const { knobs } = point;
-  const number = (name: string) => (name in knobs ? numberOf(point, name) : undefined);
-  const clients = numberOf(point, 'clients');
-  return {
-    link: wordOf<'direct' | 'mailbox'>(point, 'link'),
-    replicas: number('replicas'),
-    storageUnits: number('units'),
-    logBytes: number('logBytes'),
-    entryBytesMax: Math.max(DEFAULT_ENTRY_BYTES_MAX, number('entryBytes') ?? 0),
-    attachMax: THREADS_PER_CLIENT * clients + EXTRA_THREADS,
-    ...given,
-  };
-}
-
-/** Throws a UsageError if the options are invalid. */
-export function checkLogOptions(point: Point, options: OpenOptions): void {
-  const { replicas = 2, storageUnits = 2 } = options;
-  if (storageUnits % replicas !== 0) {
-    const given = `units=${storageUnits}, replicas=${replicas}`;
-    throw new UsageError(`units must be a multiple of replicas: ${given}`);
-  }
-  try {
-    checkOpenOptions(options);
-  } catch (error) {
-    throw new UsageError(`${point.workload} has invalid log options: ${(error as Error).message}`);
-  }
-}
-
-/**
  * Returns the `logBytes` that the point's entries need if each belongs to `streams` streams. Throws a
  * UsageError if that exceeds 2 GiB.
  */
-export function logBytesFor(point: Point, streams: number): number {
-  const entries = numberOf(point, 'entries');
-  const entryBytes = numberOf(point, 'entryBytes');
-  const chains = numberOf(point, 'units') / numberOf(point, 'replicas');
+export function logBytesFor(
+  knobs: Record<'entries' | 'entryBytes' | 'units' | 'replicas', number>,
+  streams: number,
+): number {
+  const { entries, entryBytes } = knobs;
+  const chains = knobs.units / knobs.replicas;
   const footprint = entryFootprint(entryBytes, streams, BACKPOINTERS);
   const bytes = (entries / chains) * Math.max(BYTES_PER_ENTRY_MIN, footprint);
   const logBytes = Math.ceil(LOG_BYTES_MIN + bytes / FILLED_SHARE);
@@ -88,9 +50,11 @@ export function logBytesFor(point: Point, streams: number): number {
  * `views` of these maps. Throws a UsageError if the log would exceed 2 GiB, or if the log and the views
  * would exceed the free memory.
  */
-export function keysLogBytes(point: Point, maps: number, views: number): number {
-  const clients = numberOf(point, 'clients');
-  const keys = numberOf(point, 'keys');
+export function keysLogBytes(
+  { clients, keys }: Record<'clients' | 'keys', number>,
+  maps: number,
+  views: number,
+): number {
   const neededBytes = (maps * keys * KEY_BYTES_LOG) / OBJECT_DATA_SHARE;
   const viewBytes = clients * views * keys * KEY_BYTES_VIEW;
   const logBytes = Math.ceil(Math.max(KEYS_LOG_BYTES_MIN, neededBytes));

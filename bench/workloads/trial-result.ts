@@ -1,74 +1,62 @@
 /** Turns the recorded operations of a trial into its metrics, histograms and notes. */
 
 import hdr, { type Histogram } from 'hdr-histogram-js';
+import type { Findings } from '../define-workload.ts';
 import { percentilesOf } from '../harness/measure.ts';
+import { operationsOf } from '../report/words.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
-import { emptyTotals } from './load-record.ts';
-import { type Measured, TENTH_OF_SECOND_MS } from './measure-load.ts';
+import { emptyHistogram, type LoadTotals } from './load-record.ts';
 
 const NANOSECONDS_PER_US = 1000;
 const NANOSECONDS_PER_MS = 1e6;
+const TENTH_OF_SECOND_MS = 100;
 /** A target rate counts as reached if the measured rate is at least this fraction of it. */
 const REACHED_SHARE = 0.99;
 
-export interface ResultParts {
-  /** The plural name of the operation, such as `appends`. */
-  readonly operations: string;
-  /** The workload's own metrics, in addition to the rate, the latencies and the count of calls. */
-  readonly figures?: Readonly<Record<string, number>>;
-  readonly notes?: readonly string[];
-  readonly timeline?: TrialResult['timeline'];
-  /** Additional times in milliseconds, by histogram name. Empty lists are omitted. */
-  readonly times?: Readonly<Record<string, readonly number[]>>;
-  /** The length of each interval of `measured.ended`. Defaults to a tenth of a second. */
-  readonly intervalMs?: number;
-}
-
-export function resultOf(trial: Trial, measured: Measured, parts: ResultParts): TrialResult {
-  const { seconds, rate } = trial;
-  const { latency, service, ended } = measured;
+/** `intervalMs` is the length of each interval of `totals.ended`. */
+export function resultOf(
+  { point, seconds, rate }: Trial,
+  { latency, service, kinds, ended }: LoadTotals,
+  findings: Findings = {},
+  intervalMs = TENTH_OF_SECOND_MS,
+): TrialResult {
   const perSecond = ended.reduce((sum, count) => sum + count, 0) / seconds;
-  const isPaced = rate !== undefined;
-  const notes = [...(parts.notes ?? [])];
-  if (isPaced && perSecond < REACHED_SHARE * rate)
-    notes.push(missedRateNote(perSecond, rate, parts));
+  const figures: Record<string, number> = { rate_per_s: perSecond };
+  const histograms = { latency, ...(rate !== undefined && { service }), ...kinds };
+  for (const [name, histogram] of Object.entries(histograms)) {
+    Object.assign(figures, latencyMetrics(name, histogram));
+    if (name in kinds) figures[`${name}_count`] = histogram.totalCount;
+  }
+  const notes = [...(findings.notes ?? [])];
+  if (rate !== undefined && perSecond < REACHED_SHARE * rate) {
+    const [target, reached] = [rate, perSecond].map((one) =>
+      Math.round(one).toLocaleString('en-US'),
+    );
+    notes.push(
+      `The target was ${target} ${operationsOf(point.workload)} per second, but only ${reached} ` +
+        'completed. Latency is measured from the scheduled start, so it grows as the clients fall behind.',
+    );
+  }
+  const encoded: Record<string, string> = {};
+  for (const [name, histogram] of [...Object.entries(histograms), ...timeHistograms(findings)]) {
+    encoded[name] = hdr.encodeIntoCompressedBase64(histogram);
+  }
   return {
-    figures: {
-      rate_per_s: perSecond,
-      ...latencyMetrics('latency', latency),
-      ...(isPaced ? latencyMetrics('service', service) : {}),
-      count: latency.totalCount,
-      ...parts.figures,
-    },
-    histograms: {
-      latency: hdr.encodeIntoCompressedBase64(latency),
-      ...(isPaced ? { service: hdr.encodeIntoCompressedBase64(service) } : {}),
-      ...timeHistograms(parts.times),
-    },
-    tenths: tenthsOf(ended, parts.intervalMs ?? TENTH_OF_SECOND_MS),
-    ...(parts.timeline === undefined ? {} : { timeline: parts.timeline }),
+    figures: { ...figures, count: latency.totalCount, ...findings.figures },
+    histograms: encoded,
+    tenths: sumsOf(ended, TENTH_OF_SECOND_MS / intervalMs),
+    ...(findings.timeline && { timeline: findings.timeline }),
     notes,
   };
 }
 
-function timeHistograms(times: ResultParts['times'] = {}): Record<string, string> {
-  const nonEmpty = Object.entries(times).filter(([, values]) => values.length > 0);
-  return Object.fromEntries(
-    nonEmpty.map(([name, values]) => {
-      const { latency } = emptyTotals();
-      for (const ms of values)
-        latency.recordValue(Math.max(1, Math.round(ms * NANOSECONDS_PER_MS)));
-      return [name, hdr.encodeIntoCompressedBase64(latency)];
-    }),
-  );
-}
-
-function missedRateNote(perSecond: number, rate: number, { operations }: ResultParts): string {
-  const show = (value: number): string => Math.round(value).toLocaleString('en-US');
-  return (
-    `The target was ${show(rate)} ${operations} per second, but only ${show(perSecond)} completed. ` +
-    'Latency is measured from the scheduled start, so it grows as the clients fall behind.'
-  );
+function* timeHistograms({ times = {} }: Findings): Iterable<[string, Histogram]> {
+  for (const [name, values] of Object.entries(times)) {
+    const histogram = emptyHistogram();
+    for (const ms of values)
+      histogram.recordValue(Math.max(1, Math.round(ms * NANOSECONDS_PER_MS)));
+    if (values.length > 0) yield [name, histogram];
+  }
 }
 
 function latencyMetrics(name: string, histogram: Histogram): Record<string, number> {
@@ -85,13 +73,9 @@ function latencyMetrics(name: string, histogram: Histogram): Record<string, numb
   return figures;
 }
 
-/** Sums the operations per interval into operations per tenth of a second. */
-function tenthsOf(ended: readonly number[], intervalMs: number): number[] {
-  const perTenth = TENTH_OF_SECOND_MS / intervalMs;
-  const tenths: number[] = [];
-  for (const [i, operations] of ended.entries()) {
-    const tenth = Math.floor(i / perTenth);
-    tenths[tenth] = (tenths[tenth] ?? 0) + operations;
-  }
-  return tenths;
+/** Returns the sum of each group of `length` consecutive counts. */
+export function sumsOf(counts: readonly number[], length: number): number[] {
+  const sums: number[] = new Array(Math.ceil(counts.length / length)).fill(0);
+  for (const [i, count] of counts.entries()) sums[Math.floor(i / length)] += count;
+  return sums;
 }

@@ -1,36 +1,16 @@
-/**
- * The interface of a workload. A sweep calls `run` in a new process for each trial:
- *
- *   open a log ──▶ start clients ──▶ warm up ──▶ measure for `trial.seconds` ──▶ close everything
- *
- * In the benchmarks, a "store" is the database under test: tangolog, in memory or on disk, or a peer.
- */
+/** Turns a `WorkloadDefinition` into the `Workload` that sweeps and experiments run. */
+import { extname } from 'node:path';
+import { UsageError } from '../../cli/text/option-values.ts';
+import type { KnobSpecs, WorkloadDefinition } from '../define-workload.ts';
 import type { KnobValue, Point, Trial, TrialResult } from '../sweep/trial.ts';
+import { checkKnobs, type KnobDefinition, knobsOf } from './knobs.ts';
+import { explain } from './module-calls.ts';
+import { planOf, type TrialPlan } from './trial-plan.ts';
 
-export interface KnobDefinition {
-  /**
-   * The name in camel case, such as `entryBytes`. The flag is the same name in kebab case: `--entry-bytes`.
-   */
-  readonly name: string;
-  /** A short description for the help text. */
-  readonly description: string;
-  readonly defaultValue: KnobValue;
-  /** Either an inclusive range, of integers unless `isFraction` is set, or a list of allowed words. */
-  readonly values: { readonly min: number; readonly max: number } | readonly string[];
-  /** True if the value is a size, written as 4096 or 64KiB. */
-  readonly isBytes?: boolean;
-  /** True if the value may have decimals, such as 0.5. */
-  readonly isFraction?: boolean;
-}
+export type { KnobDefinition } from './knobs.ts';
 
 /** Knob values by name. Knobs that are not listed have their defaults. */
 export type Knobs = Readonly<Record<string, KnobValue>>;
-
-/** Builds a point from the workload's default knobs and the given overrides. */
-export function pointOf({ name, knobs }: Workload, given: Knobs = {}): Point {
-  const defaults = Object.fromEntries(knobs.map((knob) => [knob.name, knob.defaultValue]));
-  return { workload: name, knobs: { ...defaults, ...given } };
-}
 
 export interface Workload {
   readonly name: string;
@@ -39,13 +19,63 @@ export interface Workload {
   readonly knobs: readonly KnobDefinition[];
   /**
    * Throws a UsageError with a one-line message if the knobs are incompatible or a store is not installed.
-   * Must be cheap, because it is called for every point BEFORE the first trial runs. `rate` is the
-   * target rate of the trials, if they have one.
+   * Must be cheap, because it is called for every point BEFORE the first trial runs.
    */
   check(point: Point, rate?: number): void;
-  /**
-   * Runs one trial. Closes everything that it started, even if it rejects.
-   * Tests and smoke runs pass `warmUpMs` to shorten the warm-up (see `WARM_UP` in measure-load.ts).
-   */
+  /** Runs one trial, and closes everything that it started. Tests pass `warmUpMs` to shorten the warm-up. */
   run(trial: Trial, warmUpMs?: number): Promise<TrialResult>;
+}
+
+/** The built-in workloads may prepare millions of keys, so only the deadline of the trial limits them. */
+const BUILT_IN_TIMEOUT_MS = 1e9;
+
+/** Builds a point from the workload's default knobs and the given overrides. */
+export function pointOf({ name, knobs }: Workload, given: Knobs = {}): Point {
+  const defaults = Object.fromEntries(knobs.map((knob) => [knob.name, knob.defaultValue]));
+  return { workload: name, knobs: { ...defaults, ...given } };
+}
+
+/** `url` names the module whose default export is `definition`, or that `definition.client` names. */
+export function workloadOf(
+  definition: WorkloadDefinition & { name: string },
+  url: string,
+): Workload {
+  const { name, summary = 'a custom workload' } = definition;
+  const knobs = knobsOf(definition);
+  const check = (point: Point, rate?: number): TrialPlan => {
+    checkKnobs(point, knobs);
+    try {
+      const reason = definition.check?.(point.knobs as never, rate);
+      if (reason) throw new UsageError(reason);
+      return planOf(definition, point, url);
+    } catch (error) {
+      throw error instanceof UsageError ? error : explain('check or settings', error, url);
+    }
+  };
+  const run = async (trial: Trial, warmUpMs?: number): Promise<TrialResult> => {
+    const plan = check(trial.point, trial.rate);
+    const { runWorkload } = await import('./run-workload.ts');
+    const isShortened = warmUpMs !== undefined && plan.warmUpMs !== 0;
+    return runWorkload(definition, isShortened ? { ...plan, warmUpMs } : plan, trial);
+  };
+  return { name, summary, knobs, check, run };
+}
+
+/** Builds a built-in workload. Its clients load only the module `clients/<client>-client.ts`. */
+export function builtIn<const K extends KnobSpecs, D>(
+  client: string,
+  given: Omit<WorkloadDefinition<K, D>, 'client'> & { name: string },
+): Workload {
+  const url = new URL(`./clients/${client}-client${extname(import.meta.url)}`, import.meta.url);
+  const settings = (knobs: never) => ({
+    timeoutMs: BUILT_IN_TIMEOUT_MS,
+    ...given.settings?.(knobs),
+  });
+  return workloadOf({ ...given, standardKnobs: false, settings, client: url } as never, url.href);
+}
+
+/** Fails a trial unless a count that shows its work has at least the expected value. */
+export function checkAtLeast(what: string, found: number, expected: number): void {
+  if (found >= expected) return;
+  throw new Error(`the work was not done: ${what}=${found}, expected=${expected}`);
 }

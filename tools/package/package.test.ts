@@ -135,12 +135,16 @@ packed('includes the command line', async () => {
   const bin = join(installed, 'dist', 'bench', 'tangolog.js');
   assert.is(await run(process.execPath, [bin, '--version']), `${version}\n`);
   assert.match(await run(process.execPath, [bin, 'simulate', '--help']), 'seeds');
+  const workload = `import { defineWorkload } from 'tangolog/bench';
+    export default defineWorkload({ knobs: { ownKnob: 1 }, client() {} });`;
+  writeFileSync(join(project, 'own.mjs'), workload);
+  assert.match(await run(process.execPath, [bin, 'bench', 'own.mjs', '--help']), '--own-knob');
 });
 
 packed('has types for both kinds of module, without extra settings', async () => {
   const compiler = join(dirname(require.resolve('typescript/package.json')), 'bin', 'tsc');
   const settings = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext'];
-  await run(process.execPath, [compiler, ...settings, 'types.mts', 'types.cts']);
+  await run(process.execPath, [compiler, ...settings, 'types.mts', 'types.cts', 'workload.mts']);
 });
 
 packed('has types that TypeScript 5.4 and later can read with any settings', () => {

@@ -68,6 +68,17 @@ export const PROGRAMS: Readonly<Record<string, string>> = {
 const TASKS = new URL('./tasks.mjs', import.meta.url);${RUN}`,
   'run.cjs': `const { open } = require('tangolog');
 const TASKS = require.resolve('./tasks.mjs');${RUN}`,
+  'workload.mts': `import { defineWorkload } from 'tangolog/bench';
+export default defineWorkload({
+  knobs: { keys: 10, order: ['up', 'down'] },
+  setUp: ({ knobs }) => ({ last: knobs.keys + knobs.clients }),
+  client: ({ data, knobs, tango }) => () => {
+    // @ts-expect-error: a word that the knob does not have
+    if (knobs.order === 'left') return;
+    return tango.log.read(data.last);
+  },
+});
+`,
   'types.mts': `import { ${NAMES} } from 'tangolog';\n${TYPES}`,
   'types.cts': `import { ${NAMES} } from 'tangolog';\n${TYPES}`,
 };

@@ -2,20 +2,16 @@
 import { on } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { processMs } from '../../../cli/run/service-gaps.ts';
+import type { Client, ClientContext } from '../../define-workload.ts';
 import type { NodeAccess, NodeCall } from '../../stores/node-calls.ts';
 import type { TangoLocation } from '../../stores/tango-access.ts';
 import { openTangoNodes } from '../../stores/tango-nodes.ts';
 import type { ZooKeeperLocation } from '../../stores/zookeeper-access.ts';
 import { openZooKeeperNodes } from '../../stores/zookeeper-nodes.ts';
-import type { Call } from '../knobs.ts';
-import type { LoadClient } from '../load.ts';
 
 export type NodeLocation = TangoLocation | ZooKeeperLocation;
 
 export type NodeTask = NodeLocation & {
-  readonly kind: 'node';
-  readonly client: number;
-  readonly call: Call;
   /** The number of consecutive operations per call. */
   readonly burst: number;
 } & (
@@ -27,46 +23,43 @@ export type NodeTask = NodeLocation & {
     | { readonly operation: 'watch'; readonly watcher: MessagePort; readonly setMs: Float64Array }
   );
 
+export const READS: readonly string[] = ['get', 'exists', 'children'];
+
 export function openNodes(location: NodeLocation, client: number): Promise<NodeAccess> {
   return location.store === 'tangolog'
     ? openTangoNodes(location, client)
     : openZooKeeperNodes(location, client);
 }
 
-export async function openNodeClient(task: NodeTask): Promise<LoadClient> {
-  const nodes = await openNodes(task, task.client);
+export async function client({ data: task, index, use }: ClientContext<NodeTask>): Promise<Client> {
+  const nodes = use(await openNodes(task, index));
   if (task.operation === 'watch') {
-    const watches = on(task.watcher, 'message');
-    return {
-      async call() {
-        await watches.next();
-        // Store the time BEFORE the set, because the watching thread reads it when the event arrives.
-        task.setMs[0] = processMs();
-        await nodes.awaited.set?.(0);
-      },
-      async [Symbol.asyncDispose]() {
-        task.watcher.close();
-        await nodes[Symbol.asyncDispose]();
-      },
+    const watches = on(use(task.watcher), 'message');
+    const call = async (): Promise<void> => {
+      await watches.next();
+      // Store the time BEFORE the set, because the watching thread reads it when the event arrives.
+      task.setMs[0] = processMs();
+      await nodes.awaited.set?.(0);
     };
+    return { call };
   }
   await nodes.prepare();
   const { operation, burst } = task;
-  const blocking = task.call === 'promise' ? undefined : nodes.blocking[operation];
-  const awaited = nodes.awaited[operation];
+  const [blocking, awaited] = [nodes.blocking[operation], nodes.awaited[operation]];
+  // A read of an existing node returns a truthy value.
+  const isRead = task.store === 'tangolog' && READS.includes(operation);
+  const counts = { failed: 0 };
   let number = 0;
+  const callSync = (): void => {
+    for (let i = 0; i < burst; i++) if (!blocking?.(number++) && isRead) counts.failed++;
+  };
+  const call = async (): Promise<void> => {
+    for (let i = 0; i < burst; i++) if (!(await awaited?.(number++)) && isRead) counts.failed++;
+  };
   return {
+    callSync: blocking && callSync,
+    call: awaited && call,
     operationsPerCall: burst,
-    callSync:
-      blocking &&
-      (() => {
-        for (let i = 0; i < burst; i++) blocking(number++);
-      }),
-    call:
-      awaited &&
-      (async () => {
-        for (let i = 0; i < burst; i++) await awaited(number++);
-      }),
-    [Symbol.asyncDispose]: () => nodes[Symbol.asyncDispose](),
+    counts,
   };
 }

@@ -1,5 +1,6 @@
 /** A client that reads and writes one shared object, in any of the stores. */
 
+import type { Client, ClientContext } from '../../define-workload.ts';
 import type { Distribution } from '../../harness/random.ts';
 import { keyAt, keysOf, randomOf } from '../../harness/random.ts';
 import { type FileLocation, openFileAccess } from '../../stores/file-access.ts';
@@ -9,8 +10,6 @@ import { type OwnerLocation, openOwnerAccess } from '../../stores/owner-access.t
 import { openRedisAccess, type RedisLocation } from '../../stores/redis-access.ts';
 import { openTangoAccess, type TangoLocation } from '../../stores/tango-access.ts';
 import { openZooKeeperAccess, type ZooKeeperLocation } from '../../stores/zookeeper-access.ts';
-import type { Call } from '../knobs.ts';
-import type { LoadClient } from '../load.ts';
 
 /** How a client reaches its store. It is structured-cloneable, except that a port must be transferred. */
 export type ObjectLocation =
@@ -22,16 +21,13 @@ export type ObjectLocation =
   | ZooKeeperLocation;
 
 export type ObjectTask = ObjectLocation & {
-  readonly kind: 'object';
   readonly object: ObjectKind;
   readonly writeRatio: number;
   readonly keys: number;
   readonly distribution: Distribution;
-  readonly call: Call;
+  readonly call: string;
   /** The number of operations per call. In a burst of several, the writes come before the reads. */
   readonly burst: number;
-  /** The index of the client. Client 0 populates the object. */
-  readonly client: number;
 };
 
 const FILL_BATCH_SIZE = 256;
@@ -40,42 +36,38 @@ const SEEDS_PER_CLIENT = 2;
 /** The object kinds that are populated with all keys, so that reads find them. Other kinds get one write. */
 const KINDS_WITH_KEYS: ReadonlySet<ObjectKind> = new Set(['map', 'set', 'list', 'sorted-map']);
 
-export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
-  const { burst, client, call } = task;
-  const access = await openAccess(task, task.object);
-  if (client === 0) await fill(access, task);
+/** Opens the client. Client 0 populates the object. */
+export async function client({
+  data: task,
+  index,
+  use,
+}: ClientContext<ObjectTask>): Promise<Client> {
+  const access = use(await openAccess(task, task.object));
+  if (index === 0) await fill(access, task);
   const { blocking, awaited, transact } = access;
-  const operations = new Operations(task);
+  const operations = new Operations(task, index);
   const blockingCall = blocking && operations.blocking(blocking);
-  const wantsPromise = call === 'promise';
   // A store that only blocks cannot run the operations of a burst concurrently. If promises are requested,
   // it runs the burst as one transaction instead.
-  const isOneTransaction =
-    wantsPromise && burst > 1 && blockingCall !== undefined && transact !== undefined;
+  const isOneTransaction = task.call === 'promise' && task.burst > 1 && blockingCall && transact;
   return {
-    operationsPerCall: burst,
-    callSync:
-      wantsPromise && awaited
-        ? undefined
-        : isOneTransaction
-          ? () => transact(blockingCall)
-          : blockingCall,
+    operationsPerCall: task.burst,
+    callSync: isOneTransaction ? () => transact(blockingCall) : blockingCall,
     call: awaited && operations.awaited(awaited),
-    takeCounts: () => operations.takeCounts(),
-    [Symbol.asyncDispose]: () => access[Symbol.asyncDispose](),
+    counts: operations.counts,
   };
 }
 
-/** Builds the calls of a client, and counts the reads that return a value. */
+/** Builds the calls of a client, and counts its writes and the reads that return a value. */
 class Operations {
+  readonly counts = { found: 0, writes: 0 };
   readonly #task: ObjectTask;
   readonly #key: () => number;
   readonly #random: () => number;
   #writeNumber = 0;
-  #found = 0;
 
-  constructor(task: ObjectTask) {
-    const seed = task.client * SEEDS_PER_CLIENT;
+  constructor(task: ObjectTask, client: number) {
+    const seed = client * SEEDS_PER_CLIENT;
     this.#task = task;
     const { distribution } = task;
     const index = keysOf(distribution, task.keys, seed);
@@ -100,7 +92,8 @@ class Operations {
       for (let i = 0; i < writes; i++) write(key(), this.#writeNumber++);
       let found = 0;
       for (let i = writes; i < burst; i++) if (read(key()) !== undefined) found++;
-      this.#found += found;
+      this.counts.found += found;
+      this.counts.writes += writes;
     };
   }
 
@@ -117,6 +110,7 @@ class Operations {
     const key = this.#key;
     return async () => {
       if (writes > 0) {
+        this.counts.writes += writes;
         await Promise.all(
           Array.from({ length: writes }, () => calls.write(key(), this.#writeNumber++)),
         );
@@ -132,18 +126,14 @@ class Operations {
     };
   }
 
-  takeCounts(): { readonly found: number } {
-    const found = this.#found;
-    this.#found = 0;
-    return { found };
-  }
-
   #isWrite(): boolean {
-    return this.#random() < this.#task.writeRatio;
+    const isWrite = this.#random() < this.#task.writeRatio;
+    if (isWrite) this.counts.writes++;
+    return isWrite;
   }
 
   #countIfFound(read: unknown): void {
-    if (read !== undefined) this.#found++;
+    if (read !== undefined) this.counts.found++;
   }
 }
 

@@ -1,42 +1,25 @@
 /** A client that repeatedly plays a stream from its start or, with `scan`, iterates over the whole log. */
-import { attach, type SharedLog, type StreamCursor, type TangoHandle } from '../../../index.ts';
-import type { LinkKind } from '../../../runtime/log/client-options.ts';
-import type { LoadClient } from '../load.ts';
-
-export interface PlaybackTask {
-  readonly kind: 'playback';
-  readonly handle: TangoHandle;
-  readonly link: LinkKind;
-  readonly stream: number;
-  /**
-   * The number of entries in the stream or, with `scan`, in the log. The first byte of each payload must be
-   * 1, because `playAll` counts the entries by adding these bytes.
-   */
-  readonly entries: number;
-  readonly by: PlayedBy;
-}
+import type { SharedLog, StreamCursor } from '../../../index.ts';
+import type { Client, ClientContext } from '../../define-workload.ts';
 
 export const PLAYED_BY = ['playSync', 'readnextSync', 'scan'] as const;
-export type PlayedBy = (typeof PLAYED_BY)[number];
 
-export async function openPlaybackClient(task: PlaybackTask): Promise<LoadClient> {
-  const { handle, link, stream, entries, by } = task;
-  const tango = await attach(handle, { link });
-  const { log } = tango;
+/** The first byte of each payload must be 1, because `playAll` counts the entries by adding these bytes. */
+export type PlaybackTask = Record<'entries' | 'streams', number> & {
+  by: (typeof PLAYED_BY)[number];
+};
+
+export function client({ data, tango: { log }, index }: ClientContext<PlaybackTask>): Client {
+  const { by, streams } = data;
+  const stream = index % streams;
+  const entries = by === 'scan' ? data.entries : Math.ceil((data.entries - stream) / streams);
   const check = (played: number): void => {
     if (played === entries) return;
     throw new Error(`the stream was not played completely: entries=${entries}, played=${played}`);
   };
-  const calls = {
-    playSync: { callSync: () => check(playAll(log.stream(stream))) },
-    readnextSync: { callSync: () => check(readAll(log.stream(stream))) },
-    scan: { call: async () => check(await scanAll(log)) },
-  };
-  return {
-    ...calls[by],
-    operationsPerCall: entries,
-    [Symbol.asyncDispose]: () => tango.close(),
-  };
+  if (by === 'scan') return { call: () => scanAll(log).then(check), operationsPerCall: entries };
+  const play = by === 'playSync' ? playAll : readAll;
+  return { callSync: () => check(play(log.stream(stream + 1))), operationsPerCall: entries };
 }
 
 function playAll(cursor: StreamCursor): number {

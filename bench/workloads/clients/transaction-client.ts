@@ -1,11 +1,11 @@
 /** A client whose transactions read some keys of a map and write others (Tango, SOSP 2013, section 6.2). */
-import { attach, type TangoMap } from '../../../index.ts';
+import { attach } from '../../../index.ts';
+import type { Client, ClientContext } from '../../define-workload.ts';
 import type { Distribution } from '../../harness/random.ts';
 import { keyAt, keysOf, randomOf } from '../../harness/random.ts';
 import type { FileLocation } from '../../stores/file-access.ts';
 import { openPairs } from '../../stores/pairs.ts';
 import type { TangoLocation } from '../../stores/tango-access.ts';
-import type { LoadClient } from '../load.ts';
 
 /** Retry almost without limit, because abandoned transactions would inflate the rate. */
 const MANY_RETRIES = { retries: 1_000_000 };
@@ -13,9 +13,6 @@ const MANY_RETRIES = { retries: 1_000_000 };
 export type TransactionLocation = TangoLocation | FileLocation;
 
 export type TransactionTask = TransactionLocation & {
-  readonly kind: 'transaction';
-  /** The index of the client. Client 0 populates the shared keys, and each client its own keys. */
-  readonly client: number;
   readonly reads: number;
   readonly writes: number;
   /** The number of additional keys that a transaction reads and increments. */
@@ -23,10 +20,10 @@ export type TransactionTask = TransactionLocation & {
   readonly keys: number;
   readonly distribution: Distribution;
   /** What each client has to itself: nothing, a map, or a range of keys in the shared map. */
-  readonly own: 'nothing' | 'map' | 'keys';
+  readonly objects: 'shared' | 'own' | 'own-keys';
   /**
    * The percentage of transactions whose last read and last write go to the common map: a second map, which
-   * all clients share whatever the value of `own`.
+   * all clients share whatever the value of `objects`.
    */
   readonly sharePercent: number;
 };
@@ -38,7 +35,7 @@ interface NumberMap {
 
 /** The store in which one client runs its transactions. */
 interface Store extends AsyncDisposable {
-  /** The client's main map. All clients use the same one, unless `own` is 'map'. */
+  /** The client's main map. All clients use the same one, unless `objects` is 'own'. */
   readonly map: NumberMap;
   /** The common map (see `sharePercent`). It is the same as `map` if `sharePercent` is 0. */
   readonly common: NumberMap;
@@ -47,145 +44,111 @@ interface Store extends AsyncDisposable {
   readonly transact?: (body: () => void) => Promise<void>;
 }
 
-const FILL_BATCH_SIZE = 1000;
+const FILL_BATCH_SIZE = 500;
 /** Values are reduced modulo this limit, so that sums remain 31-bit integers. */
 const VALUE_LIMIT = 1_000_000;
-const COMMON = 'common';
 /** Each client uses one seed for its keys and another to decide whether to use the common map. */
 const SEEDS_PER_CLIENT = 2;
 
-export async function openTransactionClient(task: TransactionTask): Promise<LoadClient> {
-  const store = await openStore(task);
-  const { transact } = store;
-  const maker = new TransactionMaker(task, store);
-  const attempts = { made: 0, retried: 0, committed: 0 };
+/** Opens the client. Client 0 populates the shared keys, and each client its own keys. */
+export async function client({
+  data: task,
+  index,
+  use,
+}: ClientContext<TransactionTask>): Promise<Client> {
+  const store = use(await openStore(task, index));
+  const { map, common, transact } = store;
+  if (task.objects !== 'shared' || index === 0) fill(store, map, keysOfClient(task, index));
+  if (common !== map && index === 0) fill(store, common, keysOfClient(task, 0));
+  const next = transactionsOf(task, store, index);
+  const counts = { aborted: 0, retried: 0 };
   const countAttempts = (body: () => void) => {
-    let runs = 0;
-    return {
-      body: () => {
-        runs++;
-        body();
-      },
-      onCommitted: () => {
-        attempts.made += runs;
-        attempts.committed++;
-        if (runs > 1) attempts.retried++;
-      },
+    let attempts = 0;
+    return (): void => {
+      if (++attempts > 1) counts.aborted++;
+      if (attempts === 2) counts.retried++;
+      body();
     };
   };
   return {
-    callSync: () => {
-      const { body, onCommitted } = countAttempts(maker.next());
-      store.transactSync(body);
-      onCommitted();
-    },
-    call:
-      transact &&
-      (async () => {
-        const { body, onCommitted } = countAttempts(maker.next());
-        await transact(body);
-        onCommitted();
-      }),
-    takeCounts: () => {
-      const { made, retried, committed } = attempts;
-      attempts.made = attempts.retried = attempts.committed = 0;
-      return { attempts: made, retried, committed };
-    },
-    [Symbol.asyncDispose]: () => store[Symbol.asyncDispose](),
+    callSync: () => store.transactSync(countAttempts(next())),
+    call: transact && (() => transact(countAttempts(next()))),
+    counts,
   };
 }
 
-async function openStore(task: TransactionTask): Promise<Store> {
-  const { client, own, sharePercent, keys } = task;
-  const first = own === 'keys' ? client * keys : 0;
+/** Returns the sum of the values that the transactions of all clients can write. */
+export async function sumOfValues(task: TransactionTask, clients: number): Promise<number> {
+  let sum = 0;
+  for (let index = 0; index < (task.objects === 'shared' ? 1 : clients); index++) {
+    await using store = await openStore(task, index);
+    for (const map of new Set([store.map, store.common])) {
+      for (const key of keysOfClient(task, index)) sum += map.get(key) ?? 0;
+    }
+  }
+  return sum;
+}
+
+async function openStore(task: TransactionTask, index: number): Promise<Store> {
   if (task.store !== 'tangolog') {
     const pairs = await openPairs(task);
-    if (own === 'keys' || client === 0) {
-      pairs.transact(() => {
-        for (let key = first; key < first + keys; key++)
-          pairs.set(keyAt(task.distribution, key), 0);
-      });
-    }
-    const transactSync = (body: () => void) => pairs.transact(body);
+    const close = () => pairs[Symbol.asyncDispose]();
     return {
       map: pairs,
       common: pairs,
-      transactSync,
-      [Symbol.asyncDispose]: () => pairs[Symbol.asyncDispose](),
+      transactSync: pairs.transact,
+      [Symbol.asyncDispose]: close,
     };
   }
   const tango = await attach(task.handle, { link: task.link });
-  const map = await tango.map<number, number>(own === 'map' ? `own-${client}` : 'shared');
-  if (own !== 'nothing' || client === 0) await fill(map, first, task);
-  const common = sharePercent > 0 ? await tango.map<number, number>(COMMON) : map;
-  if (sharePercent > 0 && client === 0) await fill(common, 0, task);
+  const openMap = async (name: string): Promise<NumberMap> => {
+    const map = await tango.map<number, number>(name);
+    return { get: (key) => map.get(key), set: (key, value) => map.setSync(key, value) };
+  };
+  const map = await openMap(task.objects === 'own' ? `own-${index}` : 'shared');
   return {
-    map: asNumberMap(map),
-    common: asNumberMap(common),
+    map,
+    common: task.sharePercent > 0 ? await openMap('common') : map,
     transactSync: (body) => tango.transactSync(body, MANY_RETRIES),
     transact: (body) => tango.transact(body, MANY_RETRIES),
     [Symbol.asyncDispose]: () => tango.close(),
   };
 }
 
-function asNumberMap(map: TangoMap<number, number>): NumberMap {
-  return { get: (key) => map.get(key), set: (key, value) => map.setSync(key, value) };
+function keysOfClient({ objects, keys, distribution }: TransactionTask, index: number): number[] {
+  const first = objects === 'own-keys' ? index * keys : 0;
+  return Array.from({ length: keys }, (_, i) => keyAt(distribution, first + i));
 }
 
-async function fill(
-  map: TangoMap<number, number>,
-  from: number,
-  task: TransactionTask,
-): Promise<void> {
-  const { keys, distribution } = task;
-  for (let first = 0; first < keys; first += FILL_BATCH_SIZE) {
-    const length = Math.min(FILL_BATCH_SIZE, keys - first);
-    await Promise.all(
-      Array.from({ length }, (_, i) => map.set(keyAt(distribution, from + first + i), 0)),
-    );
+function fill(store: Store, map: NumberMap, keys: readonly number[]): void {
+  for (let first = 0; first < keys.length; first += FILL_BATCH_SIZE) {
+    store.transactSync(() => {
+      for (const key of keys.slice(first, first + FILL_BATCH_SIZE)) map.set(key, 0);
+    });
   }
 }
 
-class TransactionMaker {
-  readonly #task: TransactionTask;
-  readonly #store: Store;
-  readonly #firstKey: number;
-  readonly #key: () => number;
-  readonly #random: () => number;
-
-  constructor(task: TransactionTask, store: Store) {
-    const seed = task.client * SEEDS_PER_CLIENT;
-    this.#task = task;
-    this.#store = store;
-    this.#firstKey = task.own === 'keys' ? task.client * task.keys : 0;
-    this.#key = keysOf(task.distribution, task.keys, seed);
-    this.#random = randomOf(seed + 1);
-  }
-
-  /** Returns the next transaction function. It uses the same keys when it is retried. */
-  next(): () => void {
-    const { reads, writes, updates, sharePercent } = this.#task;
-    const chosen = this.#choose(reads + writes + updates);
-    const { map, common } = this.#store;
+/** Returns a function that makes the next transaction function, which uses the same keys when retried. */
+function transactionsOf(task: TransactionTask, { map, common }: Store, index: number) {
+  const { reads, writes, updates, sharePercent, distribution, keys } = task;
+  const firstKey = task.objects === 'own-keys' ? index * keys : 0;
+  const nextKey = keysOf(distribution, keys, index * SEEDS_PER_CLIENT);
+  const random = randomOf(index * SEEDS_PER_CLIENT + 1);
+  const end = reads + writes;
+  return (): (() => void) => {
+    const chosen: number[] = [];
+    while (chosen.length < end + updates) {
+      const key = keyAt(distribution, firstKey + nextKey());
+      if (!chosen.includes(key)) chosen.push(key);
+    }
     // The last read and the last write go to this map.
-    const last = this.#random() * 100 < sharePercent ? common : map;
-    const end = reads + writes;
+    const last = random() * 100 < sharePercent ? common : map;
     return () => {
-      let sum = 1;
+      let sum = 0;
       for (let i = 0; i < reads; i++) sum += (i < reads - 1 ? map : last).get(chosen[i]) ?? 0;
-      const value = sum % VALUE_LIMIT;
+      const value = 1 + (sum % VALUE_LIMIT);
       for (let i = reads; i < end; i++) (i < end - 1 ? map : last).set(chosen[i], value);
       for (let i = end; i < chosen.length; i++) map.set(chosen[i], (map.get(chosen[i]) ?? 0) + 1);
     };
-  }
-
-  /** Chooses `count` distinct keys. */
-  #choose(count: number): readonly number[] {
-    const chosen: number[] = [];
-    while (chosen.length < count) {
-      const key = keyAt(this.#task.distribution, this.#firstKey + this.#key());
-      if (!chosen.includes(key)) chosen.push(key);
-    }
-    return chosen;
-  }
+  };
 }

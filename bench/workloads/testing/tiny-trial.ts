@@ -38,7 +38,9 @@ async function runChecked(workload: Workload, trial: Trial): Promise<TinyResult>
   assert.ok(Object.values(figures).every(Number.isFinite), JSON.stringify(figures));
   assert.is(tenths.length, Math.ceil(trial.seconds * 10));
   const sum = tenths.reduce((total, count) => total + count, 0);
-  assert.ok(Math.abs(sum / trial.seconds - figures.rate_per_s) < 1e-6 * sum + 1e-6);
+  assert.ok(
+    figures.failed || Math.abs(sum / trial.seconds - figures.rate_per_s) < 1e-6 * sum + 1e-6,
+  );
   const names = trial.rate === undefined ? ['latency'] : ['latency', 'service'];
   assert.equal(Object.keys(histograms).slice(0, names.length), names);
   return { ...result, seconds: trial.seconds };
