@@ -50,7 +50,6 @@ export type { ServedBy } from './runtime/served-by.ts';
 export type {
   AppendOptions,
   SharedLog,
-  StreamCursor,
   TailOptions,
 } from './runtime/shared-log.ts';
 export type {
@@ -59,6 +58,7 @@ export type {
   TangoStats,
   UnitStats,
 } from './runtime/stats/tango-stats.ts';
+export type { StreamCursor } from './runtime/stream-cursor.ts';
 export type { TangoHandle } from './runtime/tango-handle.ts';
 export type {
   LedgerChange,

@@ -7,6 +7,8 @@ import { MESSAGE_HEADER_WORDS } from './message-codec.ts';
 
 /** The maximum number of streams that one entry can belong to. */
 export const STREAMS_PER_ENTRY_MAX = 32;
+/** The maximum number of entries that share a request for tokens or a write. */
+export const BATCH_ENTRIES_MAX = 256;
 export const REPLICAS_MAX = 8;
 export const STORAGE_UNITS_MAX = 64;
 /** Stream ids have 31 bits. */
@@ -35,6 +37,7 @@ assert(
   STREAMS_PER_ENTRY_MAX * streamHeaderWords(BACKPOINTERS_MAX) <= EXTRA_WORDS_MAX,
   'the stream headers of a token must fit in one message',
 );
+assert(BATCH_ENTRIES_MAX <= EXTRA_WORDS_MAX, 'the references of a batch must fit in one message');
 assert(
   8 * (MESSAGE_HEADER_WORDS + EXTRA_WORDS_MAX) <= MAILBOX_WORDS_MIN,
   'a mailbox must hold several messages of the maximum size',

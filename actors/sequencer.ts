@@ -12,8 +12,8 @@ import type { SequencerMemory } from '../shared-memory/sequencer-memory.ts';
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
 import { linkIntoStream } from '../shared-memory/stream-header.ts';
 import type { Actor, ActorContext } from './actor.ts';
-import { STREAMS_PER_ENTRY_MAX } from './config.ts';
-import { Message, MessageType } from './message.ts';
+import { BATCH_ENTRIES_MAX, STREAMS_PER_ENTRY_MAX } from './config.ts';
+import { EXTRA_WORDS_MAX, Message, MessageType } from './message.ts';
 
 /**
  * The entry or the log would have too many streams. The codes from here to STORE_REPLACED are outcomes of
@@ -47,7 +47,7 @@ export const REPLACED = 1;
 
 /**
  * The number of attempts to acquire the lock before replying SEQUENCER_BUSY. Together they last about ten
- * times as long as the longest request holds the lock.
+ * times as long as a request for one token holds the lock.
  */
 const LOCK_ATTEMPTS_MAX = 200;
 
@@ -63,6 +63,8 @@ export class SequencerHandler {
   readonly #incarnation: number;
   /** A reusable buffer for the latest positions of a stream. */
   readonly #earlier: Float64Array;
+  /** A reusable buffer for the stream headers of one token. */
+  readonly #headers = new Int32Array(EXTRA_WORDS_MAX);
   readonly #isDurable: boolean;
   /** A cached limit for grants. It is safe to reuse, because the limit never decreases within an epoch. */
   #limitSeen = 0;
@@ -149,7 +151,8 @@ export class SequencerHandler {
     return this.#isDurable ? this.#memory.rejectReason() : 0;
   }
 
-  #next({ extra, extraCount }: Message, reply: Message): void {
+  /** Grants the tail position, and up to `further` positions after it (protocol.md#batch). */
+  #next({ extra, extraCount, position: further }: Message, reply: Message): void {
     const memory = this.#memory;
     // The tail advances BEFORE the reply is sent, so a thread that reads the tail after the append has
     // returned finds it above the entry.
@@ -158,7 +161,17 @@ export class SequencerHandler {
       reply.outcome = TOO_MANY_STREAMS;
       return;
     }
-    reply.extraCount = extraCount * memory.headerWords;
+    const words = extraCount * memory.headerWords;
+    const fitting = Math.min(BATCH_ENTRIES_MAX, Math.floor(EXTRA_WORDS_MAX / Math.max(1, words)));
+    const count = Math.min(1 + further, fitting, this.#limitSeen - position);
+    const headers = this.#headers;
+    // These grants cannot fail, because the first grant has added the streams.
+    for (let i = 1; i < count; i++) {
+      memory.grantNext(extra, extraCount, headers);
+      for (let j = 0; j < words; j++) reply.extra[i * words + j] = headers[j];
+    }
+    reply.value = count - 1;
+    reply.extraCount = count * words;
     reply.position = position;
   }
 

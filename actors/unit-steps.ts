@@ -25,7 +25,7 @@ export function serveUnit(memory: UnitMemory, request: Message, reply: Message):
     return;
   }
   const { type, position } = request;
-  if (type === MessageType.UNIT_WRITE) reply.outcome = slots.tryWrite(position, request.value);
+  if (type === MessageType.UNIT_WRITE) write(memory, request, reply);
   else if (type === MessageType.UNIT_FILL) reply.outcome = slots.tryJunk(position);
   else if (type === MessageType.UNIT_FORGET) reply.outcome = slots.forget(position);
   else if (type === MessageType.UNIT_TRIM) {
@@ -35,6 +35,23 @@ export function serveUnit(memory: UnitMemory, request: Message, reply: Message):
     slots.raiseWatermark(position);
     reply.outcome = SlotOutcome.OK;
   }
+}
+
+/**
+ * Writes the references in `value` and `extra` to consecutive addresses. Stops at the first address that
+ * rejects its write, so that no entry of a batch overtakes an earlier entry (protocol.md#batch).
+ */
+function write(
+  { slots }: UnitMemory,
+  { position, value, extra, extraCount }: Message,
+  reply: Message,
+): void {
+  let outcome = slots.tryWrite(position, value);
+  let i = 0;
+  for (; i < extraCount && outcome === SlotOutcome.OK; i++)
+    outcome = slots.tryWrite(position + i + 1, extra[i]);
+  reply.outcome = outcome;
+  reply.position = position + i;
 }
 
 /** Returns true if a request of this type can leave memory for the unit's actor to reclaim. */

@@ -86,7 +86,7 @@ const CODES = [
  */
 export type TangoErrorCode = (typeof CODES)[number];
 
-const FIELDS = ['position', 'epoch', 'object', 'key', 'index'] as const;
+const FIELDS = ['position', 'epoch', 'object', 'key', 'index', 'positions'] as const;
 
 /** Optional context that says what a {@link TangoError} refers to. A field is absent if it does not apply. */
 export interface TangoErrorDetails {
@@ -100,6 +100,8 @@ export interface TangoErrorDetails {
   readonly key?: unknown;
   /** The zero-based index of the operation that failed, in a change of several operations such as `multi`. */
   readonly index?: number;
+  /** The positions of the leading payloads that a failed `appendMany` has appended. */
+  readonly positions?: readonly number[];
   /** The underlying error, or the reason of an aborted signal. */
   readonly cause?: unknown;
 }
@@ -140,6 +142,11 @@ export class TangoError extends Error {
   declare readonly key?: unknown;
   /** The zero-based index of the operation that failed, in a change of several operations such as `multi`. */
   declare readonly index?: number;
+  /**
+   * The positions of the leading payloads that a failed `appendMany` has appended. {@link toJSON} preserves
+   * the field, but a structured clone does not.
+   */
+  declare readonly positions?: readonly number[];
 
   static {
     setClassName(TangoError, 'TangoError');

@@ -6,8 +6,9 @@ import { Counter } from '../actors/thread-counters.ts';
 import { checkKeys, checkPosition, checkSignal, invalid } from '../common/arguments.ts';
 import { type EntriesContext, type EntriesOptions, readEntries } from './entries.ts';
 import { unlessAborted } from './log/abort.ts';
-import { checkPayload, checkStreams } from './log/append-arguments.ts';
-import { Deferred } from './log/deferred.ts';
+import { checkPayload, checkPayloads, checkStreams } from './log/append-arguments.ts';
+import { AppendMany, withProgress } from './log/append-many.ts';
+import { type Completion, Deferred } from './log/deferred.ts';
 import type { FeedIterable } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import {
@@ -19,7 +20,6 @@ import {
 } from './log/log-entry.ts';
 import type { MailboxLink } from './log/mailbox-link.ts';
 import type { OpenState } from './log/open-state.ts';
-import type { PlayedEntry } from './log/played-entry.ts';
 import type { Procedure } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwrittenError } from './log/read.ts';
 import { trimBelow, trimEntry } from './log/requested-trim.ts';
@@ -30,8 +30,9 @@ import {
   checkChange,
   type ProjectionChange,
 } from './recovery/projection-change.ts';
+import type { StreamCursor } from './stream-cursor.ts';
 
-/** The options of {@link SharedLog.append}. */
+/** The options of {@link SharedLog.append} and {@link SharedLog.appendMany}. */
 export interface AppendOptions {
   /**
    * The streams that the entry belongs to: at most 32 distinct integers from 0 to 2^31 - 1.
@@ -53,64 +54,6 @@ export interface TailOptions {
    * @default `false`
    */
   readonly slow?: boolean | undefined;
-}
-
-/**
- * Reads the entries of one stream in log order. {@link SharedLog.stream} creates a cursor.
- *
- * A cursor returns only the entries that it knows of. Call {@link sync} to find new entries, then read them
- * with {@link readnext} or {@link playSync}.
- */
-export interface StreamCursor {
-  /** The id of the stream that the cursor reads. */
-  readonly stream: StreamId;
-  /**
-   * Finds the entries that have been appended to the stream so far, so that the cursor can read them. In a
-   * log in etcd, call {@link Tango.sync} first to include entries from other processes.
-   *
-   * @returns The last position that the cursor knows of and has not read, or -1 if there is none.
-   * @throws `ERR_TRIMMED` if a prefix trim has removed entries that the cursor has not read.
-   * @throws `ERR_UNSUPPORTED` if the log has no sequencer.
-   * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if the sequencer does not respond.
-   * @throws `ERR_CLOSED` if the log is closed.
-   */
-  sync(): Promise<Position>;
-  /** Finds the stream's new entries, and blocks the thread until it has done so. See {@link sync}. */
-  syncSync(): Position;
-  /**
-   * Reads the next entry that the cursor knows of. Skips junk and individually trimmed positions.
-   *
-   * @returns The entry, or `undefined` if all the entries found by {@link sync} have been read.
-   * @throws `ERR_TRIMMED` if a prefix trim has removed the entry.
-   * @throws `ERR_CLOSED` if the log is closed.
-   */
-  readnext(): Promise<DataEntry | undefined>;
-  /**
-   * Reads the next entry that the cursor knows of, synchronously. If the entry is still being written, blocks
-   * for up to `holeFillMs`. See {@link readnext}.
-   */
-  readnextSync(): DataEntry | undefined;
-  /**
-   * Calls `handler` with every unread entry that the cursor knows of, in log order. Skips junk and
-   * individually trimmed positions. Blocks if an entry is still being written.
-   *
-   * Nothing is allocated per entry: the entry and its payload are valid only until `handler` returns. If
-   * `handler` throws, the error is passed on and the entry remains unread.
-   *
-   * @returns The number of entries passed to `handler`.
-   * @throws `ERR_TRIMMED` if a prefix trim has removed an unread entry.
-   * @throws `ERR_CLOSED` if the log is closed.
-   * @example
-   * ```js
-   * for (const text of ['a', 'bc']) await tango.log.append(Buffer.from(text), { streams: [7] });
-   * const cursor = tango.log.stream(7);
-   * await cursor.sync();
-   * let bytes = 0;
-   * const count = cursor.playSync((entry) => (bytes += entry.payload.length));
-   * console.log(count, bytes); // 2 3
-   * ```
-   */
-  playSync(handler: (entry: PlayedEntry) => void): number;
 }
 
 /**
@@ -218,6 +161,50 @@ export class SharedLog {
     return this.#openState.runSync(() =>
       this.#link.takeWhenDurable(outcome, this.#link.durableResults),
     );
+  }
+
+  /**
+   * Appends one entry for each payload, in the order of the array. It is faster than separate calls of
+   * {@link append}, and waits for the disk only once. Entries of other calls may lie between the entries.
+   *
+   * The call is not atomic. If an argument is invalid, nothing is appended. After a later failure, the error's
+   * `positions` holds the positions of the payloads before its `index`. The other payloads are not in the
+   * log, unless the error is one that leaves the outcome of {@link append} unknown. See docs/guides/log.md.
+   *
+   * @param payloads Any number of payloads, each of at most `entryBytesMax` bytes. They are copied before the
+   *   call returns.
+   * @param options Applied to every entry. An aborted signal also stops the remaining batches.
+   * @returns The position of each payload's entry. The positions ascend.
+   * @throws `ERR_INVALID_ARGUMENT` if `payloads` is not an array of `Uint8Array`s, or an option is invalid.
+   * @throws `ERR_ENTRY_TOO_LARGE` if a payload is longer than `entryBytesMax`. `index` identifies the payload.
+   * @throws `ERR_LOG_FULL` if there is no space for a payload, and every other error of {@link append}.
+   * @example
+   * ```js
+   * const payloads = ['a', 'b', 'c'].map((text) => Buffer.from(text));
+   * const positions = await tango.log.appendMany(payloads, { streams: [7] });
+   * console.log(positions); // [ 0, 1, 2 ]
+   * ```
+   */
+  appendMany(
+    payloads: readonly Uint8Array[],
+    options: AppendOptions = NO_OPTIONS,
+  ): Promise<Position[]> {
+    return this.#link.timeSliced(this.#appendMany(payloads, options));
+  }
+
+  /** Appends one entry for each payload, and blocks the thread until {@link appendMany} would resolve. */
+  appendManySync(payloads: readonly Uint8Array[], options: AppendOptions = NO_OPTIONS): Position[] {
+    const outcome = new Deferred<Position[]>();
+    const many = this.#newAppendMany(payloads, options, outcome);
+    try {
+      return this.#openState.runSync(() => {
+        many.start();
+        this.#link.drive(outcome.isSettled);
+        return this.#link.takeWhenDurable(outcome, this.#link.durableResults);
+      });
+    } catch (error) {
+      throw withProgress(error, many.positions);
+    }
   }
 
   /**
@@ -461,6 +448,50 @@ export class SharedLog {
     if (entry === undefined) return toPublicEntry(await this.#run(readPosition(client, position)));
     client.counters.add(Counter.READS);
     return toPublicEntry(entry);
+  }
+
+  async #appendMany(payloads: readonly Uint8Array[], options: AppendOptions): Promise<Position[]> {
+    const outcome = new Deferred<Position[]>();
+    const many = this.#newAppendMany(payloads, options, outcome);
+    const pending = this.#pending;
+    const appended = new Promise<Position[]>((done, failed) => {
+      const completion = this.#link.durableResults?.wrap({ done, failed }) ?? { done, failed };
+      many.start();
+      this.#link.kick();
+      many.copyRemaining();
+      pending.count++;
+      outcome.whenSettled(() =>
+        outcome.error === undefined
+          ? completion.done(many.positions)
+          : completion.failed(outcome.error),
+      );
+    });
+    try {
+      const result = this.#openState.run(
+        appended.finally(() => outcome.isSettled() && pending.end()),
+      );
+      return await unlessAborted(result, options.signal);
+    } catch (error) {
+      throw withProgress(error, many.positions);
+    }
+  }
+
+  #newAppendMany(
+    payloads: unknown,
+    options: AppendOptions,
+    completion: Completion<Position[]>,
+  ): AppendMany {
+    this.#openState.check();
+    checkKeys('appendMany', options, APPEND_KEYS);
+    const { client } = this.#link;
+    const checked = checkPayloads(payloads, client.memory.sizes.entryBytesMax);
+    const streams = [...checkStreams(options.streams)];
+    return new AppendMany(
+      client,
+      checked,
+      { streams, signal: checkSignal(options.signal) },
+      completion,
+    );
   }
 
   #checkAppend(payload: Uint8Array, options: AppendOptions): Uint8Array {

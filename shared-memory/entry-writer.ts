@@ -52,8 +52,8 @@ export class PayloadScratch {
 }
 
 /**
- * Writes the entry header at byte `offset`, followed by the stream headers, which are the first
- * `headersWords` words of `headers`.
+ * Writes the entry header at byte `offset`, followed by the stream headers, which are
+ * `headersWords` words of `headers`, from index `headersAt`.
  */
 export function stageHeader(
   words: Int32Array,
@@ -61,6 +61,7 @@ export function stageHeader(
   header: EntryHeader,
   headers: Int32Array,
   headersWords: number,
+  headersAt = 0,
 ): void {
   const base = offset / WORD_BYTES;
   const { position, writerSequence } = header;
@@ -73,7 +74,8 @@ export function stageHeader(
   words[base + PAYLOAD_BYTES_WORD] = header.payloadBytes;
   words[base + STREAM_COUNT_WORD] = header.streamCount | (header.kind << ENTRY_KIND_SHIFT);
   words[base + TOKEN_EPOCH_WORD] = header.epoch;
-  for (let i = 0; i < headersWords; i++) words[base + ENTRY_HEADER_WORDS + i] = headers[i];
+  for (let i = 0; i < headersWords; i++)
+    words[base + ENTRY_HEADER_WORDS + i] = headers[headersAt + i];
   // Clear the padding before the payload, so that all replicas are identical byte for byte.
   if ((headersWords & 1) === 1) words[base + ENTRY_HEADER_WORDS + headersWords] = 0;
 }

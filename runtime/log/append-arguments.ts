@@ -20,6 +20,20 @@ export function checkPayload(payload: unknown, bytesMax: number): Uint8Array {
   return types.isSharedArrayBuffer(payload.buffer) ? new Uint8Array(payload) : payload;
 }
 
+/** Validates each payload with checkPayload(), and returns a new array. An error has the payload's `index`. */
+export function checkPayloads(payloads: unknown, bytesMax: number): Uint8Array[] {
+  if (!Array.isArray(payloads)) throw invalid('payloads', payloads, 'an array of Uint8Arrays');
+  const checked: Uint8Array[] = [];
+  try {
+    for (let i = 0; i < payloads.length; i++) checked.push(checkPayload(payloads[i], bytesMax));
+  } catch (error) {
+    if (!(error instanceof TangoError)) throw error;
+    const index = checked.length;
+    throw new TangoError(error.code, `payloads[${index}]: ${error.message}`, { index });
+  }
+  return checked;
+}
+
 function isDetached(buffer: ArrayBufferLike): boolean {
   try {
     // The constructor throws for a detached buffer.

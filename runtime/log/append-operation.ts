@@ -3,19 +3,18 @@
  * (the fast path) has declined it. Appends to etcd or to a shared store go to the gateway instead.
  *
  *   prepare   stage the payload (or copy it, if the chain depends on the position)
- *   begin     token ──▶ head ──▶ … ──▶ last replica ──▶ appended (protocol.md#chain-order)
+ *   grant     accept a token, and write the entry's header
+ *   done      every replica holds the entry
  *
- * finishAppend() in append-procedure.ts takes over at the first reply that is not OK, and from the start on
- * the direct link or without a sequencer. This class handles the normal case with pooled objects, because
- * running a generator for each append would take twice as long.
+ * append-batch.ts sends the messages in the normal case. finishAppend() in append-procedure.ts takes over at
+ * the first reply that is not OK, and from the start on the direct link or without a sequencer. The objects
+ * are pooled.
  */
 
-import { unitActor } from '../../actors/actor-ids.ts';
 import { REPLICAS_MAX, STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
-import { type Message, MessageType } from '../../actors/message.ts';
+import type { Message } from '../../actors/message.ts';
 import { MESSAGE_HEADER_WORDS } from '../../actors/message-codec.ts';
-import { type Extent, NO_SEQUENCER } from '../../actors/projection.ts';
-import { URGENT } from '../../actors/sequencer.ts';
+import type { Extent } from '../../actors/projection.ts';
 import { APPENDS_PER_TIMED, Counter } from '../../actors/thread-counters.ts';
 import { ENTRY_ALIGNMENT, EntryKind, payloadOffset } from '../../shared-memory/entry-layout.ts';
 import { type EntryHeader, stageHeader } from '../../shared-memory/entry-writer.ts';
@@ -24,7 +23,6 @@ import { alignUp } from '../../shared-memory/words.ts';
 import type { Completion } from './deferred.ts';
 import type { AppendRequest, LogAccess } from './log-access.ts';
 import { NO_ANSWER } from './procedure.ts';
-import type { Operation } from './procedure-runs.ts';
 import type { RequestHandler } from './request-table.ts';
 
 /** Describes the reply that interrupted an append. */
@@ -40,7 +38,7 @@ export interface AppendClient extends LogAccess {
   /** Sends `message` and passes the reply to `handler`. The caller has set `to`, `type` and the arguments. */
   request(message: Message, handler: RequestHandler): void;
   /** Continues an interrupted append with finishAppend(). */
-  finish(append: AppendOperation, interruption: Interruption): void;
+  finish(append: AppendOperation): void;
   /** Returns a completed append to the pool. */
   recycle(append: AppendOperation): void;
 }
@@ -48,7 +46,7 @@ export interface AppendClient extends LogAccess {
 const NO_EXTENT: Extent = { chain: [], start: 0 };
 
 /** One append in progress. It is also the Completion of the procedure that finishes an interrupted append. */
-export class AppendOperation implements Operation, RequestHandler, Completion<void> {
+export class AppendOperation implements Completion<void> {
   /** The header of the entry. Its `epoch` is the epoch of the latest request. */
   readonly header: EntryHeader = {
     position: 0,
@@ -62,6 +60,8 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   readonly streams: Int32Array = new Int32Array(STREAMS_PER_ENTRY_MAX);
   urgent = false;
   hasToken = false;
+  /** The reply that interrupted the append, or undefined if the append can take its next step. */
+  interruption: Interruption | undefined;
   /** The index in the chain of the replica to write next. 0 is the head. */
   index = 0;
   /** The address of the granted position in the units of `extent`. */
@@ -73,6 +73,8 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   inWindow = false;
   /** The size in words of the largest request or reply of this append. */
   size = 0;
+  /** The size in words of the entry's stream headers. */
+  headersWords = 0;
   readonly #client: AppendClient;
   /** The byte offset of the staged entry in each replica of `extent`. A plain array uses less memory. */
   readonly #offsets: number[] = new Array(REPLICAS_MAX).fill(0);
@@ -80,7 +82,6 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   #staged = 0;
   /** A private copy of the payload. It is set if the payload is not staged yet, or has to be staged again. */
   #copy: Uint8Array | undefined;
-  #headersWords = 0;
   #completion: Completion<number> | undefined;
   /** The start time, or undefined if this append is not sampled for the latency statistics. */
   #startMs: number | undefined;
@@ -98,6 +99,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     this.#completion = completion;
     this.urgent = urgent;
     this.hasToken = false;
+    this.interruption = undefined;
     this.header.position = -1;
     this.isStagingGone = false;
     this.header.kind = kind;
@@ -109,8 +111,8 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     this.header.streamCount = streams.length;
     space.inFlight += space.footprint(payload.length, streams.length);
     for (let i = 0; i < streams.length; i++) this.streams[i] = streams[i];
-    this.#headersWords = streams.length * (1 + memory.sizes.backpointers / 2);
-    this.size = MESSAGE_HEADER_WORDS + this.#headersWords;
+    this.headersWords = streams.length * (1 + memory.sizes.backpointers / 2);
+    this.size = MESSAGE_HEADER_WORDS + this.headersWords;
     if (map.active.extents.length === 1) return this.#stage(map.active.extents[0], payload);
     // With several chains, the granted position decides which chain gets the entry. Copy the payload, because
     // the caller may change it before then. slice() would not copy a Buffer.
@@ -118,48 +120,39 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     return true;
   }
 
-  begin(): void {
-    const { map, link } = this.#client;
-    // On the direct link, there are no messages to send, so the procedure performs the whole append.
-    // NO_ANSWER makes it begin by requesting a token.
-    if (link === 'direct') {
-      return this.#client.finish(this, { outcome: NO_ANSWER, epoch: map.epoch });
-    }
-    if (map.sequencer === NO_SEQUENCER) return this.#interrupt(NO_ANSWER);
-    const message = this.#client.outgoing;
-    message.to = map.sequencer;
-    message.type = MessageType.SEQUENCER_NEXT;
-    message.epoch = this.header.epoch = map.epoch;
-    message.position = 0;
-    message.outcome = 0;
-    message.value = this.urgent ? URGENT : 0;
+  /** Returns whether one request for tokens can serve both appends. */
+  canShareRequestWith(other: AppendOperation): boolean {
     const { streamCount } = this.header;
-    for (let i = 0; i < streamCount; i++) message.extra[i] = this.streams[i];
-    message.extraCount = streamCount;
-    this.#client.request(message, this);
+    if (other.urgent !== this.urgent || other.header.streamCount !== streamCount) return false;
+    for (let i = 0; i < streamCount; i++) if (other.streams[i] !== this.streams[i]) return false;
+    return true;
   }
 
-  onReply(message: Message): void {
-    if (message.outcome !== SlotOutcome.OK) return this.#interrupt(message.outcome);
-    if (!this.hasToken) {
-      // A token is valid only in the epoch in which it was granted (protocol.md#token).
-      if (message.epoch !== this.#client.map.epoch) {
-        return this.#interrupt(SlotOutcome.SEALED, message.position);
-      }
-      if (!this.grant(message.position, message.extra)) return this.#interrupt(SlotOutcome.FULL);
-      // An empty chain means that every replica of the position is lost.
-      if (this.extent.chain.length === 0) return this.#interrupt(SlotOutcome.SEALED);
-      return this.#write();
-    }
-    if (++this.index < this.extent.chain.length) this.#write();
-    else this.done();
+  /** Calls grant(), and interrupts the append if its entry cannot be written at `position`. */
+  acceptToken(position: number, headers: Int32Array, headersAt: number): void {
+    const { epoch } = this.#client.map;
+    if (!this.grant(position, headers, headersAt))
+      this.interrupt({ outcome: SlotOutcome.FULL, epoch });
+    // An empty chain means that every replica of the position is lost.
+    else if (this.extent.chain.length === 0) this.interrupt({ outcome: SlotOutcome.SEALED, epoch });
+  }
+
+  interrupt(interruption: Interruption): void {
+    this.#client.counters.add(Counter.DISTURBED_APPENDS);
+    this.interruption = interruption;
+  }
+
+  /** Whether the head of the chain may hold the entry, according to the replies that its batch has had. */
+  get mayBeAtHead(): boolean {
+    const isUnanswered = this.interruption !== undefined && this.interruption.outcome >= NO_ANSWER;
+    return this.hasToken && (this.index > 0 || isUnanswered);
   }
 
   /**
    * Accepts a token, and writes the header to the staged entry in each replica. Returns false if the entry
    * cannot be staged in the position's chain.
    */
-  grant(position: number, headers: Int32Array): boolean {
+  grant(position: number, headers: Int32Array, headersAt = 0): boolean {
     const { map, memory } = this.#client;
     const extent = map.extentOf(position);
     if (extent !== this.extent && !this.#moveTo(extent)) return false;
@@ -172,7 +165,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     const { chain } = extent;
     for (let i = 0; i < chain.length; i++) {
       const { words } = memory.unit(chain[i]);
-      stageHeader(words, this.#offsets[i], header, headers, this.#headersWords);
+      stageHeader(words, this.#offsets[i], header, headers, this.headersWords, headersAt);
       this.#client.staging(chain[i]).willPublish(this.#offsets[i], this.address);
     }
     return true;
@@ -209,28 +202,11 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     return completion;
   }
 
-  #write(): void {
-    const message = this.#client.outgoing;
-    message.to = unitActor(this.extent.chain[this.index]);
-    message.type = MessageType.UNIT_WRITE;
-    message.epoch = this.header.epoch;
-    message.position = this.address;
-    message.outcome = 0;
-    message.value = this.reference;
-    message.extraCount = 0;
-    this.#client.request(message, this);
-  }
-
-  #interrupt(outcome: number, unused?: number): void {
-    this.#client.counters.add(Counter.DISTURBED_APPENDS);
-    this.#client.finish(this, { outcome, epoch: this.header.epoch, unused });
-  }
-
   /** Stages the payload in every replica of `extent`. Stages nothing and returns false if one is full. */
   #stage(extent: Extent, payload: Uint8Array): boolean {
     const client = this.#client;
     const aligned = client.scratch.align(payload);
-    const payloadAt = payloadOffset(this.#headersWords);
+    const payloadAt = payloadOffset(this.headersWords);
     const bytes = alignUp(payloadAt + payload.length, ENTRY_ALIGNMENT);
     this.extent = extent;
     for (const unit of extent.chain) {
@@ -260,7 +236,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     const replica = this.extent.chain.findIndex((unit) => map.has(unit));
     if (replica < 0 || replica >= this.#staged) return undefined;
     const { bytes } = memory.unit(this.extent.chain[replica]);
-    const start = this.#offsets[replica] + payloadOffset(this.#headersWords);
+    const start = this.#offsets[replica] + payloadOffset(this.headersWords);
     return bytes.slice(start, start + this.header.payloadBytes);
   }
 

@@ -46,15 +46,11 @@ import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedur
  */
 type WriteOutcome = 'done' | 'lost';
 
-/** Resumes `append` after `interruption`. Returns once the entry is in the log, and throws otherwise. */
-export function* finishAppend(
-  client: LogAccess,
-  append: AppendOperation,
-  interruption: Interruption,
-): Procedure<void> {
+/** Resumes an interrupted append. Returns once the entry is in the log, and throws otherwise. */
+export function* finishAppend(client: LogAccess, append: AppendOperation): Procedure<void> {
   if (append.isStagingGone) throw stagingError(append);
   const deadline = new Deadline(client);
-  for (let answer: Interruption | undefined = interruption; ; answer = undefined) {
+  for (let answer = append.interruption; ; answer = undefined) {
     // Pass the reply to writeChain() only if it answers a write, and not a request for a token.
     const answered = append.hasToken ? answer : undefined;
     if (!append.hasToken) yield* takeToken(client, append, deadline, answer);
@@ -62,6 +58,47 @@ export function* finishAppend(
     // The entry cannot be written at this position, so the append needs a new token.
     append.hasToken = false;
   }
+}
+
+/**
+ * Resumes an interrupted batch whose entries must get ascending positions (protocol.md#batch). Completes at
+ * least one append, in order. The other appends have no token afterwards, and can form a new batch.
+ */
+export function* finishInOrder(
+  client: LogAccess,
+  appends: readonly AppendOperation[],
+): Procedure<void> {
+  let next = 0;
+  for (; next < appends.length && appends[next].hasToken; next++) {
+    const append = appends[next];
+    if ((yield* writeChain(client, append, new Deadline(client), append.interruption)) === 'lost')
+      break;
+    append.done();
+  }
+  if (next === appends.length) return;
+  const [first, ...later] = appends.slice(next);
+  if (first.hasToken) first.interruption = undefined;
+  first.hasToken = false;
+  // Give up the later positions BEFORE the first entry moves to a position above them.
+  for (const append of later) yield* giveUpToken(client, append);
+  yield* finishAppend(client, first);
+  first.done();
+}
+
+/** Makes sure that the append's position will never hold its entry. Throws if it already does. */
+function* giveUpToken(client: LogAccess, append: AppendOperation): Procedure<void> {
+  const unused = append.hasToken ? append.header.position : append.interruption?.unused;
+  if (append.mayBeAtHead) {
+    const outcome = yield* resolveOutcome(client, append, new Deadline(client));
+    if (outcome === 'done') throw overtakenError(append);
+  } else if (unused !== undefined) yield* abandonPosition(client, unused);
+  append.hasToken = false;
+  append.interruption = undefined;
+}
+
+function overtakenError({ header: { position, epoch } }: AppendOperation): TangoError {
+  const text = `an entry was lost with a storage unit, but a later entry is in the log: position=${position}`;
+  return new TangoError('ERR_TIMEOUT', text, { position, epoch });
 }
 
 /** Obtains a position for the append. `answer` is the reply to an earlier request for a token, if any. */

@@ -31,9 +31,8 @@ export const DEFAULT_TIMES: ClientTimes = {
  * How a thread reaches the sequencer and the storage units.
  *
  * - `'direct'`: the thread executes its own requests on shared memory, without waiting for any actor.
- * - `'mailbox'`: the thread sends messages to their actors and waits for the replies. Checkpoints bypass
- *   the actors, and so do single appends while the actors respond slowly. `stats().all.sparedAppends`
- *   counts both kinds.
+ * - `'mailbox'`: the thread sends messages to their actors and waits for the replies. Only the log's own
+ *   appends, such as checkpoints, bypass the actors. `stats().all.sparedAppends` counts them.
  *
  * Threads with different links can use the same log at the same time. With etcd, appends go through the
  * process's connection to etcd on either link. With `processes: true`, a thread writes its appends to the

@@ -245,7 +245,7 @@ export abstract class LogAccess {
     this.flight.leave();
   }
 
-  protected inFlight(body: () => void): void {
+  inFlight(body: () => void): void {
     this.enter();
     try {
       body();

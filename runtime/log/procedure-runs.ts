@@ -46,7 +46,7 @@ export class Window {
   }
 
   /** Releases the capacity of a completed operation, and starts the queued operations that now fit. */
-  leave(operation: Operation): void {
+  leave(operation: Pick<Operation, 'size' | 'inWindow'>): void {
     if (operation.inWindow) this.#freeCapacity += operation.size;
     operation.inWindow = false;
     // If an operation completes inside its begin(), return to the loop below, which started it. Starting the

@@ -140,6 +140,8 @@ export class ModelLog {
       ...{ memory, flight, times: TIMES, link: 'mailbox' },
       incarnation: memory.threads.incarnation(thread),
       membership: membershipOf(memory),
+      // The paper's clients send one message for each entry.
+      batchEntriesMax: 1,
     });
     this.#add(clientActor(index), log, flight, host, readPositions);
     return new ModelClient(this, index, { log, host, readPositions });

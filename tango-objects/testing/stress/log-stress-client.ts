@@ -1,5 +1,5 @@
 import type { Position } from '../../../runtime/log/log-entry.ts';
-import type { StreamCursor } from '../../../runtime/shared-log.ts';
+import type { StreamCursor } from '../../../runtime/stream-cursor.ts';
 import { ENTRY_BYTES_MIN, Payloads } from '../../../runtime/testing/simulation/payloads.ts';
 import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';
