@@ -46,7 +46,8 @@ function appendExperiment(name: string, callbackLink: LinkKind, windows: readonl
     async rows({ payloadBytes, windows, clients: clientCounts, limitTrips }, report) {
       report.note(
         'The limit for single appends on the mailbox link is the rate of one client that makes three ' +
-          'round trips through bare mailboxes per append. The limit for B/s is the speed of memcpy. ' +
+          'round trips through bare mailboxes per append, so batching can exceed it. ' +
+          'The limit for B/s is the speed of memcpy. ' +
           'The results named "callback" use an internal interface that applications cannot call.',
       );
       const rounds = roundsOf(limitTrips);

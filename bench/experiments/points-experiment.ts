@@ -103,7 +103,8 @@ export function pointsExperiment<P extends ExperimentParameters>(
       else await points.measure({ seconds, repeats, deadlineMs }, measured);
       for (const row of measured) {
         const trials = points.trialsOf(row) ?? [];
-        report.add(await resultOf(row, trials, points), sumOfWork(trials.map(workOf)));
+        const work = sumOfWork(trials.map((trial) => workOf(row, trial, seconds)));
+        report.add(await resultOf(row, trials, points), work);
       }
       for (const note of points.notes()) report.note(note);
     },
@@ -162,6 +163,7 @@ class Points {
 
   async runSmokeTrials(seconds: number, rows: readonly Row[]): Promise<void> {
     for (const [key, trial] of this.#points) {
+      this.#report.progress(`point ${this.#trials.size + 1} of ${this.#points.size}`);
       const workload = workloadNamed(trial.point.workload);
       const run = (trialSeconds: number): Promise<TrialResult> =>
         workload.run({ ...trial, repeat: 1, seconds: trialSeconds }, SMOKE_WARM_UP_MS);
@@ -218,10 +220,12 @@ function workloadNamed(name: string): Workload {
   return workload;
 }
 
-function workOf({ figures }: TrialResult): Work {
+/** A row of the additional writer counts the writer's operations instead of the clients' operations. */
+function workOf({ figure }: Row, { figures }: TrialResult, seconds: number): Work {
   const { succeeded, failed, retried, messages_per_operation: perOperation } = figures;
   const messages = perOperation * (succeeded + failed);
-  return { succeeded, failed, retried, messages, threads: figures.busy_threads };
+  const count = figure === 'writes_per_s' ? Math.ceil(figures[figure] * seconds) : succeeded;
+  return { succeeded: count, failed, retried, messages, threads: figures.busy_threads };
 }
 
 function keyOf({ workload, knobs, rate }: PointSpec): string {

@@ -64,7 +64,7 @@ async function measure(plan: Plan, replicas: number, commandsPerSecond: number, 
   );
   await using threads = await RoundThreads.start<ReplicaRequest>(WORKER, data);
   const askAll = (request: ReplicaRequest) => threads.ask(data.map(() => request));
-  const workOf = watchLog(tango, replicas, 'direct');
+  const workOf = watchLog(tango, replicas);
   const rates: number[] = [];
   for (let round = 0; round < warmUp + rounds; round++) {
     const executed = await askAll({ operation: 'replicate', ms, commandsPerSecond });

@@ -74,7 +74,7 @@ export const experiment: Experiment<typeof parameters> = {
           };
           const round = async () =>
             (await threads.ask(Array(count).fill(request))).reduce((a, b) => a + b);
-          const workOf = watchLog(tango, count, 'direct');
+          const workOf = watchLog(tango, count);
           const rate = await measureRate(round, { ...values, ...(isPut && { afterEach: trim }) });
           const parameters = { threads: count, keysPerCall };
           report.add(rateResult(operation, unit, rate, parameters), workOf(rate.operations));

@@ -50,8 +50,9 @@ export const experiment: Experiment<typeof parameters> = {
           work: [] as Work[],
         }));
         for (let round = 0; round < warmUp + rounds; round++) {
-          for (const { step, times, work } of measured) {
-            const workOf = watchLog(bench.tango, link === 'direct' ? 1 : 2);
+          for (const { name, step, times, work } of measured) {
+            const isSent = link === 'mailbox' && name === 'seal';
+            const workOf = isSent ? watchLog(bench.tango, 2, link) : watchLog(bench.tango, 1);
             const startMs = performance.now();
             step();
             if (round >= warmUp) times.push(performance.now() - startMs);

@@ -36,7 +36,7 @@ export const experiment: Experiment<typeof parameters> = {
       const data = Array.from({ length: threads }, () => ({ handle: tango.handle, use }));
       await using servers = await RoundThreads.start<number, Samples>(WORKER, data);
       for (const [phase, count] of requests.entries()) {
-        const workOf = watchLog(tango, threads, 'direct');
+        const workOf = watchLog(tango, threads);
         const byThread = await servers.ask(data.map(() => count));
         const total = byThread.flatMap(Object.values).reduce((sum, count) => sum + count, 0);
         const percent = (category: keyof Samples): number =>

@@ -40,7 +40,7 @@ export const experiment: Experiment<typeof parameters> = {
     const map = await tango.map<number, number>('map');
     const increment = (key: number) =>
       tango.transact(() => void map.set(key, (map.get(key) ?? 0) + 1));
-    const workOf = watchLog(tango, 1, 'direct');
+    const workOf = watchLog(tango, 1);
     let transactions = 0;
     const runRound = async (): Promise<number> => {
       const round = () => callFor({ ms, window }, (n) => increment(n % keys));

@@ -52,7 +52,7 @@ export const experiment: Experiment<typeof parameters> = {
 async function measure(logBytes: number, kind: Kind, elements: number) {
   collectGarbage();
   await using tango = await open({ logBytes, link: 'direct', compaction: false });
-  const workOf = watchLog(tango, 1, 'direct');
+  const workOf = watchLog(tango, 1);
   const loaded = await timed(() => load(tango, kind, elements));
   const before = tango.stats().thread.appendedBytes;
   const checkpoint = await timed(() => tango.checkpoint());

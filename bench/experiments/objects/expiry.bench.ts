@@ -112,7 +112,7 @@ async function measurePhase(
   unit: string | undefined,
   run: () => Promise<number>,
 ) {
-  const workOf = watchLog(tango, 1, 'direct');
+  const workOf = watchLog(tango, 1);
   let count = 0;
   const { ms, pauseMs, gcMs, withoutGcMs } = await timed(async () => (count = await run()));
   const work = workOf(count);

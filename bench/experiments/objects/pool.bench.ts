@@ -46,7 +46,7 @@ export const experiment: Experiment<typeof parameters> = {
       let increments = 0;
       for (const window of values.windows) {
         const measure = async (name: string, run: (number: number) => unknown) => {
-          const workOf = watchLog(tango, 1 + threads, 'direct');
+          const workOf = watchLog(tango, 1 + threads);
           const rate = await measureRate(
             () => callFor({ ms: values.roundMs, window }, run),
             values,

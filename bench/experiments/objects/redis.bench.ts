@@ -56,7 +56,7 @@ export const experiment: Experiment<typeof parameters> = {
           if (disk && name === 'get') continue;
           const rateOf = (store: StoreCalls) =>
             measureRate(() => callFor({ ms, window }, store[name]), rounds);
-          const workOf = watchLog(tango, 1, 'direct');
+          const workOf = watchLog(tango, 1);
           const rate = await rateOf(tangolog);
           const work = workOf(rate.operations);
           const peers = peer ? { Redis: (await rateOf(peer)).median } : {};
