@@ -10,3 +10,13 @@ export function coalesce<T>(call: () => Promise<T>): () => Promise<T> {
   };
   return () => (next ??= Promise.resolve().then(begin));
 }
+
+/** Returns a function that collects items. The items that arrive before a microtask share one `write`. */
+export function batched<T>(write: (items: T[]) => unknown): (item: T) => Promise<unknown> {
+  const items: T[] = [];
+  const flush = coalesce(async () => write(items.splice(0)));
+  return (item) => {
+    items.push(item);
+    return flush();
+  };
+}

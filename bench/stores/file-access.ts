@@ -3,6 +3,7 @@
  * `isOnDisk` is set. That option does not move the file: the caller chooses its path.
  */
 import type { Distribution } from '../harness/random.ts';
+import { batched } from './coalesce.ts';
 import {
   type KeyedCalls,
   type ObjectAccess,
@@ -11,6 +12,7 @@ import {
   RANGE_ENTRIES,
 } from './keyed-calls.ts';
 import { loadPeer } from './peer-packages.ts';
+import { FIELDS, type Fields, type RecordCalls } from './record-calls.ts';
 
 export interface FileLocation {
   readonly store: 'lmdb' | 'sqlite';
@@ -41,35 +43,28 @@ export function openFileAccess(location: FileLocation, kind: ObjectKind): Object
   };
 }
 
-interface Entry {
-  readonly key: number;
-  readonly value: number;
+interface Entry<K = number, V = number> {
+  readonly key: K;
+  readonly value: V;
 }
 
 /** The part of lmdb's database that the benchmarks use. */
-interface LmdbDatabase {
-  get(key: number): number | undefined;
-  put(key: number, value: number): Promise<boolean>;
-  putSync(key: number, value: number): boolean;
-  remove(key: number): Promise<boolean>;
-  removeSync(key: number): boolean;
-  getRange(options: { start?: number; limit: number }): Iterable<Entry>;
+interface LmdbDatabase<K, V> {
+  get(key: K): V | undefined;
+  put(key: K, value: V): Promise<boolean>;
+  putSync(key: K, value: V): boolean;
+  remove(key: K): Promise<boolean>;
+  removeSync(key: K): boolean;
+  getRange(options: { start?: K; limit: number }): Iterable<Entry<K, V>>;
   /** lmdb batches the callbacks of one event-loop tick into one transaction. */
   transaction<T>(body: () => T): Promise<T>;
   transactionSync<T>(body: () => T): T;
-  /**
-   * Makes the next read see the latest state. Otherwise all reads of a tick see the state at its first
-   * read.
-   */
+  /** Makes the next read see the latest state, instead of the state at the tick's first read. */
   resetReadTxn(): void;
   close(): Promise<void>;
 }
 
-interface Lmdb {
-  open(options: object): LmdbDatabase;
-}
-
-/** The size of lmdb's memory map. The unused part occupies only address space. */
+/** The size of a memory map. The unused part occupies only address space. */
 const MAP_BYTES = 2 ** 33;
 /**
  * A reserved key, whose value is the key for the next push. The highest key cannot be looked up instead,
@@ -77,14 +72,37 @@ const MAP_BYTES = 2 ** 33;
  */
 const PUSH_COUNTER_KEY = 2 ** 32 - 1;
 
-function openLmdb({ path, isOnDisk, distribution }: FileLocation): FileStore {
+function connectLmdb<K, V>({ path, isOnDisk }: FileLocation, encoding: object): LmdbDatabase<K, V> {
+  const lmdb = loadPeer('lmdb') as { open(options: object): LmdbDatabase<K, V> };
+  const file = { path, noSubdir: true, noMemInit: true, mapSize: MAP_BYTES };
   // By default, lmdb acknowledges a write before it is durable. `overlappingSync: false` prevents that.
-  const options = { path, noSubdir: true, noSync: !isOnDisk, overlappingSync: false };
-  const database = (loadPeer('lmdb') as Lmdb).open({
-    ...options,
-    keyEncoding: distribution === 'strings' ? 'ordered-binary' : 'uint32',
-    mapSize: MAP_BYTES,
-  });
+  return lmdb.open({ ...file, ...encoding, noSync: !isOnDisk, overlappingSync: false });
+}
+
+export function openLmdbRecords(location: FileLocation, blocks: boolean): RecordCalls {
+  const encoding = { sharedStructuresKey: Symbol.for('structures') };
+  const database = connectLmdb<string, Fields>(location, encoding);
+  return {
+    read(key) {
+      database.resetReadTxn();
+      return database.get(key);
+    },
+    scan(start, limit) {
+      database.resetReadTxn();
+      return Array.from(database.getRange({ start, limit }), ({ key, value }) => [key, value]);
+    },
+    insert: (key, fields) => (blocks ? database.putSync(key, fields) : database.put(key, fields)),
+    update(key, field, value) {
+      const change = () => void database.putSync(key, { ...database.get(key), [field]: value });
+      return blocks ? database.transactionSync(change) : database.transaction(change);
+    },
+    [Symbol.asyncDispose]: () => database.close(),
+  };
+}
+
+function openLmdb(location: FileLocation): FileStore {
+  const keyEncoding = location.distribution === 'strings' ? 'ordered-binary' : 'uint32';
+  const database = connectLmdb<number, number>(location, { keyEncoding });
   let isInTransaction = false;
   const transact = (body: () => void): void => {
     isInTransaction = true;
@@ -145,9 +163,9 @@ function openLmdb({ path, isOnDisk, distribution }: FileLocation): FileStore {
 
 interface Statement {
   pluck(): Statement;
-  get(...parameters: number[]): unknown;
-  all(...parameters: number[]): unknown[];
-  run(...parameters: number[]): unknown;
+  get(...parameters: unknown[]): unknown;
+  all(...parameters: unknown[]): unknown[];
+  run(...parameters: unknown[]): unknown;
 }
 
 /** The part of better-sqlite3's database that the benchmarks use. */
@@ -164,12 +182,44 @@ type Sqlite = new (path: string, options: { timeout: number }) => SqliteDatabase
 /** How long SQLite waits for another thread's write lock. It is long enough that no write should fail. */
 const BUSY_MS_MAX = 60_000;
 
-function openSqlite({ path, isOnDisk, distribution }: FileLocation): FileStore {
+function connectSqlite({ path, isOnDisk }: FileLocation): SqliteDatabase {
   const Database = loadPeer('better-sqlite3') as Sqlite;
   const database = new Database(path, { timeout: BUSY_MS_MAX });
   database.pragma('journal_mode = WAL');
-  database.pragma(`synchronous = ${isOnDisk ? 'FULL' : 'OFF'}`);
-  const [type, layout] = distribution === 'strings' ? ['TEXT', 'WITHOUT ROWID'] : ['INTEGER', ''];
+  // With NORMAL, a commit does not wait for a sync. OFF would let a power failure corrupt the database.
+  database.pragma(`synchronous = ${isOnDisk ? 'FULL' : 'NORMAL'}`);
+  // Map the file, because a commit of any other connection empties this connection's page cache.
+  database.pragma(`mmap_size = ${MAP_BYTES}`);
+  return database;
+}
+
+/** Each field is a column. Unless `blocks` is set, concurrent writes share one transaction. */
+export function openSqliteRecords(location: FileLocation, blocks: boolean): RecordCalls {
+  const database = connectSqlite(location);
+  const columns = FIELDS.map((field) => `${field} TEXT`);
+  database.exec(`CREATE TABLE IF NOT EXISTS records (key TEXT PRIMARY KEY, ${columns})`);
+  const read = database.prepare(`SELECT ${FIELDS} FROM records WHERE key = ?`);
+  const scan = database.prepare('SELECT * FROM records WHERE key >= ? ORDER BY key LIMIT ?');
+  const parameters = FIELDS.map((field) => `@${field}`);
+  const insert = database.prepare(`INSERT INTO records VALUES (?, ${parameters})`);
+  const updateOf = (field: string) => `UPDATE records SET ${field} = ? WHERE key = ?`;
+  const updates = FIELDS.map((field) => database.prepare(updateOf(field)));
+  const { immediate } = database.transaction((inner) => inner());
+  const commit = batched<() => unknown>((all) => immediate(() => all.map((run) => run())));
+  const write = blocks ? (run: () => unknown) => run() : commit;
+  return {
+    read: (key) => read.get(key) as Fields | undefined,
+    scan: (key, count) => (scan.all(key, count) as Fields[]).map((row) => [row.key, row]),
+    insert: (key, fields) => write(() => insert.run(key, fields)),
+    update: (key, field, value) => write(() => updates[FIELDS.indexOf(field)].run(value, key)),
+    [Symbol.asyncDispose]: async () => database.close(),
+  };
+}
+
+function openSqlite(location: FileLocation): FileStore {
+  const database = connectSqlite(location);
+  const isText = location.distribution === 'strings';
+  const [type, layout] = isText ? ['TEXT', 'WITHOUT ROWID'] : ['INTEGER', ''];
   database.exec(
     `CREATE TABLE IF NOT EXISTS pairs (key ${type} PRIMARY KEY, value INTEGER) ${layout}`,
   );
@@ -197,12 +247,11 @@ function openSqlite({ path, isOnDisk, distribution }: FileLocation): FileStore {
       remove: (key) => remove.run(key),
       addOne: (key) => addOne.run(key),
       push: (value) => push.run(value),
-      shift: () => (first.get() === null ? undefined : shift.get()),
+      // Use all(), not get(): a write that is not run to its end skips the automatic checkpoint.
+      shift: () => (first.get() === null ? undefined : shift.all()[0]),
       range: (key) => range.all(key),
     },
     transact: (body) => transaction.immediate(body),
-    async [Symbol.asyncDispose]() {
-      database.close();
-    },
+    [Symbol.asyncDispose]: async () => database.close(),
   };
 }

@@ -18,7 +18,7 @@ import { onThisMachine, programsOf, unmetClaim } from '../../tools/docs/programs
 import { ROOT } from '../../tools/docs/test-pages.ts';
 import { isPeerInstalled, loadPeer } from './peer-packages.ts';
 import { findRedis, RedisServer } from './redis-server.ts';
-import { findZooKeeper, ZooKeeperServer } from './zookeeper-server.ts';
+import { findZooKeeper, startZooKeeper } from './zookeeper-server.ts';
 
 const guides = suite('guides');
 
@@ -414,7 +414,7 @@ testRedis('BullMQ: lists unsupported job features', async (socket, execute) => {
 const zooKeeper = findZooKeeper();
 testIf('jars' in zooKeeper, 'ZooKeeper', async () => {
   assert.ok('jars' in zooKeeper);
-  await using server = await ZooKeeperServer.start(zooKeeper.jars);
+  await using server = await startZooKeeper(zooKeeper.jars, tmpdir(), false);
   const address = `127.0.0.1:${server.port}`;
   // The session is not closed, so its ephemeral nodes are still there during the export.
   const commit = (changes: string) =>

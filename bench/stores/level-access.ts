@@ -3,9 +3,10 @@
  * is sent, which happens in a microtask, form one batch.
  */
 
-import { coalesce } from './coalesce.ts';
+import { batched } from './coalesce.ts';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
 import { loadPeer } from './peer-packages.ts';
+import { FIELDS, type RecordCalls } from './record-calls.ts';
 
 export const LEVEL = 'classic-level';
 
@@ -25,39 +26,27 @@ interface Database {
   /** Reads the latest state. It is used because it is faster than the async `get`. */
   getSync(key: string): string | undefined;
   batch(operations: readonly Operation[], options: { sync: boolean }): Promise<void>;
+  iterator(options: { gte: string; limit: number }): { all(): Promise<[string, string][]> };
   close(): Promise<void>;
 }
 
-interface Package {
-  readonly ClassicLevel: new (path: string, options: object) => Database;
+/** The default block cache of 8 MiB would hold only a part of the data. */
+const CACHE_BYTES = 2 ** 28;
+
+async function connect({ path, isOnDisk: sync }: LevelLocation) {
+  const peer = loadPeer(LEVEL) as { ClassicLevel: new (path: string, options: object) => Database };
+  // Without `multithreading`, only the first thread could open the database.
+  const database = new peer.ClassicLevel(path, { multithreading: true, cacheSize: CACHE_BYTES });
+  await database.open();
+  return { database, write: batched<Operation>((batch) => database.batch(batch, { sync })) };
 }
 
 export async function openLevelAccess(
   location: LevelLocation,
   kind: ObjectKind,
 ): Promise<ObjectAccess> {
-  const { ClassicLevel } = loadPeer(LEVEL) as Package;
-  // Without `multithreading`, only the first thread could open the database.
-  const database = new ClassicLevel(location.path, { multithreading: true });
-  await database.open();
-  return {
-    awaited: objectOf(kind, callsOf(database, location.isOnDisk)),
-    [Symbol.asyncDispose]: () => database.close(),
-  };
-}
-
-function callsOf(database: Database, sync: boolean): KeyedCalls {
-  let operations: Operation[] = [];
-  const writeBatch = coalesce(() => {
-    const batch = operations;
-    operations = [];
-    return database.batch(batch, { sync });
-  });
-  const write = (operation: Operation): Promise<void> => {
-    operations.push(operation);
-    return writeBatch();
-  };
-  return {
+  const { database, write } = await connect(location);
+  const calls: KeyedCalls = {
     get: (key) => {
       const value = database.getSync(String(key));
       return value === undefined ? undefined : Number(value);
@@ -67,5 +56,30 @@ function callsOf(database: Database, sync: boolean): KeyedCalls {
     addOne: () => {
       throw new Error('LevelDB has no transactions');
     },
+  };
+  return { awaited: objectOf(kind, calls), [Symbol.asyncDispose]: () => database.close() };
+}
+
+/** Each field has its own key, because rewriting a record without a transaction would lose updates. */
+export async function openLevelRecords(location: LevelLocation): Promise<RecordCalls> {
+  const { database, write } = await connect(location);
+  const update = (key: string, field: string, value: string) =>
+    write({ type: 'put', key: `${key}!${field}`, value });
+  return {
+    read: (key) =>
+      Object.fromEntries(FIELDS.map((one) => [one, database.getSync(`${key}!${one}`) ?? ''])),
+    async scan(gte, count) {
+      const records = new Map<string, Record<string, string>>();
+      for (const [name, value] of await database
+        .iterator({ gte, limit: count * FIELDS.length })
+        .all()) {
+        const [key, field] = name.split('!');
+        records.set(key, Object.assign(records.get(key) ?? {}, { [field]: value }));
+      }
+      return [...records];
+    },
+    insert: (key, fields) => Promise.all(FIELDS.map((field) => update(key, field, fields[field]))),
+    update,
+    [Symbol.asyncDispose]: () => database.close(),
   };
 }

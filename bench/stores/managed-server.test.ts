@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { within } from '../../shared-memory/testing/within.ts';
-import { ManagedServer } from './managed-server.ts';
+import { startServer } from './managed-server.ts';
 
 const TEST_MS_MAX = 60_000;
 /** An echo server that also prints a lot of output. */
@@ -16,16 +16,13 @@ const ECHO = `
 /** A script whose last two lines fit into the retained output. */
 const VERBOSE_FAILURE = 'printf "%0900d\\n" 1 2; echo bad option --xyz >&2; exit 3';
 
-const server = suite('kept server');
+const server = suite('managed-server');
 
-function start(command: (socket: string) => readonly string[]): {
-  readonly folder: string;
-  readonly started: Promise<ManagedServer>;
-} {
+function start(command: (socket: string) => readonly string[]) {
   const folder = mkdtempSync(join(tmpdir(), 'tangolog-kept-'));
   const path = join(folder, 'socket');
   const plan = { name: 'echo', folder, address: { path }, probe: 'PING', readyReply: 'PING' };
-  const started = ManagedServer.start({ ...plan, command: command(path) });
+  const started = startServer({ ...plan, command: command(path) });
   return { folder, started: within(TEST_MS_MAX, 'the start of a server', started) };
 }
 

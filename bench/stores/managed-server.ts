@@ -2,7 +2,7 @@
  * Runs a server for a benchmark in its own folder. A supervising shell kills the server and removes the
  * folder when this process disposes of the server, exits or is killed.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type NetConnectOpts } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
@@ -43,62 +43,31 @@ export interface ServerPlan {
   readonly readyReply: string;
 }
 
-export class ManagedServer implements AsyncDisposable {
-  readonly #supervisor: ChildProcess;
-  readonly #exited: Promise<unknown>;
-  #output = '';
-  #hasExited = false;
-
-  private constructor({ folder, command }: ServerPlan) {
-    const supervisor = spawn('sh', ['-c', SUPERVISOR, 'sh', folder, ...command], {
-      stdio: ['pipe', 'ignore', 'pipe'],
-    });
-    supervisor.stderr.setEncoding('utf8').on('data', (chunk: string) => {
-      this.#output = (this.#output + chunk).slice(-OUTPUT_CHARS_MAX);
-    });
-    supervisor.stderr.once('end', () => {
-      this.#hasExited = true;
-    });
-    this.#supervisor = supervisor;
-    this.#exited = once(supervisor, 'exit');
+/** Resolves when the server is ready. If it exits or times out, rejects with the end of its output. */
+export async function startServer(plan: ServerPlan): Promise<AsyncDisposable> {
+  const script = ['-c', SUPERVISOR, 'sh', plan.folder, ...plan.command];
+  const supervisor = spawn('sh', script, { stdio: ['pipe', 'ignore', 'pipe'] });
+  const exited = once(supervisor, 'exit');
+  let output = '';
+  supervisor.stderr.setEncoding('utf8').on('data', (chunk: string) => {
+    output = (output + chunk).slice(-OUTPUT_CHARS_MAX);
+  });
+  const stop = async (): Promise<void> => {
+    supervisor.stdin.end();
+    await exited;
+  };
+  const endMs = performance.now() + START_MS_MAX;
+  while (performance.now() < endMs && !supervisor.stderr.readableEnded) {
+    if (await isReady(plan)) return { [Symbol.asyncDispose]: stop };
+    await setTimeout(POLL_MS);
   }
-
-  /** Resolves when the server is ready. If it exits or times out, rejects with the end of its output. */
-  static async start(plan: ServerPlan): Promise<ManagedServer> {
-    const server = new ManagedServer(plan);
-    try {
-      await server.#waitUntilReady(plan);
-      return server;
-    } catch (error) {
-      await server[Symbol.asyncDispose]();
-      throw error;
-    }
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.#supervisor.stdin?.end();
-    await this.#exited;
-  }
-
-  async #waitUntilReady(plan: ServerPlan): Promise<void> {
-    const { name, address } = plan;
-    const endMs = performance.now() + START_MS_MAX;
-    while (performance.now() < endMs) {
-      if (this.#hasExited) throw new Error(`${name} exited: ${this.#lastOutput()}`);
-      if (await isReady(plan)) return;
-      await setTimeout(POLL_MS);
-    }
-    const where = JSON.stringify(address);
-    throw new Error(
-      `${name} was not ready after ${START_MS_MAX} ms: address=${where}: ${this.#lastOutput()}`,
-    );
-  }
-
-  /** Returns the retained output, without a leading partial line. */
-  #lastOutput(): string {
-    const isCut = this.#output.length === OUTPUT_CHARS_MAX;
-    return this.#output.slice(isCut ? this.#output.indexOf('\n') + 1 : 0).trim();
-  }
+  const problem = supervisor.stderr.readableEnded
+    ? 'exited'
+    : `was not ready after ${START_MS_MAX} ms: address=${JSON.stringify(plan.address)}`;
+  // Omit a leading partial line.
+  const lines = output.slice(output.length === OUTPUT_CHARS_MAX ? output.indexOf('\n') + 1 : 0);
+  await stop();
+  throw new Error(`${plan.name} ${problem}: ${lines.trim()}`);
 }
 
 async function isReady({ address, probe, readyReply }: ServerPlan): Promise<boolean> {

@@ -5,14 +5,14 @@ import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
 import type { Point } from '../sweep/trial.ts';
 import type { ObjectLocation } from '../workloads/clients/object-client.ts';
-import { type Durability, numberOf, wordOf } from '../workloads/knobs.ts';
+import { type Durability, wordOf } from '../workloads/knobs.ts';
 import { openTrialLog, TrialFolder } from '../workloads/trial-log.ts';
 import { LEVEL } from './level-access.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { MapOwner } from './owner-access.ts';
 import { isPeerInstalled } from './peer-packages.ts';
 import { findRedis, RedisServer } from './redis-server.ts';
-import { findZooKeeper, ZooKeeperServer } from './zookeeper-server.ts';
+import { findZooKeeper, startZooKeeper } from './zookeeper-server.ts';
 
 export type Store = ObjectLocation['store'];
 
@@ -42,19 +42,9 @@ export function checkInstalled(store: Store): void {
   if (name !== undefined && !isPeerInstalled(name)) {
     throw new UsageError(`${store} is not installed: run npm ci --prefix bench/peers`);
   }
-  const missing = missingServer(store);
-  if (missing !== undefined) throw new UsageError(`${store} cannot be started: ${missing}`);
-}
-
-function missingServer(store: Store): string | undefined {
-  if (store === 'redis') {
-    const found = redis();
-    return 'missing' in found ? found.missing : undefined;
-  }
-  if (store !== 'zookeeper') return undefined;
-  const found = zooKeeper();
-  const how = 'install Java, then run npm ci --prefix bench/peers and bench/peers/zookeeper.sh';
-  return 'missing' in found ? `${found.missing}: ${how}` : undefined;
+  if (store === 'redis') requireFound(store, redis());
+  const how = ': install Java, then run npm ci --prefix bench/peers and bench/peers/zookeeper.sh';
+  if (store === 'zookeeper') requireFound(store, zooKeeper(), how);
 }
 
 /** Starts a store. The point must have passed the workload's `check`. `options` apply only to tangolog. */
@@ -65,7 +55,8 @@ export async function openLocations(
 ): Promise<StoreLocations> {
   const durability =
     'durability' in point.knobs ? wordOf<Durability>(point, 'durability') : 'memory';
-  const isOnDisk = durability !== 'memory';
+  const isSynced = durability === 'disk';
+  const parent = durability === 'memory' ? memoryFolder() : tmpdir();
   switch (store) {
     case 'tangolog': {
       const bench = await openTrialLog(options, durability);
@@ -75,34 +66,31 @@ export async function openLocations(
       return { ...locationsOf(bench, () => ({ store, handle, link })), written };
     }
     case 'postMessage': {
-      const owner = new MapOwner(wordOf(point, 'object'));
+      const owner = new MapOwner('object' in point.knobs ? wordOf(point, 'object') : 'records');
       return locationsOf(owner, () => ({ store, port: owner.port() }));
     }
     case 'zookeeper': {
-      const server = await ZooKeeperServer.start(requireFound(zooKeeper()).jars);
+      const server = await startZooKeeper(requireFound(store, zooKeeper()).jars, parent, isSynced);
       return locationsOf(server, () => ({ store, serverPort: server.port }));
     }
     case 'redis': {
-      const server = await RedisServer.start(requireFound(redis()).program, isOnDisk);
-      const retainedChanges = numberOf(point, 'keys') + CHANGES_BEHIND_MAX;
+      const { program } = requireFound(store, redis());
+      const fsync = isSynced ? 'always' : 'everysec';
+      const server = await RedisServer.start(program, durability !== 'memory', fsync);
+      const retainedChanges = Number(point.knobs.keys ?? 0) + CHANGES_BEHIND_MAX;
       return locationsOf(server, () => ({ store, socket: server.socket, retainedChanges }));
     }
     default: {
-      const folder = new TrialFolder(isOnDisk ? tmpdir() : memoryFolder());
+      const folder = new TrialFolder(parent);
       const path = join(folder.path, 'pairs');
       const folderCleanup = { [Symbol.asyncDispose]: async () => folder[Symbol.dispose]() };
-      return locationsOf(folderCleanup, () => ({ store, path, isOnDisk }));
+      return locationsOf(folderCleanup, () => ({ store, path, isOnDisk: isSynced }));
     }
   }
 }
 
 function locationsOf(resource: AsyncDisposable, next: StoreLocations['next']): StoreLocations {
-  return {
-    next,
-    async [Symbol.asyncDispose]() {
-      await resource[Symbol.asyncDispose]();
-    },
-  };
+  return { next, [Symbol.asyncDispose]: async () => await resource[Symbol.asyncDispose]() };
 }
 
 function memoize<T>(find: () => T): () => T {
@@ -110,7 +98,8 @@ function memoize<T>(find: () => T): () => T {
   return () => (found ??= find());
 }
 
-function requireFound<T extends object>(found: T | { readonly missing: string }): T {
-  if ('missing' in found) throw new Error(`the store is not installed: ${found.missing}`);
+function requireFound<T extends object>(store: Store, found: T | { missing: string }, how = ''): T {
+  if ('missing' in found)
+    throw new UsageError(`${store} cannot be started: ${found.missing}${how}`);
   return found;
 }

@@ -6,6 +6,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
+import type { RecordCalls } from './record-calls.ts';
 
 export interface OwnerLocation {
   readonly store: 'postMessage';
@@ -13,13 +14,7 @@ export interface OwnerLocation {
   readonly port: MessagePort;
 }
 
-/** `key` and `value` are the call's first and second argument, so `push` has its value in `key`. */
-export type OwnerRequest = readonly [
-  id: number,
-  call: keyof KeyedCalls,
-  key: number,
-  value: number,
-];
+export type OwnerRequest = readonly [id: number, call: string, ...parameters: unknown[]];
 export type OwnerReply = readonly [id: number, value: unknown];
 
 const WORKER = new URL(`./owner-worker${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
@@ -27,7 +22,7 @@ const WORKER = new URL(`./owner-worker${extname(fileURLToPath(import.meta.url))}
 export class MapOwner implements AsyncDisposable {
   readonly #worker: Worker;
 
-  constructor(kind: ObjectKind) {
+  constructor(kind: ObjectKind | 'records') {
     this.#worker = new Worker(WORKER, { workerData: kind });
   }
 
@@ -44,32 +39,32 @@ export class MapOwner implements AsyncDisposable {
 }
 
 export function openOwnerAccess({ port }: OwnerLocation, kind: ObjectKind): ObjectAccess {
+  const calls = remoteCalls<KeyedCalls>(
+    port,
+    'get put remove addOne push shift range acquire release',
+  );
+  return { awaited: objectOf(kind, calls), [Symbol.asyncDispose]: calls[Symbol.asyncDispose] };
+}
+
+export function openOwnerRecords({ port }: OwnerLocation): RecordCalls {
+  return remoteCalls<RecordCalls>(port, 'read scan insert update');
+}
+
+/** Returns functions that call the owner's functions with these space-separated names. */
+function remoteCalls<C>(port: MessagePort, names: string): C & AsyncDisposable {
   const waiting = new Map<number, (value: unknown) => void>();
   let nextId = 0;
-  const request = (call: keyof KeyedCalls, key = 0, value = 0): Promise<unknown> => {
+  const request = (call: string, ...parameters: unknown[]): Promise<unknown> => {
     const id = nextId++;
-    port.postMessage([id, call, key, value] satisfies OwnerRequest);
+    port.postMessage([id, call, ...parameters] satisfies OwnerRequest);
     return new Promise((resolve) => waiting.set(id, resolve));
   };
   port.on('message', ([id, value]: OwnerReply) => {
     waiting.get(id)?.(value);
     waiting.delete(id);
   });
-  const awaited: KeyedCalls = {
-    get: (key) => request('get', key),
-    put: (key, value) => request('put', key, value),
-    remove: (key) => request('remove', key),
-    addOne: (key) => request('addOne', key),
-    push: (value) => request('push', value),
-    shift: () => request('shift'),
-    range: (key) => request('range', key),
-    acquire: () => request('acquire'),
-    release: () => request('release'),
-  };
-  return {
-    awaited: objectOf(kind, awaited),
-    async [Symbol.asyncDispose]() {
-      port.close();
-    },
-  };
+  const calls = Object.fromEntries(
+    names.split(' ').map((name) => [name, request.bind(undefined, name)]),
+  );
+  return { ...(calls as C), [Symbol.asyncDispose]: async () => port.close() };
 }

@@ -3,6 +3,7 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import sortedBTree from 'sorted-btree';
 import { type KeyedCalls, type ObjectKind, RANGE_ENTRIES } from './keyed-calls.ts';
 import type { OwnerReply, OwnerRequest } from './owner-access.ts';
+import type { Fields, RecordCalls } from './record-calls.ts';
 
 /** The package is CommonJS, so its default export is a property of the imported module object. */
 const BTree = sortedBTree.default;
@@ -25,14 +26,7 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
       map.delete(first++);
       return value;
     },
-    range: (key) => {
-      const found: [number, number][] = [];
-      // Copy each entry, because the iterator reuses one array.
-      for (const [entryKey, value] of sorted.entries(key)) {
-        if (found.push([entryKey, value]) === RANGE_ENTRIES) break;
-      }
-      return found;
-    },
+    range: (key) => rangeOf(sorted, key, RANGE_ENTRIES),
     acquire: () => {
       if (isHeld) return new Promise<void>((resolve) => waiters.push(resolve));
       isHeld = true;
@@ -46,11 +40,26 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
   };
 }
 
-function run(port: MessagePort, kind: ObjectKind): void {
-  const calls = callsOf(kind);
+function recordCalls(): Omit<RecordCalls, symbol> {
+  const records = new BTree<string, Fields>();
+  return {
+    read: (key) => records.get(key),
+    scan: (key, count) => rangeOf(records, key, count),
+    insert: (key, fields) => records.set(key, fields),
+    update: (key, field, value) => records.set(key, { ...records.get(key), [field]: value }),
+  };
+}
+
+function rangeOf<K, V>(tree: InstanceType<typeof BTree<K, V>>, key: K, count: number): [K, V][] {
+  return tree.getRange(key, tree.maxKey() ?? key, true, count);
+}
+
+function run(port: MessagePort, kind: ObjectKind | 'records'): void {
+  const calls: Record<string, CallableFunction> =
+    kind === 'records' ? recordCalls() : callsOf(kind);
   port.on('message', (clientPort: MessagePort) => {
-    clientPort.on('message', ([id, call, key, value]: OwnerRequest) => {
-      const result = calls[call](key, value);
+    clientPort.on('message', ([id, call, ...parameters]: OwnerRequest) => {
+      const result = calls[call](...parameters);
       const reply = (found: unknown) => clientPort.postMessage([id, found] satisfies OwnerReply);
       if (result instanceof Promise) void result.then(reply);
       else reply(result);
@@ -59,4 +68,4 @@ function run(port: MessagePort, kind: ObjectKind): void {
 }
 
 // `parentPort` is null if the main thread imports this file.
-if (parentPort !== null) run(parentPort, workerData as ObjectKind);
+if (parentPort !== null) run(parentPort, workerData);

@@ -1,6 +1,6 @@
 /**
- * Uses Redis as a shared log. A Redis stream holds the changes, and every client applies them to its own
- * copy of the data.
+ * The adapters for Redis. For objects, it serves as a shared log: a Redis stream holds the changes, and
+ * every client applies them to its own copy of the data.
  *
  *   write   appends a change to the stream
  *   read    gets the stream's last position, waits until the copy has reached it, and reads the copy
@@ -9,6 +9,7 @@
 import { coalesce } from './coalesce.ts';
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
 import { loadPeer } from './peer-packages.ts';
+import type { Fields, KeyedRecord, RecordCalls } from './record-calls.ts';
 import { REDIS_CLIENT } from './redis-server.ts';
 
 export interface RedisLocation {
@@ -33,13 +34,12 @@ interface Client {
     options: object,
   ): Promise<readonly { readonly messages: readonly Entry[] }[] | null>;
   xRevRange(stream: string, end: string, start: string, options: object): Promise<readonly Entry[]>;
+  hGetAll(key: string): Promise<Fields>;
+  hSet(key: string, fields: Fields): Promise<number>;
+  sendCommand(command: readonly string[]): Promise<string[]>;
   close(): Promise<void>;
   /** Closes the connection and rejects all pending commands. */
   destroy(): void;
-}
-
-interface Package {
-  createClient(options: object): Client;
 }
 
 const STREAM = 'changes';
@@ -55,10 +55,8 @@ export async function openRedisAccess(
   kind: ObjectKind,
 ): Promise<ObjectAccess> {
   // Use two connections, because a connection that blocks on the next change cannot send other commands.
-  const [commandClient, streamClient] = [
-    connectionTo(location.socket),
-    connectionTo(location.socket),
-  ];
+  const commandClient = connectionTo(location.socket);
+  const streamClient = connectionTo(location.socket);
   await Promise.all([commandClient.connect(), streamClient.connect()]);
   const copy = new Copy();
   let isClosing = false;
@@ -75,9 +73,28 @@ export async function openRedisAccess(
   };
 }
 
+/** Each record is a hash, and a sorted set orders the keys. The client pipelines the commands of a tick. */
+export async function openRedisRecords({ socket }: RedisLocation): Promise<RecordCalls> {
+  const client = connectionTo(socket);
+  await client.connect();
+  const readKeyed = async (key: string): Promise<KeyedRecord> => [key, await client.hGetAll(key)];
+  return {
+    read: (key) => client.hGetAll(key),
+    async scan(key, count) {
+      const command = ['ZRANGE', 'keys', `[${key}`, '+', 'BYLEX', 'LIMIT', '0', String(count)];
+      return Promise.all((await client.sendCommand(command)).map(readKeyed));
+    },
+    // Write the hash BEFORE the key, so that a scan finds only complete records.
+    insert: (key, fields) =>
+      Promise.all([client.hSet(key, fields), client.sendCommand(['ZADD', 'keys', '0', key])]),
+    update: (key, field, value) => client.hSet(key, { [field]: value }),
+    [Symbol.asyncDispose]: () => client.close(),
+  };
+}
+
 /** Creates a client that does not reconnect, because a benchmark's server is never restarted. */
 function connectionTo(path: string): Client {
-  const { createClient } = loadPeer(REDIS_CLIENT) as Package;
+  const { createClient } = loadPeer(REDIS_CLIENT) as { createClient(options: object): Client };
   const commandOptions = { timeout: undefined };
   return createClient({ socket: { path, reconnectStrategy: false }, commandOptions });
 }

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ManagedServer } from './managed-server.ts';
+import { startServer } from './managed-server.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { isPeerInstalled } from './peer-packages.ts';
 
@@ -42,40 +42,15 @@ export function findRedis(
   return { missing: 'the Redis client is not installed: run npm ci --prefix bench/peers' };
 }
 
-export class RedisServer implements AsyncDisposable {
-  /** The path of the server's Unix socket. */
-  readonly socket: string;
-  readonly #server: ManagedServer;
-
-  private constructor(socket: string, server: ManagedServer) {
-    this.socket = socket;
-    this.#server = server;
-  }
-
-  /** Resolves when the server is ready. */
-  static async start(program: string, isOnDisk: boolean): Promise<RedisServer> {
+export const RedisServer = {
+  /** Resolves when the server is ready. `fsync` is Redis's `appendfsync`, and applies only on disk. */
+  async start(program: string, isOnDisk: boolean, fsync = 'always') {
     const folder = mkdtempSync(join(isOnDisk ? tmpdir() : memoryFolder(), 'tangolog-redis-'));
-    const path = join(folder, 'socket');
-    const command = [program, ...settingsOf(folder, path, isOnDisk)];
-    const server = await ManagedServer.start({
-      name: 'redis',
-      folder,
-      command,
-      address: { path },
-      probe: 'PING\r\n',
-      readyReply: '+PONG',
-    });
-    return new RedisServer(path, server);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#server[Symbol.asyncDispose]();
-  }
-}
-
-function settingsOf(folder: string, socket: string, isOnDisk: boolean): string[] {
-  const persistence = isOnDisk
-    ? ['--appendonly', 'yes', '--appendfsync', 'always']
-    : ['--appendonly', 'no'];
-  return ['--port', '0', '--unixsocket', socket, '--dir', folder, '--save', '', ...persistence];
-}
+    const socket = join(folder, 'socket');
+    const files = ['--unixsocket', socket, '--dir', folder, '--save', ''];
+    const appendOnly = ['--appendonly', isOnDisk ? 'yes' : 'no', '--appendfsync', fsync];
+    const command = [program, '--port', '0', ...files, ...appendOnly];
+    const ready = { address: { path: socket }, probe: 'PING\r\n', readyReply: '+PONG' };
+    return { ...(await startServer({ name: 'redis', folder, command, ...ready })), socket };
+  },
+};

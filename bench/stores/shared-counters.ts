@@ -3,8 +3,8 @@
  * workload and tangolog, lmdb or SQLite.
  */
 import { join } from 'node:path';
-import { coalesce } from './coalesce.ts';
-import { type FileStore, openFile } from './file-access.ts';
+import { batched } from './coalesce.ts';
+import { openFile } from './file-access.ts';
 
 export const SHARED_STORES = ['tangolog', 'lmdb', 'sqlite'] as const;
 
@@ -38,10 +38,10 @@ export async function openCounters(location: CountersLocation): Promise<SharedCo
       });
     },
     get: blocking.get,
-    // lmdb's `addOne` opens its own write transaction. SQLite's is a single statement.
-    incrementSync:
-      store === 'lmdb' ? blocking.addOne : (key) => transact(() => blocking.addOne(key)),
-    increment: awaited ? (key) => awaited.addOne(key) as Promise<unknown> : groupCommit(file),
+    incrementSync: blocking.addOne,
+    increment: awaited
+      ? (key) => awaited.addOne(key) as Promise<unknown>
+      : batched((keys: number[]) => transact(() => keys.forEach(blocking.addOne))),
     [Symbol.asyncDispose]: async () => await file[Symbol.asyncDispose](),
   };
 }
@@ -64,20 +64,5 @@ async function openTangolog({ directory, isSynced }: CountersLocation): Promise<
     incrementSync: (key) => map.updateSync(key, addOne),
     increment: (key) => map.update(key, addOne),
     [Symbol.asyncDispose]: () => tango.close(),
-  };
-}
-
-/** Returns an async increment for a blocking store. All waiting calls run in one transaction. */
-function groupCommit({ blocking, transact }: FileStore): SharedCounters['increment'] {
-  const waitingKeys: number[] = [];
-  const commit = coalesce(async () => {
-    const keys = waitingKeys.splice(0);
-    transact(() => {
-      for (const key of keys) blocking.addOne(key);
-    });
-  });
-  return (key) => {
-    waitingKeys.push(key);
-    return commit();
   };
 }

@@ -16,6 +16,7 @@ import {
   type ObjectKind,
   RANGE_ENTRIES,
 } from './keyed-calls.ts';
+import type { Fields, RecordCalls } from './record-calls.ts';
 
 export interface TangoLocation {
   readonly store: 'tangolog';
@@ -31,6 +32,21 @@ export async function openTangoAccess(
 ): Promise<ObjectAccess> {
   const tango = await attach(location.handle, { link: location.link });
   return { ...(await openObject(tango, kind)), [Symbol.asyncDispose]: () => tango.close() };
+}
+
+/** The records are the values of a sorted map. Disposal closes `tango`. */
+export async function openTangoRecords(tango: Tango, blocks: boolean): Promise<RecordCalls> {
+  const map = await tango.sortedMap<string, Fields>(NAME);
+  return {
+    read: (key) => map.get(key),
+    scan: (gte, limit) => [...map.range({ gte, limit })],
+    insert: (key, fields) => (blocks ? map.setSync(key, fields) : map.set(key, fields)),
+    update(key, field, value) {
+      const change = (fields?: Fields) => ({ ...fields, [field]: value });
+      return blocks ? map.updateSync(key, change) : map.update(key, change);
+    },
+    [Symbol.asyncDispose]: () => tango.close(),
+  };
 }
 
 type CallStyles = Required<Pick<ObjectAccess, 'blocking' | 'awaited'>>;

@@ -1,5 +1,6 @@
-/** The adapter for ZooKeeper. Each thread has a session, and each key is a node with its value in decimal. */
+/** The adapter for ZooKeeper. Each client has a session, and each key is a node that holds JSON. */
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
+import type { Fields, RecordCalls } from './record-calls.ts';
 import {
   ANY_VERSION,
   connectZooKeeper,
@@ -30,41 +31,55 @@ export async function openZooKeeperAccess(
   };
 }
 
-function callsOf(client: ZooKeeperClient): KeyedCalls {
-  const read = (key: number) =>
-    request<Buffer>((done) => client.getData(pathOf(key), done), NO_NODE);
-  const write = (key: number, value: number, version = ANY_VERSION) => {
-    const data = Buffer.from(String(value));
-    const expectedError = version === ANY_VERSION ? NO_NODE : BAD_VERSION;
-    return request((done) => client.setData(pathOf(key), data, version, done), expectedError);
-  };
-  const create = (key: number, value: number) =>
-    request((done) => client.create(pathOf(key), Buffer.from(String(value)), done), NODE_EXISTS);
+/** An update rewrites the node, and is retried if the node's version has changed. */
+export async function openZooKeeperRecords({
+  serverPort,
+}: ZooKeeperLocation): Promise<RecordCalls> {
+  const client = await connectZooKeeper(serverPort);
+  const { get, create, modify } = nodesOf<string, Fields>(client);
   return {
-    get: async (key) => numberIn(await read(key)),
+    read: get,
+    scan: () => Promise.reject(new Error('ZooKeeper cannot read a range of keys')),
+    insert: create,
+    update: (key, field, value) => modify(key, (fields) => ({ ...fields, [field]: value })),
+    [Symbol.asyncDispose]: () => disconnectZooKeeper(client),
+  };
+}
+
+function callsOf(client: ZooKeeperClient): KeyedCalls {
+  const { get, write, create, modify } = nodesOf<number, number>(client);
+  return {
+    get,
     put: async (key, value) => {
       while ((await write(key, value)) === undefined) {
         if ((await create(key, value)) !== undefined) return;
       }
     },
-    remove: (key) => request((done) => client.remove(pathOf(key), ANY_VERSION, done), NO_NODE),
-    addOne: async (key) => {
-      for (;;) {
-        const found = await read(key);
-        const reply =
-          found === undefined
-            ? await create(key, 1)
-            : await write(key, Number(found.result) + 1, found.stat.version);
-        if (reply !== undefined) return;
-      }
-    },
+    remove: (key) => request((done) => client.remove(`/${key}`, ANY_VERSION, done), NO_NODE),
+    addOne: (key) => modify(key, (count = 0) => count + 1),
   };
 }
 
-function pathOf(key: number): string {
-  return `/key-${key}`;
-}
-
-function numberIn(found: { readonly result: Buffer } | undefined): number | undefined {
-  return found === undefined ? undefined : Number(found.result);
+/** `write` and `create` resolve to undefined if another client's change prevented them. */
+function nodesOf<K, V>(client: ZooKeeperClient) {
+  const encode = (value: V) => Buffer.from(JSON.stringify(value));
+  const decode = (found?: { result: Buffer }) => found && (JSON.parse(String(found.result)) as V);
+  const read = (key: K) => request<Buffer>((done) => client.getData(`/${key}`, done), NO_NODE);
+  const write = (key: K, value: V, version = ANY_VERSION) => {
+    const expectedError = version === ANY_VERSION ? NO_NODE : BAD_VERSION;
+    return request(
+      (done) => client.setData(`/${key}`, encode(value), version, done),
+      expectedError,
+    );
+  };
+  const create = (key: K, value: V) =>
+    request((done) => client.create(`/${key}`, encode(value), done), NODE_EXISTS);
+  const modify = async (key: K, change: (value: V | undefined) => V): Promise<void> => {
+    for (;;) {
+      const found = await read(key);
+      const value = change(decode(found));
+      if (await (found ? write(key, value, found.stat.version) : create(key, value))) return;
+    }
+  };
+  return { get: async (key: K) => decode(await read(key)), write, create, modify };
 }

@@ -1,6 +1,5 @@
 /**
- * Starts a private, standalone ZooKeeper server. Its data folder is in a memory file system, and it does
- * not fsync its transaction log.
+ * Starts a private, standalone ZooKeeper server.
  *
  * The environment variable TANGOLOG_ZOOKEEPER names the folder with ZooKeeper's JAR files. The default is
  * bench/peers/zookeeper (written by bench/peers/zookeeper.sh), or else /usr/share/java (Debian's
@@ -11,31 +10,17 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { ManagedServer } from './managed-server.ts';
-import { memoryFolder } from './memory-folder.ts';
+import { startServer } from './managed-server.ts';
 import { isPeerInstalled, peersFolder } from './peer-packages.ts';
 import { ZOOKEEPER_CLIENT } from './zookeeper-client.ts';
 
 const JAR = 'zookeeper.jar';
 /** The server, its dependencies, and a logger that discards all output. */
-const JARS = [
-  JAR,
-  'zookeeper-jute.jar',
-  'commons-cli.jar',
-  'commons-io.jar',
-  'jackson-annotations.jar',
-  'jackson-core.jar',
-  'jackson-databind.jar',
-  'metrics-core.jar',
-  'netty-buffer.jar',
-  'netty-common.jar',
-  'netty-handler.jar',
-  'netty-transport.jar',
-  'netty-transport-native-epoll.jar',
-  'slf4j-api.jar',
-  'slf4j-nop.jar',
-  'snappy-java.jar',
-];
+const JARS = (
+  'zookeeper zookeeper-jute commons-cli commons-io jackson-annotations jackson-core jackson-databind ' +
+  'metrics-core netty-buffer netty-common netty-handler netty-transport netty-transport-native-epoll ' +
+  'slf4j-api slf4j-nop snappy-java'
+).split(' ');
 const MAIN = 'org.apache.zookeeper.server.ZooKeeperServerMain';
 const HEAP = '-Xmx1g';
 const ADDRESS = '127.0.0.1';
@@ -46,12 +31,8 @@ const ADDRESS = '127.0.0.1';
  */
 export function findZooKeeper(): { readonly jars: string } | { readonly missing: string } {
   const configuredPath = process.env.TANGOLOG_ZOOKEEPER;
-  const peers = peersFolder();
-  const defaultFolders = [
-    ...(peers === undefined ? [] : [join(peers, 'zookeeper')]),
-    '/usr/share/java',
-  ];
-  const folders = configuredPath === undefined ? defaultFolders : [configuredPath];
+  const defaults = [join(peersFolder() ?? 'bench/peers', 'zookeeper'), '/usr/share/java'];
+  const folders = configuredPath === undefined ? defaults : [configuredPath];
   const jarFolder = folders.find((folder) => existsSync(join(folder, JAR)));
   if (jarFolder === undefined) return { missing: `there is no ${JAR} in ${folders.join(' or ')}` };
   if (spawnSync('java', ['-version']).status !== 0) return { missing: 'java is not installed' };
@@ -59,52 +40,31 @@ export function findZooKeeper(): { readonly jars: string } | { readonly missing:
   return { missing: `${ZOOKEEPER_CLIENT} is not installed` };
 }
 
-export class ZooKeeperServer implements AsyncDisposable {
-  readonly port: number;
-  readonly #server: ManagedServer;
-
-  private constructor(port: number, server: ManagedServer) {
-    this.port = port;
-    this.#server = server;
-  }
-
-  /** Resolves when the server is ready. */
-  static async start(jarFolder: string): Promise<ZooKeeperServer> {
-    const port = await freePort();
-    const folder = mkdtempSync(join(memoryFolder(), 'tangolog-zookeeper-'));
-    const settings = join(folder, 'zoo.cfg');
-    writeFileSync(settings, settingsOf(folder, port));
-    const classPath = JARS.map((jar) => join(jarFolder, jar)).join(':');
-    const command = ['java', HEAP, '-cp', classPath, MAIN, settings];
-    const server = await ManagedServer.start({
-      name: 'ZooKeeper',
-      folder,
-      command,
-      address: { host: ADDRESS, port },
-      // ZooKeeper's four-letter command for the server's status.
-      probe: 'srvr',
-      readyReply: 'Zookeeper version',
-    });
-    return new ZooKeeperServer(port, server);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#server[Symbol.asyncDispose]();
-  }
-}
-
-/** Returns the fastest configuration: no fsync and no admin server. */
-function settingsOf(folder: string, port: number): string {
-  return [
+/** Starts a server with its data under `parent`. `isSynced` makes it fsync its transaction log. */
+export async function startZooKeeper(jarFolder: string, parent: string, isSynced: boolean) {
+  const port = await freePort();
+  const folder = mkdtempSync(join(parent, 'tangolog-zookeeper-'));
+  const settings = [
     `dataDir=${join(folder, 'data')}`,
     `clientPort=${port}`,
     `clientPortAddress=${ADDRESS}`,
     'maxClientCnxns=0',
     'tickTime=2000',
-    'forceSync=no',
+    `forceSync=${isSynced ? 'yes' : 'no'}`,
     'admin.enableServer=false',
-    '',
-  ].join('\n');
+  ];
+  writeFileSync(join(folder, 'zoo.cfg'), settings.join('\n'));
+  const classPath = JARS.map((jar) => join(jarFolder, `${jar}.jar`)).join(':');
+  const server = await startServer({
+    name: 'ZooKeeper',
+    folder,
+    command: ['java', HEAP, '-cp', classPath, MAIN, join(folder, 'zoo.cfg')],
+    address: { host: ADDRESS, port },
+    // ZooKeeper's four-letter command for the server's status.
+    probe: 'srvr',
+    readyReply: 'Zookeeper version',
+  });
+  return { ...server, port };
 }
 
 async function freePort(): Promise<number> {
