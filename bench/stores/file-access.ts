@@ -79,7 +79,7 @@ function connectLmdb<K, V>({ path, isOnDisk }: FileLocation, encoding: object): 
   return lmdb.open({ ...file, ...encoding, noSync: !isOnDisk, overlappingSync: false });
 }
 
-export function openLmdbRecords(location: FileLocation, blocks: boolean): RecordCalls {
+export function openLmdbRecords(location: FileLocation): RecordCalls {
   const encoding = { sharedStructuresKey: Symbol.for('structures') };
   const database = connectLmdb<string, Fields>(location, encoding);
   return {
@@ -91,8 +91,9 @@ export function openLmdbRecords(location: FileLocation, blocks: boolean): Record
       database.resetReadTxn();
       return Array.from(database.getRange({ start, limit }), ({ key, value }) => [key, value]);
     },
-    insert: (key, fields) => (blocks ? database.putSync(key, fields) : database.put(key, fields)),
-    update(key, field, value) {
+    insert: (key, fields, blocks) =>
+      blocks ? database.putSync(key, fields) : database.put(key, fields),
+    update(key, field, value, blocks) {
       const change = () => void database.putSync(key, { ...database.get(key), [field]: value });
       return blocks ? database.transactionSync(change) : database.transaction(change);
     },
@@ -193,8 +194,8 @@ function connectSqlite({ path, isOnDisk }: FileLocation): SqliteDatabase {
   return database;
 }
 
-/** Each field is a column. Unless `blocks` is set, concurrent writes share one transaction. */
-export function openSqliteRecords(location: FileLocation, blocks: boolean): RecordCalls {
+/** Each field is a column. Concurrent async writes share one transaction. */
+export function openSqliteRecords(location: FileLocation): RecordCalls {
   const database = connectSqlite(location);
   const columns = FIELDS.map((field) => `${field} TEXT`);
   database.exec(`CREATE TABLE IF NOT EXISTS records (key TEXT PRIMARY KEY, ${columns})`);
@@ -206,12 +207,13 @@ export function openSqliteRecords(location: FileLocation, blocks: boolean): Reco
   const updates = FIELDS.map((field) => database.prepare(updateOf(field)));
   const { immediate } = database.transaction((inner) => inner());
   const commit = batched<() => unknown>((all) => immediate(() => all.map((run) => run())));
-  const write = blocks ? (run: () => unknown) => run() : commit;
+  const write = (blocks: boolean, run: () => unknown) => (blocks ? run() : commit(run));
   return {
     read: (key) => read.get(key) as Fields | undefined,
     scan: (key, count) => (scan.all(key, count) as Fields[]).map((row) => [row.key, row]),
-    insert: (key, fields) => write(() => insert.run(key, fields)),
-    update: (key, field, value) => write(() => updates[FIELDS.indexOf(field)].run(value, key)),
+    insert: (key, fields, blocks) => write(blocks, () => insert.run(key, fields)),
+    update: (key, field, value, blocks) =>
+      write(blocks, () => updates[FIELDS.indexOf(field)].run(value, key)),
     [Symbol.asyncDispose]: async () => database.close(),
   };
 }

@@ -40,7 +40,7 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
   };
 }
 
-function recordCalls(): Omit<RecordCalls, symbol> {
+function recordCalls(): Omit<RecordCalls, symbol | 'counts'> {
   const records = new BTree<string, Fields>();
   return {
     read: (key) => records.get(key),
@@ -51,7 +51,8 @@ function recordCalls(): Omit<RecordCalls, symbol> {
 }
 
 function rangeOf<K, V>(tree: InstanceType<typeof BTree<K, V>>, key: K, count: number): [K, V][] {
-  return tree.getRange(key, tree.maxKey() ?? key, true, count);
+  // `getRange` may return one entry more than its limit.
+  return tree.getRange(key, tree.maxKey() ?? key, true, count).slice(0, count);
 }
 
 function run(port: MessagePort, kind: ObjectKind | 'records'): void {

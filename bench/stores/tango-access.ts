@@ -34,18 +34,18 @@ export async function openTangoAccess(
   return { ...(await openObject(tango, kind)), [Symbol.asyncDispose]: () => tango.close() };
 }
 
-/** The records are the values of a sorted map. Disposal closes `tango`. */
-export async function openTangoRecords(tango: Tango, blocks: boolean): Promise<RecordCalls> {
+/** The records are the values of a sorted map. */
+export async function openTangoRecords(tango: Tango): Promise<RecordCalls> {
   const map = await tango.sortedMap<string, Fields>(NAME);
   return {
     read: (key) => map.get(key),
     scan: (gte, limit) => [...map.range({ gte, limit })],
-    insert: (key, fields) => (blocks ? map.setSync(key, fields) : map.set(key, fields)),
-    update(key, field, value) {
+    insert: (key, fields, blocks) => (blocks ? map.setSync(key, fields) : map.set(key, fields)),
+    update(key, field, value, blocks) {
       const change = (fields?: Fields) => ({ ...fields, [field]: value });
       return blocks ? map.updateSync(key, change) : map.update(key, change);
     },
-    [Symbol.asyncDispose]: () => tango.close(),
+    async [Symbol.asyncDispose]() {},
   };
 }
 

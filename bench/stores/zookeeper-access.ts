@@ -36,8 +36,9 @@ export async function openZooKeeperRecords({
   serverPort,
 }: ZooKeeperLocation): Promise<RecordCalls> {
   const client = await connectZooKeeper(serverPort);
-  const { get, create, modify } = nodesOf<string, Fields>(client);
+  const { get, create, modify, counts } = nodesOf<string, Fields>(client);
   return {
+    counts,
     read: get,
     scan: () => Promise.reject(new Error('ZooKeeper cannot read a range of keys')),
     insert: create,
@@ -74,12 +75,13 @@ function nodesOf<K, V>(client: ZooKeeperClient) {
   };
   const create = (key: K, value: V) =>
     request((done) => client.create(`/${key}`, encode(value), done), NODE_EXISTS);
+  const counts = { retried: 0 };
   const modify = async (key: K, change: (value: V | undefined) => V): Promise<void> => {
-    for (;;) {
+    for (; ; counts.retried++) {
       const found = await read(key);
       const value = change(decode(found));
       if (await (found ? write(key, value, found.stat.version) : create(key, value))) return;
     }
   };
-  return { get: async (key: K) => decode(await read(key)), write, create, modify };
+  return { get: async (key: K) => decode(await read(key)), write, create, modify, counts };
 }
