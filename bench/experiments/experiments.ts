@@ -46,6 +46,7 @@ import {
   objectThreads,
   objectTransactions,
 } from './transaction-experiments.ts';
+import { ycsb, ycsbProcesses } from './ycsb-experiments.ts';
 
 export const experiments: readonly Experiment[] = [
   mailboxThroughput,
@@ -85,6 +86,8 @@ export const experiments: readonly Experiment[] = [
   service,
   adapters,
   redis,
+  ycsb,
+  ycsbProcesses,
   corfuStore,
   corfuSmr,
   waits,

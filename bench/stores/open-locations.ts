@@ -2,7 +2,6 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { UsageError } from '../../cli/text/option-values.ts';
-import type { OpenOptions } from '../../index.ts';
 import type { Point } from '../sweep/trial.ts';
 import type { ObjectLocation } from '../workloads/clients/object-client.ts';
 import { type Durability, wordOf } from '../workloads/knobs.ts';
@@ -20,8 +19,6 @@ export type Store = ObjectLocation['store'];
 export interface StoreLocations extends AsyncDisposable {
   /** Returns the location for one more client. */
   next(): ObjectLocation;
-  /** Returns what tangolog has written to disk since the log was opened. */
-  written?(): { readonly bytes: number; readonly syncs: number };
 }
 
 const PACKAGES: Partial<Record<Store, string>> = {
@@ -47,23 +44,16 @@ export function checkInstalled(store: Store): void {
   if (store === 'zookeeper') requireFound(store, zooKeeper(), how);
 }
 
-/** Starts a store. The point must have passed the workload's `check`. `options` apply only to tangolog. */
-export async function openLocations(
-  store: Store,
-  point: Point,
-  options: OpenOptions = {},
-): Promise<StoreLocations> {
+/** Starts a store. The point must have passed the workload's `check`. */
+export async function openLocations(store: Store, point: Point): Promise<StoreLocations> {
   const durability =
     'durability' in point.knobs ? wordOf<Durability>(point, 'durability') : 'memory';
   const isSynced = durability === 'disk';
   const parent = durability === 'memory' ? memoryFolder() : tmpdir();
   switch (store) {
     case 'tangolog': {
-      const bench = await openTrialLog(options, durability);
-      const { handle } = bench.tango;
-      const { link = 'direct' } = options;
-      const written = () => bench.tango.stats().disk ?? { bytes: 0, syncs: 0 };
-      return { ...locationsOf(bench, () => ({ store, handle, link })), written };
+      const bench = await openTrialLog({}, durability);
+      return locationsOf(bench, () => ({ store, handle: bench.tango.handle, link: 'direct' }));
     }
     case 'postMessage': {
       const owner = new MapOwner('object' in point.knobs ? wordOf(point, 'object') : 'records');
@@ -98,7 +88,11 @@ function memoize<T>(find: () => T): () => T {
   return () => (found ??= find());
 }
 
-function requireFound<T extends object>(store: Store, found: T | { missing: string }, how = ''): T {
+function requireFound<T extends object>(
+  store: Store,
+  found: T | { readonly missing: string },
+  how = '',
+): T {
   if ('missing' in found)
     throw new UsageError(`${store} cannot be started: ${found.missing}${how}`);
   return found;

@@ -26,9 +26,10 @@ export interface SharedCounters extends AsyncDisposable {
   increment(key: number): Promise<unknown>;
 }
 
+/** Opens the counters of a peer. */
 export async function openCounters(location: CountersLocation): Promise<SharedCounters> {
   const { store, directory, isSynced } = location;
-  if (store === 'tangolog') return await openTangolog(location);
+  if (store === 'tangolog') throw new Error("the trial's log holds tangolog's counters");
   const file = openFile({ store, path: join(directory, 'pairs'), isOnDisk: isSynced });
   const { blocking, awaited, transact } = file;
   return {
@@ -43,26 +44,5 @@ export async function openCounters(location: CountersLocation): Promise<SharedCo
       ? (key) => awaited.addOne(key) as Promise<unknown>
       : batched((keys: number[]) => transact(() => keys.forEach(blocking.addOne))),
     [Symbol.asyncDispose]: async () => await file[Symbol.asyncDispose](),
-  };
-}
-
-async function openTangolog({ directory, isSynced }: CountersLocation): Promise<SharedCounters> {
-  // Imported here, so that the library does not count towards the RSS of a peer's processes.
-  const { open } = await import('../../index.ts');
-  const tango = await open({
-    directory,
-    processes: true,
-    durability: isSynced ? 'commit' : 'later',
-  });
-  const map = await tango.map<number, number>('counters');
-  const addOne = (value = 0): number => value + 1;
-  return {
-    async create(keys) {
-      await Promise.all(Array.from({ length: keys }, (_, key) => map.set(key, 0)));
-    },
-    get: (key) => map.get(key),
-    incrementSync: (key) => map.updateSync(key, addOne),
-    increment: (key) => map.update(key, addOne),
-    [Symbol.asyncDispose]: () => tango.close(),
   };
 }

@@ -8,6 +8,7 @@ import { startup } from './startup.ts';
 import { transactions } from './transactions.ts';
 import { views } from './views.ts';
 import type { Workload } from './workload.ts';
+import { ycsb } from './ycsb.ts';
 
 export type { KnobDefinition, Workload } from './workload.ts';
 
@@ -23,4 +24,5 @@ export const workloads: readonly Workload[] = [
   startup,
   failover,
   processes,
+  ycsb,
 ];
