@@ -12,13 +12,14 @@ function experimentOf(name: string, clientsAs: string, durability: string) {
     parameters: {
       mixes: { quick: ['a'], full: ['a', 'b', 'c', 'd', 'e', 'f'] },
       clients: { quick: 1, full: 2 },
-      records: { quick: 100, full: 10_000 },
+      records: { quick: 100, default: 1000, full: 10_000 },
+      warmUpMs: { quick: 0, default: 1000, full: 5000 },
       repeats: { quick: 1, full: 1 },
     },
-    rows: ({ mixes, clients, records }) =>
+    rows: ({ mixes, clients, records, warmUpMs }) =>
       mixes.map((mix): Row => {
         const parameters = { mix, clients, records, durability };
-        const knobs = { ...parameters, clientsAs };
+        const knobs = { ...parameters, clientsAs, warmUpMs };
         const pointIn = (store: string) => ({ workload: 'ycsb', knobs: { ...knobs, store } });
         const peers = { lmdb: pointIn('lmdb'), sqlite: pointIn('sqlite') };
         return { name: 'YCSB', unit: 'operations/s', parameters, ...pointIn('tangolog'), peers };

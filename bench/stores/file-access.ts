@@ -36,11 +36,8 @@ export function openFile(location: FileLocation): FileStore {
 
 export function openFileAccess(location: FileLocation, kind: ObjectKind): ObjectAccess {
   const { blocking, awaited, ...store } = openFile(location);
-  return {
-    ...store,
-    blocking: objectOf(kind, blocking),
-    ...(awaited === undefined ? {} : { awaited: objectOf(kind, awaited) }),
-  };
+  const asyncCalls = awaited && { awaited: objectOf(kind, awaited) };
+  return { ...store, blocking: objectOf(kind, blocking), ...asyncCalls };
 }
 
 interface Entry<K = number, V = number> {

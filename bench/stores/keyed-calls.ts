@@ -2,7 +2,6 @@
  * The interface between the `objects` workload and a store: blocking or async reads and writes of one
  * object. For stores that only map keys to numbers, `objectOf` builds the object from `KeyedCalls`.
  */
-import type { KnobDefinition } from '../workloads/workload.ts';
 
 export const KINDS = [
   'map',
@@ -16,13 +15,6 @@ export const KINDS = [
   'ledgers',
 ] as const;
 export type ObjectKind = (typeof KINDS)[number];
-
-export const kindKnob: KnobDefinition = {
-  name: 'object',
-  description: 'the kind of object',
-  defaultValue: 'map',
-  values: KINDS,
-};
 
 /** The number of entries that one read of a sorted map returns. */
 export const RANGE_ENTRIES = 10;

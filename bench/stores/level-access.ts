@@ -63,16 +63,15 @@ export async function openLevelAccess(
 /** Each field has its own key, because rewriting a record without a transaction would lose updates. */
 export async function openLevelRecords(location: LevelLocation): Promise<RecordCalls> {
   const { database, write } = await connect(location);
+  const readField = (key: string, field: string) => database.getSync(`${key}!${field}`) ?? '';
   const update = (key: string, field: string, value: string) =>
     write({ type: 'put', key: `${key}!${field}`, value });
   return {
-    read: (key) =>
-      Object.fromEntries(FIELDS.map((one) => [one, database.getSync(`${key}!${one}`) ?? ''])),
+    read: (key) => Object.fromEntries(FIELDS.map((one) => [one, readField(key, one)])),
     async scan(gte, count) {
       const records = new Map<string, Record<string, string>>();
-      for (const [name, value] of await database
-        .iterator({ gte, limit: count * FIELDS.length })
-        .all()) {
+      const iterator = database.iterator({ gte, limit: count * FIELDS.length });
+      for (const [name, value] of await iterator.all()) {
         const [key, field] = name.split('!');
         records.set(key, Object.assign(records.get(key) ?? {}, { [field]: value }));
       }

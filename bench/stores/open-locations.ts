@@ -21,11 +21,7 @@ export interface StoreLocations extends AsyncDisposable {
   next(): ObjectLocation;
 }
 
-const PACKAGES: Partial<Record<Store, string>> = {
-  lmdb: 'lmdb',
-  sqlite: 'better-sqlite3',
-  level: LEVEL,
-};
+const PACKAGES: Record<string, string> = { lmdb: 'lmdb', sqlite: 'better-sqlite3', level: LEVEL };
 /** How many changes a Redis client's copy may lag behind the stream: over a second's worth of writes. */
 const CHANGES_BEHIND_MAX = 2 ** 20;
 

@@ -6,8 +6,6 @@ import type { TangoLocation } from './tango-access.ts';
 export interface Pairs extends AsyncDisposable {
   get(key: number): number | undefined;
   set(key: number, value: number): void;
-  /** Like `set`, but returns a promise. Undefined if the store has only blocking calls. */
-  readonly setAsync: ((key: number, value: number) => unknown) | undefined;
   /** Runs a serializable transaction. The callback may run more than once. */
   transact(body: () => void): void;
 }
@@ -22,7 +20,6 @@ export async function openPairs(location: TangoLocation | FileLocation): Promise
   return {
     get: (key) => blocking.get(key) as number | undefined,
     set: (key, value) => void blocking.put(key, value),
-    setAsync: store.awaited?.put,
     transact,
     [Symbol.asyncDispose]: () => store[Symbol.asyncDispose](),
   };
@@ -33,7 +30,6 @@ export async function pairsIn(tango: Tango): Promise<Pairs> {
   return {
     get: (key) => map.get(key),
     set: (key, value) => map.setSync(key, value),
-    setAsync: (key, value) => map.set(key, value),
     transact: (body) => tango.transactSync(body),
     [Symbol.asyncDispose]: () => tango.close(),
   };

@@ -33,11 +33,8 @@ export function findRedis(
     const how = 'run apt-get install redis-server, or set TANGOLOG_REDIS';
     return { missing: `there is no redis-server on the PATH: ${how}` };
   }
-  if (Number(version) < VERSION_MIN) {
-    return {
-      missing: `${program} has version ${version}, but ${VERSION_MIN} or later is required`,
-    };
-  }
+  if (Number(version) < VERSION_MIN)
+    return { missing: `${program} has version ${version}, but needs ${VERSION_MIN} or later` };
   if (clients.every(isPeerInstalled)) return { program };
   return { missing: 'the Redis client is not installed: run npm ci --prefix bench/peers' };
 }

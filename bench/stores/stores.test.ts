@@ -109,10 +109,8 @@ for (const store of someOf(STORES, 2)) {
 /** Runs `use` with two clients of the same object. */
 async function withTwo(store: Store, object: ObjectKind, use: Use): Promise<void> {
   const tried = async (): Promise<void> => {
-    await using places = await openLocations(
-      store,
-      pointOf(objects, { store, object, keys: WRITES }),
-    );
+    const point = pointOf(objects, { store, object, keys: WRITES });
+    await using places = await openLocations(store, point);
     await using one = await openAccess(places.next(), object);
     await using other = await openAccess(places.next(), object);
     const [first, second] = [one, other].map(({ awaited, blocking }) => awaited ?? blocking);

@@ -22,29 +22,17 @@ const DRAWS = 100_000;
 function assertShare(choose: (uniform: number) => number, record: number, share: number): void {
   const drawn = Array.from({ length: DRAWS }, randomOf(SEED)).map(choose);
   const found = drawn.filter((number) => number === record).length / DRAWS;
-  assert.ok(
-    Math.abs(found - share) < 0.1 * share,
-    `SEED=${SEED}: record=${record}, share=${found}`,
-  );
+  assert.ok(Math.abs(found - share) < 0.1 * share, `SEED=${SEED}: ${record} has share ${found}`);
 }
 
 /** Runs 1,000 operations on a table whose calls `replace` may override, and verifies them. */
-async function runMix(
-  mix: YcsbPlan['mix'],
-  replace = (_: RecordCalls): Partial<RecordCalls> => ({}),
-) {
+async function runMix(mix: YcsbPlan['mix'], replace?: (own: RecordCalls) => Partial<RecordCalls>) {
   using folder = new TrialFolder(tmpdir());
   await using locations = await openLocations('postMessage', { workload: 'ycsb', knobs: {} });
   await using store = openOwnerRecords(locations.next() as OwnerLocation);
-  const plan = {
-    mix,
-    records: 200,
-    window: 1,
-    client: 0,
-    clients: 1,
-    insertsPath: join(folder.path, 'i'),
-  };
-  using client = new YcsbClient({ ...store, ...replace(store) }, plan);
+  const insertsPath = join(folder.path, 'inserts');
+  const plan = { mix, records: 200, window: 1, client: 0, clients: 1, insertsPath };
+  using client = new YcsbClient({ ...store, ...replace?.(store) }, plan);
   await client.load();
   for (let i = 0; i < 1000; i++) await client.operate(false);
   await client.verify();

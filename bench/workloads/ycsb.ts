@@ -22,6 +22,7 @@ export const ycsb = builtIn('ycsb', {
     clientsAs: ['threads', 'processes'],
     window: 1,
     durability: ['memory', 'disk', 'later'],
+    warmUpMs: range('duration of the warm-up; 0: 20,000 operations, or 3 s at most', 0, 0, 60_000),
   },
   check({ store, mix, clientsAs, durability }) {
     if (store === 'zookeeper' && mix === 'e') return 'zookeeper cannot scan a range of keys: mix=e';
@@ -33,8 +34,9 @@ export const ycsb = builtIn('ycsb', {
     if (store !== 'tangolog' || durability !== 'memory') return undefined;
     return 'processes cannot share a log in memory: durability=memory; use disk or later';
   },
-  settings({ store, mix }) {
-    return { ...storeSettings(store), attach: true, kinds: [MIXES[mix].first, MIXES[mix].second] };
+  settings({ store, mix, warmUpMs }) {
+    const kinds = [MIXES[mix].first, MIXES[mix].second];
+    return { ...storeSettings(store), attach: true, kinds, warmUpMs: warmUpMs || undefined };
   },
   async setUp(context) {
     const { knobs, use } = context;

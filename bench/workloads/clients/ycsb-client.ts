@@ -2,12 +2,7 @@
 import type { Client, ClientContext } from '../../define-workload.ts';
 import { randomOf } from '../../harness/random.ts';
 import { openRecords, type RecordsLocation } from '../../stores/open-records.ts';
-import {
-  FIELDS,
-  type Fields,
-  type KeyedRecord,
-  type RecordCalls,
-} from '../../stores/record-calls.ts';
+import { FIELDS, type Fields, type RecordCalls } from '../../stores/record-calls.ts';
 import { AcknowledgedRecords, keyOf, scrambledOf } from '../ycsb-keys.ts';
 
 /** Each mix has two operations: `first` with the probability `share`, and otherwise `second`. */
@@ -34,7 +29,7 @@ const FIELD_BYTES = 100;
 const SCAN_RECORDS_MAX = 100;
 const BATCH_RECORDS = 256;
 const LOADER = 'load';
-/** Fields end with random printable text, so that compression gains no more than it does in YCSB. */
+/** Fields end with random printable text, so that they compress poorly. */
 const RANDOM = Array.from({ length: 2 ** 16 }, randomOf(0));
 const TEXT = Buffer.from(RANDOM.map((uniform) => 33 + 94 * uniform)).toString();
 const BLOCKING_STORES = ['tangolog', 'lmdb', 'sqlite'];
@@ -65,10 +60,8 @@ export class YcsbClient implements Disposable {
 
   constructor(store: RecordCalls, plan: YcsbPlan) {
     const { mix, records } = plan;
-    this.counts = Object.assign(store.counts ?? {}, {
-      [MIXES[mix].first]: 0,
-      [MIXES[mix].second]: 0,
-    });
+    const { first, second } = MIXES[mix];
+    this.counts = Object.assign(store.counts ?? {}, { [first]: 0, [second]: 0 });
     this.#store = store;
     this.#plan = plan;
     this.#random = randomOf(plan.client + 1);
@@ -120,7 +113,7 @@ export class YcsbClient implements Disposable {
   }
 
   #read(number: number): Fields | Promise<Fields> {
-    const key = this.#keys[number] ?? this.#addKey(number);
+    const key = this.#keyOf(number);
     return after(this.#store.read(key), (fields) => checkRecord(key, fields));
   }
 
@@ -133,14 +126,14 @@ export class YcsbClient implements Disposable {
   #insert(blocks: boolean): unknown {
     const { records, client, clients } = this.#plan;
     const number = records + this.#inserts++ * clients + client;
-    const key = this.#addKey(number);
+    const key = this.#keyOf(number);
     const inserted = this.#store.insert(key, this.#recordOf(key), blocks);
     return after(inserted, () => this.#acknowledged.add(number));
   }
 
   #scan(start: string): unknown {
     const count = 1 + Math.floor(this.#random() * SCAN_RECORDS_MAX);
-    return after(this.#store.scan(start, count), (found: KeyedRecord[]) => {
+    return after(this.#store.scan(start, count), (found) => {
       let last = '';
       for (const [key, fields] of found) {
         if (last === '' ? key !== start : key <= last)
@@ -153,8 +146,8 @@ export class YcsbClient implements Disposable {
     });
   }
 
-  #addKey(number: number): string {
-    this.#keys[number] = keyOf(number);
+  #keyOf(number: number): string {
+    this.#keys[number] ??= keyOf(number);
     return this.#keys[number];
   }
 
