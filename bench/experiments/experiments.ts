@@ -25,6 +25,7 @@ import { experiment as size } from './objects/size.bench.ts';
 import { processes } from './process-experiments.ts';
 import { experiment as service } from './service/service.bench.ts';
 import * as transaction from './transaction-experiments.ts';
+import { ycsb, ycsbProcesses } from './ycsb-experiments.ts';
 
 export const experiments: readonly Experiment[] = [
   mailboxThroughput,
@@ -64,6 +65,8 @@ export const experiments: readonly Experiment[] = [
   service,
   adapters,
   redis,
+  ycsb,
+  ycsbProcesses,
   corfuStore,
   corfuSmr,
   waits,

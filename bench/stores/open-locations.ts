@@ -2,17 +2,16 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { UsageError } from '../../cli/text/option-values.ts';
-import type { OpenOptions } from '../../index.ts';
 import type { Point } from '../sweep/trial.ts';
 import type { ObjectLocation } from '../workloads/clients/object-client.ts';
-import { type Durability, numberOf, wordOf } from '../workloads/knobs.ts';
+import { type Durability, wordOf } from '../workloads/knobs.ts';
 import { openTrialLog, TrialFolder } from '../workloads/trial-log.ts';
 import { LEVEL } from './level-access.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { MapOwner } from './owner-access.ts';
 import { isPeerInstalled } from './peer-packages.ts';
 import { findRedis, RedisServer } from './redis-server.ts';
-import { findZooKeeper, ZooKeeperServer } from './zookeeper-server.ts';
+import { findZooKeeper, startZooKeeper } from './zookeeper-server.ts';
 
 export type Store = ObjectLocation['store'];
 
@@ -20,15 +19,9 @@ export type Store = ObjectLocation['store'];
 export interface StoreLocations extends AsyncDisposable {
   /** Returns the location for one more client. */
   next(): ObjectLocation;
-  /** Returns what tangolog has written to disk since the log was opened. */
-  written?(): { readonly bytes: number; readonly syncs: number };
 }
 
-const PACKAGES: Partial<Record<Store, string>> = {
-  lmdb: 'lmdb',
-  sqlite: 'better-sqlite3',
-  level: LEVEL,
-};
+const PACKAGES: Record<string, string> = { lmdb: 'lmdb', sqlite: 'better-sqlite3', level: LEVEL };
 /** How many changes a Redis client's copy may lag behind the stream: over a second's worth of writes. */
 const CHANGES_BEHIND_MAX = 2 ** 20;
 
@@ -42,67 +35,48 @@ export function checkInstalled(store: Store): void {
   if (name !== undefined && !isPeerInstalled(name)) {
     throw new UsageError(`${store} is not installed: run npm ci --prefix bench/peers`);
   }
-  const missing = missingServer(store);
-  if (missing !== undefined) throw new UsageError(`${store} cannot be started: ${missing}`);
+  if (store === 'redis') requireFound(store, redis());
+  const how = ': install Java, then run npm ci --prefix bench/peers and bench/peers/zookeeper.sh';
+  if (store === 'zookeeper') requireFound(store, zooKeeper(), how);
 }
 
-function missingServer(store: Store): string | undefined {
-  if (store === 'redis') {
-    const found = redis();
-    return 'missing' in found ? found.missing : undefined;
-  }
-  if (store !== 'zookeeper') return undefined;
-  const found = zooKeeper();
-  const how = 'install Java, then run npm ci --prefix bench/peers and bench/peers/zookeeper.sh';
-  return 'missing' in found ? `${found.missing}: ${how}` : undefined;
-}
-
-/** Starts a store. The point must have passed the workload's `check`. `options` apply only to tangolog. */
-export async function openLocations(
-  store: Store,
-  point: Point,
-  options: OpenOptions = {},
-): Promise<StoreLocations> {
+/** Starts a store. The point must have passed the workload's `check`. */
+export async function openLocations(store: Store, point: Point): Promise<StoreLocations> {
   const durability =
     'durability' in point.knobs ? wordOf<Durability>(point, 'durability') : 'memory';
-  const isOnDisk = durability !== 'memory';
+  const isSynced = durability === 'disk';
+  const parent = durability === 'memory' ? memoryFolder() : tmpdir();
   switch (store) {
     case 'tangolog': {
-      const bench = await openTrialLog(options, durability);
-      const { handle } = bench.tango;
-      const { link = 'direct' } = options;
-      const written = () => bench.tango.stats().disk ?? { bytes: 0, syncs: 0 };
-      return { ...locationsOf(bench, () => ({ store, handle, link })), written };
+      const bench = await openTrialLog({}, durability);
+      return locationsOf(bench, () => ({ store, handle: bench.tango.handle, link: 'direct' }));
     }
     case 'postMessage': {
-      const owner = new MapOwner(wordOf(point, 'object'));
+      const owner = new MapOwner('object' in point.knobs ? wordOf(point, 'object') : 'records');
       return locationsOf(owner, () => ({ store, port: owner.port() }));
     }
     case 'zookeeper': {
-      const server = await ZooKeeperServer.start(requireFound(zooKeeper()).jars);
+      const server = await startZooKeeper(requireFound(store, zooKeeper()).jars, parent, isSynced);
       return locationsOf(server, () => ({ store, serverPort: server.port }));
     }
     case 'redis': {
-      const server = await RedisServer.start(requireFound(redis()).program, isOnDisk);
-      const retainedChanges = numberOf(point, 'keys') + CHANGES_BEHIND_MAX;
+      const { program } = requireFound(store, redis());
+      const fsync = isSynced ? 'always' : 'everysec';
+      const server = await RedisServer.start(program, durability !== 'memory', fsync);
+      const retainedChanges = Number(point.knobs.keys ?? 0) + CHANGES_BEHIND_MAX;
       return locationsOf(server, () => ({ store, socket: server.socket, retainedChanges }));
     }
     default: {
-      const folder = new TrialFolder(isOnDisk ? tmpdir() : memoryFolder());
+      const folder = new TrialFolder(parent);
       const path = join(folder.path, 'pairs');
       const folderCleanup = { [Symbol.asyncDispose]: async () => folder[Symbol.dispose]() };
-      return locationsOf(folderCleanup, () => ({ store, path, isOnDisk }));
+      return locationsOf(folderCleanup, () => ({ store, path, isOnDisk: isSynced }));
     }
   }
 }
 
 function locationsOf(resource: AsyncDisposable, next: StoreLocations['next']): StoreLocations {
-  return {
-    next,
-    async [Symbol.asyncDispose]() {
-      await resource[Symbol.asyncDispose]();
-    },
-  };
+  return { next, [Symbol.asyncDispose]: async () => await resource[Symbol.asyncDispose]() };
 }
 
 function memoize<T>(find: () => T): () => T {
@@ -110,7 +84,12 @@ function memoize<T>(find: () => T): () => T {
   return () => (found ??= find());
 }
 
-function requireFound<T extends object>(found: T | { readonly missing: string }): T {
-  if ('missing' in found) throw new Error(`the store is not installed: ${found.missing}`);
+function requireFound<T extends object>(
+  store: Store,
+  found: T | { readonly missing: string },
+  how = '',
+): T {
+  if ('missing' in found)
+    throw new UsageError(`${store} cannot be started: ${found.missing}${how}`);
   return found;
 }

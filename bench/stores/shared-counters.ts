@@ -3,8 +3,8 @@
  * workload and tangolog, lmdb or SQLite.
  */
 import { join } from 'node:path';
-import { coalesce } from './coalesce.ts';
-import { type FileStore, openFile } from './file-access.ts';
+import { batched } from './coalesce.ts';
+import { openFile } from './file-access.ts';
 
 export const SHARED_STORES = ['tangolog', 'lmdb', 'sqlite'] as const;
 
@@ -26,9 +26,10 @@ export interface SharedCounters extends AsyncDisposable {
   increment(key: number): Promise<unknown>;
 }
 
+/** Opens the counters of a peer. */
 export async function openCounters(location: CountersLocation): Promise<SharedCounters> {
   const { store, directory, isSynced } = location;
-  if (store === 'tangolog') return await openTangolog(location);
+  if (store === 'tangolog') throw new Error("the trial's log holds tangolog's counters");
   const file = openFile({ store, path: join(directory, 'pairs'), isOnDisk: isSynced });
   const { blocking, awaited, transact } = file;
   return {
@@ -38,46 +39,10 @@ export async function openCounters(location: CountersLocation): Promise<SharedCo
       });
     },
     get: blocking.get,
-    // lmdb's `addOne` opens its own write transaction. SQLite's is a single statement.
-    incrementSync:
-      store === 'lmdb' ? blocking.addOne : (key) => transact(() => blocking.addOne(key)),
-    increment: awaited ? (key) => awaited.addOne(key) as Promise<unknown> : groupCommit(file),
+    incrementSync: blocking.addOne,
+    increment: awaited
+      ? (key) => awaited.addOne(key) as Promise<unknown>
+      : batched((keys: number[]) => transact(() => keys.forEach(blocking.addOne))),
     [Symbol.asyncDispose]: async () => await file[Symbol.asyncDispose](),
-  };
-}
-
-async function openTangolog({ directory, isSynced }: CountersLocation): Promise<SharedCounters> {
-  // Imported here, so that the library does not count towards the RSS of a peer's processes.
-  const { open } = await import('../../index.ts');
-  const tango = await open({
-    directory,
-    processes: true,
-    durability: isSynced ? 'commit' : 'later',
-  });
-  const map = await tango.map<number, number>('counters');
-  const addOne = (value = 0): number => value + 1;
-  return {
-    async create(keys) {
-      await Promise.all(Array.from({ length: keys }, (_, key) => map.set(key, 0)));
-    },
-    get: (key) => map.get(key),
-    incrementSync: (key) => map.updateSync(key, addOne),
-    increment: (key) => map.update(key, addOne),
-    [Symbol.asyncDispose]: () => tango.close(),
-  };
-}
-
-/** Returns an async increment for a blocking store. All waiting calls run in one transaction. */
-function groupCommit({ blocking, transact }: FileStore): SharedCounters['increment'] {
-  const waitingKeys: number[] = [];
-  const commit = coalesce(async () => {
-    const keys = waitingKeys.splice(0);
-    transact(() => {
-      for (const key of keys) blocking.addOne(key);
-    });
-  });
-  return (key) => {
-    waitingKeys.push(key);
-    return commit();
   };
 }
