@@ -8,6 +8,7 @@
  * decreases.
  */
 
+import { grantBatch } from '../shared-memory/grant-batch.ts';
 import type { SequencerMemory } from '../shared-memory/sequencer-memory.ts';
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
 import { linkIntoStream } from '../shared-memory/stream-header.ts';
@@ -63,8 +64,6 @@ export class SequencerHandler {
   readonly #incarnation: number;
   /** A reusable buffer for the latest positions of a stream. */
   readonly #earlier: Float64Array;
-  /** A reusable buffer for the stream headers of one token. */
-  readonly #headers = new Int32Array(EXTRA_WORDS_MAX);
   readonly #isDurable: boolean;
   /** A cached limit for grants. It is safe to reuse, because the limit never decreases within an epoch. */
   #limitSeen = 0;
@@ -154,21 +153,16 @@ export class SequencerHandler {
   /** Grants the tail position, and up to `further` positions after it (protocol.md#batch). */
   #next({ extra, extraCount, position: further }: Message, reply: Message): void {
     const memory = this.#memory;
+    const words = extraCount * memory.headerWords;
+    const fitting = Math.min(BATCH_ENTRIES_MAX, Math.floor(EXTRA_WORDS_MAX / Math.max(1, words)));
+    const count =
+      further === 0 ? 1 : Math.min(1 + further, fitting, this.#limitSeen - memory.tail());
     // The tail advances BEFORE the reply is sent, so a thread that reads the tail after the append has
     // returned finds it above the entry.
-    const position = memory.grantNext(extra, extraCount, reply.extra);
+    const position = grantBatch(memory, extra, extraCount, reply.extra, count);
     if (position < 0) {
       reply.outcome = TOO_MANY_STREAMS;
       return;
-    }
-    const words = extraCount * memory.headerWords;
-    const fitting = Math.min(BATCH_ENTRIES_MAX, Math.floor(EXTRA_WORDS_MAX / Math.max(1, words)));
-    const count = Math.min(1 + further, fitting, this.#limitSeen - position);
-    const headers = this.#headers;
-    // These grants cannot fail, because the first grant has added the streams.
-    for (let i = 1; i < count; i++) {
-      memory.grantNext(extra, extraCount, headers);
-      for (let j = 0; j < words; j++) reply.extra[i * words + j] = headers[j];
     }
     reply.value = count - 1;
     reply.extraCount = count * words;

@@ -65,7 +65,7 @@ export const { APPENDS, APPENDED_BYTES } = Counter;
  * - `timedAppends`: Appends whose duration was sampled (one in 64).
  * - `timedAppendNs`: The total duration of the sampled appends, in nanoseconds.
  * - `disturbedAppends`: Appends whose first attempt did not complete, for example because of a seal.
- * - `sparedAppends`: The log's own appends, such as checkpoints, that bypassed the actors on the mailbox link.
+ * - `sparedAppends`: The log's own appends, such as checkpoints, that bypassed the mailbox link's actors.
  * - `reads`: Reads of single log positions.
  * - `fetches`: Entries fetched from storage units, including fetches by stream readers.
  * - `repairs`: Entries copied to a replica on behalf of a writer that had not finished.

@@ -46,12 +46,14 @@ function write(
   { position, value, extra, extraCount }: Message,
   reply: Message,
 ): void {
-  let outcome = slots.tryWrite(position, value);
-  let i = 0;
-  for (; i < extraCount && outcome === SlotOutcome.OK; i++)
-    outcome = slots.tryWrite(position + i + 1, extra[i]);
-  reply.outcome = outcome;
-  reply.position = position + i;
+  reply.outcome = slots.tryWrite(position, value);
+  if (reply.outcome !== SlotOutcome.OK) return;
+  const written = slots.writeAfter(position, extra, extraCount);
+  if (written === extraCount) return;
+  reply.position = position + 1 + written;
+  const state = slots.stateOf(reply.position);
+  // An unwritten address rejects a write only if it has no slot.
+  reply.outcome = state === SlotOutcome.UNWRITTEN ? SlotOutcome.FULL : state;
 }
 
 /** Returns true if a request of this type can leave memory for the unit's actor to reclaim. */

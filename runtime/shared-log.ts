@@ -167,7 +167,7 @@ export class SharedLog {
    * Appends one entry for each payload, in the order of the array. It is faster than separate calls of
    * {@link append}, and waits for the disk only once. Entries of other calls may lie between the entries.
    *
-   * The call is not atomic. If an argument is invalid, nothing is appended. After a later failure, the error's
+   * The call is not atomic. If an argument is invalid, nothing is appended. After other failures, the error's
    * `positions` holds the positions of the payloads before its `index`. The other payloads are not in the
    * log, unless the error is one that leaves the outcome of {@link append} unknown. See docs/guides/log.md.
    *
@@ -176,7 +176,7 @@ export class SharedLog {
    * @param options Applied to every entry. An aborted signal also stops the remaining batches.
    * @returns The position of each payload's entry. The positions ascend.
    * @throws `ERR_INVALID_ARGUMENT` if `payloads` is not an array of `Uint8Array`s, or an option is invalid.
-   * @throws `ERR_ENTRY_TOO_LARGE` if a payload is longer than `entryBytesMax`. `index` identifies the payload.
+   * @throws `ERR_ENTRY_TOO_LARGE` if a payload is longer than `entryBytesMax`. `index` identifies it.
    * @throws `ERR_LOG_FULL` if there is no space for a payload, and every other error of {@link append}.
    * @example
    * ```js

@@ -5,14 +5,15 @@
  *
  *   work ──▶ spin ──▶ doze ──▶ sleep
  *
- * The thread spins for about as long as a wake-up would take. A reply often arrives within that time, and
- * spinning for longer could deprive the awaited thread of this core. A doze is a short blocking wait, from
+ * The thread spins briefly, because a reply often arrives sooner than a wake-up would. It skips the spin if
+ * spinning has not paid recently (spin-policy.ts). A doze is a short blocking wait, from
  * which waking is cheap. A sleep is a long wait; in run() it leaves the event loop free.
  *
  *   run()       polls on the event loop, so timers, control messages and file I/O continue
  *   runSync()   blocks the thread, including the timers of its event loop
  */
 import { performance, setImmediate } from './real-time.ts';
+import { SpinPolicy } from './spin-policy.ts';
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
 
 export interface PollTask {
@@ -38,10 +39,8 @@ const SLEEP_MS_MAX = 500;
 const YIELD_MS = 0.5;
 /** A thread without work for this long goes to sleep. */
 const DOZE_MS = 2;
-/** The number of idle polls between two reads of the clock. */
-const POLLS_PER_CLOCK_READ = 32;
-/** A thread without work for this long stops spinning and dozes. */
-const SPIN_MS = 0.05;
+/** A task that serves I/O sleeps after this many idle polls, which are enough to fire its due timers. */
+const IO_POLLS_MAX = 32;
 
 /** The `done` condition for the dozes of run(), which checks shouldContinue() instead. */
 const NEVER = (): boolean => false;
@@ -56,6 +55,7 @@ export class Idle {
    * even if runSync() polls in the meantime. Otherwise run() would sleep until its timeout.
    */
   asleep = false;
+  readonly #spinPolicy = new SpinPolicy(() => performance.now());
   #isDetached = false;
   #lastWorkMs = 0;
 
@@ -81,20 +81,21 @@ export class Idle {
   /** Blocks the thread and polls `task` until `done()` returns true. */
   runSync(task: PollTask, done: () => boolean): void {
     this.#threads.setActive(this.#thread, true);
-    let lastWorkMs = performance.now();
-    let working = false;
-    for (let polls = 1; !done(); polls++) {
-      if (task.poll()) working = true;
-      if (polls % POLLS_PER_CLOCK_READ !== 0) continue;
-      const now = performance.now();
-      if (working) lastWorkMs = now;
-      working = false;
-      const idleMs = now - lastWorkMs;
-      if (idleMs < SPIN_MS) continue;
-      const dozes = idleMs < DOZE_MS;
-      const untilMs = now + (dozes ? DOZE_MS : SLEEP_MS_MAX);
-      if (this.#block(task, done, untilMs, dozes)) lastWorkMs = performance.now();
+    const policy = this.#spinPolicy;
+    /** The time of the first block since the last work. */
+    let idleSinceMs: number | undefined;
+    while (!done()) {
+      if (!task.poll()) {
+        if (policy.shouldSpin()) continue;
+        const now = performance.now();
+        idleSinceMs ??= now;
+        const dozes = now - idleSinceMs < DOZE_MS;
+        if (!this.#block(task, done, now + (dozes ? DOZE_MS : SLEEP_MS_MAX), dozes)) continue;
+      }
+      policy.endWait();
+      idleSinceMs = undefined;
     }
+    policy.endWait();
     if (!this.running || this.asleep) this.#threads.setActive(this.#thread, false);
   }
 
@@ -120,18 +121,18 @@ export class Idle {
 
   #spin(task: PollTask): void {
     const start = performance.now();
-    for (let polls = 0; task.shouldContinue(); ) {
-      const worked = task.poll();
-      if (!worked && ++polls % POLLS_PER_CLOCK_READ !== 0) continue;
-      const now = performance.now();
-      if (worked) this.#lastWorkMs = now;
-      if (now - start >= YIELD_MS || (worked && task.yieldsAfterWork())) break;
-      if (worked) continue;
-      const idleMs = now - this.#lastWorkMs;
-      if (idleMs >= DOZE_MS || task.servesIo) return this.#sleep(task);
-      if (idleMs < SPIN_MS || !this.#block(task, NEVER, start + YIELD_MS, true)) continue;
+    const policy = this.#spinPolicy;
+    for (let idlePolls = 0; task.shouldContinue(); ) {
+      if (!task.poll()) {
+        if (task.servesIo ? ++idlePolls < IO_POLLS_MAX : policy.shouldSpin()) continue;
+        const now = performance.now();
+        if (now - start >= YIELD_MS) break;
+        if (now - this.#lastWorkMs >= DOZE_MS || task.servesIo) return this.#sleep(task);
+        if (!this.#block(task, NEVER, start + YIELD_MS, true)) continue;
+      }
+      policy.endWait();
       this.#lastWorkMs = performance.now();
-      if (task.yieldsAfterWork()) break;
+      if (this.#lastWorkMs - start >= YIELD_MS || task.yieldsAfterWork()) break;
     }
     if (task.shouldContinue()) {
       setImmediate(() => this.#spin(task));

@@ -17,10 +17,13 @@ export function checkPayload(payload: unknown, bytesMax: number): Uint8Array {
     const text = `payload must be at most ${bytesMax} bytes: payload.length=${payload.length}`;
     throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
   }
-  return types.isSharedArrayBuffer(payload.buffer) ? new Uint8Array(payload) : payload;
+  // `instanceof` is much faster than the native check, and decides the usual case.
+  const { buffer } = payload;
+  const isShared = !(buffer instanceof ArrayBuffer) && types.isSharedArrayBuffer(buffer);
+  return isShared ? new Uint8Array(payload) : payload;
 }
 
-/** Validates each payload with checkPayload(), and returns a new array. An error has the payload's `index`. */
+/** Validates each payload with checkPayload(), and returns a new array. Errors have an `index`. */
 export function checkPayloads(payloads: unknown, bytesMax: number): Uint8Array[] {
   if (!Array.isArray(payloads)) throw invalid('payloads', payloads, 'an array of Uint8Arrays');
   const checked: Uint8Array[] = [];

@@ -38,6 +38,13 @@ export class AppendLimit {
     return new TangoError('ERR_LOG_FULL', `${text}; trim the log, or ${space.adviceOnLimit()}`);
   }
 
+  /** Returns true if an entry of `bytes` is known to fit, without checking the shared usage. */
+  tryUseCredit(bytes: number): boolean {
+    if (this.#credit < bytes) return false;
+    this.#credit -= bytes;
+    return true;
+  }
+
   /** Grants new credit if an entry of `bytes` fits within the limit, and returns whether it does. */
   #tryRenew(bytes: number): boolean {
     const { memory } = this.#client;

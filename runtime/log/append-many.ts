@@ -4,7 +4,7 @@
  *
  *   mailbox link   stage the slice, and append it as one batch after another
  *   etcd           send the whole slice to the gateway, which preserves the order
- *   otherwise      append one entry after another, normally on the fast path
+ *   otherwise      append batches on the fast path, and single entries where it declines
  */
 import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -142,10 +142,15 @@ export class AppendMany implements OrderKeeper {
       for (let i = this.#sliceStart; i < end; i++) {
         const payload = this.#payloads[i];
         if (!client.admits(payload, streams, this.#collector)) break;
-        const append = client.prepare({ payload, streams, urgent: false, kind }, this.#collector);
+        const append = client.prepare(
+          { payload, streams, urgent: false, kind },
+          this.#collector,
+          client.payloadRun,
+        );
         if (append === undefined) break;
         this.#staged.push(append);
       }
+      client.payloadRun.flush();
       this.#copied = Math.max(this.#copied, end);
       this.batchDone();
     });
@@ -162,8 +167,13 @@ export class AppendMany implements OrderKeeper {
       },
       failed: (error) => this.#fail(error),
     };
-    for (let i = positions.length; i < end && positions.length === i; i++) {
-      client.append(this.#payloads[i], this.#streams, false, completion);
+    const batch = { payloads: this.#payloads, streams: this.#streams, positions, end };
+    while (positions.length < end) {
+      const next = positions.length;
+      client.tryAppendBatch(batch);
+      if (positions.length > next) continue;
+      client.append(this.#payloads[next], this.#streams, false, completion);
+      if (positions.length === next) break;
     }
     this.#copied = Math.max(this.#copied, positions.length);
     if (positions.length === end) this.#startLater();

@@ -17,11 +17,16 @@ import { MESSAGE_HEADER_WORDS } from '../../actors/message-codec.ts';
 import type { Extent } from '../../actors/projection.ts';
 import { APPENDS_PER_TIMED, Counter } from '../../actors/thread-counters.ts';
 import { ENTRY_ALIGNMENT, EntryKind, payloadOffset } from '../../shared-memory/entry-layout.ts';
-import { type EntryHeader, stageHeader } from '../../shared-memory/entry-writer.ts';
+import {
+  type EntryHeader,
+  SMALL_BYTES_MAX,
+  stageHeader,
+} from '../../shared-memory/entry-writer.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { alignUp } from '../../shared-memory/words.ts';
 import type { Completion } from './deferred.ts';
 import type { AppendRequest, LogAccess } from './log-access.ts';
+import type { PayloadRun } from './payload-run.ts';
 import { NO_ANSWER } from './procedure.ts';
 import type { RequestHandler } from './request-table.ts';
 
@@ -90,10 +95,14 @@ export class AppendOperation implements Completion<void> {
     this.#client = client;
   }
 
-  /** Initializes the append and copies the payload. Returns false if the log has no space for it. */
+  /**
+   * Initializes the append and copies the payload, or leaves the copy to `run`. Returns false if the log has
+   * no space for it.
+   */
   prepare(
     { payload, streams, urgent, kind }: AppendRequest,
     completion: Completion<number>,
+    run?: PayloadRun,
   ): boolean {
     const { memory, map, space } = this.#client;
     this.#completion = completion;
@@ -113,7 +122,7 @@ export class AppendOperation implements Completion<void> {
     for (let i = 0; i < streams.length; i++) this.streams[i] = streams[i];
     this.headersWords = streams.length * (1 + memory.sizes.backpointers / 2);
     this.size = MESSAGE_HEADER_WORDS + this.headersWords;
-    if (map.active.extents.length === 1) return this.#stage(map.active.extents[0], payload);
+    if (map.active.extents.length === 1) return this.#stage(map.active.extents[0], payload, run);
     // With several chains, the granted position decides which chain gets the entry. Copy the payload, because
     // the caller may change it before then. slice() would not copy a Buffer.
     this.#copy = new Uint8Array(payload);
@@ -203,9 +212,8 @@ export class AppendOperation implements Completion<void> {
   }
 
   /** Stages the payload in every replica of `extent`. Stages nothing and returns false if one is full. */
-  #stage(extent: Extent, payload: Uint8Array): boolean {
+  #stage(extent: Extent, payload: Uint8Array, run?: PayloadRun): boolean {
     const client = this.#client;
-    const aligned = client.scratch.align(payload);
     const payloadAt = payloadOffset(this.headersWords);
     const bytes = alignUp(payloadAt + payload.length, ENTRY_ALIGNMENT);
     this.extent = extent;
@@ -217,7 +225,14 @@ export class AppendOperation implements Completion<void> {
         return false;
       }
       this.#offsets[this.#staged++] = offset;
-      client.memory.unit(unit).bytes.set(aligned, offset + payloadAt);
+    }
+    if (run !== undefined && payload.length <= SMALL_BYTES_MAX) {
+      run.add(extent.chain, this.#offsets, bytes, payloadAt, payload);
+      return true;
+    }
+    const aligned = client.scratch.align(payload);
+    for (let i = 0; i < extent.chain.length; i++) {
+      client.memory.unit(extent.chain[i]).bytes.set(aligned, this.#offsets[i] + payloadAt);
     }
     return true;
   }

@@ -14,7 +14,13 @@ import {
   Counter,
 } from '../../actors/thread-counters.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
-import { type AppendGuard, DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
+import {
+  type AppendGuard,
+  DECLINED,
+  Lane,
+  type LaneBatch,
+  type PlacedEntry,
+} from '../../shared-memory/lane.ts';
 import { WAKE_ON_LOG, WAKE_STREAM_BITS } from '../../shared-memory/view-table.ts';
 import type { FastAppender, LogAccess } from './log-access.ts';
 import { ENTRY_BYTES } from './log-space.ts';
@@ -33,6 +39,11 @@ export class LaneManager implements FastAppender {
   constructor(client: LogAccess, capacity: LogCapacity) {
     this.#client = client;
     this.#capacity = capacity;
+  }
+
+  /** The maximum size of a batch on the current lane, or 0 if batches are not possible. */
+  get batchBytesMax(): number {
+    return this.#lane?.batchBytesMax ?? 0;
   }
 
   /**
@@ -90,6 +101,39 @@ export class LaneManager implements FastAppender {
       client.onTimedAppend();
     }
     return position;
+  }
+
+  /**
+   * Calls Lane.appendBatch in a new flight, and counts the appends. It does not reopen the lane, so a caller
+   * that makes no progress calls tryAppend() next.
+   */
+  tryAppendBatch({ payloads, streams, end, positions }: Omit<LaneBatch, 'sequence'>): void {
+    const client = this.#client;
+    const { counters, flight, space } = client;
+    const first = positions.length;
+    const sequence = client.sequence + 1;
+    const startMs = client.context.now();
+    // Reserve the sequence numbers first. After a stack overflow, any of the entries may be in the log.
+    client.sequence += end - first;
+    flight.enter();
+    try {
+      const used = this.#lane?.appendBatch({ payloads, streams, end, positions, sequence }) ?? 0;
+      client.sequence = sequence - 1 + used;
+    } finally {
+      flight.leave();
+    }
+    if (positions.length === first) return;
+    client.memory.views.wakeWaiters();
+    let bytes = 0;
+    for (let i = first; i < positions.length; i++) {
+      bytes += payloads[i].length;
+      space.add(payloads[i].length, streams.length);
+    }
+    counters.add(Counter.APPENDS, positions.length - first);
+    counters.add(Counter.APPENDED_BYTES, bytes);
+    if (client.sequence % APPENDS_PER_TIMED >= positions.length - first) return;
+    counters.recordAppendTime(client.context.now() - startMs);
+    client.onTimedAppend();
   }
 
   /** Calls Lane.place in a new flight, reopening the lane if necessary. */

@@ -222,4 +222,39 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     edits: [['.willPublish(', '.chunkOfNothing?.(', 'everywhere']],
     seenBy: seedsFrom(1),
   },
+  {
+    what: 'a unit continues a batch after a rejected write',
+    file: 'actors/unit-steps',
+    edits: [
+      [
+        'if (reply.outcome !== SlotOutcome.OK)',
+        'if (reply.outcome !== SlotOutcome.OK && (slots.writeAfter(position, extra, extraCount), true))',
+      ],
+    ],
+    seenBy: paper('batches'),
+  },
+  {
+    what: 'every entry of a batch gets the backpointers of the first entry',
+    file: 'runtime/log/append-batch',
+    edits: [['i * append.headersWords', '0']],
+    seenBy: paper('batches'),
+  },
+  {
+    what: 'a batch is granted positions beyond the limit',
+    file: 'actors/sequencer',
+    edits: [['this.#limitSeen - memory.tail()', 'Infinity']],
+    seenBy: paper('batches'),
+  },
+  {
+    what: 'a batch keeps its later positions when an entry moves',
+    file: 'runtime/log/append-procedure',
+    edits: [['yield* giveUpToken(client, append);', ';']],
+    seenBy: paper('batches'),
+  },
+  {
+    what: 'a batch appends an entry again that has overtaken a lost entry',
+    file: 'runtime/log/append-procedure',
+    edits: [['if (append.mayBeAtHead)', 'if (false)']],
+    seenBy: paper('batches'),
+  },
 ];

@@ -1,7 +1,7 @@
 /**
  * The configurations that the explorer checks exhaustively. The long test run explores all of
- * CONFIGURATIONS, and EXPLORE=long adds LONG_CONFIGURATIONS. In the names, A, F, R and G count appenders,
- * fillers, readers and reconfigurers.
+ * CONFIGURATIONS, and EXPLORE=long adds LONG_CONFIGURATIONS. In the names, A, B, F, R and G count appenders,
+ * appenders of a batch, fillers, readers and reconfigurers.
  */
 
 import { hostIndexOf, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
@@ -11,6 +11,7 @@ import { SLOTS } from './log-view.ts';
 import type { ProcessSpec } from './process.ts';
 import {
   appender,
+  batchAppender,
   filler,
   placedAt,
   placer,
@@ -242,6 +243,23 @@ export const CONFIGURATIONS: readonly Configuration[] = [
     replicas: 2,
     spares: 1,
     processes: [appender('a', mailbox), filler('f', [0, 1], mailbox), replacer('g', 0, mailbox)],
+  },
+  {
+    name: '1B 2F, 1 kill',
+    replicas: 2,
+    kills: 1,
+    processes: [batchAppender('b'), filler('f', [0]), filler('g', [1])],
+  },
+  {
+    name: '1B 1F 1G',
+    replicas: 2,
+    spares: 1,
+    processes: [batchAppender('b'), filler('f', [0]), replacer('g', 0)],
+  },
+  {
+    name: '1B of a stream, 1G of the sequencer',
+    replicas: 2,
+    processes: [batchAppender('b', [1]), sequencerReplacer('g')],
   },
   {
     name: 'gateway, 1F 1G, 1 kill',

@@ -24,6 +24,7 @@ const exploration = suite('exploration');
 /** The configurations that `npm test` explores. */
 const SMALL: ReadonlySet<string> = new Set([
   '1A 1F 1G',
+  '1B 2F, 1 kill',
   '1A 1G, 1 kill, sequencer crash, unit crash, spare',
 ]);
 

@@ -2,6 +2,7 @@
 import type { UnitId } from '../../../actors/actor-ids.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { EntryPlacer } from '../../cluster/entry-placer.ts';
+import { AppendMany } from '../../log/append-many.ts';
 import { fillPosition } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { LogEntry } from '../../log/log-entry.ts';
@@ -38,6 +39,24 @@ export function appender(
         });
       };
       next();
+    },
+  };
+}
+
+/** Appends two entries to `streams` as one batch, over the mailbox link. */
+export function batchAppender(name: string, streams: number[] = []): ProcessSpec {
+  return {
+    name,
+    link: 'mailbox',
+    begin(client, report) {
+      const done = (positions: number[]): void => {
+        if (positions[0] > positions[1]) report(failed(`out of order: ${positions}`));
+        for (const [i, position] of positions.entries()) {
+          report({ kind: 'appended', position, what: identityOf(client.incarnation, i + 1) });
+        }
+      };
+      const completion = { done, failed: (error: unknown) => report(failed(error)) };
+      new AppendMany(client, [Uint8Array.of(1), Uint8Array.of(2)], { streams }, completion).start();
     },
   };
 }

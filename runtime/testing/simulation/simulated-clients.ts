@@ -27,6 +27,7 @@ const THINK_MS = 4;
 /** Positions between two checkpoints of the stream state. */
 const CHECKPOINT_EVERY = 3;
 const CHANGE_CHANCE = 0.08;
+const BATCH_CHANCE = 0.4;
 
 type Step =
   | 'append'
@@ -56,6 +57,8 @@ const STEPS_WITHOUT_PLAY = STEPS.filter((step) => step !== 'play');
 export interface SimulatedClientsOptions {
   /** Whether clients play streams. Playback is unreliable if positions can be granted twice. */
   readonly plays: boolean;
+  /** Whether clients append several entries at once. */
+  readonly batches: boolean;
   /** Returns a projection change for a client to perform. If undefined, clients never reconfigure. */
   readonly change: (() => (client: LogClient) => Procedure<unknown>) | undefined;
 }
@@ -198,10 +201,45 @@ export class SimulatedClients {
 
   #append(client: number): void {
     const streams = STREAMS.filter(() => this.#random.chance(0.4));
+    if (!this.#options.batches || !this.#random.chance(BATCH_CHANCE)) {
+      return this.#appendSeparately(client, streams, 1);
+    }
+    const count = 2 + this.#random.below(3);
+    if (this.#random.chance(0.5)) this.#appendSeparately(client, streams, count);
+    else this.#appendMany(client, streams, count);
+  }
+
+  /** Starts `count` appends at once. On the mailbox link, all but the first append share their messages. */
+  #appendSeparately(client: number, streams: readonly number[], count: number): void {
+    let pending = count;
+    for (let i = 0; i < count; i++) {
+      const { value, end } = this.#beginAppend(client);
+      this.#log.append(client, value, streams, (outcome) => {
+        if (--pending === 0) this.#finished(client, outcome);
+        end(outcome);
+      });
+    }
+  }
+
+  #appendMany(client: number, streams: readonly number[], count: number): void {
+    const appends = Array.from({ length: count }, () => this.#beginAppend(client));
+    const values = appends.map(({ value }) => value);
+    this.#log.appendMany(client, values, streams, (outcome, positions) => {
+      this.#finished(client, outcome);
+      for (const [i, { end }] of appends.entries()) {
+        assert(!(positions[i] <= positions[i - 1]), 'the positions of a batch ascend');
+        if (i < positions.length) end({ kind: 'done', value: positions[i] });
+        else if (outcome.kind === 'failed') end(outcome);
+        else assert(false, 'every payload of a batch has a position');
+      }
+    });
+  }
+
+  /** Records the start of an append, and returns its value and a function that records its outcome. */
+  #beginAppend(client: number): { value: string; end(outcome: Outcome<Position>): void } {
     const value = `v${++this.#appends}`;
     const logged = this.#begin('append', client, -1, value, 'unknown');
-    this.#log.append(client, value, streams, (outcome) => {
-      this.#finished(client, outcome);
+    const end = (outcome: Outcome<Position>): void => {
       if (outcome.kind === 'done') {
         if (this.#wasFull) this.#world.mark('append after a full log');
         this.#invariants.acknowledged(outcome.value, value);
@@ -213,7 +251,8 @@ export class SimulatedClients {
       if (unknown) this.#world.mark('unknown outcome');
       else if (outcome.code === 'ERR_LOG_FULL') this.#foundFull();
       logged.end(unknown ? 'unknown' : 'failed', -1);
-    });
+    };
+    return { value, end };
   }
 
   /**

@@ -26,6 +26,7 @@ import { assert } from '../../../shared-memory/assert.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';
 import { NO_THREAD, type ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
+import { AppendMany } from '../../log/append-many.ts';
 import type { LinkKind } from '../../log/client-options.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { Position } from '../../log/log-entry.ts';
@@ -201,6 +202,20 @@ export class SimulatedLog extends TestLog {
     };
     const logClient = this.clients[client];
     this.act(client, () => logClient.append(encoder.encode(text), streams, false, completion));
+    return operation;
+  }
+
+  /** Starts appending `texts` in order. `onEnd` also gets the positions of the appended texts. */
+  appendMany(
+    client: number,
+    texts: readonly string[],
+    streams: readonly number[] = [],
+    onEnd?: (outcome: Outcome<Position[]>, positions: readonly Position[]) => void,
+  ): Operation<Position[]> {
+    const operation = new Operation<Position[]>((outcome) => onEnd?.(outcome, many.positions));
+    const payloads = texts.map((text) => encoder.encode(text));
+    const many: AppendMany = new AppendMany(this.clients[client], payloads, { streams }, operation);
+    this.act(client, () => many.start());
     return operation;
   }
 

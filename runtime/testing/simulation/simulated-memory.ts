@@ -104,6 +104,14 @@ export class SimulatedMemory {
   ): void {
     const { slots, chunks } = unit;
     for (const name of SLOTS_CHANGES) change(slots, name);
+    // A thread can die between any two writes of a batch.
+    const step = { write: slots.writeAfter.bind(slots) };
+    change(step, 'write');
+    slots.writeAfter = (address, references, count) => {
+      let i = 0;
+      while (i < count && step.write(address + i, references.subarray(i), 1) === 1) i++;
+      return i;
+    };
     change(slots, 'seal', (_, [epoch]) => notes.sealed(actor, Number(epoch)));
     for (const name of ['claim', 'unclaim']) change(unit, name);
     change(chunks, 'wipe');

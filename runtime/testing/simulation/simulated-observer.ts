@@ -25,6 +25,8 @@ export const RARE_EVENTS = [
   'request served twice',
   'two tokens for one request',
   'reply given twice',
+  'several tokens in one reply',
+  'batch written in part',
   'append needed a second token',
   'lost ack resolved by identity',
   'kill between head and tail write',
@@ -119,6 +121,7 @@ export class Observer implements MemoryListener {
       this.#sealedOut.set(requester, epochs.add(request.epoch));
     }
     if (type !== MessageType.UNIT_WRITE && type !== MessageType.UNIT_FILL) return;
+    if (reply.position > request.position) this.#world.mark('batch written in part');
     if (outcome === SlotOutcome.OK && this.#isSealed(request)) {
       this.#world.mark('seal between epoch check and write');
     }
@@ -239,15 +242,18 @@ export class Observer implements MemoryListener {
 
   #granted(request: Message, reply: Message): void {
     if (reply.outcome !== SlotOutcome.OK) return;
-    const { position } = reply;
-    // I5: granted positions strictly increase.
-    assert(position > this.#lastGrant, `tokens ascend: ${position} after ${this.#lastGrant}`);
-    this.#lastGrant = position;
-    for (let i = 0; i < request.extraCount; i++) {
-      const stream = request.extra[i];
-      const positions = this.grants.get(stream) ?? [];
-      positions.push(position);
-      this.grants.set(stream, positions);
+    const last = reply.position + reply.value;
+    if (reply.value > 0) this.#world.mark('several tokens in one reply');
+    for (let { position } = reply; position <= last; position++) {
+      // I5: granted positions strictly increase.
+      assert(position > this.#lastGrant, `tokens ascend: ${position} after ${this.#lastGrant}`);
+      this.#lastGrant = position;
+      for (let i = 0; i < request.extraCount; i++) {
+        const stream = request.extra[i];
+        const positions = this.grants.get(stream) ?? [];
+        positions.push(position);
+        this.grants.set(stream, positions);
+      }
     }
   }
 

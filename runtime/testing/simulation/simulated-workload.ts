@@ -138,6 +138,7 @@ class Seed {
     this.#chaos = new Chaos(this.#log, observer, plan, random);
     this.#clients = new SimulatedClients(this.#log, observer, invariants, {
       plays: !plan.losesSequencer,
+      batches: this.#log.world.seed % 4 === 3,
       change: shape.reconfigures ? () => this.#chaos.change() : undefined,
     });
     this.#owner = this.#log.addClient('mailbox');

@@ -84,6 +84,7 @@ function logCalls({ log }: Tango, position: number): Record<string, Calls> {
   return {
     SharedLog: {
       append: () => log.append(new Uint8Array(1)),
+      appendMany: () => log.appendMany([new Uint8Array(1)]),
       entries: nextOf(() => log.entries({ from: position, to: position + 1 })),
       fill: () => log.fill(position),
       read: () => log.read(position),
