@@ -114,6 +114,8 @@ export interface SetUpContext<K> extends Context<K> {
 }
 
 export interface RunningLoad {
+  /** The trial's log, if the clients are threads. The `tango` of `setUp` is closed by now. */
+  readonly tango: Tango;
   /** The start and the end of the load, in milliseconds on the clock of `process.hrtime`. */
   readonly startMs: number;
   readonly endMs: number;

@@ -71,7 +71,7 @@ export class ClientGroup {
     this.#addCounts([await this.#extra.load({ ms: warmUpMs ?? WARM_UP.roundMs, window: 1 })]);
   }
 
-  async measure(during: (load: RunningLoad) => Promise<unknown>) {
+  async measure(during: (load: Omit<RunningLoad, 'tango'>) => Promise<unknown>) {
     const { clientsAs, extraClientRate: perSecond = 0 } = this.#plan;
     const ms = this.#trial.seconds * 1000;
     const startMs = processMs() + START_DELAY_MS[clientsAs];

@@ -14,7 +14,6 @@ import {
   untilRecovered,
 } from '../../cli/run/log-health.ts';
 import { processMs } from '../../cli/run/service-gaps.ts';
-import type { Tango } from '../../index.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { RunningLoad } from '../define-workload.ts';
 
@@ -50,9 +49,8 @@ export interface Death {
  * to recover. With the victim `none`, the times are those at which a thread would have been killed.
  */
 export async function injectFailures(
-  tango: Tango,
   { kill, killEveryMs, clients }: { kill: Victim; killEveryMs: number; clients: number },
-  { startMs, endMs, replaceClient }: RunningLoad,
+  { tango, startMs, endMs, replaceClient }: RunningLoad,
 ): Promise<Death[]> {
   const memory = new LogMemory(tango.handle.buffers);
   const deaths: Death[] = [];

@@ -62,10 +62,10 @@ export const failover = builtIn('failover', {
     const { operation, entries: retained, link } = knobs;
     const readTask = await appendEntries(tango, knobs, 0);
     const deaths: Death[] = [];
-    duringLoad(async (load) => deaths.push(...(await injectFailures(tango, knobs, load))));
-    afterLoad(({ ended, operations }) => {
+    duringLoad(async (load) => deaths.push(...(await injectFailures(knobs, load))));
+    afterLoad(({ tango: { log }, ended, operations }) => {
       const appended = { append: operations, transaction: Math.min(1, operations), read: 0 };
-      checkAtLeast('appends', tango.log.tailSync() - readTask.tail, appended[operation]);
+      checkAtLeast('appends', log.tailSync() - readTask.tail, appended[operation]);
       return findingsOf(ended, deaths, knobs.kill);
     });
     if (operation === 'read') return readTask;

@@ -1,8 +1,11 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { open } from '../../index.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { forLongEnough } from '../../shared-memory/testing/within.ts';
+import { client as openFillClient } from './clients/fill-client.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
+import { Resources } from './module-calls.ts';
 import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
 
 const workloads = suite('workloads of the log');
@@ -53,6 +56,22 @@ workloads('reads the entries that were appended first', async () => {
 
 workloads('fills holes on both links, while another client trims', async () => {
   for (const link of someOf(['direct', 'mailbox'], 1)) await runTiny(fill, { clients: 2, link });
+});
+
+workloads('excludes the time spent creating holes', async () => {
+  await using tango = await open({ holeFillMs: 3_600_000 });
+  await using resources = new Resources();
+  let leftOut = 0;
+  const untimed = <T>(makeHoles: () => T): T => {
+    const before = tango.log.tailSync();
+    const holes = makeHoles();
+    leftOut += tango.log.tailSync() - before;
+    return holes;
+  };
+  const context = { knobs: {}, index: 0, data: { holesPerBatch: 10 }, use: resources.use };
+  const { callSync } = await openFillClient({ ...context, tango, untimed });
+  for (let i = 0; i <= 10; i++) callSync?.();
+  assert.ok(leftOut >= 20, `tokens taken meanwhile: ${leftOut}`);
 });
 
 workloads('plays streams, and counts their entries', async () => {

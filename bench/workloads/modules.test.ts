@@ -69,6 +69,11 @@ const LOADING: [string, RegExp, string?, string?][] = [
 ];
 const RUNNING: typeof LOADING = [
   ['client: () => () => null.x', /^an operation failed: Cannot read .* \(\d+\.mjs:2\)$/],
+  [
+    'client: ({ index }) => () => { while (!index); throw 7; }',
+    /^an operation failed: 7$/,
+    'clients: 2',
+  ],
   [`${CLIENT}, setUp: () => ({ f() {} })`, /^the result of setUp must be cloneable/],
   [`${CLIENT}, setUp: () => ({ a: new (class A {})() })`, /cloneable.*: it contains a A$/],
   ['client: () => ({ call: 1 })', /^client failed: it must return a function/],

@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { SHARED_STORES } from '../stores/shared-counters.ts';
-import { processes } from './processes.ts';
+import { checkSum, processes } from './processes.ts';
 import { rejectionOf, rejectionReason, runTiny } from './testing/tiny-trial.ts';
 
 const workload = suite('processes workload');
@@ -19,6 +19,11 @@ for (const store of INSTALLED) {
     assert.ok(figures.rss_bytes > 0);
   });
 }
+
+workload('detects a sum that differs from the acknowledged updates', () => {
+  checkSum({ get: (key) => key }, 4, 6);
+  assert.throws(() => checkSum({ get: (key) => key }, 4, 7), /: sum=6, updates=7$/);
+});
 
 workload('rejects reads with a window above 1', () => {
   assert.match(rejectionOf(processes, { operation: 'read', window: 2 }), /^read needs .*window=2$/);

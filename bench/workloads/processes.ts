@@ -1,6 +1,6 @@
 /** A workload in which several processes open the same directory, and update or read random counters. */
 import { tmpdir } from 'node:os';
-import { SHARED_STORES } from '../stores/shared-counters.ts';
+import { SHARED_STORES, type SharedCounters } from '../stores/shared-counters.ts';
 import { type CounterTask, countersOf } from './clients/counter-client.ts';
 import { choice, range } from './knobs.ts';
 import { storeSettings } from './store-locations.ts';
@@ -41,11 +41,20 @@ export const processes = builtIn('counter', {
     afterLoad(async (outcome) => {
       await using counters = await countersOf(task, outcome.tango);
       const updates = knobs.operation === 'update' ? outcome.operations : 0;
-      let sum = 0;
-      for (let key = 0; key < knobs.keys; key++) sum += Number(counters.get(key));
-      if (sum === updates) return { figures: { verified_updates: updates } };
-      throw new Error(`the counters do not match the updates: sum=${sum}, updates=${updates}`);
+      checkSum(counters, knobs.keys, updates);
+      return { figures: { verified_updates: updates } };
     });
     return task;
   },
 });
+
+export function checkSum(
+  counters: Pick<SharedCounters, 'get'>,
+  keys: number,
+  updates: number,
+): void {
+  let sum = 0;
+  for (let key = 0; key < keys; key++) sum += Number(counters.get(key));
+  if (sum !== updates)
+    throw new Error(`updates were lost or repeated: sum=${sum}, updates=${updates}`);
+}

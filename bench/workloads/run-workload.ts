@@ -1,7 +1,7 @@
 /** Runs one trial of a workload, in the steps that define-workload.ts shows. */
 import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { type OpenOptions, open, type Tango } from '../../index.ts';
+import { attach, type OpenOptions, open, type Tango } from '../../index.ts';
 import type { Findings, Outcome, RunningLoad, WorkloadDefinition } from '../define-workload.ts';
 import { memoryFolder } from '../stores/memory-folder.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
@@ -39,24 +39,24 @@ export async function runWorkload(
   const during: ((load: RunningLoad) => unknown)[] = [];
   const after: ((outcome: Outcome<never>) => unknown)[] = [];
   const hooks = { duringLoad: during.push.bind(during), afterLoad: after.push.bind(after) };
-  const data = await call('setUp', () =>
-    definition.setUp?.({ knobs, tango, use, ...hooks } as never),
-  );
-
-  // Only the client processes have the store open during their load.
   const inThreads = plan.clientsAs === 'threads';
-  if (!inThreads) await tango?.close();
+  // The views of the set-up must be closed BEFORE the load, because they would play every change.
+  const own = tango && inThreads ? use(await attach(tango.handle)) : tango;
+  const data = await call('setUp', () =>
+    definition.setUp?.({ knobs, tango: own, use, ...hooks } as never),
+  );
+  await own?.close();
   const log =
     options && plan.attach ? (inThreads ? { handle: tango.handle } : { options }) : undefined;
   const group = new ClientGroup(plan, trial, async (index) => {
     const ms = seconds * 1000;
-    const own = typeof data === 'function' ? await call('setUp', () => data(index)) : data;
+    const copy = typeof data === 'function' ? await call('setUp', () => data(index)) : data;
     const host = use(new ClientHost(plan, ms));
     await host.open({
       url: clientUrlOf(definition, url),
       knobs,
       index,
-      data: own,
+      data: copy,
       log,
       plan: { ms, intervalMs, kinds },
     });
@@ -65,7 +65,9 @@ export async function runWorkload(
   await group.warmUp();
   const shared = inThreads ? tango : undefined;
   const before = statsOf(shared);
-  const measured = await group.measure((load) => Promise.all(during.map((run) => run(load))));
+  const measured = await group.measure((load) =>
+    Promise.all(during.map((run) => run({ ...load, tango }))),
+  );
   const { answers, extraOperations } = measured;
   // The statistics of a log cover all threads of one process.
   const ofClients = answers.slice(0, inThreads ? 1 : undefined).map((answer) => answer.stats);

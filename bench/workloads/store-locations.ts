@@ -21,7 +21,8 @@ export async function startStore<L extends ObjectLocation>(
 ): Promise<() => L> {
   const { knobs, tango, use } = context;
   const { store, link = 'direct' } = knobs;
-  if (store === 'tangolog') return () => ({ store, handle: tango.handle, link }) as L;
+  const handle = tango?.handle;
+  if (store === 'tangolog') return () => ({ store, handle, link }) as L;
   const locations = use(await openLocations(store, { workload: '', knobs }));
   return () => locations.next() as L;
 }
