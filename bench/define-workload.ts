@@ -19,7 +19,7 @@ export interface WorkloadDefinition<K extends KnobSpecs = KnobSpecs, D = unknown
   readonly name?: string;
   /** A short description for the help text. */
   readonly summary?: string;
-  /** The workload's own knobs, and other defaults for standard knobs. `entryBytes` becomes `--entry-bytes`. */
+  /** The workload's knobs, and new defaults for standard knobs. `entryBytes` becomes `--entry-bytes`. */
   readonly knobs?: K;
   /** If false, the workload has only the standard knobs that `knobs` lists. */
   readonly standardKnobs?: boolean;

@@ -23,8 +23,10 @@ const KNOB: Fields = {
   ...{ isBytes: FLAG, isFraction: FLAG },
 };
 /** The options of a sweep, and the columns of results.csv that every sweep has. */
-const RESERVED =
-  /^(seconds|repeat|seed|out|quick|rate|json|list|help|version|workload|point|count|cores|succeeded|failed|retried|no[A-Z].*)$/;
+const RESERVED = new RegExp(
+  '^(seconds|repeat|seed|out|quick|rate|json|list|help|version|no[A-Z].*|' +
+    'workload|point|count|cores|succeeded|failed|retried)$',
+);
 
 /** Returns the URL of the module that an argument of `bench` names, or undefined if it is not a path. */
 export function moduleUrlOf(name: string): URL | undefined {

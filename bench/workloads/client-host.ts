@@ -89,7 +89,7 @@ export class ClientHost implements AsyncDisposable {
   }
 }
 
-/** Rejects instances of classes near the top of `value`, because cloning would silently drop their methods. */
+/** Rejects instances of classes near the top of `value`, because a clone loses their methods. */
 function checkPlain(value: unknown, depth = 2): void {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return;
   const name = value.constructor?.name ?? 'Object';

@@ -9,8 +9,8 @@ type Measured = Pick<Outcome<unknown>, 'succeeded' | 'counts' | 'stats'>;
 
 /** The log's own appends, such as checkpoints, may reach this number plus a share of the operations. */
 const OWN_APPENDS = { count: 64, share: 0.1 } as const;
-/** The log's own messages on the direct link stay below this number plus one per two appends. */
-const OWN_MESSAGES_MAX = 1000;
+/** The log's own messages on the direct link stay below these numbers plus one per two appends. */
+const OWN_MESSAGES = { count: 1000, perTrim: 4 } as const;
 const CORES_PER_ACTOR_THREAD = 4;
 
 /** Throws if the statistics contradict the knobs. */
@@ -49,13 +49,20 @@ function mismatchOf(plan: TrialPlan, { succeeded, stats }: Measured, isBlocking:
   if (plan.log === undefined) return undefined;
   if (isBlocking && plan.knobs.call === 'promise')
     return 'call=promise, but the client has only callSync';
-  const { received, appends, sparedAppends, fills, syncs, reconfigurations } = stats;
+  const { received, appends, sparedAppends, fills, trims, syncs, reconfigurations } = stats;
   const { link = 'direct' } = plan.log;
   const found = `link=${link}, appends=${appends}, sparedAppends=${sparedAppends}, messages=${received}`;
   if (link === 'mailbox') {
     if (sparedAppends > OWN_APPENDS.count + OWN_APPENDS.share * succeeded) return found;
     if (received === 0 && appends - sparedAppends + fills > OWN_APPENDS.count) return found;
-  } else if (reconfigurations === 0 && received > OWN_MESSAGES_MAX + appends / 2) return found;
+  } else if (
+    reconfigurations === 0 &&
+    plan.durability === 'memory' &&
+    plan.clientsAs !== 'processes'
+  ) {
+    // With a directory, the disk thread exchanges messages with the clients on either link.
+    if (received > OWN_MESSAGES.count + OWN_MESSAGES.perTrim * trims + appends / 2) return found;
+  }
   const isUnsynced = plan.durability === 'disk' && syncs === 0 && appends > OWN_APPENDS.count;
   return isUnsynced ? `durability=disk, appends=${appends}, syncs=0` : undefined;
 }

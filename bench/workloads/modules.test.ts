@@ -95,6 +95,7 @@ modules('fails a trial whose statistics contradict its knobs', () => {
       sparedAppends: 0,
       received: 0,
       fills: 0,
+      trims: 0,
       syncs: 0,
       reconfigurations: 0,
       ...given,
