@@ -19,7 +19,7 @@ export interface WorkloadDefinition<K extends KnobSpecs = KnobSpecs, D = unknown
   readonly name?: string;
   /** A short description for the help text. */
   readonly summary?: string;
-  /** The workload's own knobs, and other defaults for standard knobs. `entryBytes` becomes `--entry-bytes`. */
+  /** The workload's knobs, and new defaults for standard knobs. `entryBytes` becomes `--entry-bytes`. */
   readonly knobs?: K;
   /** If false, the workload has only the standard knobs that `knobs` lists. */
   readonly standardKnobs?: boolean;
@@ -114,6 +114,8 @@ export interface SetUpContext<K> extends Context<K> {
 }
 
 export interface RunningLoad {
+  /** The trial's log, if the clients are threads. The `tango` of `setUp` is closed by now. */
+  readonly tango: Tango;
   /** The start and the end of the load, in milliseconds on the clock of `process.hrtime`. */
   readonly startMs: number;
   readonly endMs: number;
