@@ -73,6 +73,7 @@ function experimentsCommand(onExit: (code: number) => void): Command {
     .argument('[experiment...]', 'names, as shown by --list')
     .option('--list', 'only list the experiments and the workloads')
     .option('--quick', 'a smoke test with small sizes; the results are not meaningful')
+    .option('--full', 'all points and sizes; an experiment can take many minutes')
     .option('--json <file>', 'also write the results to a file')
     .addHelpText('after', SWEEP_HELP)
     .action(async (names: string[], options: BenchOptions) => {

@@ -47,6 +47,8 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   'one-to-one-mailbox-throughput': ['mailbox', 'postMessage'],
   'ping-pong-mailbox-latency': ['mailboxes, spinning', 'postMessage', 'wait and notify'],
   'token-throughput': ['tokens'],
+  ycsb: ['YCSB'],
+  'ycsb-processes': ['YCSB'],
   'append-throughput': APPENDS,
   'direct-append-throughput': APPENDS,
   'append-latency': [

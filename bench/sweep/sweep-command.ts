@@ -30,12 +30,12 @@ const PAPERS: readonly string[] = [
 
 const HELP: ReadonlySet<string> = new Set(['--help', '-h']);
 /** The options that have no value. */
-const SWITCHES: ReadonlySet<string> = new Set(['--list', '--quick', ...HELP]);
+const SWITCHES: ReadonlySet<string> = new Set(['--list', '--quick', '--full', ...HELP]);
 /**
  * The options of experiments. If a name belongs to both a workload and an experiment, the experiment runs
  * unless an option outside this set is given.
  */
-const EXPERIMENT_FLAGS: ReadonlySet<string> = new Set(['--list', '--quick', '--json']);
+const EXPERIMENT_FLAGS: ReadonlySet<string> = new Set(['--list', '--quick', '--full', '--json']);
 
 type OnExit = (code: number) => void;
 
@@ -71,7 +71,7 @@ export async function sweepCommand(
 
 function sharedNameHelp(name: string): string {
   return `
-An experiment has the same name. It runs if no option other than --quick and --json is given.
+An experiment has the same name. It runs if no option other than --quick, --full and --json is given.
 To run the sweep, add any other option, as in \`tangolog bench ${name} --seconds 1\`.`;
 }
 
