@@ -1,59 +1,67 @@
 /**
- * Runs the experiments of docs/reference/figures.md and updates its tables, one section at a time:
+ * Measures docs/reference/figures.md in one run, and updates the rows that README.md quotes.
  *
- *   node dist/bench/figures.js                    all sections, which takes an hour or two
- *   node dist/bench/figures.js Objects 'On disk'  only the named sections
+ * Each experiment's results are saved in a temporary folder that is named after the commit. A later call
+ * for the same commit runs only the experiments whose results are incomplete. `--quick` checks the page's
+ * selectors with tiny sizes, and writes the page into that folder.
  */
-import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { readMachine } from '../cli/text/machine.ts';
 import { benchCommand } from './experiments/bench-command.ts';
-import { experimentsIn, writeFigures } from './figures/write-figures.ts';
-import type { ExperimentRun } from './harness/experiment.ts';
+import { plansOf } from './figures/read-figures.ts';
+import { quoteFigures, writeFigures } from './figures/write-figures.ts';
+import type { ExperimentRun, Result } from './harness/experiment.ts';
+import { commitOfSource } from './harness/source-commit.ts';
 import { peersFolder } from './stores/peer-packages.ts';
 
 /** The root of the checkout. This program is not part of the published package. */
 const ROOT = join(peersFolder() ?? '.', '..', '..');
 export const PAGE = join(ROOT, 'docs', 'reference', 'figures.md');
+export const README = join(ROOT, 'README.md');
 
 if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
-  process.exitCode = await measureFigures(process.argv.slice(2));
+  const { values } = parseArgs({ options: { quick: { type: 'boolean' } } });
+  process.exitCode = await measureFigures(values.quick ?? false);
 }
 
-/**
- * Measures the sections with the given headings, or all sections if there are no headings. Resolves to the
- * highest exit code of `benchCommand`, or to 2 if a heading names no measurable section.
- */
-export async function measureFigures(headings: readonly string[]): Promise<number> {
-  const sections = experimentsIn(readFileSync(PAGE, 'utf8'));
-  const unknown = headings.find((heading) => !sections.has(heading));
-  if (unknown !== undefined) {
-    const known = [...sections.keys()].join(', ');
-    console.error(`no such section can be measured: section=${unknown}; choose from ${known}`);
-    return 2;
+/** Resolves to the exit code, which is 1 if a value is missing. */
+async function measureFigures(quick: boolean): Promise<number> {
+  const page = readFileSync(PAGE, 'utf8');
+  const commit = (await commitOfSource()).commit?.slice(0, 8) ?? 'unknown';
+  const folder = join(tmpdir(), `figures-of-${commit}${quick ? '-quick' : ''}`);
+  mkdirSync(folder, { recursive: true });
+  const results: Record<string, readonly Result[]> = {};
+  for (const [name, parameters] of plansOf(page, quick)) {
+    const hash = createHash('sha1').update(JSON.stringify(parameters)).digest('hex');
+    const json = join(folder, `${name}-${hash.slice(0, 8)}.json`);
+    results[name] = savedResults(json);
+    if (!writeFigures(page, results, '').missing.some(({ experiment }) => experiment === name))
+      continue;
+    const run = () => benchCommand([name], { quick, json, parameters });
+    let exitCode = await run();
+    if (exitCode === 1) exitCode = await run();
+    if (exitCode > 1) return exitCode;
+    results[name] = savedResults(json);
   }
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-figures-'));
-  const json = join(folder, 'results.json');
-  try {
-    let worstExitCode = 0;
-    for (const [heading, experiments] of sections) {
-      if (headings.length > 0 && !headings.includes(heading)) continue;
-      const exitCode = await benchCommand(experiments, { json });
-      // The run was interrupted, the page names an unknown experiment, or the results file is not writable.
-      if (exitCode > 1) return exitCode;
-      worstExitCode = Math.max(worstExitCode, exitCode);
-      const run = JSON.parse(readFileSync(json, 'utf8')) as ResultsFile;
-      const results = run.results.flatMap((experiment) => experiment.results);
-      writeFileSync(PAGE, writeFigures(readFileSync(PAGE, 'utf8'), heading, results));
-    }
-    return worstExitCode;
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  const { processor, cores, memoryGib, system, node } = readMachine();
+  const machine = `${processor}, ${cores} cores, ${memoryGib} GiB, ${system}, Node ${node}`;
+  const { text, missing } = writeFigures(page, results, `${machine}, commit ${commit}`);
+  writeFileSync(quick ? join(folder, 'figures.md') : PAGE, text);
+  if (!quick) writeFileSync(README, quoteFigures(readFileSync(README, 'utf8'), text));
+  for (const { experiment, label } of missing) console.error(`missing: ${experiment}: ${label}`);
+  console.log(
+    `Run again to measure missing values. To measure everything again, delete ${folder}.`,
+  );
+  return missing.length > 0 ? 1 : 0;
 }
 
-/** The part of the JSON file of `benchCommand` that this program reads: one element per experiment. */
-interface ResultsFile {
-  readonly results: readonly Pick<ExperimentRun, 'results'>[];
+function savedResults(json: string): readonly Result[] {
+  if (!existsSync(json)) return [];
+  const saved = JSON.parse(readFileSync(json, 'utf8')) as { results: ExperimentRun[] };
+  return saved.results[0]?.results ?? [];
 }

@@ -10,6 +10,7 @@ import hdr from 'hdr-histogram-js';
 import { UsageError } from '../../cli/text/option-values.ts';
 import { sumOfWork, type Work } from '../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report, Result } from '../harness/experiment.ts';
+import { isSelected } from '../harness/experiment.ts';
 import { latencyFromPercentiles, spreadOf } from '../harness/measure.ts';
 import { labelOf } from '../sweep/points.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
@@ -93,7 +94,9 @@ export function pointsExperiment<P extends ExperimentParameters>(
       const deadlineMs = performance.now() + 1000 * (budgetSeconds || Number.POSITIVE_INFINITY);
       const rows = await plan.rows(values as ParameterValues<P>, report);
       const points = new Points(report);
-      const measured = rows.filter((row) => points.add(row));
+      const { only } = values as { only?: readonly string[] };
+      const wanted = rows.filter((row) => only?.some((one) => isSelected(row, one)) ?? true);
+      const measured = wanted.filter((row) => points.add(row));
       for (const { peers = {}, limit } of measured) {
         if (typeof limit === 'object') points.add(limit);
         for (const peer of Object.values(peers)) points.add(peer);

@@ -85,11 +85,19 @@ export interface ExperimentRun {
   readonly seconds: number;
 }
 
+/** Returns true if the result matches a selector such as `get` or `get [keys=1000 link=direct]`. */
+export function isSelected(result: Pick<Result, 'name' | 'parameters'>, selector: string): boolean {
+  const [name, wanted = ''] = selector.split(/ \[|\]/);
+  const pairs = Object.entries(result.parameters).map(([key, value]) => `${key}=${value}`);
+  return name === result.name && wanted.split(' ').every((pair) => !pair || pairs.includes(pair));
+}
+
 /** Runs an experiment with the parameters of the given size. Rejects if the experiment fails. */
 export async function runExperiment(
   experiment: Experiment,
   size: Size,
   progress: Report['progress'] = () => {},
+  overrides: Result['parameters'] = {},
 ): Promise<ExperimentRun> {
   const results: Result[] = [];
   const notes: string[] = [];
@@ -102,6 +110,7 @@ export async function runExperiment(
   const parameters = Object.fromEntries(
     Object.entries(experiment.parameters).map(([name, by]) => [name, by[size] ?? by.full]),
   );
+  Object.assign(parameters, overrides);
   const startMs = performance.now();
   await experiment.run(parameters, { add, progress, note: (sentence) => notes.push(sentence) });
   const seconds = (performance.now() - startMs) / 1000;

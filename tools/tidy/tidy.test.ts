@@ -127,7 +127,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
 
 /** Files with released texts or result names, which cannot be reworded. */
 const MAY_BE_VAGUE =
-  /^tools\/released\/|^bench\/experiments\/(?:faults\/waits|objects\/dashboard|smoke)\.|\/figures\.md$/;
+  /^tools\/released\/|^bench\/experiments\/(?:faults\/waits|objects\/dashboard|smoke)\./;
 
 const root = findRoot(dirname(fileURLToPath(import.meta.url)));
 const tree = readSourceTree(root);

@@ -225,7 +225,7 @@ export class HostedObjects {
     yield* past.begin(playback.position, past.position);
   }
 
-  /** Plays the log until the views are near the tail, or PASSES_MAX times. */
+  /** Plays until the views are near the tail, or PASSES_MAX times, so that the first read is fast. */
   async #catchUp(): Promise<void> {
     const { client, playback, priority, sync } = this.#context;
     for (let pass = 0; pass < PASSES_MAX; pass++) {
