@@ -223,7 +223,8 @@ class ChainWrite implements RequestHandler {
     const appends = this.#appends;
     for (let i = 0; i < appends.length; i++) appends[i].index++;
     if (appends[0].index < appends[0].extent.chain.length) return this.send();
-    for (let i = 0; i < appends.length; i++) appends[i].done();
+    this.#client.memory.views.wakeWaiters();
+    for (let i = 0; i < appends.length; i++) appends[i].complete();
     this.#keeper?.batchDone();
   }
 

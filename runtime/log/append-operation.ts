@@ -186,9 +186,14 @@ export class AppendOperation implements Completion<void> {
   }
 
   done(): void {
+    this.#client.memory.views.wakeWaiters();
+    this.complete();
+  }
+
+  /** Like done(), for a caller that has woken the waiting readers once for a whole batch. */
+  complete(): void {
     const { position } = this.header;
-    const { counters, context, memory } = this.#client;
-    memory.views.wakeWaiters();
+    const { counters, context } = this.#client;
     counters.add(Counter.APPENDS);
     counters.add(Counter.APPENDED_BYTES, this.header.payloadBytes);
     this.#client.space.add(this.header.payloadBytes, this.header.streamCount);
