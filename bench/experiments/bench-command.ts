@@ -33,6 +33,8 @@ export interface BenchOptions {
   readonly full?: boolean;
   /** A file to write the results to. A regular file is updated after each experiment. */
   readonly json?: string;
+  /** The fraction of its usual time that each experiment should take. Defaults to 1. */
+  readonly share?: number;
 }
 
 /**
@@ -60,7 +62,7 @@ export async function benchCommand(
     print(textTable(['name', 'description'], rows));
     return 0;
   }
-  const { json } = options;
+  const { json, share = 1 } = options;
   let isFile = false;
   try {
     // Check BEFORE the measurements, which take minutes.
@@ -82,7 +84,7 @@ export async function benchCommand(
     await writeFile(path, `${JSON.stringify(document, null, 2)}\n`);
   };
   const size = options.quick ? 'quick' : options.full ? 'full' : 'default';
-  const tasks = chosen.map((name): ExperimentTask => ({ name, size }));
+  const tasks = chosen.map((name): ExperimentTask => ({ name, size, share }));
   const exitCode = await runAll(tasks, print, printError, async (run) => {
     runs.push(run);
     // A pipe cannot be rewritten, so it gets a single document at the end.

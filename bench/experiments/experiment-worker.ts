@@ -6,13 +6,15 @@ import { findExperiment } from './experiments.ts';
 export interface ExperimentTask {
   readonly name: string;
   readonly size: Size;
+  readonly share: number;
 }
 
 // Exit if the parent is gone, because the results could not be delivered.
 process.once('disconnect', () => process.exit(1));
 
-export default async function runTask({ name, size }: ExperimentTask): Promise<ExperimentRun> {
+export default async function runTask(task: ExperimentTask): Promise<ExperimentRun> {
+  const { name, size, share } = task;
   const experiment = findExperiment(name);
   if (experiment === undefined) throw new Error(`unknown experiment: name=${name}`);
-  return await runExperiment(experiment, size, (status) => process.send?.(status));
+  return await runExperiment(experiment, size, (status) => process.send?.(status), share);
 }

@@ -7,6 +7,7 @@
  *   rows ──▶ distinct points ──▶ trial, trial, trial … ──▶ one result per row
  */
 import hdr from 'hdr-histogram-js';
+import { interruptible } from '../../cli/interrupts.ts';
 import { UsageError } from '../../cli/text/option-values.ts';
 import { sumOfWork, type Work } from '../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report, Result } from '../harness/experiment.ts';
@@ -16,8 +17,8 @@ import type { Trial, TrialResult } from '../sweep/trial.ts';
 import { mergeNotes } from '../sweep/trial-notes.ts';
 import { orderTrials } from '../sweep/trial-order.ts';
 import { runTrial } from '../sweep/trial-runner.ts';
-import { type Knobs, pointOf, type Workload } from '../workloads/workload.ts';
-import { workloads } from '../workloads/workloads.ts';
+import { type Knobs, pointOf } from '../workloads/workload.ts';
+import { workloadNamed } from '../workloads/workloads.ts';
 
 /** A point to measure. */
 export interface PointSpec {
@@ -184,10 +185,7 @@ class Points {
    * the trial of a row fails, and on an interrupt. The failure of a peer or a limit becomes a note.
    */
   async measure({ seconds, repeats, deadlineMs }: Schedule, rows: readonly Row[]): Promise<void> {
-    const stop = new AbortController();
-    const onInterrupt = (): void => stop.abort();
-    for (const signal of INTERRUPTS) process.once(signal, onInterrupt);
-    try {
+    await interruptible(INTERRUPTS, async (stop) => {
       const all = [...this.#points];
       for (let repeat = 1; repeat <= repeats; repeat++) {
         const startMs = performance.now();
@@ -195,7 +193,7 @@ class Points {
         for (const [i, planned] of order.entries()) {
           const [key, trial] = all[planned.point];
           this.#report.progress(`point ${i + 1} of ${all.length}, repeat ${repeat}`);
-          const outcome = await runTrial({ ...trial, repeat, seconds }, { stop: stop.signal });
+          const outcome = await runTrial({ ...trial, repeat, seconds }, { stop });
           if (outcome === 'interrupted') throw new Error('the experiment was interrupted');
           if ('failure' in outcome) {
             const label = labelOf(trial.point, Object.keys(trial.point.knobs));
@@ -208,16 +206,8 @@ class Points {
         if (repeat < repeats && performance.now() + repeatMs > deadlineMs)
           return this.#report.note(`The time budget allowed ${repeat} of ${repeats} repeats.`);
       }
-    } finally {
-      for (const signal of INTERRUPTS) process.off(signal, onInterrupt);
-    }
+    });
   }
-}
-
-function workloadNamed(name: string): Workload {
-  const workload = workloads.find((one) => one.name === name);
-  if (workload === undefined) throw new Error(`unknown workload: workload=${name}`);
-  return workload;
 }
 
 /** A row of the additional writer counts the writer's operations instead of the clients' operations. */

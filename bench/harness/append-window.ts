@@ -54,7 +54,7 @@ export function decidedEnd(client: LogClient): number {
 }
 
 /** Returns true if at least `trimEvery` positions are untrimmed, counting the appends of all threads. */
-export function isTrimDue({ memory }: LogClient, trimEvery: number): boolean {
+function isTrimDue({ memory }: LogClient, trimEvery: number): boolean {
   return memory.sequencer.tail() - memory.sequencer.trimMark() >= trimEvery;
 }
 
@@ -130,15 +130,7 @@ class AppendWindow implements Completion<number> {
     if (this.#isWaitingForSpace) return;
     this.#isWaitingForSpace = true;
     this.#trim();
-    this.#client.run(pause(FULL_PAUSE_MS), {
-      done: () => {
-        this.#isWaitingForSpace = false;
-      },
-      failed: (error) => {
-        this.#isWaitingForSpace = false;
-        this.error ??= error;
-      },
-    });
+    this.#run(pause(FULL_PAUSE_MS), () => (this.#isWaitingForSpace = false));
   }
 
   #startAppend(): void {
@@ -150,12 +142,14 @@ class AppendWindow implements Completion<number> {
   #trim(): void {
     if (this.#isTrimming) return;
     this.#isTrimming = true;
-    this.#client.run(trimPrefix(this.#client, decidedEnd(this.#client)), {
-      done: () => {
-        this.#isTrimming = false;
-      },
+    this.#run(trimPrefix(this.#client, decidedEnd(this.#client)), () => (this.#isTrimming = false));
+  }
+
+  #run(procedure: Parameters<LogClient['run']>[0], onEnd: () => void): void {
+    this.#client.run(procedure, {
+      done: onEnd,
       failed: (error) => {
-        this.#isTrimming = false;
+        onEnd();
         this.error ??= error;
       },
     });

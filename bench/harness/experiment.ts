@@ -85,11 +85,15 @@ export interface ExperimentRun {
   readonly seconds: number;
 }
 
-/** Runs an experiment with the parameters of the given size. Rejects if the experiment fails. */
+/**
+ * Runs an experiment with the parameters of the given size. Rejects if the experiment fails.
+ * @param share The fraction of its usual time that the experiment should take: see `shorten`.
+ */
 export async function runExperiment(
   experiment: Experiment,
   size: Size,
   progress: Report['progress'] = () => {},
+  share = 1,
 ): Promise<ExperimentRun> {
   const results: Result[] = [];
   const notes: string[] = [];
@@ -102,10 +106,18 @@ export async function runExperiment(
   const parameters = Object.fromEntries(
     Object.entries(experiment.parameters).map(([name, by]) => [name, by[size] ?? by.full]),
   );
+  shorten(parameters, share);
   const startMs = performance.now();
   await experiment.run(parameters, { add, progress, note: (sentence) => notes.push(sentence) });
   const seconds = (performance.now() - startMs) / 1000;
   const { name, title } = experiment;
   const quick = size === 'quick';
   return { name, title, quick, size, parameters, machine: readMachine(), results, notes, seconds };
+}
+
+/** Shortens an experiment of workload trials: it gets fewer repeats, or shorter trials if it has just one. */
+function shorten(values: Record<string, ParameterValue>, share: number): void {
+  if (share === 1 || !values.budgetSeconds) return;
+  const name = values.repeats === 1 ? 'seconds' : 'budgetSeconds';
+  values[name] = Math.ceil(Number(values[name]) * share);
 }

@@ -33,7 +33,7 @@ function evidenceCells(evidence: Evidence): string[] {
   ];
 }
 
-function listDetails({ details = {}, unit, detailsUnit = unit }: Result): string {
+export function listDetails({ details = {}, unit, detailsUnit = unit }: Result): string {
   return Object.entries(details)
     .map(([name, value]) => `${name} ${humanise(value, name === 'count' ? '' : detailsUnit)}`)
     .join(', ');

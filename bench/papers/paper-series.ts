@@ -19,30 +19,20 @@ export interface PaperSeries {
   readonly points: readonly (readonly [x: number, y: number])[];
 }
 
-/** The description of a series, without its values. */
-export type SeriesDescription = Omit<PaperSeries, 'points' | 'isReadOff'>;
+type Plot = Omit<PaperSeries, 'series' | 'points' | 'isReadOff'>;
+/** The y values by series name. All series share the same x values. */
+type Curves = Readonly<Record<string, readonly number[]>>;
 
-/** Creates a series from values that were read from a plot. */
-export function readOff(
-  description: SeriesDescription,
-  xs: readonly number[],
-  ys: readonly number[],
-): PaperSeries {
-  return { ...description, isReadOff: true, points: zip(xs, ys) };
+/** Creates series from values that were read from a plot. */
+export function readOff(plot: Plot, xs: readonly number[], curves: Curves): PaperSeries[] {
+  return Object.entries(curves).map(([series, ys]) => {
+    if (xs.length !== ys.length)
+      throw new RangeError(`xs and ys differ in length: xs=${xs.length}, ys=${ys.length}`);
+    return { ...plot, series, isReadOff: true, points: xs.map((x, index) => [x, ys[index]]) };
+  });
 }
 
-/** Creates a series from values that the paper's text states. */
-export function stated(
-  description: SeriesDescription,
-  xs: readonly number[],
-  ys: readonly number[],
-): PaperSeries {
-  return { ...description, isReadOff: false, points: zip(xs, ys) };
-}
-
-function zip(xs: readonly number[], ys: readonly number[]): (readonly [number, number])[] {
-  if (xs.length !== ys.length) {
-    throw new RangeError(`xs and ys differ in length: xs=${xs.length}, ys=${ys.length}`);
-  }
-  return xs.map((x, index) => [x, ys[index]]);
+/** Creates series from values that the paper's text states. */
+export function stated(plot: Plot, xs: readonly number[], curves: Curves): PaperSeries[] {
+  return readOff(plot, xs, curves).map((series) => ({ ...series, isReadOff: false }));
 }

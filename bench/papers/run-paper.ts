@@ -109,22 +109,21 @@ interface ExperimentsOutcome {
 
 /** Runs and prints the ordinary experiments. Their results are returned only with `out`, for the report. */
 async function runExperiments(
-  { experiments = [] }: PaperExperiment,
+  { experiments = [], sweep }: PaperExperiment,
   { out, quick = false }: PaperOptions,
   print: (text: string) => void,
 ): Promise<ExperimentsOutcome> {
   if (experiments.length === 0) return { exitCode: 0, results: [] };
   const { benchCommand } = await import('../experiments/bench-command.ts');
-  if (out === undefined) {
-    return { exitCode: await benchCommand([...experiments], { quick }, print), results: [] };
-  }
-  const json = join(out, 'experiments.json');
-  const exitCode = await benchCommand([...experiments], { quick, json }, print);
-  const { results } = JSON.parse(await readFile(json, 'utf8')) as Pick<
-    ExperimentsOutcome,
-    'results'
-  >;
-  return { exitCode, results };
+  // The model, the sweep and the experiments together must end within a minute.
+  const share = 1 / (experiments.length + (sweep ? 2 : 1));
+  const json = out && join(out, 'experiments.json');
+  const exitCode = await benchCommand(
+    [...experiments],
+    { quick, share, ...(json && { json }) },
+    print,
+  );
+  return { exitCode, results: json ? JSON.parse(await readFile(json, 'utf8')).results : [] };
 }
 
 /**
@@ -161,10 +160,9 @@ function trialsWithinBudget(points: number): { seconds: number; repeats: number 
 
 /** Expands the sweep into points, with default values for all knobs that are not listed. */
 export async function pointsOf(sweep: readonly SweepPoint[]): Promise<Point[]> {
-  const { workloads } = await import('../workloads/workloads.ts');
+  const { workloadNamed } = await import('../workloads/workloads.ts');
   return sweep.map(({ workload: name, knobs }) => {
-    const workload = workloads.find((one) => one.name === name);
-    if (workload === undefined) throw new Error(`unknown workload: workload=${name}`);
+    const workload = workloadNamed(name);
     const point = pointOf(workload, knobs);
     workload.check(point);
     return point;

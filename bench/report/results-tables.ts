@@ -1,7 +1,7 @@
 /** Renders HTML tables for a paper's experiment: its constants, and the results of the experiments it ran. */
 
 import { humanise } from '../../cli/text/table.ts';
-import { listParameters } from '../harness/result-table.ts';
+import { listDetails, listParameters } from '../harness/result-table.ts';
 import type { Constant } from '../papers/paper-experiment.ts';
 import type { ExperimentResults } from './experiment-points.ts';
 import { escapeHtml } from './page/escape.ts';
@@ -31,12 +31,10 @@ export function resultsSection({ name, title, results, notes }: ExperimentResult
 }
 
 /** Lists a result's details (minimum and maximum, or percentiles), followed by the values of its peers. */
-function describeDetails({ details = {}, detailsUnit, unit, peers = {} }: Result): string {
-  const own = Object.entries(details).map(
-    ([name, value]) => `${name} ${humanise(value, name === 'count' ? '' : (detailsUnit ?? unit))}`,
-  );
+function describeDetails(result: Result): string {
+  const { unit, peers = {} } = result;
   const others = Object.entries(peers).map(([name, value]) => `${name} ${humanise(value, unit)}`);
-  return [...own, ...others].join(', ');
+  return [listDetails(result), ...others].filter(Boolean).join(', ');
 }
 
 export function constantsSection(constants: readonly Constant[]): string {

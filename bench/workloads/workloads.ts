@@ -26,3 +26,9 @@ export const workloads: readonly Workload[] = [
   processes,
   ycsb,
 ];
+
+export function workloadNamed(name: string): Workload {
+  const workload = workloads.find((one) => one.name === name);
+  if (workload === undefined) throw new Error(`unknown workload: workload=${name}`);
+  return workload;
+}

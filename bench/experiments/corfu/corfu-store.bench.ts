@@ -23,10 +23,10 @@ const parameters = {
   logMib: { quick: 32, full: 512 },
   keys: { quick: 100, full: 1000 },
   valueBytes: { quick: 4096, full: 4096 },
-  keysPerCall: { quick: [1, 8], full: [1, 2, 3, 4, 5, 6, 7, 8] },
+  keysPerCall: { quick: [1, 8], default: [1, 2, 4, 8], full: [1, 2, 3, 4, 5, 6, 7, 8] },
   threads: { quick: [2], full: [1, 2] },
   putsInFlight: { quick: 16, full: 16 },
-  roundMs: { quick: 5, full: 150 },
+  roundMs: { quick: 5, default: 100, full: 150 },
   warmUp: { quick: 0, full: 1 },
   rounds: { quick: 1, full: 3 },
 } as const;

@@ -25,9 +25,9 @@ const UNREACHABLE_POSITION = 2 ** 48;
 
 const parameters = {
   logMib: { quick: 32, full: 512 },
-  entries: { quick: [1000], full: [10_000, 100_000, 1_000_000] },
+  entries: { quick: [1000], default: [10_000, 100_000], full: [10_000, 100_000, 1_000_000] },
   keys: { quick: [1000], full: [1000, 10_000, 100_000] },
-  rounds: { quick: 1, full: 5 },
+  rounds: { quick: 1, default: 3, full: 5 },
 } as const;
 
 /** One recovery and its duration. */

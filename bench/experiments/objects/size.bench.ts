@@ -23,20 +23,20 @@ const TANGOLOG = { name: 'tangolog', build: new URL('../../../index.js', import.
 const FEWEST_CHANGES = 100;
 
 const parameters = {
-  changes: { quick: 2000, default: 200_000, full: 2_000_000 },
-  recordsOnDisk: { quick: 3000, default: 300_000, full: 3_000_000 },
-  recordsInMemory: { quick: 2000, default: 300_000, full: 2_000_000 },
+  changes: { quick: 2000, default: 100_000, full: 2_000_000 },
+  recordsOnDisk: { quick: 3000, default: 150_000, full: 3_000_000 },
+  recordsInMemory: { quick: 2000, default: 150_000, full: 2_000_000 },
   /** The overall time per record is compared with the time per record of this many initial records. */
-  firstRecords: { quick: 1000, default: 30_000, full: 300_000 },
+  firstRecords: { quick: 1000, default: 15_000, full: 300_000 },
   /** A peer's load is stopped after this time: one batch can take minutes in a nearly full store. */
-  peerLoadMs: { quick: 10_000, default: 6000, full: 35_000 },
+  peerLoadMs: { quick: 10_000, default: 3000, full: 35_000 },
   /** The duration of a loop. An equally long warm-up precedes it. */
   loopMs: { quick: 5, default: 200, full: 400 },
   /**
-   * The duration of a "sustained" loop and of its warm-up. It is long enough for every build to have
-   * written its first checkpoints.
+   * The duration of a "sustained" loop and of its warm-up. At the full size, it is long enough for every
+   * build to have written its first checkpoints.
    */
-  sustainedMs: { quick: 5, default: 1000, full: 2000 },
+  sustainedMs: { quick: 5, default: 500, full: 2000 },
   rounds: { quick: 1, default: 1, full: 3 },
 } as const;
 
