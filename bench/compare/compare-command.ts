@@ -134,14 +134,8 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
   }
   const ofA = points.flatMap((point) => point.a);
   const ofB = points.flatMap((point) => point.b);
-  found.push(
-    ...trialWarnings('A', ofA, ofB),
-    ...missingMetricWarnings('A', points, (point) => point.a),
-  );
-  found.push(
-    ...trialWarnings('B', ofB, ofA),
-    ...missingMetricWarnings('B', points, (point) => point.b),
-  );
+  found.push(...trialWarnings('A', ofA, ofB), ...missingMetricWarnings('a', points));
+  found.push(...trialWarnings('B', ofB, ofA), ...missingMetricWarnings('b', points));
   if ([...ofA, ...ofB].some(isDisturbed)) {
     found.push('Load from other processes can cause some of the differences below.');
   }
@@ -173,22 +167,15 @@ function trialWarnings(
 }
 
 /** Warns of metrics that some trials lack. For example, a trial with few operations has no p99. */
-function missingMetricWarnings(
-  run: string,
-  points: readonly CommonPoint[],
-  trialsOf: (point: CommonPoint) => readonly RunTrial[],
-): string[] {
+function missingMetricWarnings(run: 'a' | 'b', points: readonly CommonPoint[]): string[] {
   const first = points.flatMap((point) => {
     const names = comparedMetrics([...point.a, ...point.b]);
-    return trialsOf(point).flatMap(
-      ({ figures }) => names.find((name) => !(figures[name] > 0)) ?? [],
-    );
+    return point[run].flatMap(({ figures }) => names.find((name) => !(figures[name] > 0)) ?? []);
   });
   if (first.length === 0) return [];
   const example = metricName(first[0]);
-  return [
-    `In ${countTrials(first, run)}, a metric such as ${example} is 0 or missing and was skipped.`,
-  ];
+  const trials = countTrials(first, run.toUpperCase());
+  return [`In ${trials}, a metric such as ${example} is 0 or missing and was skipped.`];
 }
 
 function countTrials(trials: readonly unknown[], run: string): string {

@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { extname } from 'node:path';
 import { Tinypool } from 'tinypool';
+import { interruptible } from '../../cli/interrupts.ts';
 import { Progress, showLine } from '../../cli/run/progress.ts';
 import { describeMachine, readMachine } from '../../cli/text/machine.ts';
 import { textTable } from '../../cli/text/table.ts';
@@ -130,33 +131,25 @@ async function runAll(
     maxThreads: 1,
     env: scratch.environment as Record<string, string>,
   });
-  let isInterrupted = false;
-  // Destroying the pool kills the experiment's process, and `pool.run()` then rejects. The listeners fire
-  // only once, so repeating the signal kills this process.
-  const onInterrupt = (): void => {
-    isInterrupted = true;
-    void pool.destroy();
-  };
-  for (const signal of INTERRUPTS) process.once(signal, onInterrupt);
-  let exitCode = 0;
-  try {
+  const runTasks = async (stop: AbortSignal): Promise<number> => {
+    // Destroying the pool kills the experiment's process, and `pool.run()` then rejects.
+    stop.addEventListener('abort', () => void pool.destroy());
+    let exitCode = 0;
     for (const task of tasks) {
       // Run one experiment at a time, so that they do not disturb each other.
       const run = await runWithProgress(pool, task).catch((error: unknown) => {
-        if (!isInterrupted) printError(`\n${task.name} failed: ${describeError(error)}`);
+        if (!stop.aborted) printError(`\n${task.name} failed: ${describeError(error)}`);
       });
       if (run === undefined) exitCode = 1;
       else {
         print(`\n${describeRun(run)}`);
         await onResult(run);
       }
-      if (isInterrupted) return EXIT_INTERRUPTED;
+      if (stop.aborted) return EXIT_INTERRUPTED;
     }
     return exitCode;
-  } finally {
-    for (const signal of INTERRUPTS) process.off(signal, onInterrupt);
-    await pool.destroy();
-  }
+  };
+  return await interruptible(INTERRUPTS, runTasks).finally(() => pool.destroy());
 }
 
 /** Shows progress on standard error. This process has the timer, because an experiment may block. */

@@ -1,11 +1,11 @@
-/** Checks that a store is installed, and starts the log, server or folder that its clients connect to. */
+/** Checks that a store is installed, and starts the thread, server or folder that its clients connect to. */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { Point } from '../sweep/trial.ts';
 import type { ObjectLocation } from '../workloads/clients/object-client.ts';
 import { type Durability, wordOf } from '../workloads/knobs.ts';
-import { openTrialLog, TrialFolder } from '../workloads/trial-log.ts';
+import { TrialFolder } from '../workloads/trial-log.ts';
 import { LEVEL } from './level-access.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { MapOwner } from './owner-access.ts';
@@ -14,6 +14,7 @@ import { findRedis, RedisServer } from './redis-server.ts';
 import { findZooKeeper, startZooKeeper } from './zookeeper-server.ts';
 
 export type Store = ObjectLocation['store'];
+type Peer = Exclude<Store, 'tangolog'>;
 
 /** A running store. A location is what a client thread needs to connect to it. Disposal stops the store. */
 export interface StoreLocations extends AsyncDisposable {
@@ -40,17 +41,13 @@ export function checkInstalled(store: Store): void {
   if (store === 'zookeeper') requireFound(store, zooKeeper(), how);
 }
 
-/** Starts a store. The point must have passed the workload's `check`. */
-export async function openLocations(store: Store, point: Point): Promise<StoreLocations> {
+/** Starts a peer. The point must have passed the workload's `check`. */
+export async function openLocations(store: Peer, point: Point): Promise<StoreLocations> {
   const durability =
     'durability' in point.knobs ? wordOf<Durability>(point, 'durability') : 'memory';
   const isSynced = durability === 'disk';
   const parent = durability === 'memory' ? memoryFolder() : tmpdir();
   switch (store) {
-    case 'tangolog': {
-      const bench = await openTrialLog({}, durability);
-      return locationsOf(bench, () => ({ store, handle: bench.tango.handle, link: 'direct' }));
-    }
     case 'postMessage': {
       const owner = new MapOwner('object' in point.knobs ? wordOf(point, 'object') : 'records');
       return locationsOf(owner, () => ({ store, port: owner.port() }));

@@ -3,6 +3,7 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { open } from '../../index.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { openAccess } from '../workloads/clients/object-client.ts';
@@ -106,11 +107,17 @@ for (const store of someOf(STORES, 2)) {
   }
 }
 
+async function openLog() {
+  const tango = await open();
+  const next = () => ({ store: 'tangolog', handle: tango.handle, link: 'direct' }) as const;
+  return { next, [Symbol.asyncDispose]: () => tango.close() };
+}
+
 /** Runs `use` with two clients of the same object. */
 async function withTwo(store: Store, object: ObjectKind, use: Use): Promise<void> {
   const tried = async (): Promise<void> => {
     const point = pointOf(objects, { store, object, keys: WRITES });
-    await using places = await openLocations(store, point);
+    await using places = await (store === 'tangolog' ? openLog() : openLocations(store, point));
     await using one = await openAccess(places.next(), object);
     await using other = await openAccess(places.next(), object);
     const [first, second] = [one, other].map(({ awaited, blocking }) => awaited ?? blocking);

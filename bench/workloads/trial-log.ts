@@ -1,12 +1,10 @@
-/** Sizes and opens the log of a trial, in memory or in a temporary folder. */
+/** Sizes the log of a trial, and provides temporary folders. */
 import { mkdtempSync, rmSync } from 'node:fs';
-import { freemem, tmpdir } from 'node:os';
+import { freemem } from 'node:os';
 import { join } from 'node:path';
 import { UsageError } from '../../cli/text/option-values.ts';
-import type { OpenOptions } from '../../index.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
-import { type BenchLog, MIB, openBenchLog } from '../harness/bench-log.ts';
-import type { Durability } from './knobs.ts';
+import { MIB } from '../harness/bench-log.ts';
 
 /** The default number of backpointers per stream in an entry's header. */
 const BACKPOINTERS = 4;
@@ -66,32 +64,6 @@ export function keysLogBytes(
       ? 'the keys need a log of more than 2 GiB'
       : `the trial needs ${Math.round(allBytes / MIB)} MiB of memory, which is more than is free`;
   throw new UsageError(`${problem}: ${given}`);
-}
-
-/** Opens the log. An on-disk log gets a temporary folder, which is removed when the log is disposed of. */
-export async function openTrialLog(
-  options: OpenOptions,
-  durability: Durability = 'memory',
-): Promise<BenchLog> {
-  if (durability === 'memory') return await openBenchLog(options);
-  const folder = new TrialFolder(tmpdir());
-  try {
-    const diskOptions = {
-      directory: folder.path,
-      ...(durability === 'later' ? { durability } : {}),
-    };
-    const bench = await openBenchLog({ ...options, ...diskOptions });
-    return {
-      ...bench,
-      async [Symbol.asyncDispose]() {
-        await bench[Symbol.asyncDispose]();
-        folder[Symbol.dispose]();
-      },
-    };
-  } catch (error) {
-    folder[Symbol.dispose]();
-    throw error;
-  }
 }
 
 /** A temporary folder that is removed when it is disposed of or when the process exits. */
