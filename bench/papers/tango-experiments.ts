@@ -154,9 +154,9 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     paper:
       'The namenode recovered after a reboot and failed over to a backup. The paper gives no numbers.',
     here:
-      'No namenode runs. This measures the objects that the namenode was built on (namespaces and ' +
-      'ledgers), and the time to rebuild a sequencer, restore a map and reopen a store.',
-    experiments: ['namespace', 'ledgers', 'recovery'],
+      'No namenode runs. This measures the time to rebuild a sequencer, restore a map and reopen a ' +
+      'store. T9 and T10 measure the objects that the namenode was built on.',
+    experiments: ['recovery'],
     compared: [
       { names: ['sequencer'], x: 'entries', y: 'latency_us', parameter: 'entries' },
       {

@@ -31,8 +31,8 @@ const parameters = {
   streams: { quick: [0, 1, 4], full: [0, 1, 4] },
   window: { quick: 256, full: 256 },
   tokens: { quick: 5_000, default: 300_000, full: 1_000_000 },
-  warmUp: { quick: 1, full: 3 },
-  rounds: { quick: 1, full: 5 },
+  warmUp: { quick: 1, default: 1, full: 3 },
+  rounds: { quick: 1, default: 3, full: 5 },
 } as const;
 
 export const experiment: Experiment<typeof parameters> = {
