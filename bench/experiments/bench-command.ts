@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { extname } from 'node:path';
 import { Tinypool } from 'tinypool';
+import { interruptible } from '../../cli/interrupts.ts';
 import { Progress, showLine } from '../../cli/run/progress.ts';
 import { describeMachine, readMachine } from '../../cli/text/machine.ts';
 import { textTable } from '../../cli/text/table.ts';
@@ -33,8 +34,13 @@ export interface BenchOptions {
   readonly full?: boolean;
   /** A file to write the results to. A regular file is updated after each experiment. */
   readonly json?: string;
+<<<<<<< HEAD
   /** Replaces parameters. With `only`, a list of selectors, an experiment may skip its other results. */
   readonly parameters?: ExperimentRun['parameters'];
+=======
+  /** The fraction of its usual time that each experiment should take. Defaults to 1. */
+  readonly share?: number;
+>>>>>>> try35
 }
 
 /**
@@ -62,7 +68,11 @@ export async function benchCommand(
     print(textTable(['name', 'description'], rows));
     return 0;
   }
+<<<<<<< HEAD
   const { json, parameters } = options;
+=======
+  const { json, share = 1 } = options;
+>>>>>>> try35
   let isFile = false;
   try {
     // Check BEFORE the measurements, which take minutes.
@@ -84,7 +94,11 @@ export async function benchCommand(
     await writeFile(path, `${JSON.stringify(document, null, 2)}\n`);
   };
   const size = options.quick ? 'quick' : options.full ? 'full' : 'default';
+<<<<<<< HEAD
   const tasks = chosen.map((name): ExperimentTask => ({ name, size, parameters }));
+=======
+  const tasks = chosen.map((name): ExperimentTask => ({ name, size, share }));
+>>>>>>> try35
   const exitCode = await runAll(tasks, print, printError, async (run) => {
     runs.push(run);
     // A pipe cannot be rewritten, so it gets a single document at the end.
@@ -130,33 +144,25 @@ async function runAll(
     maxThreads: 1,
     env: scratch.environment as Record<string, string>,
   });
-  let isInterrupted = false;
-  // Destroying the pool kills the experiment's process, and `pool.run()` then rejects. The listeners fire
-  // only once, so repeating the signal kills this process.
-  const onInterrupt = (): void => {
-    isInterrupted = true;
-    void pool.destroy();
-  };
-  for (const signal of INTERRUPTS) process.once(signal, onInterrupt);
-  let exitCode = 0;
-  try {
+  const runTasks = async (stop: AbortSignal): Promise<number> => {
+    // Destroying the pool kills the experiment's process, and `pool.run()` then rejects.
+    stop.addEventListener('abort', () => void pool.destroy());
+    let exitCode = 0;
     for (const task of tasks) {
       // Run one experiment at a time, so that they do not disturb each other.
       const run = await runWithProgress(pool, task).catch((error: unknown) => {
-        if (!isInterrupted) printError(`\n${task.name} failed: ${describeError(error)}`);
+        if (!stop.aborted) printError(`\n${task.name} failed: ${describeError(error)}`);
       });
       if (run === undefined) exitCode = 1;
       else {
         print(`\n${describeRun(run)}`);
         await onResult(run);
       }
-      if (isInterrupted) return EXIT_INTERRUPTED;
+      if (stop.aborted) return EXIT_INTERRUPTED;
     }
     return exitCode;
-  } finally {
-    for (const signal of INTERRUPTS) process.off(signal, onInterrupt);
-    await pool.destroy();
-  }
+  };
+  return await interruptible(INTERRUPTS, runTasks).finally(() => pool.destroy());
 }
 
 /** Shows progress on standard error. This process has the timer, because an experiment may block. */

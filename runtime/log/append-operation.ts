@@ -8,7 +8,7 @@
  *
  * append-batch.ts sends the messages in the normal case. finishAppend() in append-procedure.ts takes over at
  * the first reply that is not OK, and from the start on the direct link or without a sequencer. The objects
- * are pooled.
+ * are pooled, and are not generators, because a generator for each append would take twice as long.
  */
 
 import { REPLICAS_MAX, STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
