@@ -19,6 +19,7 @@ import { experiment as dashboard } from './objects/dashboard.bench.ts';
 import { experiment as elements } from './objects/elements.bench.ts';
 import { experiment as expiry } from './objects/expiry.bench.ts';
 import { experiment as growth } from './objects/growth.bench.ts';
+import { experiment as largeMaps } from './objects/large-maps.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
 import { experiment as size } from './objects/size.bench.ts';
@@ -59,6 +60,7 @@ export const experiments: readonly Experiment[] = [
   expiry,
   object.plainLoops,
   size,
+  largeMaps,
   namespace,
   ledgers,
   pool,

@@ -107,6 +107,12 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
     ...combine(['setSync', 'transaction'], ['', 'sustained', 'overall']),
     ...['RSS', 'loaded', 'get'],
   ],
+  'large-maps': [
+    ...combine(['first get'], ['restart', 'new thread', 'new thread, larger map']),
+    ...combine(['get'], ['hot keys', 'random keys']),
+    ...combine(['overwrites'], ['', 'writer pause', 'reader pause', 'peak RSS']),
+    ...['RSS, eight threads', 'iteration'],
+  ],
   adapters: ['both'],
   pool: ['empty task', 'task with a transaction'],
   redis: ['get', 'set', 'increment', 'job'],

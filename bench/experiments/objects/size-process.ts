@@ -1,17 +1,9 @@
 /**
- * A program that takes one measurement of the experiment `size`. Its argument is `[SizeStore, SizeTask]` as
- * JSON. It prints `SizeMetrics` as lines of JSON, and the last line is the result.
+ * A program that takes one measurement of the experiment `size`. Its argument is `[StoreOptions, SizeTask]` as
+ * JSON. It prints `Metrics` as lines of JSON, and the last line is the result.
  */
 import { writeSync } from 'node:fs';
-import { loadPeer } from '../../stores/peer-packages.ts';
-
-export interface SizeStore {
-  /** The URL of a tangolog build's index.js. If undefined, the store is lmdb. */
-  readonly build?: string | undefined;
-  /** If undefined, the store is in memory. */
-  readonly directory?: string | undefined;
-  readonly historyBytes?: number | undefined;
-}
+import { type Metrics, type OpenStore, openerOf, type StoreOptions } from './contender-store.ts';
 
 /**
  * The measurement to take:
@@ -33,76 +25,10 @@ export type SizeTask =
       readonly ms: number;
     };
 
-export type SizeMetrics = Readonly<Record<string, number>>;
-
-interface OpenStore {
-  get(key: string): unknown;
-  set(key: string, value: unknown): Promise<unknown>;
-  setSync(key: string, value: unknown): unknown;
-  transact(body: () => void): unknown;
-  /** The counters of a tangolog store. */
-  counters?(): { readonly received: number; readonly conflicts: number };
-  close(): Promise<void>;
-}
-
-interface LmdbDatabase {
-  get(key: string): unknown;
-  put(key: string, value: unknown): Promise<boolean>;
-  putSync(key: string, value: unknown): boolean;
-  transactionSync(body: () => void): void;
-  resetReadTxn(): void;
-  close(): Promise<void>;
-}
-
 const CHANGED_KEYS = 100;
 const LOOP_KEYS = 1000;
 /** This many sets are awaited together. */
 const BATCH = 1000;
-
-/**
- * Loads the package and returns a function that opens the store, so that loading the package is not
- * measured. `flushes` selects whether lmdb flushes its writes to disk, and is ignored for tangolog.
- */
-async function openerOf(store: SizeStore, flushes: boolean): Promise<() => Promise<OpenStore>> {
-  const { build, ...options } = store;
-  if (build === undefined) {
-    const lmdb = loadPeer('lmdb') as { open(options: object): LmdbDatabase };
-    const path = options.directory;
-    return async () => wrapLmdb(lmdb.open({ path, noSync: !flushes, overlappingSync: false }));
-  }
-  const { open } = (await import(build)) as typeof import('../../../index.ts');
-  return async () => {
-    const tango = await open(options);
-    const map = await tango.map<string, unknown>('records');
-    return {
-      get: (key) => map.get(key),
-      set: (key, value) => map.set(key, value),
-      setSync: (key, value) => map.setSync(key, value),
-      transact: (body) => tango.transactSync(body),
-      counters: () => tango.stats().all,
-      close: () => tango.close(),
-    };
-  };
-}
-
-function wrapLmdb(database: LmdbDatabase): OpenStore {
-  let isInTransaction = false;
-  return {
-    get(key) {
-      // Make each read see the latest commit, as tangolog's reads do.
-      if (!isInTransaction) database.resetReadTxn();
-      return database.get(key);
-    },
-    set: (key, value) => database.put(key, value),
-    setSync: (key, value) => database.putSync(key, value),
-    transact(body) {
-      isInTransaction = true;
-      database.transactionSync(body);
-      isInTransaction = false;
-    },
-    close: () => database.close(),
-  };
-}
 
 /** Sets the records [from, to). Each describes a file and is about 200 bytes including its key. */
 function setRecords(store: OpenStore, from: number, to: number, keys: number): Promise<unknown> {
@@ -119,17 +45,17 @@ function pathOf(n: number): string {
   return `/home/ann/projects/folder-${Math.floor(n / 100)}/source/file-${n}.txt`;
 }
 
-async function change(store: OpenStore, changes: number): Promise<SizeMetrics> {
+async function change(store: OpenStore, changes: number): Promise<Metrics> {
   for (let done = 0; done < changes; done += BATCH)
     await setRecords(store, done, Math.min(changes, done + BATCH), CHANGED_KEYS);
   return { succeeded: changes, rssMiB: process.memoryUsage.rss() / 2 ** 20 };
 }
 
 /** Stops early if the store is full. Prints the metrics after each batch, since the process may be killed. */
-async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<SizeMetrics> {
+async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<Metrics> {
   const startMs = performance.now();
   let [records, ms, firstMsPerRecord, wasFull] = [0, 0, 0, 0];
-  const metrics = (): SizeMetrics => ({
+  const metrics = (): Metrics => ({
     succeeded: records,
     failed: wasFull,
     rate: (1000 * records) / ms,
@@ -150,11 +76,11 @@ async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promis
   return metrics();
 }
 
-function print(metrics: SizeMetrics): void {
+function print(metrics: Metrics): void {
   writeSync(1, `${JSON.stringify(metrics)}\n`);
 }
 
-async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promise<SizeMetrics> {
+async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promise<Metrics> {
   const keys = Array.from({ length: LOOP_KEYS }, (_, i) => `key${i}`);
   let [value, succeeded] = [0, 0];
   const calls = {
@@ -182,11 +108,11 @@ async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promis
   return { succeeded, rate: measured, overall: (warmUp + measured) / 2 };
 }
 
-async function measure(storeOptions: SizeStore, task: SizeTask): Promise<SizeMetrics> {
+async function measure(storeOptions: StoreOptions, task: SizeTask): Promise<Metrics> {
   const open = await openerOf(storeOptions, task.kind !== 'loop');
   const startMs = performance.now();
   const store = await open();
-  const run = async (): Promise<SizeMetrics> => {
+  const run = async (): Promise<Metrics> => {
     if (task.kind === 'change') return change(store, task.changes);
     if (task.kind === 'load') return load(store, task);
     if (task.kind === 'loop') return loop(store, task);

@@ -1,24 +1,19 @@
 /**
  * Measures how memory use, reopening and loading depend on the size of a store and of its history. Each
- * measurement runs in a new process. The rates of single calls are measured too. If TANGOLOG_BASELINE is the
- * path of another checkout that has been built, that build is reported as a peer, under its folder's name.
+ * measurement runs in a new process. The rates of single calls are measured too.
  */
-import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join, resolve } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
+import { join } from 'node:path';
 import { sumOfWork } from '../../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
 import { memoryFolder } from '../../stores/memory-folder.ts';
-import { isPeerInstalled } from '../../stores/peer-packages.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
-import type { SizeMetrics, SizeStore, SizeTask } from './size-process.ts';
+import type { Metrics } from './contender-store.ts';
+import { type Contender, findContenders, runnerOf, TANGOLOG } from './contenders.ts';
+import type { SizeTask } from './size-process.ts';
 
-const PROGRAM = fileURLToPath(new URL('./size-process.js', import.meta.url));
-const TANGOLOG = { name: 'tangolog', build: new URL('../../../index.js', import.meta.url).href };
+const runInNewProcess = runnerOf<SizeTask>(new URL('./size-process.js', import.meta.url));
 /** One change for each of the 100 keys, which yields a store without history. */
 const FEWEST_CHANGES = 100;
 
@@ -42,17 +37,11 @@ const parameters = {
 
 type Sizes = ParameterValues<typeof parameters>;
 
-/** A store to measure: a tangolog build, or lmdb if `build` is undefined. */
-interface Contender {
-  readonly name: string;
-  readonly build?: string;
-}
-
 /** Collects the results of each round, by contender name. */
 class Samples {
-  readonly #rounds = new Map<string, SizeMetrics[]>();
+  readonly #rounds = new Map<string, Metrics[]>();
 
-  add({ name }: Contender, metrics: SizeMetrics): void {
+  add({ name }: Contender, metrics: Metrics): void {
     this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), metrics]);
   }
 
@@ -90,38 +79,6 @@ export const experiment: Experiment<typeof parameters> = {
     await measureLoops(contenders, sizes, report);
   },
 };
-
-function findContenders(report: Report): Contender[] {
-  const contenders: Contender[] = [TANGOLOG];
-  const baseline = process.env.TANGOLOG_BASELINE;
-  if (baseline) {
-    const index = resolve(baseline, 'dist', 'index.js');
-    if (existsSync(index))
-      contenders.push({ name: basename(resolve(baseline)), build: pathToFileURL(index).href });
-    else report.note(`TANGOLOG_BASELINE was ignored: ${index} does not exist.`);
-  }
-  if (isPeerInstalled('lmdb')) contenders.push({ name: 'lmdb' });
-  return contenders;
-}
-
-/**
- * Runs the task in a new process, and resolves to the last metrics that it printed. Kills the process after
- * `timeoutMs` ms, unless `timeoutMs` is 0.
- */
-async function runInNewProcess(
-  store: SizeStore,
-  task: SizeTask,
-  timeoutMs = 0,
-): Promise<SizeMetrics> {
-  const argument = JSON.stringify([store, task]);
-  const options = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
-  const exited = promisify(execFile)(process.execPath, [PROGRAM, argument], options);
-  const { stdout } = await exited.catch((error: { killed: boolean; stdout: string }) => {
-    if (error.killed && error.stdout !== '') return error;
-    throw error;
-  });
-  return JSON.parse(stdout.trimEnd().split('\n').at(-1)!);
-}
 
 /**
  * Measures the memory after many changes to a few keys, and how much these changes slow down reopening

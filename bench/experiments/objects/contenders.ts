@@ -1,0 +1,53 @@
+/**
+ * The stores that the experiments `size` and `large-maps` compare, each in a new process: this build, lmdb
+ * if it is installed, and the built checkout at the path TANGOLOG_BASELINE, named after its folder.
+ */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { basename, resolve } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import type { Report } from '../../harness/experiment.ts';
+import { isPeerInstalled } from '../../stores/peer-packages.ts';
+import type { Metrics, StoreOptions } from './contender-store.ts';
+
+export const TANGOLOG = {
+  name: 'tangolog',
+  build: new URL('../../../index.js', import.meta.url).href,
+};
+
+/** A store to measure: a tangolog build, or lmdb if `build` is undefined. */
+export interface Contender {
+  readonly name: string;
+  readonly build?: string;
+}
+
+export function findContenders(report: Report): Contender[] {
+  const contenders: Contender[] = [TANGOLOG];
+  const baseline = process.env.TANGOLOG_BASELINE;
+  if (baseline) {
+    const index = resolve(baseline, 'dist', 'index.js');
+    if (existsSync(index))
+      contenders.push({ name: basename(resolve(baseline)), build: pathToFileURL(index).href });
+    else report.note(`TANGOLOG_BASELINE was ignored: ${index} does not exist.`);
+  }
+  if (isPeerInstalled('lmdb')) contenders.push({ name: 'lmdb' });
+  return contenders;
+}
+
+/**
+ * Returns a function that runs a task of `program` in a new process, and resolves to the last line of JSON
+ * that the process printed. It kills the process after `timeoutMs` ms, unless `timeoutMs` is 0.
+ */
+export function runnerOf<Task, Output = Metrics>(program: URL) {
+  return async (store: StoreOptions, task: Task, timeoutMs = 0): Promise<Output> => {
+    const args = [fileURLToPath(program), JSON.stringify([store, task])];
+    const options = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
+    const exited = promisify(execFile)(process.execPath, args, options);
+    const { stdout } = await exited.catch((error: { killed: boolean; stdout: string }) => {
+      if (error.killed && error.stdout !== '') return error;
+      throw error;
+    });
+    return JSON.parse(stdout.trimEnd().split('\n').at(-1)!);
+  };
+}
