@@ -1,0 +1,78 @@
+/**
+ * The hooks of an object whose state can be a table: immutable bytes that the object reads in place, and that
+ * all threads of a process share. A view is then a table plus an overlay of the changes made since.
+ *
+ *   mark of a checkpoint            its record                    later, in time slices
+ *   startRebase(), freezeTable() ─▶ the table is in the log ─▶ Rebase.onto(table): the view switches
+ *
+ * The runtime decides which states become tables, and never interprets their bytes. It calls no hook and runs
+ * no step inside apply() or a transaction function, but changes are applied between any two steps. A step
+ * should take well under a millisecond.
+ *
+ * Tests lower the threshold with TANGOLOG_TEST_TABLE_BYTES (see runtime/options/table-threshold.ts).
+ */
+import type { FrozenBytes } from './object-state.ts';
+
+/** @internal A symbol cannot collide with the members of an application's class. */
+export const TABLE_HOOKS = Symbol();
+
+/** @internal Implemented by objects whose state can be a table. */
+export interface TableBacked {
+  /** Returns undefined if this instance must use slices, for example because its class overrides freeze(). */
+  [TABLE_HOOKS]?(): TableHooks | undefined;
+}
+
+/**
+ * @internal Every `table` argument holds the concatenated pieces of freezeTable(). Its byteOffset is a
+ *   multiple of 8, its buffer is usually a SharedArrayBuffer, and it must never be written. The memory is
+ *   freed by the garbage collector, so only the view and its open iterators may refer to it.
+ */
+export interface TableHooks {
+  /**
+   * Estimates the encoded size of the whole state, in a time that does not depend on that size. The state is
+   * stored as a table if this reaches the threshold. Threads need not agree on the estimate.
+   */
+  stateBytes(): number;
+  /**
+   * Estimates the encoded size of what this view holds outside its table, excluding caches: the changed,
+   * deleted and added entries, or the whole state if it has no table. As cheap as stateBytes().
+   */
+  overlayBytes(): number;
+  /**
+   * Captures the current state as a table, unaffected by later changes. Each piece is one step, and may be
+   * empty. The runtime keeps the pieces, so their memory must not be reused. A table has no log references.
+   */
+  freezeTable(): FrozenBytes;
+  /**
+   * Starts to replace the state with a table. Throws ERR_CORRUPT, here or in a step, if the table is invalid.
+   * Without indexes, the cost must not depend on the size of the table.
+   */
+  restoringTable(table: Uint8Array): TableRestoring;
+  /**
+   * Called at the mark of a checkpoint, when the view equals the state that the checkpoint will store, if the
+   * view is large or has a table. From now on the view records its changes, except speculative ones. The
+   * runtime cancels the previous rebase first, and also cancels a rebase before it restores the view.
+   */
+  startRebase(): Rebase;
+}
+
+/** @internal The view keeps serving its old state until end(), which may never be called. */
+export interface TableRestoring {
+  /** The preparatory work, such as building indexes. It runs to completion before end(). */
+  readonly steps: Iterable<void>;
+  end(): void;
+}
+
+/** @internal Moves a view onto a newer table. This is optional: a view that is not rebased stays correct. */
+export interface Rebase {
+  /**
+   * Applies the recorded changes to the new table, in steps, and switches the view over in the last step. The
+   * visible state does not change. Called at most once. If a step throws, the view must be as it was.
+   *
+   * @param table Undefined if the checkpoint stores the state in slices because it has become small. The view
+   *   then releases its old table by moving the entries to the heap.
+   */
+  onto(table: Uint8Array | undefined): Iterable<void>;
+  /** Stops recording changes. No step runs afterwards. Called once for every rebase, even a completed one. */
+  cancel(): void;
+}
