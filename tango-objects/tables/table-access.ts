@@ -1,0 +1,68 @@
+/**
+ * How data that is derived from a view's entries, such as an index, reads a table and its overlay.
+ *
+ * The entries of a table are numbered from 0 in the collection's order: insertion order, or key order for a
+ * sorted map. The numbers are valid for that table only. A key is either a live entry of the table, or among
+ * the added keys. An overwritten key keeps its entry number. A key that is deleted and set again is an added
+ * key. In insertion order, the added keys follow all entries of the table.
+ */
+import type { VersionedEntries } from '../map/versioned-entries.ts';
+
+/** An immutable table. Keys and values are decoded on each call, and values are stored values. */
+export interface NumberedEntries {
+  readonly size: number;
+  /** Returns the number of the key's entry in O(1), or -1 if the table has no such key. */
+  find(key: unknown): number;
+  key(entry: number): unknown;
+  value(entry: number): unknown;
+  version(entry: number): number;
+  deadline(entry: number): number;
+}
+
+/** The current content of a table entry that has been overwritten or touched. It is immutable. */
+export interface Row {
+  readonly value: unknown;
+  readonly version: number;
+  readonly deadline: number;
+}
+
+/** Replaces the row of an entry that has been deleted. */
+export const DELETED: Row = { value: undefined, version: 0, deadline: Number.POSITIVE_INFINITY };
+
+/** The changes to the entries of one table. */
+export interface ChangedRows {
+  readonly table: NumberedEntries;
+  /** Returns the entry's row, DELETED, or undefined if the entry is unchanged. */
+  row(entry: number): Row | undefined;
+  /** Returns the first entry from `from` on that is overwritten or deleted, or `table.size`. */
+  nextChanged(from: number): number;
+  /** Returns an immutable copy in O(1). */
+  snapshot(): ChangedRows;
+}
+
+/** A view's entries. The plain collections of a small object have neither `rows` nor `added`. */
+export interface ViewEntries<K, V> extends VersionedEntries<K, V> {
+  /** Undefined if there is no table. clear() drops the table, and a rollback of clear() brings it back. */
+  readonly rows?: ChangedRows | undefined;
+  /** The keys that are not in the table. Only read it. */
+  readonly added?: VersionedEntries<K, V>;
+}
+
+/**
+ * Prepares derived data for the entries that are about to replace a view's entries, in a restore or a rebase.
+ * The methods are called in the order below, and never during speculation. A rebase may be abandoned at any
+ * step, and the view continues to use its old entries and derived data until switchOver().
+ */
+export interface Follower<K> {
+  /** Processes the new entries in short steps. They do not change until the last step is over. */
+  build(): Iterable<void>;
+  /** Called AFTER a key of the new entries was set, touched or deleted, for each change since the mark. */
+  changed(key: K): void;
+  /** Called AFTER the new entries were cleared. */
+  cleared(): void;
+  /** Called right AFTER the new entries have become the view's entries. */
+  switchOver(): void;
+}
+
+/** Creates the follower for `next`, which is the very object that the view uses after the switch. */
+export type Follow<K> = (next: ViewEntries<K, unknown>) => Follower<K> | undefined;
