@@ -21,6 +21,10 @@ const LINES: Readonly<Record<string, readonly RegExp[]>> = {
     /^off: 0 requests/m,
     /^at most the requests in flight since, and 4 changes were reported$/m,
   ],
+  'file-index': [
+    /^3 files in the index, 3 hashed, 0 removed\nduplicates: \["drafts\/2.txt","letter.txt"\]$/m,
+    /^2 files moved .*\n3 files in the index, 0 hashed, 0 removed\nduplicates: \["archive\/2.txt",/m,
+  ],
   'http-limits': [/^200 requests to 3 servers/m, /^100 let through/m],
   'job-queue': [/^killing a worker/m, /^300 of 300 jobs done once each, 0 left$/m],
   'leader-election': [/^term 3: leader at work, killed$/m, /terms seen: 1 2 3 4$/m],
