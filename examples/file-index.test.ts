@@ -86,7 +86,9 @@ async function renameAndRescan(): Promise<void> {
 }
 
 async function killAndResume(): Promise<void> {
-  const texts = Object.fromEntries(Array.from({ length: 2500 }, (_, i) => [`${i % 7}/${i}`, `${i}`]));
+  const texts = Object.fromEntries(
+    Array.from({ length: 2500 }, (_, i) => [`${i % 7}/${i}`, `${i}`]),
+  );
   write(texts);
   const first = spawn(process.execPath, [fileURLToPath(EXAMPLE), store, root]);
   const closed = once(first, 'close');

@@ -20,7 +20,7 @@ const LONGEST_FIRST = [
 
 /** Matches the source of a test that measures its process or changes it permanently. */
 const NEEDS_OWN_PROCESS =
-  /heapBytes|(?:memory|cpu)Usage|\/proc\/self|node:(?:inspector|test)|fake-timers|^process\.|process\.on\(/m;
+  /heapBytes|(?:memory|cpu)Usage|\/proc\/self|node:(?:inspector|test)|fake-timers|^process\.|process\.on\(|setTableThreshold/m;
 
 /**
  * Returns the test files whose paths below `folder` contain `filter`, in the order of LONGEST_FIRST. The

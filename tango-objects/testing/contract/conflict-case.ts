@@ -42,6 +42,7 @@ async function tryPair(
   const model = new ModelCaller(contract);
   for (const before of given)
     expectSame(one.callSync(before), model.call(before), formatCall(before));
+  await one.beforeStep?.(one);
   let runs = 0;
   const result = tango.transactSync(() => {
     const found = one.callSync(inBody);

@@ -14,6 +14,8 @@ export class ContractFixture {
   readonly other: Tango;
   /** A counter that a transaction increments so that it has a change to commit. */
   readonly commitCounter: TangoCounter;
+  /** Passed on to the callers that are opened from now on. */
+  beforeStep: Caller<object>['beforeStep'];
   readonly #logs: OpenedLogs;
   #names = 0;
 
@@ -47,14 +49,14 @@ export class ContractFixture {
   }
 
   openOne(contract: ObjectContract): Promise<Caller<object>> {
-    return Caller.open(contract, this.tango, this.newName(contract));
+    return this.#open(contract, this.tango, this.newName(contract));
   }
 
   /** Opens the same new object in both clients. */
   async openTwo(contract: ObjectContract): Promise<[Caller<object>, Caller<object>]> {
     const name = this.newName(contract);
-    const one = await Caller.open(contract, this.tango, name);
-    return [one, await Caller.open(contract, this.other, name)];
+    const one = await this.#open(contract, this.tango, name);
+    return [one, await this.#open(contract, this.other, name)];
   }
 
   /** Calls `use` with a newly attached client that has not played any of the log. */
@@ -65,5 +67,11 @@ export class ContractFixture {
     } finally {
       await late.close();
     }
+  }
+
+  async #open(contract: ObjectContract, tango: Tango, name: string): Promise<Caller<object>> {
+    const caller = await Caller.open(contract, tango, name);
+    caller.beforeStep = this.beforeStep;
+    return caller;
   }
 }

@@ -93,6 +93,8 @@ export class Caller<O extends object> {
   readonly tango: Tango;
   readonly object: O;
   readonly name: string;
+  /** Runs before each step, while no call is in flight. */
+  beforeStep: ((caller: Caller<O>) => Promise<void>) | undefined;
   readonly #contract: ObjectContract<O>;
 
   private constructor(contract: ObjectContract<O>, tango: Tango, object: O, name: string) {

@@ -42,6 +42,7 @@ export async function runStep<O extends object>(
   step: Step,
 ): Promise<ModelCaller> {
   const { how, calls } = step;
+  await caller.beforeStep?.(caller);
   if (how === 'transact' || how === 'transactSync') return await transact(caller, model, step);
   if (how === 'turn') {
     // Run only the changes, because a read would not see the changes that are still in flight.
