@@ -111,7 +111,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
     ...combine(['first get'], ['restart', 'new thread', 'new thread, larger map']),
     ...combine(['get'], ['hot keys', 'random keys']),
     ...combine(['overwrites'], ['', 'writer pause', 'reader pause', 'peak RSS']),
-    ...['RSS, eight threads', 'iteration'],
+    ...['RSS', 'iteration'],
   ],
   adapters: ['both'],
   pool: ['empty task', 'task with a transaction'],

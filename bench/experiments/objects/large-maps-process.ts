@@ -8,14 +8,13 @@ import { isMainThread, parentPort, Worker, workerData } from 'node:worker_thread
 import { keysOf } from '../../harness/random.ts';
 import { type OpenStore, openerOf, type StoreOptions } from './contender-store.ts';
 
-/** `load` sets the records from `from` on, `start` starts eight threads, and `use` reads and overwrites. */
-export type Task = Readonly<Record<'records' | 'loopMs' | 'overwriteMs', number>> &
+/** `load` sets the records from `from` on, `start` starts the threads, and `use` reads and overwrites. */
+export type Task = Readonly<Record<'records' | 'threadCount' | 'loopMs' | 'overwriteMs', number>> &
   ({ readonly kind: 'load'; readonly from: number } | { readonly kind: 'start' | 'use' });
 
 export type Results = Record<string, ReturnType<typeof result>>;
 type FileRecord = ReturnType<typeof recordOf>;
 
-const THREADS = 8;
 const BATCH = 1000;
 const HOT_KEYS = 1000;
 const READS_PER_THREAD = 20_000;
@@ -95,14 +94,14 @@ async function runThread(store: OpenStore, firstGetNs: number): Promise<void> {
 
 async function start(store: OpenStore, restartNs: number): Promise<Results> {
   const threads = [];
-  while (threads.length < THREADS - 1) threads.push(await startThread(store));
+  while (threads.length < task.threadCount - 1) threads.push(await startThread(store));
   const rss = rssMiB();
   for (const thread of threads) await thread.stop();
   const times = threads.map(({ firstGetNs }) => firstGetNs).sort((a, b) => a - b);
   return {
     'first get, new thread': result(times[times.length >> 1], 'ns', times.length),
     'first get, restart': result(restartNs, 'ns', 1),
-    'RSS, eight threads': result(rss, 'MiB', THREADS),
+    RSS: result(rss, 'MiB', task.threadCount),
   };
 }
 
