@@ -34,13 +34,10 @@ export interface BenchOptions {
   readonly full?: boolean;
   /** A file to write the results to. A regular file is updated after each experiment. */
   readonly json?: string;
-<<<<<<< HEAD
   /** Replaces parameters. With `only`, a list of selectors, an experiment may skip its other results. */
   readonly parameters?: ExperimentRun['parameters'];
-=======
   /** The fraction of its usual time that each experiment should take. Defaults to 1. */
   readonly share?: number;
->>>>>>> try35
 }
 
 /**
@@ -68,11 +65,7 @@ export async function benchCommand(
     print(textTable(['name', 'description'], rows));
     return 0;
   }
-<<<<<<< HEAD
-  const { json, parameters } = options;
-=======
-  const { json, share = 1 } = options;
->>>>>>> try35
+  const { json, parameters, share = 1 } = options;
   let isFile = false;
   try {
     // Check BEFORE the measurements, which take minutes.
@@ -94,11 +87,7 @@ export async function benchCommand(
     await writeFile(path, `${JSON.stringify(document, null, 2)}\n`);
   };
   const size = options.quick ? 'quick' : options.full ? 'full' : 'default';
-<<<<<<< HEAD
-  const tasks = chosen.map((name): ExperimentTask => ({ name, size, parameters }));
-=======
-  const tasks = chosen.map((name): ExperimentTask => ({ name, size, share }));
->>>>>>> try35
+  const tasks = chosen.map((name): ExperimentTask => ({ name, size, parameters, share }));
   const exitCode = await runAll(tasks, print, printError, async (run) => {
     runs.push(run);
     // A pipe cannot be rewritten, so it gets a single document at the end.

@@ -85,7 +85,6 @@ export interface ExperimentRun {
   readonly seconds: number;
 }
 
-<<<<<<< HEAD
 /** Returns true if the result matches a selector such as `get` or `get [keys=1000 link=direct]`. */
 export function isSelected(result: Pick<Result, 'name' | 'parameters'>, selector: string): boolean {
   const [name, wanted = ''] = selector.split(/ \[|\]/);
@@ -93,22 +92,16 @@ export function isSelected(result: Pick<Result, 'name' | 'parameters'>, selector
   return name === result.name && wanted.split(' ').every((pair) => !pair || pairs.includes(pair));
 }
 
-/** Runs an experiment with the parameters of the given size. Rejects if the experiment fails. */
-=======
 /**
  * Runs an experiment with the parameters of the given size. Rejects if the experiment fails.
  * @param share The fraction of its usual time that the experiment should take: see `shorten`.
  */
->>>>>>> try35
 export async function runExperiment(
   experiment: Experiment,
   size: Size,
   progress: Report['progress'] = () => {},
-<<<<<<< HEAD
   overrides: Result['parameters'] = {},
-=======
   share = 1,
->>>>>>> try35
 ): Promise<ExperimentRun> {
   const results: Result[] = [];
   const notes: string[] = [];
@@ -121,11 +114,8 @@ export async function runExperiment(
   const parameters = Object.fromEntries(
     Object.entries(experiment.parameters).map(([name, by]) => [name, by[size] ?? by.full]),
   );
-<<<<<<< HEAD
   Object.assign(parameters, overrides);
-=======
   shorten(parameters, share);
->>>>>>> try35
   const startMs = performance.now();
   await experiment.run(parameters, { add, progress, note: (sentence) => notes.push(sentence) });
   const seconds = (performance.now() - startMs) / 1000;
