@@ -232,7 +232,9 @@ export class AppendMany implements OrderKeeper {
 /** Returns a copy of a TangoError that says which payloads are in the log. Returns other errors unchanged. */
 export function withProgress(error: unknown, positions: readonly Position[]): unknown {
   if (!(error instanceof TangoError)) return error;
-  return TangoError.from({ ...error.toJSON(), index: positions.length, positions: [...positions] });
+  // The copy needs a new stack, whose first line carries `index` through a structured clone.
+  const details = { ...error.toJSON(), index: positions.length, positions: [...positions] };
+  return new TangoError(error.code, error.message, details);
 }
 
 function hasPosition(error: unknown): boolean {
