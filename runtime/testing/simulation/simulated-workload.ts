@@ -138,7 +138,8 @@ class Seed {
     this.#chaos = new Chaos(this.#log, observer, plan, random);
     this.#clients = new SimulatedClients(this.#log, observer, invariants, {
       plays: !plan.losesSequencer,
-      batches: this.#log.world.seed % 4 === 3,
+      // The mutants that only rare seeds catch depend on the other remainders, which have no batches.
+      batches: this.#log.world.seed % 4 === 2,
       change: shape.reconfigures ? () => this.#chaos.change() : undefined,
     });
     this.#owner = this.#log.addClient('mailbox');
