@@ -91,7 +91,9 @@ function* giveUpToken(client: LogAccess, append: AppendOperation): Procedure<voi
   if (append.mayBeAtHead) {
     const outcome = yield* resolveOutcome(client, append, new Deadline(client));
     if (outcome === 'done') throw overtakenError(append);
-  } else if (unused !== undefined) yield* abandonPosition(client, unused);
+  } else if (unused !== undefined && holdsEntryOf(append, yield* abandonPosition(client, unused))) {
+    throw overtakenError(append);
+  }
   append.hasToken = false;
   append.interruption = undefined;
 }
@@ -253,8 +255,8 @@ function* writeChain(
       case SlotOutcome.SEALED:
         if (atHead && !uncertain) {
           yield* waitForNewProjection(client, deadline, epoch);
-          yield* abandonPosition(client, position);
-          return 'lost';
+          // The reply may be for a duplicate of the request, and the original may have written the entry.
+          return holdsEntryOf(append, yield* abandonPosition(client, position)) ? 'done' : 'lost';
         }
         yield* waitForNewProjection(client, deadline, epoch, position);
         return yield* resolveOutcome(client, append, deadline);
@@ -280,15 +282,26 @@ function* writeChain(
   return 'done';
 }
 
-/** Fills a granted position that this append will not write, so that readers need not wait for it. */
-function* abandonPosition(client: LogAccess, position: number): Procedure<void> {
-  if (client.tail() <= position) return;
+/**
+ * Fills a granted position that this append will not write, so that readers need not wait for it. Returns
+ * what the position holds, or undefined if it was not filled.
+ */
+function* abandonPosition(client: LogAccess, position: number): Procedure<LogEntry | undefined> {
+  if (client.tail() <= position) return undefined;
   try {
-    yield* fillPosition(client, position);
+    return yield* fillPosition(client, position);
   } catch (error) {
     // Ignore the failure: the append continues at another position, and a reader will fill this one.
     if (!(error instanceof TangoError)) throw error;
+    return undefined;
   }
+}
+
+function holdsEntryOf({ header }: AppendOperation, entry: LogEntry | undefined): boolean {
+  if (entry === undefined || entry.kind === 'junk' || entry.kind === 'trimmed') return false;
+  return (
+    entry.writer.thread === header.writerThread && entry.writer.sequence === header.writerSequence
+  );
 }
 
 /** Returns whether the head holds this append's entry. If it holds another entry, completes that entry. */
