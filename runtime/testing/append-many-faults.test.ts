@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
-import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
+import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { ETCD_VERSION, EtcdCluster } from '../cluster/testing/etcd-cluster.ts';
 import { open } from '../open.ts';
@@ -63,7 +63,7 @@ if (IS_LONG && ETCD_VERSION !== undefined) {
   };
 }
 
-for (const [store, optionsOf] of Object.entries(STORES)) {
+for (const [store, optionsOf] of someOf(Object.entries(STORES), 1)) {
   faults(`competing calls survive close() and a restart: ${store}`, async () => {
     const options = await optionsOf(`restart ${store}`);
     const calls = await using(options, async ({ log }) => {
@@ -103,7 +103,7 @@ for (const [store, optionsOf] of Object.entries(STORES)) {
   });
 }
 
-for (const link of ['direct', 'mailbox'] as const) {
+for (const link of someOf(['direct', 'mailbox'] as const, 1)) {
   faults(`competing calls keep their order without a sequencer: ${link}`, () =>
     using({ link, sequencer: false }, async (tango) => {
       const calls = ['a', 'b'].map((name) => tango.log.appendMany(payloadsOf(name, 100)));
