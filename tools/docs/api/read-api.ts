@@ -36,7 +36,9 @@ const PRIVATE_SYMBOL = /^\[[A-Z_]+\]$/;
 /** Returns a module for each entry point in package.json's `exports`, without `@internal` members. */
 export async function readApi(root: string): Promise<ApiModule[]> {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const adapters = Object.keys(manifest.exports).flatMap(
+  // `tangolog/bench` is not an adapter. docs/reference/command-line.md describes it.
+  const paths = Object.keys(manifest.exports).filter((path) => path !== './bench');
+  const adapters = paths.flatMap(
     (path) => /^\.\/([\w-]+)$/.exec(path)?.[1] ?? [],
   );
   const files = ['index', ...adapters.map((name) => `adapters/${name}`)];
