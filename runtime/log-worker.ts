@@ -8,6 +8,7 @@ import type { SocketAddress } from '../actors/local-socket.ts';
 import { LogMemory } from '../actors/log-memory.ts';
 import type { ActorId } from '../actors/message.ts';
 import { ioThread } from '../actors/placement.ts';
+import { serveTables } from '../actors/table-registry.ts';
 import { MonitorConnection, monitorLocation, watchThreads } from '../actors/watch.ts';
 import type { Flight } from '../shared-memory/flight.ts';
 import { NO_THREAD } from '../shared-memory/thread-table.ts';
@@ -42,6 +43,7 @@ async function start(): Promise<void> {
   const registered = listening.then(() => watched.introduced);
   // A failure is reported to the owner later, when the owner asks whether this thread is ready.
   registered.catch(() => {});
+  if (isHousekeeper || data.thread === 0) serveTables(memory, !isHousekeeper);
   // Only the thread that needs a module loads it: loading modules is a third of a thread's startup time.
   const housekeeping = isHousekeeper ? await import('./recovery/housekeeper.ts') : undefined;
   if (isHousekeeper) await startBackendWatch(data.backend, memory, data.times);

@@ -8,7 +8,7 @@ import { SURVIVORS_FIELDS } from '../../runtime/cluster/gateway.ts';
 import { Absent, EARLIER } from '../../runtime/journal/batch.ts';
 import { FORMAT } from '../../runtime/journal/store-shape.ts';
 import { INDEX_FIELDS, SECTION_FIELDS } from '../../runtime/objects/base/checkpoint-index.ts';
-import { StateReader } from '../../runtime/objects/base/object-state.ts';
+import { isTable, StateReader } from '../../runtime/objects/base/object-state.ts';
 import { type ObjectType, typeNameOf } from '../../runtime/objects/base/object-type.ts';
 import { DIRECTORY_FIELDS } from '../../runtime/objects/hosting/directory.ts';
 import { decodeRecord, OtherMark, RECORD_VERSION } from '../../runtime/objects/records/record.ts';
@@ -105,7 +105,7 @@ function otherRows(): string[] {
     'marks without a checkpoint': Object.values(OtherMark),
     'checkpoint index fields': INDEX_FIELDS,
     'checkpoint section fields': SECTION_FIELDS,
-    'state tags': knownBytes((bytes) => [...new StateReader().read(Buffer.concat([bytes], 9))]),
+    'state tags': knownBytes((bytes) => isTable(bytes) || [...new StateReader().read(Buffer.concat([bytes], 9))]),
     'value tags': knownBytes((bytes) => decodeValue(bytes), CODES.slice(1, SHORT_ARRAY)),
     'classes of bytes': [BYTE_CLASSES.length],
     'range fields': RANGE_FIELDS,

@@ -18,12 +18,13 @@ const GARBAGE_BYTES_MIN = 256 * 1024;
 const STREAM_POSITIONS_MIN = 512;
 
 /** Starts the final checkpoints. close() waits for them like any operation, and ignores their failure. */
-export function prepareNextOpen({ client, compaction, hosted, link }: Views): void {
+export function prepareNextOpen({ client, compaction, hosted, largeViews, link }: Views): void {
   const { sequencer } = client.memory;
   // Write nothing if the disk rejects writes, or if this process has appended nothing.
   if (sequencer.rejectReason() !== 0 || client.memory.counters.sum().appends === 0) return;
   function* prepare(): Procedure<void> {
-    if (hosted.byId.size > 0) yield* compaction.runAtClose(GARBAGE_PER_COST, GARBAGE_BYTES_MIN);
+    // The owner of a pool may have opened none of the objects that its threads have written.
+    if (hosted.byId.size > 0 || largeViews.areStatesLarge) yield* compaction.runAtClose(GARBAGE_PER_COST, GARBAGE_BYTES_MIN);
     yield* checkpointStreams(client, STREAM_POSITIONS_MIN);
   }
   link.run(prepare()).catch(() => {});

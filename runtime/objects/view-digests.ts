@@ -6,7 +6,7 @@
 import { TangoError } from '../../common/tango-error.ts';
 import type { CheckpointIndex } from './base/checkpoint-index.ts';
 import type { ObjectPlayer } from './base/object-binding.ts';
-import { EncodedState, type FrozenBytes, NO_DIGEST } from './base/object-state.ts';
+import { EncodedState, type FrozenBytes, NO_DIGEST, TABLE_DIGEST } from './base/object-state.ts';
 import type { Player } from './base/player.ts';
 import type { ViewScan } from './base/view-scan.ts';
 import type { Playback } from './playback/playback.ts';
@@ -100,7 +100,8 @@ export class ViewDigests {
 
   #compare(object: ObjectId, covered: Position, ours: number, theirs: number): void {
     const hosted = this.#hosted.get(object);
-    if (hosted === undefined || theirs === NO_DIGEST || ours === theirs) return;
+    const isComparable = theirs !== NO_DIGEST && theirs !== TABLE_DIGEST;
+    if (hosted === undefined || !isComparable || ours === theirs) return;
     const { name, player } = hosted;
     const text = "the view differs from another thread's view: apply() is not deterministic";
     const where = `object=${name}, position=${covered}, thread=${this.#link.thread}`;

@@ -22,6 +22,7 @@ import { CheckpointRequests } from './checkpoints/checkpoint-requests.ts';
 import { Checkpointer } from './checkpoints/checkpointer.ts';
 import { Compaction } from './checkpoints/compaction.ts';
 import { DataQuota } from './checkpoints/data-quota.ts';
+import { LargeViews } from './checkpoints/large-views.ts';
 import { Directory } from './hosting/directory.ts';
 import { HostedObjects, type ObjectEntry } from './hosting/hosted-objects.ts';
 import { Holds } from './playback/holds.ts';
@@ -76,6 +77,7 @@ export class Views {
   readonly fastPath: FastPath;
   readonly checkpointer: Checkpointer;
   readonly requests: CheckpointRequests;
+  readonly largeViews: LargeViews;
   readonly compaction: Compaction;
   readonly #digests: ViewDigests;
   readonly hosted: HostedObjects;
@@ -97,6 +99,7 @@ export class Views {
     this.hosted = new HostedObjects(this, types);
     this.#digests = new ViewDigests(link, this.playback, this.hosted.byId);
     this.checkpointer = new Checkpointer(this);
+    this.largeViews = new LargeViews(this);
     this.compaction = new Compaction(this, compactAt);
     this.quota = new DataQuota(this);
     this.fastPath = new FastPath(this);
@@ -173,6 +176,7 @@ export class Views {
 
   /** Sends this thread's queued changes and ends its session. Call it BEFORE the log is closed. */
   close(): void {
+    this.largeViews.close();
     this.sessions.close();
     this.#plain.flush();
   }
@@ -210,12 +214,10 @@ export class Views {
       onMark: (mark, writer, position) => {
         this.checkpointer.onMark(mark, writer, position);
         // The mark may have requested states from this thread. They must be sent even if the thread is idle.
-        if (this.compaction.isBusy) {
-          this.fastPath.invalidate();
-          this.link.kick();
-        }
+        this.#driveCompaction();
         if (!isOfCheckpoint(mark)) return;
         this.compaction.onMark();
+        this.largeViews.onMark(position + 1);
         // Skip this thread's own marks: that checkpoint's digests are computed from these same views.
         if (writer !== client.incarnation) this.#digests.onMark(position + 1);
       },
@@ -224,10 +226,18 @@ export class Views {
         this.requests.onCheckpoint(index.covered);
         this.compaction.onCheckpoint(index);
         this.#digests.onCheckpoint(index);
+        this.largeViews.onCheckpoint(index);
+        this.#driveCompaction();
       },
       mayJump: () => this.holds.isEmpty,
       farBehind: (position) => this.#awaitCheckpoint(position),
     };
+  }
+
+  #driveCompaction(): void {
+    if (!this.compaction.isBusy) return;
+    this.fastPath.invalidate();
+    this.link.kick();
   }
 
   /**
@@ -351,6 +361,7 @@ export class Views {
   #dropped(object: ObjectId, name: string): void {
     this.client.memory.views.raiseDrops(this.directory.drops);
     this.hosted.dropped(object, name);
+    this.largeViews.onDropped(object);
   }
 
   readonly learnDrops = (): void => {
@@ -380,6 +391,8 @@ export class Views {
     const { mayBePending } = this.#plain;
     if (mayBePending && !client.memory.capabilities.isRemote && !client.isMigrating)
       this.#drainForRead();
+    // A thread that only reads may never return to its event loop.
+    if (this.largeViews.running > 0) this.link.work();
     if (client.sharedStore !== undefined) this.syncStore();
     if (!client.isTail(this.playback.position)) this.play();
   }

@@ -11,6 +11,7 @@ import { alignUp } from '../../shared-memory/words.ts';
 import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
 import { DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
 import { checkDurability, type Durability } from '../log/durability.ts';
+import { tableBytesMin } from './table-threshold.ts';
 
 /**
  * The options of {@link open}. An unknown option, or a value that is out of range, causes
@@ -251,6 +252,7 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
       1,
       ATTACH_MAX,
     ),
+    tableBytesMin: tableBytesMin(),
     holeFillMs: checkInteger('holeFillMs', options.holeFillMs ?? 100, 1, MS_MAX),
     sessionTimeoutMs: checkInteger('sessionTimeoutMs', sessionMs, 100, MS_MAX),
   };

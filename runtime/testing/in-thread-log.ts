@@ -72,7 +72,8 @@ export async function openInThread<T extends Tango>(
     actorThreads: given.actorThreads + (isClustered ? 1 : 0),
   };
   const { storageUnits, replicas, actorThreads, holeFillMs, sessionTimeoutMs, compactAt } = checked;
-  const buffers = allocateLogBuffers(checked);
+  // There are no threads to run the table registries, so each client copies its tables.
+  const { tableChannel: _unused, ...buffers } = allocateLogBuffers(checked);
   const memory = new LogMemory(buffers);
   memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencerActor(0)));
   if (cluster === undefined) memory.sequencer.setBuilt(1);

@@ -104,6 +104,7 @@ async function beginOpaqueImport(
       restoreState(state, {
         reset: () => {},
         restoring: () => ({ take: () => {}, end: () => {} }),
+        restoreTable: () => {},
         apply: () => {},
       });
       object.replaceState(state);

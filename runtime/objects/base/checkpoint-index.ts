@@ -29,8 +29,8 @@ export interface Section {
   readonly object: ObjectId;
   readonly bytes: number;
   /**
-   * The checksum of the encoded state, or NO_DIGEST. Other threads compare it with the digest of their own
-   * view to detect a non-deterministic apply().
+   * The checksum of the encoded state, NO_DIGEST or TABLE_DIGEST. Other threads compare a checksum with the
+   * digest of their own view to detect a non-deterministic apply().
    */
   readonly digest: number;
   /** The lowest position in the log references of the state. Absent if the state has none. */

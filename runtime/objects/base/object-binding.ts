@@ -13,7 +13,7 @@ import type { SpeculativePlayer } from './undo-scopes.ts';
 /** The object's side: how playback and transactions access its view. */
 export interface ObjectPlayer extends Player, SpeculativePlayer {
   /** Captures the state, so that it can be encoded in pieces while the view changes. */
-  freeze(): FrozenBytes;
+  freeze(tableBytesMin?: number): FrozenBytes;
   /**
    * Returns true if hasEffect() might return false for the operation in some state. Otherwise the operation
    * is always appended, and the view need not catch up first.

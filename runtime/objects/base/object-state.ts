@@ -1,10 +1,12 @@
 /**
- * The format of an object's state in a checkpoint. A state has one of two forms. STATE holds the values
+ * The format of an object's state in a checkpoint. A state has one of three forms. STATE holds the values
  * from the object's freeze() or checkpoint(). HISTORY is used when no working view is available
- * (see RecordedHistory), and holds an earlier state plus the changes made since.
+ * (see RecordedHistory), and holds an earlier state plus the changes made since. TABLE holds bytes that the
+ * object reads in place (table-state.ts).
  *
  *   STATE     slices
  *   HISTORY   one slice: the earlier state (encoded, or undefined) · changes with their locations
+ *   TABLE     the tag · seven zero bytes, for alignment · the table
  *
  *   slice     length (32 bits) · a value
  *
@@ -26,6 +28,8 @@ import { Role } from '../values/value-encoder.ts';
 const STATE = 0;
 const HISTORY = 1;
 const REFERS = 2;
+const TABLE = 4;
+const TABLE_HEADER_BYTES = 8;
 const LOWEST_BYTES = 8;
 const LENGTH_BYTES = 4;
 /** How many references encodeFrozen() scans before it emits an empty piece, so the caller can yield. */
@@ -112,6 +116,19 @@ export function* encodeFrozen(
   for (const slice of slices) yield sliceOf(encodeValue(slice, what, role));
 }
 
+/** Puts the header of the form TABLE before the pieces of a table. */
+export function* encodeTable(pieces: Iterable<Uint8Array>): Iterable<Uint8Array> {
+  yield new Uint8Array(TABLE_HEADER_BYTES).fill(TABLE, 0, 1);
+  yield* pieces;
+}
+
+/** Returns the table in a state of the form TABLE. It is copied only if it is not aligned to 8 bytes. */
+export function tableIn(state: Uint8Array): Uint8Array {
+  if (!isTable(state) || state.length < TABLE_HEADER_BYTES) throw notIntactError();
+  const table = state.subarray(TABLE_HEADER_BYTES);
+  return table.byteOffset % TABLE_HEADER_BYTES === 0 ? table : new Uint8Array(table);
+}
+
 export function concatPieces(pieces: Iterable<Uint8Array>): Uint8Array {
   const all = [...pieces];
   const whole = new Uint8Array(all.reduce((sum, { length }) => sum + length, 0));
@@ -134,12 +151,15 @@ export interface Restorable {
   /** Resets the view to its initial state. */
   reset(): void;
   restoring(): Restoring;
+  /** Replaces the view with a state of the form TABLE. */
+  restoreTable(state: Uint8Array): void;
   /** Applies an encoded operation. */
   apply(bytes: Uint8Array, at: LogReference): void;
 }
 
-/** Loads a stored state of either form into a view. Throws ERR_CORRUPT if the bytes are invalid. */
+/** Loads a stored state of any form into a view. Throws ERR_CORRUPT if the bytes are invalid. */
 export function restoreState(bytes: Uint8Array, into: Restorable): void {
+  if (isTable(bytes)) return into.restoreTable(bytes);
   if (isInSlices(bytes)) {
     const restoring = into.restoring();
     for (const slice of slicesIn(bytes)) restoring.take(slice);
@@ -204,13 +224,17 @@ export class StateReader {
   /** Throws ERR_CORRUPT if the bytes were not a complete state. */
   checkEnd(): void {
     if (this.#bufferedBytes === 0 && this.#tag !== undefined) return;
-    throw new TangoError('ERR_CORRUPT', 'a state is not intact');
+    throw notIntactError();
   }
 }
 
-/** Returns true if the state has the form STATE and false for HISTORY. Only the first byte is needed. */
+/** Returns true if the state has the form STATE. Only the first byte is needed. */
 export function isInSlices(state: Uint8Array): boolean {
   return (state[0] & ~REFERS) === STATE;
+}
+
+export function isTable(state: Uint8Array): boolean {
+  return state[0] === TABLE;
 }
 
 /**
@@ -234,6 +258,8 @@ export class RecordedHistory {
   }
 
   state(): Uint8Array {
+    // Threads cannot share a table that is wrapped in a HISTORY state.
+    if (this.#changes.length === 0 && this.#before && isTable(this.#before)) return this.#before;
     const content = encodeValue([this.#before, this.#changes], 'the changes of an object');
     let lowest = Number.POSITIVE_INFINITY;
     if (this.#before !== undefined) lowest = lowestOfState(this.#before);
@@ -243,12 +269,15 @@ export class RecordedHistory {
 
   /** Loads a stored state. A HISTORY state is extended, not nested, so that the depth stays bounded. */
   restore(state: Uint8Array): void {
-    [this.#before, this.#changes] = isInSlices(state) ? [state, []] : historyIn(state);
+    const isWhole = isInSlices(state) || isTable(state);
+    [this.#before, this.#changes] = isWhole ? [state, []] : historyIn(state);
   }
 }
 
 /** The digest of a HISTORY state. Such a state lists changes, so it cannot be compared with a view. */
 export const NO_DIGEST = -1;
+/** The digest of a TABLE state. Equal views can have different tables, so tables are not compared either. */
+export const TABLE_DIGEST = -2;
 
 /** Collects the pieces of a state for a checkpoint, and computes their length and digest. */
 export class EncodedState {
@@ -261,11 +290,12 @@ export class EncodedState {
     if (piece.length === 0) return;
     this.pieces.push(piece);
     this.length += piece.length;
-    this.#crc = crc32(piece, this.#crc);
+    if (!isTable(this.pieces[0])) this.#crc = crc32(piece, this.#crc);
   }
 
-  /** The CRC-32 of the encoded state, or NO_DIGEST. */
+  /** The CRC-32 of the encoded state, NO_DIGEST or TABLE_DIGEST. */
   get digest(): number {
+    if (isTable(this.pieces[0])) return TABLE_DIGEST;
     return isInSlices(this.pieces[0]) ? this.#crc : NO_DIGEST;
   }
 
@@ -273,6 +303,10 @@ export class EncodedState {
   get lowest(): Position {
     return lowestOfState(this.pieces[0]);
   }
+}
+
+function notIntactError(): TangoError {
+  return new TangoError('ERR_CORRUPT', 'a state is not intact');
 }
 
 function checkTag(tag: number): number {

@@ -3,6 +3,8 @@ import type { LogReference } from '../records/log-reference.ts';
 import type { Update } from '../records/record.ts';
 import type { FrozenBytes, FrozenReferences } from './object-state.ts';
 import type { EarlierRemovals } from './state-growth.ts';
+import type { TableRestoring } from './table-state.ts';
+import type { TableView } from './table-view.ts';
 
 /**
  * The location of a change in the log, passed to {@link TangoObject.apply}. An object may store the
@@ -21,10 +23,17 @@ export interface Player {
   /** Returns the whole state, encoded as described in object-state.ts. */
   state(): Uint8Array;
   restore(state: Uint8Array): void;
-  /** Encodes the state incrementally. If this method is absent, state() is used. */
-  freeze?(): FrozenBytes;
+  /**
+   * Encodes the state incrementally. If this method is absent, state() is used.
+   * @param tableBytesMin If given, a state of at least this size may be encoded as a table.
+   */
+  freeze?(tableBytesMin?: number): FrozenBytes;
   /** Restores the state incrementally from encoded slices. The view does not change until end(). */
   restoring?(): { take(slice: Uint8Array): void; end(): void };
+  /** Like restoring(), for a state of the form TABLE. The view keeps `state`. */
+  restoringTable?(state: Uint8Array): TableRestoring;
+  /** Defined if the state of the object can be a table. */
+  readonly table?: TableView | undefined;
   /** Returns the log locations that the view refers to. */
   references?(): Iterable<LogReference>;
   /**

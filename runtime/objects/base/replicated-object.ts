@@ -13,6 +13,7 @@ import { updateOf } from '../records/record-writer.ts';
 import { encodeKey } from '../values/object-key.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
+import { GuardedRestore } from './guarded-restore.ts';
 import { inTransactionError, type ObjectBinding } from './object-binding.ts';
 import {
   concatPieces,
@@ -29,6 +30,7 @@ import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import { dueUpdates, estimateGrowth } from './size-hooks.ts';
 import { ELEMENT_COUNT, NEXT_DEADLINE, type SizeHooks } from './state-growth.ts';
+import { restoringTableOf, type TableView, tableViewOf } from './table-view.ts';
 import { type EncodedOperation, nestable, SpeculativeContext, type Undo } from './undo-scopes.ts';
 import { applyFailedError, restoreFailedError } from './view-failures.ts';
 
@@ -39,6 +41,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   /** The name under which the object was opened. It identifies the object in all threads. */
   readonly name: string;
   readonly #binding: ObjectBinding;
+  readonly #table: TableView | undefined = tableViewOf(this);
   /** Set when the view can no longer be trusted, for example because apply() has thrown. */
   #failure: TangoError | undefined;
   #isApplying = false;
@@ -64,8 +67,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
       apply: this.#applyEncoded,
       state: () => this.#state(),
       restore: (state) => this.#restoreAll(state),
-      freeze: () => this.#frozen(),
-      restoring: () => this.#restoring(),
+      freeze: (tableBytesMin) => this.#frozen(tableBytesMin),
+      restoring: () => this.#guardedRestore().ofSlices(this.restoring()),
+      restoringTable: (state) => this.#guardedRestore().ofTable(this.#table, state),
+      table: this.#table,
       references: () => this.references?.() ?? [],
       frozenReferences: () => this.#frozenReferences(),
       relocated: (update, at) => this.#relocated(update, at),
@@ -436,8 +441,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /** Captures the state. Throws for a failed view, whose checkpoint would lose changes permanently. */
-  #frozen(): FrozenBytes {
+  #frozen(tableBytesMin?: number): FrozenBytes {
     if (this.#failure !== undefined && this.#failure.code !== 'ERR_DROPPED') throw this.#failure;
+    const table = tableBytesMin === undefined ? undefined : this.#table?.tryFreeze(tableBytesMin);
+    if (table !== undefined) return table;
     const what = `the state of ${this.name}`;
     const frozen = this.freeze?.();
     if (frozen === undefined) {
@@ -465,25 +472,19 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
   }
 
-  /** Starts a restore from encoded slices. If any step throws, the view fails. */
-  #restoring(): { take(slice: Uint8Array): void; end(): void } {
-    const restoring = this.restoring();
-    let failure: TangoError | undefined;
-    const guarded = (step: () => void): void => {
-      try {
-        if (failure === undefined) step();
-      } catch (cause) {
-        failure = restoreFailedError(this.name, cause);
-      }
-    };
-    return {
-      take: (slice) => guarded(() => restoring.take(decodeValue(slice))),
-      end: () => {
-        this.#saveInitialState();
-        guarded(() => restoring.end());
+  /** Starts a restore in steps. If any step throws, the view fails. */
+  #guardedRestore(): GuardedRestore {
+    return new GuardedRestore(this.name, {
+      beforeEnd: () => this.#beforeRestore(),
+      ended: (failure) => {
         this.#failure = failure;
       },
-    };
+    });
+  }
+
+  #beforeRestore(): void {
+    this.#saveInitialState();
+    this.#table?.beforeRestore();
   }
 
   /** Restores an encoded state. This also clears a failure, because the state replaces the whole history. */
@@ -498,8 +499,14 @@ export abstract class ReplicatedObject<Operation = unknown> {
           this.#restoreAll(this.#initialState);
         },
         restoring: () => {
-          this.#saveInitialState();
+          this.#beforeRestore();
           return this.restoring();
+        },
+        restoreTable: (table) => {
+          this.#beforeRestore();
+          const { steps, end } = restoringTableOf(this.#table, table);
+          for (const _step of steps);
+          end();
         },
         apply: (bytes, at) => {
           this.#applyEncoded({ bytes, start: 0, end: bytes.length, operation: undefined }, at);

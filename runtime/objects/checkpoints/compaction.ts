@@ -7,6 +7,8 @@
  * The cost is the size of the checkpoint. The garbage is the part of the log that the checkpoint would
  * replace, less the cost (log-garbage.ts).
  *
+ * Large views get earlier checkpoints (table-schedule.ts), as long as those leave space for the history.
+ *
  * Checkpoints and trims happen earlier if the log nears its size limit or the disk fills up, in which case
  * less than `historyBytes` is retained. Checkpoints are exempt from the size limit, and changes must leave
  * space for the next one. Changes wait only if they have outrun the checkpoints, or if a hold prevents
@@ -30,8 +32,10 @@ import { Backpressure, OVERSHOOT } from './backpressure.ts';
 import type { CheckpointRequests } from './checkpoint-requests.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import { HistoryTrimmer } from './history-trimmer.ts';
+import type { LargeViews } from './large-views.ts';
 import { LogGarbage } from './log-garbage.ts';
 import type { CheckpointContext } from './state-encoder.ts';
+import { TableSchedule } from './table-schedule.ts';
 import { WriterWatch } from './writer-watch.ts';
 
 /**
@@ -50,6 +54,7 @@ const WAIT_MS = 1;
 export interface CompactionContext extends CheckpointContext {
   readonly checkpointer: Checkpointer;
   readonly requests: CheckpointRequests;
+  readonly largeViews: LargeViews;
 }
 
 export class Compaction {
@@ -61,6 +66,9 @@ export class Compaction {
   checksAgainAt = { bytes: 0, appends: 0 };
   readonly #context: CompactionContext;
   readonly #garbage: LogGarbage;
+  readonly #tables: TableSchedule;
+  /** The space that the history will need, together with the regular checkpoints in it. */
+  readonly #historySpace: number;
   readonly #writer: WriterWatch;
   #isRunning = false;
   /**
@@ -87,6 +95,9 @@ export class Compaction {
     this.isOn = trigger > 0;
     this.history = new HistoryTrimmer(context, historyBytes);
     this.#garbage = new LogGarbage(context);
+    this.#tables = new TableSchedule(context, context.largeViews, this.#garbage);
+    this.#historySpace =
+      Math.min(historyBytes, nominalBytes(memory.sizes) * space.chains) * (1 + 1 / GARBAGE_PER_COST);
     this.backpressure = new Backpressure(context, this, this.#garbage);
     this.#writer = new WriterWatch(context.client);
   }
@@ -96,9 +107,10 @@ export class Compaction {
     return this.#isRunning;
   }
 
-  /** Whether this thread is compacting, or is encoding states for another thread's checkpoint. */
+  /** Whether this thread is compacting, encoding states for another thread, or rebasing a view. */
   get isBusy(): boolean {
-    return this.#isRunning || this.#context.checkpointer.offers.isOffering;
+    const { checkpointer, largeViews } = this.#context;
+    return this.#isRunning || checkpointer.offers.isOffering || largeViews.running > 0;
   }
 
   /** Whether any thread of any process is writing a checkpoint. */
@@ -118,6 +130,7 @@ export class Compaction {
   /** See LogGarbage.onViewOpened(). */
   onViewOpened(object: ObjectId, count: number): void {
     this.#garbage.onViewOpened(object, count);
+    this.#context.largeViews.onViewOpened(object);
     // The new view may have played removals although the thread's position is unchanged.
     this.#lastMaintained.position = -1;
   }
@@ -127,13 +140,13 @@ export class Compaction {
    * thread's counters have reached `checksAgainAt`, and then advances that threshold.
    */
   isDue(): boolean {
-    const { client, requests } = this.#context;
+    const { client, requests, largeViews } = this.#context;
     const appendedBytes = client.counters.get(Counter.APPENDED_BYTES);
     const appends = client.counters.get(Counter.APPENDS);
     const checks =
       appendedBytes >= this.checksAgainAt.bytes || appends >= this.checksAgainAt.appends;
     if (checks) {
-      const bytes = this.#garbage.bytesMin() / CHECKS_PER_MIN_GARBAGE;
+      const bytes = Math.min(this.#garbage.bytesMin(), largeViews.bytesMin) / CHECKS_PER_MIN_GARBAGE;
       this.checksAgainAt = {
         bytes: appendedBytes + bytes,
         appends: appends + bytes / client.space.footprint(0, 1),
@@ -141,7 +154,8 @@ export class Compaction {
     }
     if (!this.isOn || this.#isRunning) return false;
     if (requests.isDue) return true;
-    return checks && (this.#isStateStartDue || this.#isTrimDue() || this.#isCheckpointDue());
+    if (!checks) return false;
+    return this.#isStateStartDue || this.#isTrimDue() || this.#isCheckpointDue() || this.#tables.isPlayDue();
   }
 
   /** Call periodically. Deletions and closed feeds can make compaction due without adding much to the log. */
@@ -157,7 +171,8 @@ export class Compaction {
     if (hasChanged) this.#garbage.checkForRemovals();
     const mayRetry = this.#mayFitAfterDeletions();
     if (mayRetry) [this.#retryAt, this.#failedAt] = [0, undefined];
-    if (hasPinMoved || hasChanged || mayRetry) this.checksAgainAt = { bytes: 0, appends: 0 };
+    const hasBecomeIdle = this.#tables.maintain();
+    if (hasPinMoved || hasChanged || mayRetry || hasBecomeIdle) this.checksAgainAt = { bytes: 0, appends: 0 };
   }
 
   /** Trims and writes a checkpoint if they are due or requested. `isForced` makes a checkpoint due. */
@@ -174,6 +189,7 @@ export class Compaction {
         yield* this.history.advanceStateStart();
       }
       if (this.#isTrimDue()) yield* this.#trim();
+      if (this.#tables.isPlayDue()) yield* this.#tables.play();
       if (isForced || this.#isCheckpointDue()) yield* this.#tryCheckpoint(isForced);
       else if (requested !== undefined) yield* checkpointer.cover(requested);
       if (client.counters.get(Counter.CHECKPOINTS) !== written) yield* this.#afterCheckpoint();
@@ -214,6 +230,7 @@ export class Compaction {
   /**
    * Call before a store is closed. Compacts as usual. Then, to speed up the next open, writes a checkpoint if
    * the garbage is at least `garbageMin` bytes and at least `garbagePerCost` times the checkpoint's cost.
+   * A store with tables needs far less garbage: see TableSchedule.isDueAtClose().
    */
   *runAtClose(garbagePerCost: number, garbageMin: number): Procedure<void> {
     const { checkpointer, client } = this.#context;
@@ -221,7 +238,8 @@ export class Compaction {
     this.maintain();
     if (this.isOn) yield* this.run();
     const isDue = (): boolean =>
-      this.#garbage.bytes() >= Math.max(garbageMin, garbagePerCost * this.#garbage.cost());
+      this.#garbage.bytes() >= Math.max(garbageMin, garbagePerCost * this.#garbage.cost()) ||
+      (this.#tables.isDueAtClose() && this.#hasSpaceFor(this.#garbage.costMax()));
     if (!this.isOn || !isDue()) return;
     const written = client.counters.get(Counter.CHECKPOINTS);
     yield* checkpointer.tryWrite(isDue, {});
@@ -241,9 +259,28 @@ export class Compaction {
   readonly #isTooLong = (position: Position): boolean => {
     const { space, memory } = this.#context.client;
     if (memory.sequencer.tail() - position > POSITIONS_SHARE * space.positionsMax) return true;
-    const physical = space.used() + space.free() - this.backpressure.reservedBytes();
-    return space.used(position) > BYTES_SHARE * Math.min(space.limit, physical);
+    return space.used(position) > this.#usedMax();
   };
+
+  /** Returns the size above which the log is trimmed regardless of `historyBytes`. */
+  #usedMax(): number {
+    const { space } = this.#context.client;
+    const physical = space.used() + space.free() - this.backpressure.reservedBytes();
+    return BYTES_SHARE * Math.min(space.limit, physical);
+  }
+
+  /** Whether the log can grow by `bytes` without losing history. */
+  #hasSpaceFor(bytes: number): boolean {
+    return this.#context.client.space.used() + bytes <= this.#usedMax();
+  }
+
+  /** An early checkpoint must fit together with all the history that follows it, and the next checkpoint. */
+  #isEarlyCheckpointDue(): boolean {
+    return (
+      this.#tables.isCheckpointDue() &&
+      this.#hasSpaceFor(2 * this.#garbage.costMax() + this.#historySpace)
+    );
+  }
 
   #isTrimDue(): boolean {
     const { sequencer, usage } = this.#context.client.memory;
@@ -256,6 +293,7 @@ export class Compaction {
     const { client, lowestHold } = this.#context;
     const garbage = this.#garbage;
     if (client.memory.usage.total() < this.#retryAt) return false;
+    if (this.#isEarlyCheckpointDue()) return true;
     const isTooLong = this.#isTooLong(garbage.start);
     const garbageThreshold = Math.max(
       this.#garbage.bytesMin(),

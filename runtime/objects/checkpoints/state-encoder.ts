@@ -87,8 +87,9 @@ export class StateEncoder {
   #freeze(object: ObjectId, player: Player): void {
     const isOwn = this.#context.playback.players.get(object) === player;
     if (isOwn && this.hosted(object) === undefined) return;
+    const { tableBytesMin } = this.#context.client.memory.sizes;
     try {
-      this.#frozen.set(object, player.freeze?.() ?? { pieces: [player.state()] });
+      this.#frozen.set(object, player.freeze?.(tableBytesMin) ?? { pieces: [player.state()] });
     } catch {
       this.unencodable.add(object);
     }

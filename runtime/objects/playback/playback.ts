@@ -100,16 +100,16 @@ export class Playback {
     }
   }
 
-  /**
-   * Returns an empty scan. `capture` is called for each view added to it, at the latest BEFORE it changes.
-   */
+  /** Returns an empty scan. `capture` is called for each of its views, at the latest BEFORE it changes. */
   startViewScan(capture: (object: ObjectId, player: Player) => void): ViewScan {
-    const tryCapture = (body: () => void): boolean => {
-      if (this.isFrozen || this.isApplying) return false;
-      this.#runObjectCode(body);
-      return true;
-    };
-    return new ViewScan(this.#viewScans, tryCapture, capture);
+    return new ViewScan(this.#viewScans, (body) => this.tryRunObjectCode(body), capture);
+  }
+
+  /** Runs `body` and returns true, unless a transaction function or an object's code is using the views. */
+  tryRunObjectCode(body: () => void): boolean {
+    if (this.isFrozen || this.isApplying) return false;
+    this.#runObjectCode(body);
+    return true;
   }
 
   host(object: ObjectId, player: Player): void {
@@ -165,9 +165,7 @@ export class Playback {
     return hasManyEntries(this.#client, this.#streams, this.position);
   }
 
-  /**
-   * Plays towards `end` for one time slice at most, without waiting. Returns true if it has reached `end`.
-   */
+  /** Plays towards `end` for at most one time slice, without waiting. Returns true if it reaches `end`. */
   tryPlayTo(end: Position): boolean {
     if (this.isOccupied || this.isFrozen) return false;
     if (this.position < end) this.#skipUnhosted(end);
@@ -381,7 +379,10 @@ export class Playback {
     if (player === undefined || update.start === update.end) return undefined;
     if (this.#viewScans.size > 0) this.#beforeViewChange(update.object);
     player.writer = writer;
-    return player.apply(update, at);
+    const result = player.apply(update, at);
+    const { table } = player;
+    if (table && (table.playedBytes += update.end - update.start) >= table.notifiesAt) table.onGrown();
+    return result;
   }
 
   #addCheckpoint(encoded: Uint8Array, position: Position): void {
@@ -406,12 +407,9 @@ export class Playback {
       }
       try {
         const sections = yield* sectionsOf(this.#client, this.loader, found.position);
-        const runObjectCode = (body: () => void) => this.#runObjectCode(body);
-        const reading = {
-          loader: this.loader,
-          timeSlice: new TimeSlice(this.#client.context),
-          runObjectCode,
-        };
+        const runObjectCode = <T>(body: () => T): T => this.#runObjectCode(body);
+        const timeSlice = new TimeSlice(this.#client.context);
+        const reading = { client: this.#client, loader: this.loader, timeSlice, runObjectCode };
         const restore = yield* readStates(reading, this.players, sections);
         // Only AFTER the read has succeeded: these checkpoints may lack verdicts for the skipped positions.
         this.judge.learnAll(all);

@@ -1,18 +1,20 @@
 /** Restores views from the states in a checkpoint. */
 import type { Section } from '../base/checkpoint-index.ts';
-import { isInSlices, StateReader } from '../base/object-state.ts';
+import { isInSlices, StateReader, TABLE_DIGEST } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { partAt, readParts } from '../records/large-record.ts';
-import type { Procedure, TimeSlice } from '../records/log.ts';
+import type { LogClient, Procedure, TimeSlice } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Sections } from './checkpoints-in-log.ts';
+import { loadTable } from './table-loader.ts';
 
 interface Reading {
+  readonly client: LogClient;
   readonly loader: EntryLoader;
   readonly timeSlice: TimeSlice;
   /** Runs the code of objects. */
-  runObjectCode(body: () => void): void;
+  runObjectCode<T>(body: () => T): T;
 }
 
 /**
@@ -39,13 +41,16 @@ export function* readStates(
   };
 }
 
-/** Reads one state, and returns a function that restores it. For a sliced state, most work is done here. */
+/** Reads one state, and returns a function that restores it. Most of the work is done here. */
 function* read(
-  { loader, timeSlice, runObjectCode }: Reading,
+  reading: Reading,
   player: Player,
-  { bytes, parts }: Section,
+  section: Section,
 ): Procedure<() => void> {
+  const { loader, timeSlice, runObjectCode } = reading;
+  const { bytes, parts, digest } = section;
   if (timeSlice.isOver()) yield* timeSlice.next();
+  if (digest === TABLE_DIGEST) return yield* readTable(reading, player, section);
   const first = yield* partAt(loader, parts[0]);
   if (player.restoring === undefined || !isInSlices(first)) {
     const state = yield* readParts(loader, parts, bytes);
@@ -60,5 +65,18 @@ function* read(
     }
   }
   reader.checkEnd();
+  return () => restoring.end();
+}
+
+function* readTable(
+  { client, loader, timeSlice, runObjectCode }: Reading,
+  player: Player,
+  section: Section,
+): Procedure<() => void> {
+  const state = yield* loadTable(client, loader, section);
+  const restoring = runObjectCode(() => player.restoringTable?.(state));
+  if (restoring === undefined) return () => player.restore(state);
+  const steps = restoring.steps[Symbol.iterator]();
+  while (!runObjectCode(() => steps.next().done)) if (timeSlice.isOver()) yield* timeSlice.next();
   return () => restoring.end();
 }

@@ -32,6 +32,7 @@ export type { LogClient } from '../../log/log-client.ts';
 export type { Position, StreamId } from '../../log/log-entry.ts';
 export { describeSizes } from '../../log/log-space.ts';
 export type { MailboxLink } from '../../log/mailbox-link.ts';
+export { memoryError } from '../../log/memory-error.ts';
 export { type OpenState, whenReported } from '../../log/open-state.ts';
 export { type Pin, pinLog } from '../../log/pins.ts';
 export { PositionReader } from '../../log/position-reader.ts';

@@ -10,6 +10,7 @@ import { COMMIT_MUTANTS } from './commit-mutants.ts';
 import { MONITORING_MUTANTS } from './monitoring-mutants.ts';
 import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
+import { REBASE_MUTANTS } from './rebase-mutants.ts';
 
 const mutants = suite('mutants');
 testMutants(mutants, [
@@ -21,6 +22,7 @@ testMutants(mutants, [
   ...PROCESS_MUTANTS,
   ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,
+  ...REBASE_MUTANTS,
   ...MONITORING_MUTANTS,
 ]);
 mutants.run();

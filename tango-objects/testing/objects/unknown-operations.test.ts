@@ -172,7 +172,7 @@ unknown('rejects unknown kinds of records, checkpoint records, states and values
   assert.throws(() => decodeValue(Uint8Array.of(0x2f)), isUnknown);
   assert.throws(() => decodeValue(Uint8Array.of(22, 99, 0)), isUnknown);
   const { player } = detachedObject(TangoMap, FIRST_OBJECT_ID, 'name');
-  player.restore(Uint8Array.of(4));
+  player.restore(Uint8Array.of(5));
   assert.ok(isUnknown(player.failure()));
 });
 

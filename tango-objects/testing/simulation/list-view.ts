@@ -80,7 +80,10 @@ export class ListView implements Player {
       this.#lists = new Map();
     };
     const restoring = (): Restoring => this.#restoring();
-    restoreState(state, { reset, restoring, apply: (bytes, at) => this.#append(bytes, at) });
+    const restoreTable = (): never => {
+      throw new Error('a list is never stored as a table');
+    };
+    restoreState(state, { reset, restoring, restoreTable, apply: (bytes, at) => this.#append(bytes, at) });
     this.#watcher.restored(this);
   }
 

@@ -1,0 +1,175 @@
+/**
+ * Gives all threads of a process the same memory for a table (protocol.md#tables). A SharedArrayBuffer can
+ * reach another thread only in a message, and application threads may block for any length of time, so two
+ * actor threads each run a registry: the housekeeper's thread, and the first actor thread as its standby.
+ *
+ *   thread ── request ──▶ both registries ── buffer ──▶ a channel that is open only for this request
+ *
+ * Either registry answers for a table that it knows. The housekeeper's registry allocates new tables, and the
+ * standby does so only for a repeated request. The registries send each other their new tables, and all their
+ * tables to a registry that has just started. They never read or write a table's bytes.
+ */
+import { BroadcastChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
+import { performance, setInterval } from '../shared-memory/real-time.ts';
+import { noteSharedGarbage } from '../shared-memory/shared-garbage.ts';
+import { allocateTable } from '../shared-memory/shared-table.ts';
+import type { LogMemory } from './log-memory.ts';
+
+export interface TableId {
+  readonly object: number;
+  /** The position of the table's first part. */
+  readonly position: number;
+  readonly bytes: number;
+}
+
+type RegistryMessage =
+  | { kind: 'request'; id: TableId; replyTo: string; isRepeated: boolean }
+  | { kind: 'allocated'; id: TableId; buffer: SharedArrayBuffer }
+  | { kind: 'started' };
+
+interface Registered {
+  readonly id: TableId;
+  readonly buffer: SharedArrayBuffer;
+  readonly sinceMs: number;
+}
+
+/** How often obsolete tables are released. A table that is requested for a snapshot stays at least as long. */
+const SWEEP_MS = 500;
+
+/** One thread's request for a table's memory. It works without the event loop. */
+export class TableRequest {
+  readonly #registries: string;
+  readonly #id: TableId;
+  readonly #replyTo: string;
+  readonly #replies: BroadcastChannel;
+  #buffer: SharedArrayBuffer | undefined;
+  #isRepeated = false;
+
+  /** @param registries See LogBuffers.tableChannel. */
+  constructor(registries: string, id: TableId) {
+    this.#registries = registries;
+    this.#id = id;
+    // Threads that wait for the same table share the channel, and the first reply serves all of them.
+    this.#replyTo = `${registries}/${id.position}`;
+    this.#replies = new BroadcastChannel(this.#replyTo);
+    this.#replies.onmessage = (event) => {
+      this.#buffer ??= (event as MessageEvent).data;
+    };
+    this.#replies.unref();
+  }
+
+  /** Sends the request, or repeats it. */
+  send(): void {
+    const [id, replyTo, isRepeated] = [this.#id, this.#replyTo, this.#isRepeated];
+    post(this.#registries, { kind: 'request', id, replyTo, isRepeated });
+    this.#isRepeated = true;
+  }
+
+  /** Returns the memory, or undefined if no reply has arrived yet. */
+  poll(): SharedArrayBuffer | undefined {
+    this.#buffer ??= receiveMessageOnPort(this.#replies as unknown as MessagePort)?.message;
+    return this.#buffer;
+  }
+
+  /** Must be called: a reply that waits in an open channel keeps its table in memory. */
+  close(): void {
+    this.#replies.close();
+    this.#buffer = undefined;
+  }
+}
+
+/** Runs a registry in this thread until it exits. */
+export function serveTables(memory: LogMemory, isStandby: boolean): void {
+  if (memory.tableChannel !== undefined) new TableRegistry(memory, memory.tableChannel, isStandby);
+}
+
+class TableRegistry {
+  readonly #memory: LogMemory;
+  readonly #channel: BroadcastChannel;
+  readonly #isStandby: boolean;
+  /** The tables by position, and the position of each object's newest table. */
+  readonly #tables = new Map<number, Registered>();
+  readonly #newest = new Map<number, number>();
+  #isSweeping = false;
+
+  constructor(memory: LogMemory, name: string, isStandby: boolean) {
+    this.#memory = memory;
+    this.#isStandby = isStandby;
+    this.#channel = new BroadcastChannel(name);
+    this.#channel.onmessage = (event) => this.#receive((event as MessageEvent).data);
+    this.#channel.unref();
+    this.#channel.postMessage({ kind: 'started' } satisfies RegistryMessage);
+  }
+
+  #receive(message: RegistryMessage): void {
+    if (message.kind === 'started') {
+      for (const table of this.#tables.values()) this.#announce(table);
+    } else if (message.kind === 'allocated') {
+      if (!this.#tables.has(message.id.position)) this.#add(message.id, message.buffer);
+    } else {
+      const mayAllocate = !this.#isStandby || message.isRepeated;
+      const known = this.#tables.get(message.id.position);
+      const table = known ?? (mayAllocate ? this.#tryAllocate(message.id) : undefined);
+      if (table !== undefined) post(message.replyTo, table.buffer);
+    }
+  }
+
+  #tryAllocate(id: TableId): Registered | undefined {
+    let buffer: SharedArrayBuffer;
+    try {
+      buffer = allocateTable(id.bytes);
+    } catch {
+      // The requesting thread tries the allocation itself, and reports the error.
+      return undefined;
+    }
+    const table = this.#add(id, buffer);
+    // Announce the table BEFORE replying, so that the other registry has it if this thread dies.
+    this.#announce(table);
+    return table;
+  }
+
+  #announce({ id, buffer }: Registered): void {
+    this.#channel.postMessage({ kind: 'allocated', id, buffer } satisfies RegistryMessage);
+  }
+
+  #add(id: TableId, buffer: SharedArrayBuffer): Registered {
+    const table = { id, buffer, sinceMs: performance.now() };
+    const previous = this.#newest.get(id.object) ?? -1;
+    this.#tables.set(id.position, table);
+    if (id.position > previous) {
+      this.#newest.set(id.object, id.position);
+      noteSharedGarbage(this.#remove(previous));
+    }
+    if (!this.#isSweeping) setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    this.#isSweeping = true;
+    return table;
+  }
+
+  /** Releases the tables of snapshots, and of objects that were dropped or have become small. */
+  #sweep(): void {
+    const { sequencer, usage } = this.#memory;
+    const start = Math.max(sequencer.trimMark(), usage.stateStart());
+    let bytes = 0;
+    for (const { id, sinceMs } of this.#tables.values()) {
+      const isNewest = this.#newest.get(id.object) === id.position;
+      if ((isNewest && id.position >= start) || performance.now() - sinceMs < SWEEP_MS) continue;
+      if (isNewest) this.#newest.delete(id.object);
+      bytes += this.#remove(id.position);
+    }
+    noteSharedGarbage(bytes);
+  }
+
+  /** Returns the size of the removed table, or 0 if there is none at `position`. */
+  #remove(position: number): number {
+    const bytes = this.#tables.get(position)?.id.bytes ?? 0;
+    this.#tables.delete(position);
+    return bytes;
+  }
+}
+
+/** Sends one message, and closes the channel at once so that it receives none. */
+function post(name: string, message: RegistryMessage | SharedArrayBuffer): void {
+  const channel = new BroadcastChannel(name);
+  channel.postMessage(message);
+  channel.close();
+}

@@ -1,0 +1,63 @@
+/** Runs the steps of a restore, and turns the first error that a step throws into a failure of the view. */
+import type { TangoError } from '../../../common/tango-error.ts';
+import { decodeValue } from '../values/value-codec.ts';
+import type { Restoring } from './object-state.ts';
+import type { TableRestoring } from './table-state.ts';
+import { restoringTableOf, type TableView } from './table-view.ts';
+import { restoreFailedError } from './view-failures.ts';
+
+interface RestoreListener {
+  /** Called just before the view is replaced. */
+  beforeEnd(): void;
+  /** Called last, with undefined if the restore has succeeded. */
+  ended(failure: TangoError | undefined): void;
+}
+
+export class GuardedRestore {
+  readonly #name: string;
+  readonly #listener: RestoreListener;
+  #failure: TangoError | undefined;
+
+  constructor(name: string, listener: RestoreListener) {
+    this.#name = name;
+    this.#listener = listener;
+  }
+
+  /** See Player.restoring. */
+  ofSlices(restoring: Restoring): { take(slice: Uint8Array): void; end(): void } {
+    return {
+      take: (slice) => this.#guarded(() => restoring.take(decodeValue(slice))),
+      end: () => this.#end(() => restoring.end()),
+    };
+  }
+
+  /** See Player.restoringTable. */
+  ofTable(view: TableView | undefined, state: Uint8Array): TableRestoring {
+    const restoring = this.#guarded(() => restoringTableOf(view, state));
+    return { steps: this.#steps(restoring?.steps ?? []), end: () => this.#end(() => restoring?.end()) };
+  }
+
+  *#steps(steps: Iterable<void>): Iterable<void> {
+    try {
+      yield* steps;
+    } catch (cause) {
+      this.#failure = restoreFailedError(this.#name, cause);
+    }
+  }
+
+  #end(end: () => void): void {
+    this.#listener.beforeEnd();
+    this.#guarded(end);
+    this.#listener.ended(this.#failure);
+  }
+
+  /** Runs `step` unless an earlier step has failed. */
+  #guarded<T>(step: () => T): T | undefined {
+    try {
+      return this.#failure === undefined ? step() : undefined;
+    } catch (cause) {
+      this.#failure = restoreFailedError(this.#name, cause);
+      return undefined;
+    }
+  }
+}

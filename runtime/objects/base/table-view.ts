@@ -1,0 +1,103 @@
+/** The runtime's side of one view that implements the hooks in table-state.ts. */
+import { noteSharedGarbage } from '../../../shared-memory/shared-garbage.ts';
+import { unknownFormat } from '../../../common/unknown-format.ts';
+import { encodeTable, type FrozenBytes, tableIn } from './object-state.ts';
+import { type Rebase, TABLE_HOOKS, type TableBacked, type TableHooks, type TableRestoring } from './table-state.ts';
+
+/** Returns undefined if the object's class has no table hooks. */
+export function tableViewOf(object: object): TableView | undefined {
+  const backed: TableBacked = object;
+  return TABLE_HOOKS in object ? new TableView(() => backed[TABLE_HOOKS]?.()) : undefined;
+}
+
+/** Starts to restore a view from a state of the form TABLE. Throws ERR_CORRUPT or ERR_UNSUPPORTED. */
+export function restoringTableOf(view: TableView | undefined, state: Uint8Array): TableRestoring {
+  const restoring = view?.tryRestoring(state);
+  if (restoring === undefined) throw unknownFormat('state', 'form=table');
+  return restoring;
+}
+
+export class TableView {
+  /** Returns undefined if this instance uses only slices. Must not be called during its construction. */
+  readonly #hooks: () => TableHooks | undefined;
+  /** The size of the view's table, or 0 if it has none. */
+  #tableBytes = 0;
+  /** The rebase that began at the last mark, until it completes or is cancelled. Read-only outside. */
+  rebase: Rebase | undefined;
+  /** The bytes of the updates played since the last mark. Playback adds to it. */
+  playedBytes = 0;
+  /** Playback calls onGrown() when `playedBytes` reaches this value. */
+  notifiesAt = Number.POSITIVE_INFINITY;
+  /** Called when the view may have become large. */
+  onGrown = (): void => {};
+
+  constructor(hooks: () => TableHooks | undefined) {
+    this.#hooks = hooks;
+  }
+
+  get hasTable(): boolean {
+    return this.#tableBytes > 0;
+  }
+
+  /** Whether a checkpoint would store the state as a table. */
+  isLarge(bytesMin: number): boolean {
+    return (this.#hooks()?.stateBytes() ?? 0) >= bytesMin;
+  }
+
+  /**
+   * Estimates the bytes that a new checkpoint would move from the heap into a table. Changes before the last
+   * mark do not count, so a view that has missed a rebase does not cause one checkpoint after another.
+   */
+  newBytes(): number {
+    return Math.min(this.playedBytes, this.#hooks()?.overlayBytes() ?? 0);
+  }
+
+  /** Captures the state as a table. Returns undefined if the state is smaller than `bytesMin`. */
+  tryFreeze(bytesMin: number): FrozenBytes | undefined {
+    const frozen = this.isLarge(bytesMin) ? this.#hooks()?.freezeTable() : undefined;
+    return frozen && { pieces: encodeTable(frozen.pieces), thaw: () => frozen.thaw?.() ?? [] };
+  }
+
+  /** See restoringTableOf(). Returns undefined if this instance cannot read tables. */
+  tryRestoring(state: Uint8Array): TableRestoring | undefined {
+    const restoring = this.#hooks()?.restoringTable(tableIn(state));
+    if (restoring === undefined) return undefined;
+    const { length } = state;
+    const end = (): void => {
+      restoring.end();
+      this.#tableBytes = length;
+      // This accounts for the table in advance, because nothing reports when a snapshot is discarded.
+      noteSharedGarbage(length);
+      this.onGrown();
+    };
+    return { steps: restoring.steps, end };
+  }
+
+  /** Call BEFORE the state is replaced: the changes that a rebase has recorded no longer lead to it. */
+  beforeRestore(): void {
+    this.cancelRebase();
+    this.#tableBytes = 0;
+    this.playedBytes = 0;
+    if (Number.isFinite(this.notifiesAt)) this.notifiesAt = 0;
+  }
+
+  /** Call at a mark. */
+  startRebase(): void {
+    this.cancelRebase();
+    this.rebase = this.#hooks()?.startRebase();
+  }
+
+  /** Returns the steps of `rebase`. Run a step only while it is still the view's rebase. */
+  *rebaseSteps(rebase: Rebase, state: Uint8Array | undefined): Generator<void, void> {
+    yield* rebase.onto(state && tableIn(state));
+    const released = this.#tableBytes;
+    this.#tableBytes = state?.length ?? 0;
+    this.cancelRebase();
+    noteSharedGarbage(released);
+  }
+
+  cancelRebase(): void {
+    this.rebase?.cancel();
+    this.rebase = undefined;
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * Lists this thread's large views, and moves them onto the tables of each new checkpoint, which empties their
+ * overlays (protocol.md#tables).
+ *
+ *   mark: the views record their changes ──▶ record ──▶ load the table ──▶ apply those changes ──▶ switch
+ *
+ * A rebase is only an optimization. If it fails or is cancelled, the view keeps its table and its overlay.
+ */
+import type { CheckpointIndex, Section } from '../base/checkpoint-index.ts';
+import { NO_DIGEST, TABLE_DIGEST } from '../base/object-state.ts';
+import type { Rebase } from '../base/table-state.ts';
+import type { TableView } from '../base/table-view.ts';
+import { loadTable } from '../playback/table-loader.ts';
+import {
+  type Position,
+  type Procedure,
+  pause,
+  TimeSlice,
+  unlessCancelled,
+} from '../records/log.ts';
+import type { ObjectId } from '../records/record.ts';
+import type { CheckpointContext } from './state-encoder.ts';
+
+/** How often a small view is checked while it plays as many bytes as the threshold for tables. */
+const CHECKS_PER_THRESHOLD = 16;
+/** How long to wait before retrying while a transaction function or apply() is using the views. */
+const RETRY_MS = 0.05;
+
+export class LargeViews {
+  /** The size from which a state is stored as a table. */
+  readonly bytesMin: number;
+  /** The number of rebases that are loading their table or applying changes. Read-only outside this class. */
+  running = 0;
+  readonly #context: CheckpointContext;
+  /** The views that are large or have a table. */
+  readonly #views = new Map<ObjectId, TableView>();
+  /** The position after the mark at which the rebases began, until its record has been played. */
+  #covered: Position | undefined;
+  #hasCheckpointTables = false;
+  #isClosed = false;
+
+  constructor(context: CheckpointContext) {
+    this.#context = context;
+    this.bytesMin = context.client.memory.sizes.tableBytesMin ?? Number.POSITIVE_INFINITY;
+  }
+
+  get isEmpty(): boolean {
+    return this.#views.size === 0;
+  }
+
+  /** Whether any object is known to be large, including the objects that this thread has not opened. */
+  get usesTables(): boolean {
+    return this.#hasCheckpointTables || !this.isEmpty;
+  }
+
+  /** Whether the newest checkpoint that any thread has played is large enough to contain a table. */
+  get areStatesLarge(): boolean {
+    return this.#context.client.memory.views.stateBytes() >= this.bytesMin;
+  }
+
+  /** Estimates the bytes that a new checkpoint would move out of this thread's heap. */
+  newBytes(): number {
+    let sum = 0;
+    for (const view of this.#views.values()) sum += view.newBytes();
+    return sum;
+  }
+
+  onViewOpened(object: ObjectId): void {
+    const view = this.#context.playback.players.get(object)?.table;
+    if (view === undefined) return;
+    view.onGrown = () => this.#classify(object, view);
+    this.#classify(object, view);
+    // A large state that was stored in slices, as in format 1, needs a table even if it does not change.
+    if (this.#views.has(object) && !view.hasTable) view.playedBytes = Number.MAX_SAFE_INTEGER;
+  }
+
+  onDropped(object: ObjectId): void {
+    this.#views.delete(object);
+  }
+
+  /** Called at a mark, when exactly the entries below `covered` have been played. */
+  onMark(covered: Position): void {
+    this.#covered = covered;
+    for (const [object, view] of this.#views) {
+      view.cancelRebase();
+      view.playedBytes = 0;
+      this.#classify(object, view);
+      if (this.#views.has(object) && !this.#isClosed) view.startRebase();
+    }
+  }
+
+  onCheckpoint({ covered, sections }: CheckpointIndex): void {
+    this.#hasCheckpointTables = sections.some(({ digest }) => digest === TABLE_DIGEST);
+    // A table matches the recorded changes only if both start at the same mark.
+    if (covered !== this.#covered) return;
+    this.#covered = undefined;
+    for (const section of sections) {
+      const view = this.#views.get(section.object);
+      if (view !== undefined) this.#start(view, section);
+    }
+  }
+
+  /** Cancels all rebases, so that close() does not wait for them. */
+  close(): void {
+    this.#isClosed = true;
+    for (const view of this.#views.values()) view.cancelRebase();
+  }
+
+  /** Adds the view to the list or removes it, according to its size. */
+  #classify(object: ObjectId, view: TableView): void {
+    const isHealthy = this.#context.hosted.healthy(object) !== undefined;
+    const isListed = isHealthy && (view.hasTable || view.isLarge(this.bytesMin));
+    if (isListed) this.#views.set(object, view);
+    else this.#views.delete(object);
+    view.notifiesAt = isListed
+      ? Number.POSITIVE_INFINITY
+      : view.playedBytes + this.bytesMin / CHECKS_PER_THRESHOLD;
+  }
+
+  #start(view: TableView, section: Section): void {
+    const { rebase } = view;
+    if (rebase === undefined) {
+      // The view was opened after the mark. This checkpoint already has most of what it has played.
+      view.playedBytes = 0;
+      return;
+    }
+    // A list of changes (HISTORY) says nothing about the size of the state.
+    const hasShrunk = view.hasTable && section.digest !== NO_DIGEST;
+    if (section.digest !== TABLE_DIGEST && !hasShrunk) return view.cancelRebase();
+    const isCancelled = (): boolean => view.rebase !== rebase;
+    const ended = (): void => {
+      this.running--;
+      if (!isCancelled()) view.cancelRebase();
+    };
+    this.running++;
+    const procedure = unlessCancelled(this.#rebase(view, rebase, section), isCancelled);
+    this.#context.client.run(procedure, { done: ended, failed: ended });
+  }
+
+  *#rebase(view: TableView, rebase: Rebase, section: Section): Procedure<void> {
+    const { client, playback } = this.#context;
+    // Yield first, so that the work does not run inside the playback pass that reached the record.
+    yield* pause(0);
+    // A thread that is catching up must not load a table that a later checkpoint has already replaced.
+    if (section.parts[0] < client.memory.usage.stateStart()) return;
+    const isTable = section.digest === TABLE_DIGEST;
+    const state = isTable ? yield* loadTable(client, playback.loader, section) : undefined;
+    const steps = view.rebaseSteps(rebase, state);
+    const timeSlice = new TimeSlice(client.context);
+    while (view.rebase === rebase) {
+      if (!playback.tryRunObjectCode(() => steps.next())) yield* pause(RETRY_MS);
+      else if (timeSlice.isOver()) yield* timeSlice.next();
+    }
+  }
+}

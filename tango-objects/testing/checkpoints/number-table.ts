@@ -1,0 +1,75 @@
+/** The simplest table-backed object, a growing list of numbers. It lets tests observe the runtime's calls. */
+import type { FrozenBytes } from '../../../runtime/objects/base/object-state.ts';
+import {
+  type Rebase,
+  TABLE_HOOKS,
+  type TableHooks,
+} from '../../../runtime/objects/base/table-state.ts';
+import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+
+const NUMBER_BYTES = 8;
+
+export class NumberTable extends TangoObject<number | 'clear'> {
+  static readonly typeName = 'number-table';
+  table: Float64Array = new Float64Array(0);
+  overlay: number[] = [];
+  /** Called in each step of a rebase. */
+  onRebaseStep = (): void => {};
+  #recorded: (number | 'clear')[] | undefined;
+
+  add(operation: number | 'clear'): Promise<void> {
+    return this.update(operation);
+  }
+
+  all(): number[] {
+    return this.query(() => this.checkpoint());
+  }
+
+  [TABLE_HOOKS](): TableHooks {
+    return {
+      stateBytes: () => NUMBER_BYTES * (this.table.length + this.overlay.length),
+      overlayBytes: () => NUMBER_BYTES * this.overlay.length,
+      freezeTable: (): FrozenBytes => ({
+        pieces: [new Uint8Array(Float64Array.from(this.checkpoint()).buffer)],
+      }),
+      restoringTable: (table) => ({ steps: [], end: () => this.#become(table, []) }),
+      startRebase: () => this.#startRebase(),
+    };
+  }
+
+  protected apply(operation: number | 'clear'): void {
+    this.#recorded?.push(operation);
+    if (operation === 'clear') this.overlay = [];
+    else this.overlay.push(operation);
+    if (operation === 'clear') this.table = new Float64Array(0);
+  }
+
+  protected checkpoint(): number[] {
+    return [...this.table, ...this.overlay];
+  }
+
+  protected restore(state: unknown): void {
+    this.table = new Float64Array(0);
+    this.overlay = state as number[];
+  }
+
+  #become({ buffer, byteOffset, length }: Uint8Array, overlay: number[]): void {
+    this.table = new Float64Array(buffer, byteOffset, length / NUMBER_BYTES);
+    this.overlay = overlay;
+  }
+
+  #startRebase(): Rebase {
+    const recorded: (number | 'clear')[] = [];
+    this.#recorded = recorded;
+    const cancel = (): void => {
+      this.#recorded = undefined;
+    };
+    return { onto: (table) => this.#rebase(table, recorded), cancel };
+  }
+
+  *#rebase(table: Uint8Array | undefined, recorded: (number | 'clear')[]): Iterable<void> {
+    yield this.onRebaseStep();
+    if (table === undefined || recorded.includes('clear')) this.restore(this.checkpoint());
+    else this.#become(table, recorded as number[]);
+  }
+}

@@ -1,0 +1,38 @@
+/** Mutants of the rules for sharing tables and for rebases, each with the test that must catch it. */
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
+
+const TABLES = 'tango-objects/testing/checkpoints/shared-tables';
+const LARGE_VIEWS = 'runtime/objects/checkpoints/large-views';
+
+export const REBASE_MUTANTS: readonly Mutant[] = [
+  {
+    what: 'a view is rebased onto the table of another mark',
+    file: LARGE_VIEWS,
+    edits: [['covered !== this.#covered', 'false']],
+    seenBy: [TABLES, 'began at an earlier mark'],
+  },
+  {
+    what: 'a rebase continues after a restore',
+    file: 'runtime/objects/base/replicated-object',
+    edits: [['this.#table?.beforeRestore();', '']],
+    seenBy: [TABLES, 'a restore cancels a rebase'],
+  },
+  {
+    what: 'a rebase runs inside a transaction',
+    file: LARGE_VIEWS,
+    edits: [['playback.tryRunObjectCode(() => steps.next())', 'steps.next()']],
+    seenBy: [TABLES, 'while a transaction uses the views'],
+  },
+  {
+    what: 'a part of a table is published before it is copied',
+    file: 'shared-memory/shared-table',
+    edits: [['return filled <', 'Atomics.add(this.#words, 0, 1); return filled <']],
+    seenBy: [TABLES, 'whose filler has died'],
+  },
+  {
+    what: 'early checkpoints use the space of the history',
+    file: 'runtime/objects/checkpoints/compaction',
+    edits: [[' + this.#historySpace', '']],
+    seenBy: [TABLES, 'the history needs the space'],
+  },
+];
