@@ -4,16 +4,17 @@
  * VersionedEntries in map/versioned-entries.ts documents the methods that this class shares with KeyedMap.
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import { FULL_RANGE } from '../map/key-range.ts';
+import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
 import { RangeCursor } from '../map/range-cursor.ts';
-import { NEVER, type VersionedEntries } from '../map/versioned-entries.ts';
+import type { RankedEntries } from '../map/ranked-cursor.ts';
+import { BEFORE_ALL_DEADLINES, type HeapEntries, NEVER } from '../map/versioned-entries.ts';
 import { compareKeys } from './key-order.ts';
 import { SortedNode } from './sorted-node.ts';
 
 /** The default maximum number of rows in a node. */
 const WIDTH = 48;
 
-export class SortedEntries<K, V> implements VersionedEntries<K, V> {
+export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, V> {
   readonly #compare: (one: K, other: K) => number;
   readonly #width: number;
   /**
@@ -57,7 +58,18 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
   }
 
   cursor(): RangeCursor<K, V> {
-    return new RangeCursor(this.snapshot(), FULL_RANGE);
+    return this.rangeCursor(FULL_RANGE, true);
+  }
+
+  rangeCursor(range: KeyRange, outlivesChanges: boolean): RangeCursor<K, V> {
+    return new RangeCursor(outlivesChanges ? this.snapshot() : this.#root, range);
+  }
+
+  sample(fraction: number): [key: K, value: V] {
+    const cursor = this.rangeCursor(FULL_RANGE, false);
+    cursor.boundary = Math.floor(fraction * this.size);
+    cursor.advance(BEFORE_ALL_DEADLINES);
+    return [cursor.key, cursor.value];
   }
 
   has(key: K): boolean {

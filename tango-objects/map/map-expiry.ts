@@ -23,7 +23,8 @@ export type DueEntry<K> = readonly [key: K, deadline: number];
 export interface ExpiringMap<K> {
   readonly object: unknown;
   readonly binding: ObjectBinding;
-  readonly entries: VersionedEntries<K, unknown>;
+  /** Returns the current entries. ready() may replace them, so do not keep the result. */
+  entries(): VersionedEntries<K, unknown>;
   ready(key: K): void;
   writeSync(operation: Operation<K>, keys: readonly K[]): void;
 }
@@ -64,7 +65,7 @@ export class MapExpiry<K> implements Sweepable {
   }
 
   keepsWatch(): boolean {
-    this.#isWatched = this.#map.entries.earliest !== NEVER;
+    this.#isWatched = this.#map.entries().earliest !== NEVER;
     return this.#isWatched;
   }
 
@@ -73,7 +74,7 @@ export class MapExpiry<K> implements Sweepable {
    * back.
    */
   isDue(key: K): boolean {
-    const deadline = this.#map.entries.deadline(key);
+    const deadline = this.#map.entries().deadline(key);
     if (deadline === NEVER) return false;
     if (deadline <= this.time.now()) return true;
     return (
@@ -87,7 +88,7 @@ export class MapExpiry<K> implements Sweepable {
    */
   expireIfDue(key: K): boolean {
     if (!this.isDue(key)) return false;
-    this.expire([[key, this.#map.entries.deadline(key)]]);
+    this.expire([[key, this.#map.entries().deadline(key)]]);
     if (this.time.body !== undefined) return true;
     // Check again, because a renewal may have reached the log before the EXPIRE.
     this.#map.ready(key);
@@ -119,12 +120,12 @@ export class MapExpiry<K> implements Sweepable {
 
   async sweep(): Promise<boolean> {
     const { entries, binding } = this.#map;
-    if (this.#isOtherThreadSweeping() || entries.due(this.time.now(), 1).length === 0) return false;
+    if (this.#isOtherThreadSweeping() || entries().due(this.time.now(), 1).length === 0) return false;
     let keys: K[] = [];
     const slice = (): void => {
-      keys = this.#isOtherThreadSweeping() ? [] : entries.due(this.time.now(), SLICE_KEYS_MAX);
+      keys = this.#isOtherThreadSweeping() ? [] : entries().due(this.time.now(), SLICE_KEYS_MAX);
       this.#deleteSlice(
-        keys.map((key) => [key, entries.deadline(key)]),
+        keys.map((key) => [key, entries().deadline(key)]),
         binding.writer,
       );
     };
@@ -179,8 +180,8 @@ export class MapExpiry<K> implements Sweepable {
     // The last entry has changed since the read, so expire another entry instead. If no entry is due, every
     // entry that the read skipped has already been changed or deleted.
     const { entries } = this.#map;
-    for (const key of entries.due(this.time.now(), 1)) {
-      this.#deleteIfUnchanged([key, entries.deadline(key)], true);
+    for (const key of entries().due(this.time.now(), 1)) {
+      this.#deleteIfUnchanged([key, entries().deadline(key)], true);
     }
   }
 
@@ -188,7 +189,7 @@ export class MapExpiry<K> implements Sweepable {
   #deleteIfUnchanged([key, deadline]: DueEntry<K>, changesWholeMap: boolean): boolean {
     const { entries, ready, writeSync } = this.#map;
     ready(key);
-    if (entries.deadline(key) !== deadline) return false;
+    if (entries().deadline(key) !== deadline) return false;
     const keys = changesWholeMap ? [] : [key];
     this.time.body?.unasked(() => writeSync([EXPIRE, key, deadline], keys));
     return true;
@@ -209,7 +210,7 @@ export class MapExpiry<K> implements Sweepable {
       if (slice.push(one) === this.#sliceKeysMax || bytes >= SLICE_BYTES_MAX) break;
     }
     for (const [key, deadline] of slice) {
-      if (entries.deadline(key) === deadline) writeSync([EXPIRE, key, deadline, sweeper], [key]);
+      if (entries().deadline(key) === deadline) writeSync([EXPIRE, key, deadline, sweeper], [key]);
     }
     return slice;
   }

@@ -40,6 +40,15 @@ export const IN_MEMORY_SIZES: EntrySizes = {
   overwritten: (_key, stored, value) => overwriteGrowth(contentOf(stored), value),
 };
 
+/** What an entry needs in a table beyond its size in a slice: mainly its offset and its hash slots. */
+const TABLE_EXTRA_BYTES = 8;
+
+export const IN_TABLE_SIZES: EntrySizes = {
+  ...IN_MEMORY_SIZES,
+  added: (key, value, deadline) => IN_MEMORY_SIZES.added(key, value, deadline) + TABLE_EXTRA_BYTES,
+  removed: (key, stored, deadline) => IN_TABLE_SIZES.added(key, contentOf(stored), deadline),
+};
+
 /**
  * Returns the size estimates for a map whose values are in the log.
  *

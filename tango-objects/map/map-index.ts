@@ -11,7 +11,7 @@ import { compareKeys, normalizeKey } from '../collections/key-order.ts';
 import type { KeyId } from '../collections/keyed-map.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { IndexDefinition } from './map-options.ts';
-import type { RowShape } from './range-cursor.ts';
+import type { RowShape } from './ranked-cursor.ts';
 import type { VersionedEntries } from './versioned-entries.ts';
 
 /**

@@ -8,7 +8,6 @@ import { invalid } from '../../common/arguments.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
 import { normalizeKey } from '../collections/key-order.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
-import { SortedEntries } from '../collections/sorted-entries.ts';
 import { ExpiryScan } from './expiry-scan.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import type { KeyRange, RangeIterator } from './key-range.ts';
@@ -16,10 +15,12 @@ import type { MapExpiry } from './map-expiry.ts';
 import { INDEX_ROWS } from './map-index.ts';
 import type { StoredValue } from './map-operation.ts';
 import { RangeCursor } from './range-cursor.ts';
+import { isRanked, type RankedCursor } from './ranked-cursor.ts';
 import type { Cursor, VersionedEntries } from './versioned-entries.ts';
 
 /** The parts of a map's view that a MapScanner reads. */
 export interface ScannedMap<K, V> {
+  /** The current entries. A restore or a rebase replaces them, so do not keep them. */
   readonly entries: VersionedEntries<K, StoredValue>;
   /** Returns undefined if no entry can expire in this view. */
   expiry(): MapExpiry<K> | undefined;
@@ -101,15 +102,15 @@ export class MapScanner<K, V> {
    * @param outlivesChanges Whether the cursor may be used after the map has changed. If so, it reads a
    * copy-on-write snapshot of the tree.
    */
-  #rangeCursor(range: KeyRange, outlivesChanges: boolean): RangeCursor<K, StoredValue> {
+  #rangeCursor(range: KeyRange, outlivesChanges: boolean): RankedCursor<K, StoredValue> {
     const { index } = range;
-    const tree =
-      index === undefined ? this.#map.entries : this.#map.indexes().byName(index).ordered();
-    if (!(tree instanceof SortedEntries)) {
+    if (index === undefined) {
+      const { entries } = this.#map;
+      if (isRanked(entries)) return entries.rangeCursor(range, outlivesChanges);
       throw invalid('index', index, 'the name of an index: only a sorted map has ranges of keys');
     }
-    const shape = index === undefined ? undefined : INDEX_ROWS;
-    return new RangeCursor(outlivesChanges ? tree.snapshot() : tree.root, range, shape);
+    const tree = this.#map.indexes().byName(index).ordered();
+    return new RangeCursor(outlivesChanges ? tree.snapshot() : tree.root, range, INDEX_ROWS);
   }
 
   /** Lazily yields `pick(entry)` for up to `limit` entries, and skips the entries that are due. */

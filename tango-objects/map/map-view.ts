@@ -14,12 +14,15 @@ import {
   GROWTH_OF,
   NEXT_DEADLINE,
 } from '../../runtime/objects/base/state-growth.ts';
+import { TABLE_HOOKS, type TableHooks } from '../../runtime/objects/base/table-state.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { MapChange } from '../base/change-types.ts';
 import { contentOf, forReader, toStored } from '../base/stored-value.ts';
+import type { Follower, ViewEntries } from '../tables/table-access.ts';
+import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
-import { dueOperations, IN_MEMORY_SIZES, mapGrowth, nextDeadline } from './map-growth.ts';
+import { dueOperations, IN_MEMORY_SIZES, IN_TABLE_SIZES, mapGrowth, nextDeadline } from './map-growth.ts';
 import {
   CLEAR,
   checkVersion,
@@ -38,7 +41,8 @@ import {
   TOUCH,
 } from './map-operation.ts';
 import { checkMapOptions, type MapOptions, type ValueCodec } from './map-options.ts';
-import { mapCursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
+import type { ScannedMap } from './map-scanner.ts';
+import { BEFORE_ALL_DEADLINES, type HeapEntries, mapCursor, NEVER } from './versioned-entries.ts';
 
 /** An entry that was parsed from a checkpoint. */
 export type StoredEntry<K> = readonly [
@@ -61,22 +65,24 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   readonly #binding: ObjectBinding;
   /** Whether the view stores the values, as opposed to their locations in the log. */
   readonly #hasValues: boolean;
-  /** The map's entries. */
-  protected readonly stored: VersionedEntries<K, StoredValue>;
+  /** Undefined until the runtime first asks for them. */
+  #tableHooks: TableHooks | undefined;
+  /** The map's entries. A restore or a rebase replaces the object, so do not keep it across ready(). */
+  protected stored: ViewEntries<K, StoredValue>;
   protected readonly valueCodec: ValueCodec<V> | undefined;
   /** True if keys and values need no conversion: the map is unsorted, in memory, and has no codec. */
   protected readonly isPlain: boolean;
   /** Undefined until the map has a deadline, and always in a snapshot, where nothing expires. */
   protected expiry: MapExpiry<K> | undefined;
   /** Creates empty indexes. Returns undefined if the map was opened without `indexes`. */
-  protected readonly newIndexes: () => KeyIndexes<K, V> | undefined;
+  protected readonly newIndexes: (entries?: ViewEntries<K, StoredValue>) => KeyIndexes<K, V> | undefined;
   /** Undefined if the map has no indexes, or if a TangoLogMap has not built them yet. */
   protected indexes: KeyIndexes<K, V> | undefined;
 
   /** @internal `compare` is the order of the keys. The default is insertion order. */
   constructor(
     binding: ObjectBinding,
-    entries: VersionedEntries<K, StoredValue>,
+    entries: HeapEntries<K, StoredValue>,
     compare?: (one: K, other: K) => number,
     where: MapOptions['values'] = 'memory',
   ) {
@@ -91,7 +97,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.valueCodec = codec;
     this.#hasValues = where === 'memory';
     this.isPlain = codec === undefined && compare === undefined && this.#hasValues;
-    this.newIndexes = () => indexes && new KeyIndexes(indexes, entries, compare);
+    this.newIndexes = (of = this.stored) => indexes && new KeyIndexes(indexes, of, compare);
     this.indexes = this.newIndexes();
   }
 
@@ -119,6 +125,19 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     return this.indexes ?? new KeyIndexes<K, V>({}, this.stored);
   }
 
+  /** @internal Returns what a MapScanner reads. */
+  protected scannedParts(): ScannedMap<K, V> {
+    const entries = () => this.stored;
+    return {
+      get entries() {
+        return entries();
+      },
+      expiry: () => this.expiry,
+      indexes: () => this.indexed(),
+      read: (stored) => this.read(stored),
+    };
+  }
+
   /** Normalizes a key for storage. Throws ERR_INVALID_ARGUMENT if it is not a valid key. */
   protected keyOf(key: K): K {
     return key;
@@ -132,7 +151,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
       {
         object: this,
         binding,
-        entries: this.stored,
+        entries: () => this.stored,
         ready: (key) => this.ready(key),
         writeSync: (operation, keys) => this.writeSync(operation, keys),
       },
@@ -207,7 +226,13 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
 
   /** @internal */
   protected [GROWTH_OF](operation: Operation<K>): number {
-    return mapGrowth(operation, this.stored, () => this.hasEffect(operation), IN_MEMORY_SIZES);
+    const sizes = this.stored.rows === undefined ? IN_MEMORY_SIZES : IN_TABLE_SIZES;
+    return mapGrowth(operation, this.stored, () => this.hasEffect(operation), sizes);
+  }
+
+  /** @internal */
+  [TABLE_HOOKS](): TableHooks | undefined {
+    return this.#hasValues ? (this.#tableHooks ??= this.#createTableHooks()) : undefined;
   }
 
   /** @internal */
@@ -249,7 +274,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   protected restoring(): Restoring {
     const entries = this.stored.createEmpty();
     // A TangoLogMap has no values here, so it builds its indexes on first use.
-    const indexes = this.#hasValues ? this.newIndexes() : undefined;
+    const indexes = this.#hasValues ? this.newIndexes(entries) : undefined;
     return {
       take: (slice) => {
         checkStoredArray('state', 'map', slice);
@@ -260,9 +285,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
         }
       },
       end: () => {
-        this.stored.adopt(entries);
+        this.#replace(entries);
         this.indexes = indexes;
-        if (entries.earliest !== NEVER) this.watchDeadlines();
       },
     };
   }
@@ -281,6 +305,52 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
         undoIndexes.keep?.();
       },
     );
+  }
+
+  #createTableHooks(): TableHooks {
+    const base = MapView.prototype;
+    const hasOwnState =
+      this.freeze !== base.freeze ||
+      this.stateOf !== base.stateOf ||
+      this.restoring !== base.restoring ||
+      this.entryOf !== base.entryOf ||
+      this.kept !== base.kept ||
+      this.references !== undefined;
+    if (hasOwnState) {
+      return sliceOnlyHooks(
+        () => this.restoring(),
+        ({ key, value, version, deadline }) =>
+          [key, contentOf(value), version].concat(deadline === NEVER ? [] : [deadline]),
+      );
+    }
+    return new EntryTableHooks<K, StoredValue>({
+      entries: () => this.stored,
+      replace: (next) => this.#replace(next),
+      follow: (next) => this.#follow(next),
+    });
+  }
+
+  #replace(entries: ViewEntries<K, StoredValue>): void {
+    this.stored = entries;
+    if (entries.earliest !== NEVER) this.watchDeadlines();
+  }
+
+  /** Prepares the indexes for entries that are about to replace the current entries. */
+  #follow(next: ViewEntries<K, StoredValue>): Follower<K> | undefined {
+    const indexes = this.newIndexes(next);
+    if (indexes === undefined) return undefined;
+    const index = (key: K, stored: StoredValue) => indexes.set(key, () => this.decoded(stored));
+    return {
+      *build() {
+        const cursor = next.cursor();
+        while (cursor.advance(BEFORE_ALL_DEADLINES)) yield index(cursor.key, cursor.value);
+      },
+      changed: (key) => (next.has(key) ? index(key, next.get(key)) : indexes.delete(key)),
+      cleared: () => indexes.clear(),
+      switchOver: () => {
+        this.indexes = indexes;
+      },
+    };
   }
 
   /** Applies the operations that set no value. */

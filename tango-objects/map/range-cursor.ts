@@ -1,53 +1,25 @@
-/**
- * A cursor over a range of a sorted tree. It works by rank, an entry's zero-based index in sorted order, so
- * counting, skipping and seeking are O(log n). Skipping also visits each skipped entry that is due.
- */
-import { compareKeys } from '../collections/key-order.ts';
+/** A cursor over a range of a sorted tree. */
 import type { SortedNode } from '../collections/sorted-node.ts';
-import { isAbove, isBelow, type KeyRange } from './key-range.ts';
-import { type Cursor, countConsecutiveDue } from './versioned-entries.ts';
+import type { KeyRange } from './key-range.ts';
+import { RankedCursor, type RowShape } from './ranked-cursor.ts';
+import { countConsecutiveDue } from './versioned-entries.ts';
 
-/** Interprets the keys of a tree, which are either map keys or the rows of an index. */
-export interface RowShape {
-  /** Returns the part of the row that range bounds are compared with. */
-  bound(row: unknown): unknown;
-  /** Returns the map key of the row. */
-  key(row: unknown): unknown;
-}
-
-const KEYS: RowShape = { bound: (row) => row, key: (row) => row };
-
-/** Applies a range's bounds and direction; the caller applies offset and limit. The tree must not change. */
-export class RangeCursor<K, V> implements Cursor<K, V> {
+/** The tree must not change while the cursor is in use. */
+export class RangeCursor<K, V> extends RankedCursor<K, V> {
   readonly #root: SortedNode<unknown>;
-  readonly #shape: RowShape;
-  readonly #isReverse: boolean;
-  /** The ranks within the bounds are [#from, #to). */
-  readonly #from: number;
-  readonly #to: number;
-  /** The cursor lies between two entries. This is the number of entries that sort before the cursor. */
-  boundary: number;
   /** The leaf of the current entry, the ranks that the leaf covers, and the entry's index in the leaf. */
   #leaf: SortedNode<unknown>;
   #leafFrom = 0;
   #leafTo = 0;
   #row = 0;
 
-  constructor(root: SortedNode<unknown>, range: KeyRange, shape = KEYS) {
+  constructor(root: SortedNode<unknown>, range: KeyRange, shape?: RowShape) {
+    super(root, range, shape);
     this.#root = this.#leaf = root;
-    this.#shape = shape;
-    this.#isReverse = range.reverse === true;
-    const { gte, gt, lte, lt, prefix } = range;
-    const hasLow = gte !== undefined || gt !== undefined || prefix !== undefined;
-    const hasHigh = lte !== undefined || lt !== undefined || prefix !== undefined;
-    this.#from = hasLow ? root.countWhile((row) => isBelow(shape.bound(row), range)) : 0;
-    const to = hasHigh ? root.countWhile((row) => !isAbove(shape.bound(row), range)) : root.size;
-    this.#to = Math.max(this.#from, to);
-    this.boundary = this.#isReverse ? this.#to : this.#from;
   }
 
   get key(): K {
-    return this.#shape.key(this.#leaf.keys[this.#row]) as K;
+    return this.shape.key(this.#leaf.keys[this.#row]) as K;
   }
 
   get value(): V {
@@ -62,15 +34,10 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
     return this.#leaf.deadline(this.#row);
   }
 
-  /** The number of remaining entries, including the entries that are due. */
-  get remaining(): number {
-    return this.#isReverse ? this.boundary - this.#from : this.#to - this.boundary;
-  }
-
   advance(now: number): boolean {
-    const step = this.#isReverse ? -1 : 1;
+    const step = this.isReverse ? -1 : 1;
     while (this.remaining > 0) {
-      const rank = this.#isReverse ? --this.boundary : this.boundary++;
+      const rank = this.isReverse ? --this.boundary : this.boundary++;
       if ((rank < this.#leafFrom || rank >= this.#leafTo) && !this.#descend(rank, now)) continue;
       this.#row = rank - this.#leafFrom;
       const { deadlines } = this.#leaf;
@@ -80,37 +47,6 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
         Math.min(this.remaining, countConsecutiveDue(deadlines, this.#row + step, step, now));
     }
     return false;
-  }
-
-  /**
-   * Skips `count` entries, or all remaining entries. Calls `onDue` for each skipped entry that is due, and
-   * returns the number of such entries.
-   */
-  skip(count: number, now: number, onDue?: (key: K, deadline: number) => void): number {
-    const skipped = Math.min(count, this.remaining);
-    const from = this.#isReverse ? this.boundary - skipped : this.boundary;
-    this.boundary += this.#isReverse ? -skipped : skipped;
-    let due = 0;
-    this.#root.visitDue(now, from, from + skipped, (row, deadline) => {
-      onDue?.(this.#shape.key(row) as K, deadline);
-      due++;
-      return true;
-    });
-    return due;
-  }
-
-  /** Skips `count` entries, not counting the entries that are due. Stops at the end of the range. */
-  skipLive(count: number, now: number): void {
-    for (let rest = count; rest > 0 && this.advance(now); ) rest = this.skip(rest - 1, now);
-  }
-
-  /** Implements RangeIterator.seek(). `bound` must have been normalized by normalizeKey(). */
-  seek(bound: unknown): void {
-    const boundary = this.#root.countWhile((row) => {
-      const order = compareKeys(this.#shape.bound(row), bound);
-      return order < 0 || (order === 0 && this.#isReverse);
-    });
-    this.boundary = Math.min(Math.max(boundary, this.#from), this.#to);
   }
 
   /**
@@ -126,7 +62,7 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
       const to = from + node.numbers[row];
       node = node.child(row);
       if (node.latest > now) continue;
-      this.boundary = this.#isReverse ? Math.max(from, this.#from) : Math.min(to, this.#to);
+      this.boundary = this.isReverse ? Math.max(from, this.from) : Math.min(to, this.to);
       return false;
     }
     this.#leaf = node;

@@ -39,12 +39,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   readonly #binding: ObjectBinding;
-  readonly #scanner = new MapScanner<K, V>({
-    entries: this.stored,
-    expiry: () => this.expiry,
-    indexes: () => this.indexed(),
-    read: (stored) => this.read(stored),
-  });
+  readonly #scanner = new MapScanner<K, V>(this.scannedParts());
 
   /** @internal */
   constructor(...parts: ConstructorParameters<typeof MapView<K, V>>) {
@@ -60,7 +55,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * changes, or an entry that another thread is writing, are in the log.
    *
    * The value is deeply frozen. If it contains something that cannot be frozen (a `Date`, a `Map`, bytes),
-   * or the map has a codec, the caller gets its own copy instead.
+   * or the map has a codec, the caller gets its own copy instead. In a large map, two calls may return
+   * values that are equal but not identical (`!==`), because values are decoded on demand.
    */
   get(key: K): V | undefined {
     // Fast path for the most frequent call. It makes few calls, so that V8 inlines them.

@@ -40,13 +40,14 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   I
 > {
   static readonly typeName: string = 'log-map';
-  readonly #locations: LocationEntries<K>;
 
   /** @internal Use `tango.map` with `values: 'log'`. */
   constructor(binding: ObjectBinding) {
-    const locations = new LocationEntries<K>();
-    super(binding, locations, undefined, 'log');
-    this.#locations = locations;
+    super(binding, new LocationEntries<K>(), undefined, 'log');
+  }
+
+  get #locations(): LocationEntries<K> {
+    return this.stored as LocationEntries<K>;
   }
 
   /**

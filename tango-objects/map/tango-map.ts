@@ -17,6 +17,9 @@ import { ReplicatedMap } from './replicated-map.ts';
  * only with changes of that key, with `clear`, and with a transaction in which one scan finds 1,024 or more
  * entries past their deadlines.
  *
+ * A large map is read from one table that all threads of a process share. Its values are decoded on demand,
+ * so repeated reads of a key may return values that are equal but not identical.
+ *
  * Operations on one key, `size` and `clear` are O(1). An object key is encoded on each use, in time
  * proportional to its size. {@link TangoObject} lists the errors that every object can throw.
  */

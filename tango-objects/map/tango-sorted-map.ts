@@ -1,4 +1,4 @@
-/** A map that is sorted by key, stored in a B+ tree. */
+/** A map that is sorted by key, stored in a B+ tree, or in a table if it is large. */
 
 import { invalid } from '../../common/arguments.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
@@ -26,7 +26,7 @@ import {
   RANGE_FIELDS,
 } from './map-operation.ts';
 import type { IndexName } from './map-options.ts';
-import { RangeCursor } from './range-cursor.ts';
+import type { RankedEntries } from './ranked-cursor.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
 
@@ -47,6 +47,8 @@ import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
  * In a transaction, `range`, `count`, `rank`, `first` and `last` conflict with every change of the map. So
  * do `floor` and `ceiling`, unless the exact key exists.
  *
+ * As in a {@link TangoMap}, repeated reads of a large map may return values that are equal but not identical.
+ *
  * Operations on one key, `first`, `last`, `floor`, `ceiling`, `rank` and `count` are O(log n). Reading m
  * entries of a range is O(log n + m). `size`, and `clear` without a range, are O(1). {@link TangoObject}
  * lists the errors that every object can throw.
@@ -57,15 +59,16 @@ export class TangoSortedMap<
   I extends string = string,
 > extends ReplicatedMap<K, V, I> {
   static readonly typeName: string = 'sorted-map';
-  readonly #sorted: SortedEntries<K, unknown>;
   readonly #time: ObjectBinding['time'];
 
   /** @internal Use `tango.sortedMap`. */
   constructor(binding: ObjectBinding) {
-    const sorted = new SortedEntries<K, unknown>();
-    super(binding, sorted, compareKeys);
-    this.#sorted = sorted;
+    super(binding, new SortedEntries<K, unknown>(), compareKeys);
     this.#time = binding.time;
+  }
+
+  get #sorted(): RankedEntries<K, unknown> {
+    return this.stored as RankedEntries<K, unknown>;
   }
 
   /**
@@ -204,7 +207,7 @@ export class TangoSortedMap<
 
   /** Returns the ranks `[from, to)` of the entries that a CLEAR_RANGE operation deletes. */
   #ranksOf([, range, now]: ClearRange): [from: number, to: number] {
-    const cursor = new RangeCursor(this.#sorted.root, range);
+    const cursor = this.#sorted.rangeCursor(range, false);
     cursor.skipLive(range.offset ?? 0, now);
     const first = cursor.boundary;
     cursor.skipLive(range.limit ?? cursor.remaining, now);
@@ -218,7 +221,7 @@ export class TangoSortedMap<
   }
 
   #firstOf(range: KeyRange): [K, V] | undefined {
-    const cursor = new RangeCursor<K, unknown>(this.#sorted.root, range);
+    const cursor = this.#sorted.rangeCursor(range, false);
     const scan = new ExpiryScan(this.expiry);
     let entry: [K, V] | undefined;
     if (scan.advance(cursor)) entry = [freezeOrCopy(cursor.key), this.decoded(cursor.value)];

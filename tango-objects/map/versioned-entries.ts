@@ -19,7 +19,7 @@ export interface Cursor<K, V> {
   advance(now: number): boolean;
 }
 
-/** Implemented by KeyedMap for unsorted maps, and by SortedEntries for sorted maps. */
+/** Implemented by the HeapEntries for small maps, and by the overlays in tables/ for large maps. */
 export interface VersionedEntries<K, V> {
   readonly size: number;
   /** A lower bound for all deadlines. It may belong to a removed entry, until due() corrects it. */
@@ -40,12 +40,14 @@ export interface VersionedEntries<K, V> {
   tryOut(): Undo;
   /** Returns a cursor over a snapshot of the entries, in O(1). The cursor need not be closed. */
   cursor(): Cursor<K, V>;
-  /** Returns a new, empty collection of the same kind. */
-  createEmpty(): VersionedEntries<K, V>;
-  /**
-   * Takes over the contents of `other`, which must come from createEmpty() and must not be used afterwards.
-   */
-  adopt(other: VersionedEntries<K, V>): void;
+  /** Returns a new, empty collection with the same kind of order. */
+  createEmpty(): HeapEntries<K, V>;
+}
+
+/** Entries that are all decoded: a KeyedMap for an unsorted map, and SortedEntries for a sorted map. */
+export interface HeapEntries<K, V> extends VersionedEntries<K, V> {
+  /** Returns an entry at about this fraction, in [0, 1), of the order. The collection must not be empty. */
+  sample(fraction: number): [key: K, value: V];
 }
 
 /** Yields `pick(entry)` for every entry, including the entries that are due. */

@@ -11,13 +11,17 @@ import {
   FREES_UNKNOWN,
   GROWTH_OF,
 } from '../../runtime/objects/base/state-growth.ts';
+import { TABLE_HOOKS, type TableHooks } from '../../runtime/objects/base/table-state.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { SetChange } from '../base/change-types.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { closable, END, LazyIterator } from '../collections/lazy-iterator.ts';
-import { BEFORE_ALL_DEADLINES, mapCursor } from '../map/versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES, mapCursor, NEVER } from '../map/versioned-entries.ts';
+import { TABLE_ENTRY_BYTES } from '../tables/size-estimates.ts';
+import type { ViewEntries } from '../tables/table-access.ts';
+import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
 
 /** Operation codes, as stored in the log. */
 const ADD = 0;
@@ -34,6 +38,9 @@ type Operation<T> = readonly [typeof ADD | typeof DELETE, value: T] | readonly [
  * read are frozen, or copied if they cannot be frozen. In a transaction, `has`, `add` and `delete` conflict
  * only with changes of that value and with `clear`, while `size` and iteration conflict with every change.
  *
+ * A large set is read from one table that all threads of a process share. Its values are decoded on demand,
+ * so two iterations may return objects that are equal but not identical.
+ *
  * `has`, `size`, `add`, `delete` and `clear` are O(1). A value that is an object is encoded on each use, in
  * time proportional to its size. {@link TangoObject} lists the errors that every object can throw.
  */
@@ -48,7 +55,10 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
     return kind === ADD ? { add: value } : { delete: value };
   }
 
-  readonly #members = new KeyedMap<T, undefined>();
+  /** A restore or a rebase replaces this object, so do not keep it across ready(). */
+  #members: ViewEntries<T, undefined> = new KeyedMap();
+  /** Undefined until the runtime first asks for them. */
+  #tableHooks: TableHooks | undefined;
 
   /**
    * Returns true if the set contains the value. Like every read, it is synchronous and sees every completed
@@ -144,7 +154,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
         return this.#members.delete(operation[1]);
       case ADD:
         if (this.#members.has(operation[1])) return false;
-        this.#members.set(operation[1], undefined);
+        this.#members.set(operation[1], undefined, 0, NEVER);
         return true;
     }
   }
@@ -154,13 +164,18 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
     OPERATIONS.check(operation);
     if (operation[0] === CLEAR) return FREES_UNKNOWN;
     const [kind, value] = operation;
-    if (kind === ADD) return this.#members.has(value) ? 0 : elementSize(value);
-    return this.#members.has(value) ? -elementSize(value) : ALWAYS_ALLOWED;
+    if (kind === ADD) return this.#members.has(value) ? 0 : this.#sizeOf(value);
+    return this.#members.has(value) ? -this.#sizeOf(value) : ALWAYS_ALLOWED;
   }
 
   /** @internal */
   protected [ELEMENT_COUNT](): number {
     return this.#members.size;
+  }
+
+  /** @internal */
+  [TABLE_HOOKS](): TableHooks {
+    return (this.#tableHooks ??= this.#createTableHooks());
   }
 
   protected freeze(): FrozenState {
@@ -173,11 +188,33 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   protected restoring(): Restoring {
     const members = new KeyedMap<T, undefined>();
     const take = (value: T): void => members.set(value, undefined);
-    return stateRestorer('set', 0, take, () => this.#members.adopt(members));
+    return stateRestorer('set', 0, take, () => {
+      this.#members = members;
+    });
   }
 
   protected override tryOut(): Undo {
     return this.#members.tryOut();
+  }
+
+  #sizeOf(value: T): number {
+    return elementSize(value) + (this.#members.rows === undefined ? 0 : TABLE_ENTRY_BYTES);
+  }
+
+  #createTableHooks(): TableHooks {
+    const base = TangoSet.prototype;
+    if (this.freeze !== base.freeze || this.restoring !== base.restoring || this.references) {
+      return sliceOnlyHooks(
+        () => this.restoring(),
+        ({ key }) => key,
+      );
+    }
+    return new EntryTableHooks<T, undefined>({
+      entries: () => this.#members,
+      replace: (next) => {
+        this.#members = next;
+      },
+    });
   }
 
   #iterator<E>(pick: (value: T) => E): IterableIterator<E> {

@@ -10,7 +10,7 @@
  * from one value to the next, and some property names can corrupt that state.
  */
 import { decodeFlat } from './flat-value.ts';
-import { ValueDecoder } from './value-decoder.ts';
+import { type Shape, ValueDecoder } from './value-decoder.ts';
 import { Role, ValueEncoder } from './value-encoder.ts';
 import type { EncodedBytes } from './value-format.ts';
 
@@ -60,6 +60,20 @@ export function decodeValue(bytes: Uint8Array, start = 0, end = bytes.length): u
     ? bytes
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   return decodeFlat(source, start, end) ?? decoder.decode(source, start, end);
+}
+
+/**
+ * Decodes and freezes an object whose encoding lacks the tag and the property names, which `shape` supplies.
+ * If the object contains other objects, returns `freezeNested(object)` instead. Throws like decodeValue().
+ */
+export function decodeShaped(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  shape: Shape,
+  freezeNested: (value: object) => unknown,
+): unknown {
+  return decoder.decodeShaped(bytes, start, end, shape, freezeNested);
 }
 
 /** Decodes only the first `count` properties of an encoded object. */

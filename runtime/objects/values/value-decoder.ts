@@ -6,11 +6,18 @@ import { decodeLatin1 } from './string-cache.ts';
 import * as format from './value-format.ts';
 
 /** The property names of an object. */
-interface Shape {
+export interface Shape {
   readonly names: readonly string[];
   /** False if any name is also a property of Object.prototype, such as `__proto__` or `constructor`. */
   readonly isPlain: boolean;
 }
+
+/** Returns the shape of objects with these property names. */
+export function shapeOf(names: readonly string[]): Shape {
+  return { names, isPlain: !names.some((name) => name in Object.prototype) };
+}
+
+const NO_BYTES: Buffer = Buffer.alloc(0);
 
 /** The real Date class, saved in case fake timers replace the global. */
 const RealDate = Date;
@@ -20,10 +27,13 @@ const DATA_PROPERTY = { writable: true, enumerable: true, configurable: true };
 
 /** The decoder runs no application code and is never re-entered, so one instance per thread is enough. */
 export class ValueDecoder {
-  #bytes: Buffer = Buffer.alloc(0);
+  /** The input. It is released after each call, because it may be a table that would stay in memory. */
+  #bytes = NO_BYTES;
   #at = 0;
   #end = 0;
   #hasReferences = false;
+  /** The number of objects of any class that the current call has decoded. */
+  #objectCount = 0;
   /** The decoded objects in order of appearance. Filled only if the value contains references. */
   readonly #objects = new Stack<object>();
   readonly #shapes = new Stack<Shape>();
@@ -36,6 +46,7 @@ export class ValueDecoder {
     this.#bytes = bytes;
     this.#at = start;
     this.#end = end;
+    this.#objectCount = 0;
     this.#hasReferences = bytes[start] === format.WITH_REFERENCES;
     if (this.#hasReferences) this.#at++;
     try {
@@ -47,7 +58,35 @@ export class ValueDecoder {
       // Any other error means that the bytes describe an invalid bigint, string or regular expression.
       throw error instanceof TangoError ? error : this.#corrupt(error);
     } finally {
+      this.#bytes = NO_BYTES;
       this.#objects.truncate(0);
+      this.#shapes.truncate(0);
+    }
+  }
+
+  /** See decodeShaped() in value-codec.ts. */
+  decodeShaped(
+    bytes: Buffer,
+    start: number,
+    end: number,
+    shape: Shape,
+    freezeNested: (value: object) => unknown,
+  ): unknown {
+    this.#bytes = bytes;
+    this.#at = start;
+    this.#end = end;
+    this.#hasReferences = false;
+    // The omitted names were the first list of names in the encoding, so SHAPED refers to them as 0.
+    this.#shapes.push(shape);
+    this.#objectCount = 0;
+    try {
+      const object = this.#object(shape);
+      if (this.#at !== end) throw this.#corrupt();
+      return this.#objectCount === 1 ? Object.freeze(object) : freezeNested(object);
+    } catch (error) {
+      throw error instanceof TangoError ? error : this.#corrupt(error);
+    } finally {
+      this.#bytes = NO_BYTES;
       this.#shapes.truncate(0);
     }
   }
@@ -132,6 +171,7 @@ export class ValueDecoder {
 
   /** Gives the object the next number, by which a later REFERENCE can refer to it. */
   #register<T extends object>(object: T): T {
+    this.#objectCount++;
     if (this.#hasReferences) this.#objects.push(object);
     return object;
   }

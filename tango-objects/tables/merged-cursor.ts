@@ -1,0 +1,157 @@
+/** Iterates in key order over the live entries of a sorted table, merged with the added keys. */
+import { compareKeys } from '../collections/key-order.ts';
+import type { SortedNode } from '../collections/sorted-node.ts';
+import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
+import { RangeCursor } from '../map/range-cursor.ts';
+import { RankedCursor, type RankedKeys } from '../map/ranked-cursor.ts';
+import { BEFORE_ALL_DEADLINES, type Cursor, NEVER } from '../map/versioned-entries.ts';
+import type { RowTree } from './row-tree.ts';
+import type { Row } from './table-access.ts';
+
+/** The keys of a table and the added keys as one sorted sequence. Neither may change while it is in use. */
+export class MergedKeys implements RankedKeys {
+  readonly size: number;
+  readonly rows: RowTree;
+  readonly addedCount: number;
+  readonly #addedRoot: SortedNode<unknown>;
+  readonly #added: RangeCursor<unknown, unknown>;
+
+  constructor(rows: RowTree, added: SortedNode<unknown>) {
+    this.rows = rows;
+    this.addedCount = added.size;
+    this.size = rows.live + this.addedCount;
+    this.#addedRoot = added;
+    this.#added = new RangeCursor(added, FULL_RANGE);
+  }
+
+  countWhile(test: (key: unknown) => boolean): number {
+    return this.rows.liveBefore(this.rows.table.countWhile(test)) + this.#addedRoot.countWhile(test);
+  }
+
+  visitDue(
+    now: number,
+    from: number,
+    to: number,
+    visit: (key: unknown, deadline: number) => boolean,
+  ): boolean {
+    const { rows } = this;
+    if (rows.earliest > now && this.#addedRoot.earliest > now) return true;
+    const addedFrom = this.addedBefore(from);
+    const addedTo = this.addedBefore(to);
+    return (
+      rows.visitDue(now, rows.select(from - addedFrom), rows.select(to - addedTo), (entry, deadline) =>
+        visit(rows.table.key(entry), deadline),
+      ) && this.#addedRoot.visitDue(now, addedFrom, addedTo, visit)
+    );
+  }
+
+  /** Returns the added entry with this rank among the added keys. It is valid until the next call. */
+  addedAt(rank: number): Cursor<unknown, unknown> {
+    this.#added.boundary = rank;
+    this.#added.advance(BEFORE_ALL_DEADLINES);
+    return this.#added;
+  }
+
+  /** Counts the added keys among the first `rank` keys, with O(log n) comparisons. */
+  addedBefore(rank: number): number {
+    const { rows } = this;
+    let low = Math.max(0, rank - rows.live);
+    for (let high = Math.min(rank, this.addedCount); low < high; ) {
+      const middle = (low + high) >> 1;
+      const tableKey = rows.table.key(rows.select(rank - middle - 1));
+      if (compareKeys(this.addedAt(middle).key, tableKey) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** The cursor keeps the table in memory. It decodes a value only when that field is read. */
+export class MergedCursor<K, V> extends RankedCursor<K, V> {
+  deadline = NEVER;
+  readonly #keys: MergedKeys;
+  /** The value of `boundary` for which the next three fields are valid. */
+  #locatedAt = -1;
+  /** The next entry of the table and the rank of the next added key, in the direction of the cursor. */
+  #nextEntry = 0;
+  #nextAdded = 0;
+  /** The number of table keys below the next added key, or -1 if it has not been computed yet. */
+  #addedPosition = -1;
+  /** The current entry of the table, or -1 if the current key is an added key. */
+  #entry = -1;
+  /** The current content, or undefined if it is in the table. */
+  #row: Row | undefined;
+  #addedKey: unknown;
+
+  constructor(keys: MergedKeys, range: KeyRange) {
+    super(keys, range);
+    this.#keys = keys;
+  }
+
+  get key(): K {
+    return (this.#entry < 0 ? this.#addedKey : this.#keys.rows.table.key(this.#entry)) as K;
+  }
+
+  get value(): V {
+    return (this.#row === undefined ? this.#keys.rows.table.value(this.#entry) : this.#row.value) as V;
+  }
+
+  get version(): number {
+    return this.#row?.version ?? this.#keys.rows.table.version(this.#entry);
+  }
+
+  advance(now: number): boolean {
+    const step = this.isReverse ? -1 : 1;
+    while (this.remaining > 0) {
+      if (this.#locatedAt !== this.boundary) this.#locate();
+      if (this.#addedPosition < 0) this.#addedPosition = this.#positionOfNextAdded();
+      const entry = this.#keys.rows.nextLive(this.#nextEntry, step);
+      this.#nextEntry = entry;
+      const beforeAdded = step > 0 ? this.#addedPosition - entry : entry + 1 - this.#addedPosition;
+      const passed = beforeAdded > 0 ? this.#passEntries(step, beforeAdded, now) : this.#passAdded(step);
+      this.#locatedAt = this.boundary += step * passed;
+      if (this.deadline > now) return true;
+    }
+    return false;
+  }
+
+  /** Moves onto the next table entry. If it is due, may pass up to `max` due entries. Returns their number. */
+  #passEntries(step: number, max: number, now: number): number {
+    const { rows } = this.#keys;
+    const entry = (this.#entry = this.#nextEntry);
+    this.#row = rows.row(entry);
+    this.deadline = this.#row?.deadline ?? rows.table.deadline(entry);
+    const passed = this.deadline > now ? 1 : Math.min(rows.dueRun(entry, step, now), max, this.remaining);
+    this.#nextEntry += step * passed;
+    return passed;
+  }
+
+  /** Moves onto the next added key, and returns 1. */
+  #passAdded(step: number): number {
+    const added = this.#keys.addedAt(this.#nextAdded);
+    this.#entry = -1;
+    this.#row = added;
+    this.#addedKey = added.key;
+    this.deadline = added.deadline;
+    this.#nextAdded += step;
+    this.#addedPosition = -1;
+    return 1;
+  }
+
+  /** Finds `boundary` in the table and among the added keys. */
+  #locate(): void {
+    const added = this.#keys.addedBefore(this.boundary);
+    const back = this.isReverse ? 1 : 0;
+    this.#nextEntry = this.#keys.rows.select(this.boundary - added - back);
+    this.#nextAdded = added - back;
+    this.#addedPosition = -1;
+  }
+
+  #positionOfNextAdded(): number {
+    const keys = this.#keys;
+    const { table } = keys.rows;
+    if (this.#nextAdded < 0) return 0;
+    if (this.#nextAdded >= keys.addedCount) return table.size;
+    return table.countBelow(keys.addedAt(this.#nextAdded).key, this.#nextEntry);
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * The entries of a large map, sorted map or set in one thread: a shared table and the changes made since.
+ * table-access.ts explains how keys are divided between the table and `added`, and VersionedEntries in
+ * map/versioned-entries.ts documents the methods.
+ */
+import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
+import { type Cursor, type HeapEntries, NEVER } from '../map/versioned-entries.ts';
+import type { EntryTable } from './entry-table.ts';
+import { HotEntries } from './hot-entries.ts';
+import { RowTree } from './row-tree.ts';
+import { DELETED, type Row, type ViewEntries } from './table-access.ts';
+import { TableCursor } from './table-cursor.ts';
+
+/** A change that is recorded for a rebase. A deletion has DELETED as its row. */
+export type Change<K> =
+  | { readonly kind: 'key'; readonly key: K; readonly row: Row }
+  | { readonly kind: 'ranks'; readonly from: number; readonly to: number }
+  | { readonly kind: 'clear' };
+
+export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
+  implements ViewEntries<K, V>
+{
+  readonly added: Added;
+  rows: RowTree | undefined;
+  /** While this list is set, each change that is not speculative is appended to it. */
+  recorded: Change<K>[] | undefined;
+  /** Defined exactly when `rows` is. */
+  #hot: HotEntries | undefined;
+  /** The number of open undo scopes. */
+  #scopes = 0;
+
+  /** Without a table, the overlay only records the changes of `added`. */
+  constructor(added: Added, table: EntryTable | undefined) {
+    this.added = added;
+    this.rows = table && new RowTree(table);
+    this.#hot = table && new HotEntries(table);
+  }
+
+  get size(): number {
+    return this.added.size + (this.rows?.live ?? 0);
+  }
+
+  get earliest(): number {
+    return Math.min(this.added.earliest, this.rows?.earliest ?? NEVER);
+  }
+
+  get isSpeculating(): boolean {
+    return this.#scopes > 0;
+  }
+
+  has(key: K): boolean {
+    return this.#liveEntry(key) >= 0 || this.added.has(key);
+  }
+
+  get(key: K): V | undefined {
+    const found = this.#hot?.find(key);
+    if (found === undefined) return this.added.get(key);
+    const rows = this.rows!;
+    const row = rows.row(found.entry);
+    if (row === undefined) return found.valueIn(rows.table) as V;
+    return row === DELETED ? this.added.get(key) : (row.value as V);
+  }
+
+  version(key: K): number | undefined {
+    const entry = this.#liveEntry(key);
+    if (entry < 0) return this.added.version(key);
+    const rows = this.rows!;
+    return rows.row(entry)?.version ?? rows.table.version(entry);
+  }
+
+  deadline(key: K): number {
+    const entry = this.#liveEntry(key);
+    if (entry < 0) return this.added.deadline(key);
+    const rows = this.rows!;
+    return rows.row(entry)?.deadline ?? rows.table.deadline(entry);
+  }
+
+  due(now: number, max: number): K[] {
+    const { rows } = this;
+    const keys: K[] = [];
+    rows?.visitDue(now, 0, rows.table.size, (entry) => keys.push(rows.table.key(entry) as K) < max);
+    return keys.length < max ? keys.concat(this.added.due(now, max - keys.length)) : keys;
+  }
+
+  set(key: K, value: V, version = 0, deadline = NEVER): void {
+    const row = { value, version, deadline };
+    const entry = this.#entryToChange(key);
+    if (entry < 0) this.added.set(key, value, version, deadline);
+    else this.rows!.overwrite(entry, row);
+    if (this.recorded !== undefined) this.record({ kind: 'key', key, row });
+  }
+
+  delete(key: K): boolean {
+    const entry = this.#entryToChange(key);
+    if (entry >= 0) this.rows!.delete(entry, entry + 1);
+    else if (!this.added.delete(key)) return false;
+    this.record({ kind: 'key', key, row: DELETED });
+    return true;
+  }
+
+  clear(): void {
+    this.rows = this.#hot = undefined;
+    this.added.clear();
+    this.record({ kind: 'clear' });
+  }
+
+  tryOut(): Undo {
+    const { rows } = this;
+    const hot = this.#hot;
+    const undoAdded = this.added.tryOut();
+    // Speculative changes go to a copy, so a rollback only puts the original back.
+    this.rows = rows?.snapshot();
+    this.#scopes++;
+    return nestable(
+      () => {
+        this.#scopes--;
+        this.rows = rows;
+        this.#hot = hot;
+        undoAdded();
+      },
+      () => {
+        this.#scopes--;
+        undoAdded.keep?.();
+      },
+    );
+  }
+
+  cursor(): Cursor<K, V> {
+    const added = this.added.cursor();
+    return this.rows === undefined ? added : new TableCursor(this.rows.snapshot(), added);
+  }
+
+  createEmpty(): HeapEntries<K, V> {
+    return this.added.createEmpty();
+  }
+
+  protected record(change: Change<K>): void {
+    if (this.#scopes === 0) this.recorded?.push(change);
+  }
+
+  /** Returns the key's entry number, or -1 if the key has no live entry in the table. */
+  #liveEntry(key: K): number {
+    const entry = this.#hot?.find(key)?.entry ?? -1;
+    return entry >= 0 && this.rows!.row(entry) === DELETED ? -1 : entry;
+  }
+
+  /** Like #liveEntry(), but bypasses the cache, which is for the keys that this thread reads. */
+  #entryToChange(key: K): number {
+    const entry = this.rows?.table.find(key) ?? -1;
+    return entry >= 0 && this.rows!.row(entry) === DELETED ? -1 : entry;
+  }
+}
