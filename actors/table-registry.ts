@@ -5,9 +5,9 @@
  *
  *   thread ── request ──▶ both registries ── buffer ──▶ a channel that is open only for this request
  *
- * Either registry answers for a table that it knows. The housekeeper's registry allocates new tables, and the
- * standby does so only for a repeated request. The registries send each other their new tables, and all their
- * tables to a registry that has just started. They never read or write a table's bytes.
+ * The registries send each other their new tables, and all their tables to a registry that has just started.
+ * Either registry answers for a table that it knows. The housekeeper's registry allocates new tables once it
+ * has heard from the standby. A repeated request means that one registry is down, so the other allocates.
  */
 import { BroadcastChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { performance, setInterval } from '../shared-memory/real-time.ts';
@@ -22,10 +22,11 @@ export interface TableId {
   readonly bytes: number;
 }
 
+type Request = { kind: 'request'; id: TableId; replyTo: string; isRepeated: boolean };
 type RegistryMessage =
-  | { kind: 'request'; id: TableId; replyTo: string; isRepeated: boolean }
+  | Request
   | { kind: 'allocated'; id: TableId; buffer: SharedArrayBuffer }
-  | { kind: 'started' };
+  | { kind: 'started' | 'announcedAll' };
 
 interface Registered {
   readonly id: TableId;
@@ -91,6 +92,8 @@ class TableRegistry {
   readonly #tables = new Map<number, Registered>();
   readonly #newest = new Map<number, number>();
   #isSweeping = false;
+  /** The requests that wait for the other registry's tables. Undefined once those have arrived. */
+  #deferred: Request[] | undefined = [];
 
   constructor(memory: LogMemory, name: string, isStandby: boolean) {
     this.#memory = memory;
@@ -102,16 +105,27 @@ class TableRegistry {
   }
 
   #receive(message: RegistryMessage): void {
+    if (message.kind === 'request') return this.#serve(message);
+    if (message.kind === 'allocated') {
+      if (!this.#tables.has(message.id.position)) this.#add(message.id, message.buffer);
+      return;
+    }
     if (message.kind === 'started') {
       for (const table of this.#tables.values()) this.#announce(table);
-    } else if (message.kind === 'allocated') {
-      if (!this.#tables.has(message.id.position)) this.#add(message.id, message.buffer);
-    } else {
-      const mayAllocate = !this.#isStandby || message.isRepeated;
-      const known = this.#tables.get(message.id.position);
-      const table = known ?? (mayAllocate ? this.#tryAllocate(message.id) : undefined);
-      if (table !== undefined) post(message.replyTo, table.buffer);
+      this.#channel.postMessage({ kind: 'announcedAll' } satisfies RegistryMessage);
     }
+    // The other registry has sent all its tables, or has just started and has none.
+    const deferred = this.#deferred ?? [];
+    this.#deferred = undefined;
+    for (const request of deferred) this.#serve(request);
+  }
+
+  #serve(request: Request): void {
+    const { id, replyTo, isRepeated } = request;
+    const mayAllocate = isRepeated || (!this.#isStandby && this.#deferred === undefined);
+    const table = this.#tables.get(id.position) ?? (mayAllocate ? this.#tryAllocate(id) : undefined);
+    if (table !== undefined) post(replyTo, table.buffer);
+    else this.#deferred?.push(request);
   }
 
   #tryAllocate(id: TableId): Registered | undefined {

@@ -42,7 +42,7 @@ tables('verify, inspect, export, import and backup read tables and the later cha
   await exportStore(store, async (more) => {
     text += more;
   });
-  await importStore(imported, Readable.from([text]));
+  await importStore(imported, Readable.from([Buffer.from(text)]));
   await backUpStore(store, backup);
   for (const copy of [imported, backup]) assert.equal(await inStore(copy, contentsOf), expected);
 });
