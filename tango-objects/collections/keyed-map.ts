@@ -119,12 +119,6 @@ export class KeyedMap<K, V> implements HeapEntries<K, V> {
     return [this.#keyOf(id), value];
   }
 
-  /** Takes over the contents of `other`, which must not be used afterwards. */
-  adopt(other: KeyedMap<K, V>): void {
-    this.#entries = other.#entries;
-    this.#keys = other.#keys;
-  }
-
   #rememberKey(id: KeyId, key: K): void {
     const keys = (this.#keys ??= new GrowingMap());
     if (keys.has(id)) return;

@@ -154,12 +154,6 @@ export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, 
     return new SortedEntries(this.#compare, this.#width);
   }
 
-  adopt(other: SortedEntries<K, V>): void {
-    this.#root = other.#root;
-    this.#leaf = other.#leaf;
-    this.#owner = other.#owner;
-  }
-
   /** Sets #leaf and returns the key's row in it, or a negative number if the key is absent. */
   #find(key: K): number {
     let node = this.#root;

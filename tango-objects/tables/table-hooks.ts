@@ -15,10 +15,12 @@ import { TableTooLargeError, writeTable } from './table-writer.ts';
 export class EntryTableHooks<K, V> implements TableHooks {
   readonly #host: TableHost<K, V>;
   readonly #bytesMax: number;
+  readonly #newSeed: () => number;
   /** After a table has exceeded #bytesMax despite its estimate, the state must shrink below this size. */
   #entriesMax = Number.POSITIVE_INFINITY;
 
-  constructor(host: TableHost<K, V>, bytesMax = TABLE_BYTES_MAX) {
+  constructor(host: TableHost<K, V>, bytesMax = TABLE_BYTES_MAX, newSeed = randomSeed) {
+    this.#newSeed = newSeed;
     this.#host = host;
     this.#bytesMax = bytesMax;
   }
@@ -41,7 +43,7 @@ export class EntryTableHooks<K, V> implements TableHooks {
     const { rows, added } = this.#parts();
     const { size } = this.#host.entries();
     const isSorted = added instanceof SortedEntries;
-    const source = { size, rows: rows?.snapshot(), added: added.cursor(), isSorted };
+    const source = { size, rows: rows?.snapshot(), added: added.cursor(), isSorted, seed: this.#newSeed() };
     return { pieces: this.#notingOverflow(writeTable(source, this.#bytesMax), size) };
   }
 
@@ -75,6 +77,11 @@ export class EntryTableHooks<K, V> implements TableHooks {
       throw error;
     }
   }
+}
+
+/** With a random hash seed, keys from untrusted input cannot be chosen to collide. */
+function randomSeed(): number {
+  return crypto.getRandomValues(new Uint32Array(1))[0];
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Writes a table in short steps, and copies the unchanged entries of the previous table as bytes. */
+import assert from 'node:assert';
 import { TangoError } from '../../common/tango-error.ts';
 import { encodeToRange, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
@@ -18,6 +19,8 @@ export interface TableSource {
   readonly added: Cursor<unknown, unknown>;
   /** Whether the added keys belong between the old table's keys, in key order, instead of after them. */
   readonly isSorted: boolean;
+  /** The seed of the key hashes, an unsigned 32-bit integer. */
+  readonly seed: number;
 }
 
 /** A step ends after this many entries, or once it has filled a page. */
@@ -36,10 +39,10 @@ const NO_BYTES = new Uint8Array(0);
  * would exceed `bytesMax`.
  */
 export function* writeTable(
-  { size, rows, added, isSorted }: TableSource,
+  { size, rows, added, isSorted, seed }: TableSource,
   bytesMax = layout.TABLE_BYTES_MAX,
 ): Iterable<Uint8Array> {
-  const writer = new TableWriter(size, rows?.table, bytesMax);
+  const writer = new TableWriter(size, rows?.table, seed, bytesMax);
   let entry = 0;
   for (let hasAdded = true; hasAdded; ) {
     hasAdded = added.advance(BEFORE_ALL_DEADLINES);
@@ -65,8 +68,7 @@ export class TableTooLargeError extends TangoError {
 }
 
 class TableWriter {
-  /** A random seed keeps an application's input from being chosen so that its keys collide. */
-  readonly #seed = crypto.getRandomValues(new Uint32Array(1))[0];
+  readonly #seed: number;
   readonly #bytesMax: number;
   readonly #bounds: Float64Array;
   readonly #starts: Uint32Array;
@@ -84,7 +86,8 @@ class TableWriter {
   #pageStart = 0;
   #at = 0;
 
-  constructor(size: number, old: EntryTable | undefined, bytesMax: number) {
+  constructor(size: number, old: EntryTable | undefined, seed: number, bytesMax: number) {
+    this.#seed = seed;
     this.#bytesMax = bytesMax;
     this.#bounds = new Float64Array(2 * layout.blockCount(size));
     this.#starts = new Uint32Array(size + 1);
@@ -145,6 +148,7 @@ class TableWriter {
 
   /** Yields the remaining pieces. */
   *end(): Iterable<Uint8Array> {
+    assert(this.#count === this.#starts.length - 1, 'the cursors deliver every entry of the snapshot');
     const entriesEnd = (this.#starts[this.#count] = this.#pageStart + this.#at);
     const padding = new Uint8Array(-entriesEnd & 7);
     const footer = Buffer.alloc(layout.FOOTER_BYTES);

@@ -1,0 +1,145 @@
+/** Tests the limits and costs of tables: unusual keys and values, damage, the cache and the size limit. */
+import { deepStrictEqual } from 'node:assert';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { contentOf, forReader, toStored } from '../base/stored-value.ts';
+import { KeyedMap } from '../collections/keyed-map.ts';
+import { mapCursor, NEVER } from '../map/versioned-entries.ts';
+import { EntryTable } from './entry-table.ts';
+import { HOT_BYTES_MAX } from './hot-entries.ts';
+import type { ViewEntries } from './table-access.ts';
+import { EntryTableHooks } from './table-hooks.ts';
+
+const tables = suite('table hooks');
+
+class View {
+  entries: ViewEntries<unknown, unknown> = new KeyedMap();
+  readonly hooks: EntryTableHooks<unknown, unknown>;
+
+  constructor(pairs: readonly (readonly [unknown, unknown])[], bytesMax?: number) {
+    const replace = (next: View['entries']): void => {
+      this.entries = next;
+    };
+    this.hooks = new EntryTableHooks({ entries: () => this.entries, replace }, bytesMax);
+    for (const [key, value] of pairs) this.entries.set(key, toStored(value), 1, NEVER);
+  }
+
+  table(): Uint8Array {
+    return new Uint8Array(Buffer.concat([...this.hooks.freezeTable().pieces]));
+  }
+
+  restored(): this {
+    this.hooks.restoringTable(this.table()).end();
+    return this;
+  }
+}
+
+function records(count: number, text = 'text'): [string, unknown][] {
+  return Array.from({ length: count }, (_, n) => [`key${n}`, { n, text }]);
+}
+
+function hasCode(code: string): (error: { code: string }) => boolean {
+  return (error) => error.code === code;
+}
+
+tables('every kind of key and value survives being written and then copied', () => {
+  const cycle: Record<string, unknown> = {};
+  cycle.self = cycle;
+  const keys = [0, '0', 0n, Number.NaN, null, undefined, true, '', '\ud800', 'é'.repeat(65_536), { a: [1] }];
+  const values = [
+    cycle,
+    JSON.parse('{"__proto__":1,"constructor":{"__proto__":2,"constructor":3}}'),
+    { b: 1, 2: 1, 1: -0 },
+    { list: [{ x: 1 }, { x: 2 }, { list: 3 }] },
+    { bytes: new Uint8Array(200_000), set: new Set([1]) },
+    { ['name'.repeat(500)]: 1 },
+    ...Array.from({ length: 200 }, (_, n) => ({ [`shape${n}`]: n })),
+  ];
+  const pairs = values.map((value, i) => [i < keys.length ? keys[i] : i, value] as const);
+  const { entries } = new View(pairs).restored().restored();
+  deepStrictEqual([...mapCursor(entries.cursor(), ({ key, value }) => [key, contentOf(value)])], pairs);
+  for (const [key, value] of pairs) deepStrictEqual(forReader(entries.get(key)), value);
+  assert.ok(entries.has(-0));
+  assert.not(entries.has(Symbol('absent')));
+});
+
+tables('values are deeply frozen, or copied for each reader', () => {
+  const { entries } = new View([
+    ['flat', { n: 1 }],
+    ['nested', { list: [1] }],
+    ['date', { at: new Date(1) }],
+  ]).restored();
+  const read = (key: string) => forReader(entries.get(key)) as Record<string, unknown>;
+  assert.ok([read('flat'), read('nested'), read('nested').list].every(Object.isFrozen));
+  assert.is.not(read('date').at, read('date').at);
+});
+
+tables('opening decodes no entry, and the next table decodes no unchanged value', () => {
+  const view = new View(records(5000));
+  const { key, value } = EntryTable.prototype;
+  EntryTable.prototype.key = EntryTable.prototype.value = () => assert.unreachable('an entry was decoded');
+  try {
+    view.restored().entries.set('key7', 7, 2, NEVER);
+    view.restored();
+  } finally {
+    Object.assign(EntryTable.prototype, { key, value });
+  }
+  deepStrictEqual([view.entries.get('key7'), view.entries.get('key8')], [7, { n: 8, text: 'text' }]);
+});
+
+tables('writing takes many short steps, even if the entries are tiny', () => {
+  const view = new View(Array.from({ length: 10_000 }, (_, n) => [n, undefined]));
+  assert.ok([...view.hooks.freezeTable().pieces].length >= 20);
+  assert.ok([...view.restored().hooks.freezeTable().pieces].length >= 20);
+});
+
+tables('the cache is limited by bytes', () => {
+  const { entries } = new View(records(6, 'x'.repeat(HOT_BYTES_MAX / 4))).restored();
+  const first = entries.get('key0');
+  assert.is(entries.get('key0'), first);
+  for (let n = 1; n < 6; n++) entries.get(`key${n}`);
+  assert.is.not(entries.get('key0'), first);
+  for (let i = 0; i < 100; i++) entries.has('key0');
+  assert.is(entries.get('key0'), entries.get('key0'), 'a hot key is admitted again');
+});
+
+tables('the estimates are close to the size of the table, and follow large overwrites', () => {
+  const view = new View(records(2000, 'x'.repeat(80)));
+  const { length } = view.table();
+  assert.ok(Math.abs(view.hooks.stateBytes() - length) < length / 10);
+  assert.equal([view.restored().hooks.stateBytes(), view.hooks.overlayBytes()], [length, 0]);
+  for (let n = 0; n < 100; n++) view.entries.set(`key${n}`, 'y'.repeat(10_000), 2, NEVER);
+  assert.ok(Math.abs(view.hooks.overlayBytes() - 1_000_000) < 10_000);
+});
+
+tables('a state above the size limit falls back to slices, even if its estimate is too low', () => {
+  assert.is(new View(records(1000), 10_000).hooks.stateBytes(), 0);
+  const view = new View([...records(1000), ['last', 'x'.repeat(200_000)]], 100_000);
+  assert.ok(view.hooks.stateBytes() > 0);
+  assert.throws(() => view.table(), hasCode('ERR_ENTRY_TOO_LARGE'));
+  assert.is(view.hooks.stateBytes(), 0);
+});
+
+tables('a truncated table and a later layout are rejected, and the view is unchanged', () => {
+  const view = new View(records(10));
+  const table = view.table();
+  for (const damaged of [table.slice(0, 5), table.slice(200)])
+    assert.throws(() => view.hooks.restoringTable(damaged), hasCode('ERR_CORRUPT'));
+  table[table.length - 4]++;
+  assert.throws(() => view.hooks.restoringTable(table), hasCode('ERR_UNSUPPORTED'));
+  assert.is(view.entries.size, 10);
+});
+
+tables('a view without a table returns to its plain collection', () => {
+  const view = new View(records(10));
+  const plain = view.entries;
+  view.hooks.startRebase().cancel();
+  assert.is(view.entries, plain);
+  const rebase = view.restored().hooks.startRebase();
+  view.entries.delete('key3');
+  Array.from(rebase.onto(undefined));
+  assert.instance(view.entries, KeyedMap);
+  assert.is(view.entries.size, 9);
+});
+
+tables.run();
