@@ -120,7 +120,8 @@ export class MapExpiry<K> implements Sweepable {
 
   async sweep(): Promise<boolean> {
     const { entries, binding } = this.#map;
-    if (this.#isOtherThreadSweeping() || entries().due(this.time.now(), 1).length === 0) return false;
+    if (this.#isOtherThreadSweeping() || entries().due(this.time.now(), 1).length === 0)
+      return false;
     let keys: K[] = [];
     const slice = (): void => {
       keys = this.#isOtherThreadSweeping() ? [] : entries().due(this.time.now(), SLICE_KEYS_MAX);

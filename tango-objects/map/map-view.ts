@@ -22,7 +22,13 @@ import type { Follower, ViewEntries } from '../tables/table-access.ts';
 import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
-import { dueOperations, IN_MEMORY_SIZES, IN_TABLE_SIZES, mapGrowth, nextDeadline } from './map-growth.ts';
+import {
+  dueOperations,
+  IN_MEMORY_SIZES,
+  IN_TABLE_SIZES,
+  mapGrowth,
+  nextDeadline,
+} from './map-growth.ts';
 import {
   CLEAR,
   checkVersion,
@@ -75,7 +81,9 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   /** Undefined until the map has a deadline, and always in a snapshot, where nothing expires. */
   protected expiry: MapExpiry<K> | undefined;
   /** Creates empty indexes. Returns undefined if the map was opened without `indexes`. */
-  protected readonly newIndexes: (entries?: ViewEntries<K, StoredValue>) => KeyIndexes<K, V> | undefined;
+  protected readonly newIndexes: (
+    entries?: ViewEntries<K, StoredValue>,
+  ) => KeyIndexes<K, V> | undefined;
   /** Undefined if the map has no indexes, or if a TangoLogMap has not built them yet. */
   protected indexes: KeyIndexes<K, V> | undefined;
 

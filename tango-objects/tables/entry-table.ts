@@ -76,7 +76,8 @@ export class EntryTable implements NumberedEntries {
     const { bytes } = this;
     const start = this.keyStart(entry);
     const head = bytes[start];
-    if ((head & ~SHORT_TEXT_MAX) !== SHORT_TEXT) return decodeValue(bytes, start, this.keyEnd(entry));
+    if ((head & ~SHORT_TEXT_MAX) !== SHORT_TEXT)
+      return decodeValue(bytes, start, this.keyEnd(entry));
     // Bypass the decoder's string cache: the keys of a table are all different.
     return bytes.toString('latin1', start + 1, start + 1 + (head & SHORT_TEXT_MAX));
   }
@@ -96,7 +97,8 @@ export class EntryTable implements NumberedEntries {
   }
 
   deadline(entry: number): number {
-    if (this.earliest === NEVER || this.bytes[this.starts[entry]] < layout.HAS_DEADLINE) return NEVER;
+    if (this.earliest === NEVER || this.bytes[this.starts[entry]] < layout.HAS_DEADLINE)
+      return NEVER;
     return this.bytes.readDoubleLE(this.starts[entry + 1] - layout.DEADLINE_BYTES);
   }
 

@@ -25,7 +25,9 @@ export class MergedKeys implements RankedKeys {
   }
 
   countWhile(test: (key: unknown) => boolean): number {
-    return this.rows.liveBefore(this.rows.table.countWhile(test)) + this.#addedRoot.countWhile(test);
+    return (
+      this.rows.liveBefore(this.rows.table.countWhile(test)) + this.#addedRoot.countWhile(test)
+    );
   }
 
   visitDue(
@@ -39,8 +41,11 @@ export class MergedKeys implements RankedKeys {
     const addedFrom = this.addedBefore(from);
     const addedTo = this.addedBefore(to);
     return (
-      rows.visitDue(now, rows.select(from - addedFrom), rows.select(to - addedTo), (entry, deadline) =>
-        visit(rows.table.key(entry), deadline),
+      rows.visitDue(
+        now,
+        rows.select(from - addedFrom),
+        rows.select(to - addedTo),
+        (entry, deadline) => visit(rows.table.key(entry), deadline),
       ) && this.#addedRoot.visitDue(now, addedFrom, addedTo, visit)
     );
   }
@@ -93,7 +98,9 @@ export class MergedCursor<K, V> extends RankedCursor<K, V> {
   }
 
   get value(): V {
-    return (this.#row === undefined ? this.#keys.rows.table.value(this.#entry) : this.#row.value) as V;
+    return (
+      this.#row === undefined ? this.#keys.rows.table.value(this.#entry) : this.#row.value
+    ) as V;
   }
 
   get version(): number {
@@ -108,7 +115,8 @@ export class MergedCursor<K, V> extends RankedCursor<K, V> {
       const entry = this.#keys.rows.nextLive(this.#nextEntry, step);
       this.#nextEntry = entry;
       const beforeAdded = step > 0 ? this.#addedPosition - entry : entry + 1 - this.#addedPosition;
-      const passed = beforeAdded > 0 ? this.#passEntries(step, beforeAdded, now) : this.#passAdded(step);
+      const passed =
+        beforeAdded > 0 ? this.#passEntries(step, beforeAdded, now) : this.#passAdded(step);
       this.#locatedAt = this.boundary += step * passed;
       if (this.deadline > now) return true;
     }
@@ -121,7 +129,8 @@ export class MergedCursor<K, V> extends RankedCursor<K, V> {
     const entry = (this.#entry = this.#nextEntry);
     this.#row = rows.row(entry);
     this.deadline = this.#row?.deadline ?? rows.table.deadline(entry);
-    const passed = this.deadline > now ? 1 : Math.min(rows.dueRun(entry, step, now), max, this.remaining);
+    const passed =
+      this.deadline > now ? 1 : Math.min(rows.dueRun(entry, step, now), max, this.remaining);
     this.#nextEntry += step * passed;
     return passed;
   }

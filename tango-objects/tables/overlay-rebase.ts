@@ -23,8 +23,13 @@ export interface TableHost<K, V> {
 const STEP_ITEMS_MAX = 256;
 
 /** Returns the kind of overlay that suits `added`. */
-export function overlayOn<K, V>(added: HeapEntries<K, V>, table: EntryTable | undefined): Overlay<K, V> {
-  return added instanceof SortedEntries ? new SortedOverlay<K, V>(added, table) : new Overlay(added, table);
+export function overlayOn<K, V>(
+  added: HeapEntries<K, V>,
+  table: EntryTable | undefined,
+): Overlay<K, V> {
+  return added instanceof SortedEntries
+    ? new SortedOverlay<K, V>(added, table)
+    : new Overlay(added, table);
 }
 
 export class OverlayRebase<K, V> implements Rebase {
@@ -61,7 +66,8 @@ export class OverlayRebase<K, V> implements Rebase {
     for (let changes = old.recorded ?? []; changes.length > 0; changes = old.recorded ?? []) {
       old.recorded = [];
       for (const change of changes) {
-        for (const _key of replay(change, next, follower)) if (++count % STEP_ITEMS_MAX === 0) yield;
+        for (const _key of replay(change, next, follower))
+          if (++count % STEP_ITEMS_MAX === 0) yield;
         if (++count % STEP_ITEMS_MAX === 0) yield;
       }
     }
@@ -123,5 +129,6 @@ function* deleteRanks<K, V>(
   next.deleteRanks(from, to);
   if (before === undefined) return;
   before.boundary = from;
-  while (before.boundary < to && before.advance(BEFORE_ALL_DEADLINES)) yield follower?.changed(before.key);
+  while (before.boundary < to && before.advance(BEFORE_ALL_DEADLINES))
+    yield follower?.changed(before.key);
 }

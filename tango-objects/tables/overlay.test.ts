@@ -15,8 +15,8 @@ import { nextDeadline } from '../map/map-growth.ts';
 import { isRanked, type RankedEntries } from '../map/ranked-cursor.ts';
 import { type Cursor, type HeapEntries, mapCursor, NEVER } from '../map/versioned-entries.ts';
 import type { Follower, ViewEntries } from './table-access.ts';
-import { TABLE_BYTES_MAX } from './table-layout.ts';
 import { EntryTableHooks } from './table-hooks.ts';
+import { TABLE_BYTES_MAX } from './table-layout.ts';
 
 const overlay = suite('overlay');
 const SEED = Number(process.env.SEED ?? 1);
@@ -41,7 +41,15 @@ function keyNumbered(n: number): unknown {
 }
 
 function valueNumbered(n: number): unknown {
-  const values = [n, undefined, { n, text: 'a' }, { n, in: { n, in: 1 } }, { at: new Date(n) }, [n], {}];
+  const values = [
+    n,
+    undefined,
+    { n, text: 'a' },
+    { n, in: { n, in: 1 } },
+    { at: new Date(n) },
+    [n],
+    {},
+  ];
   return toStored(values[n % values.length]);
 }
 
@@ -71,7 +79,8 @@ class Comparison {
     };
     this.#hooks = new EntryTableHooks(host, TABLE_BYTES_MAX, () => random.below(2 ** 30));
     // Ascending deadlines make whole blocks due together.
-    for (let n = 0; n < keyCount; n++) if (n % 9 > 0) this.#set(n, 0, Math.floor((n * 60) / keyCount));
+    for (let n = 0; n < keyCount; n++)
+      if (n % 9 > 0) this.#set(n, 0, Math.floor((n * 60) / keyCount));
   }
 
   step(step: number): void {
@@ -83,15 +92,23 @@ class Comparison {
     if (what < 450) this.#set(n, step, random.chance(0.5) ? random.below(TIMES) : NEVER);
     else if (what < 650) assert.is(entries.delete(key), model.delete(key));
     else if (what < 665) this.#scopes.push([entries.tryOut(), model.tryOut()]);
-    else if (what < 680 && this.#scopes.length > 1) for (const undo of this.#scopes.pop()!) undo.keep?.();
+    else if (what < 680 && this.#scopes.length > 1)
+      for (const undo of this.#scopes.pop()!) undo.keep?.();
     else if (what < 730) for (const undo of this.#scopes.pop() ?? []) undo();
     else if (what < 733) this.#oldCursors.push([entries.cursor(), model.cursor()]);
     else if (what < 740) this.#checkDeadlines();
     else if (what < 743 && (this.#scopes.length > 0 || random.chance(0.1))) {
       for (const one of [entries, model]) one.clear();
-    } else if (what < 800 && isRanked(entries) && isRanked(model)) this.#checkRanges(entries, model, key);
+    } else if (what < 800 && isRanked(entries) && isRanked(model))
+      this.#checkRanges(entries, model, key);
     else if (this.#scopes.length === 0) this.#continueCheckpoint();
-    const read = (of: Entries) => [of.size, of.has(key), of.get(key), of.version(key), of.deadline(key)];
+    const read = (of: Entries) => [
+      of.size,
+      of.has(key),
+      of.get(key),
+      of.version(key),
+      of.deadline(key),
+    ];
     deepStrictEqual(read(this.#entries), read(model));
   }
 
@@ -189,12 +206,18 @@ for (const Model of [KeyedMap, SortedEntries]) {
   overlay(`a table with an overlay behaves like ${Model.name}`, () => {
     let switches = 0;
     for (let seed = SEED; seed < SEED + RUNS; seed++) {
-      const comparison = new Comparison(new Model(), new Random(seed), KEY_COUNTS[seed % KEY_COUNTS.length]);
+      const comparison = new Comparison(
+        new Model(),
+        new Random(seed),
+        KEY_COUNTS[seed % KEY_COUNTS.length],
+      );
       try {
         for (let step = 1; step <= STEPS; step++) comparison.step(step);
         comparison.checkCursors();
       } catch (error) {
-        console.log(`To reproduce: SEED=${seed} RUNS=1 node dist/tango-objects/tables/overlay.test.js`);
+        console.log(
+          `To reproduce: SEED=${seed} RUNS=1 node dist/tango-objects/tables/overlay.test.js`,
+        );
         throw error;
       }
       switches += comparison.switches;

@@ -76,7 +76,11 @@ export class RowTree implements ChangedRows {
 
   row(entry: number): Row | undefined {
     let slot: Slot = this.#root;
-    for (let shift = this.#shift; shift >= 0 && slot !== undefined && slot !== DELETED; shift -= SLOT_BITS)
+    for (
+      let shift = this.#shift;
+      shift >= 0 && slot !== undefined && slot !== DELETED;
+      shift -= SLOT_BITS
+    )
       slot = (slot as RowNode).slots[(entry >> shift) & SLOT_MASK];
     return slot as Row | undefined;
   }
@@ -121,7 +125,11 @@ export class RowTree implements ChangedRows {
     if (rank >= this.live) return this.table.size;
     let start = 0;
     let slot: Slot = this.#root;
-    for (let span = 1 << this.#shift; slot instanceof RowNode && slot.deleted > 0; span >>= SLOT_BITS) {
+    for (
+      let span = 1 << this.#shift;
+      slot instanceof RowNode && slot.deleted > 0;
+      span >>= SLOT_BITS
+    ) {
       const slots: Slot[] = slot.slots;
       for (let i = 0; ; i++, start += span) {
         slot = slots[i];
@@ -228,7 +236,8 @@ export class RowTree implements ChangedRows {
     if (child?.owner === this.#owner) return child;
     const first = (entry >> shift) << shift;
     const earliest =
-      child?.earliest ?? this.table.earliestIn(first, Math.min(first + (1 << shift), this.table.size));
+      child?.earliest ??
+      this.table.earliestIn(first, Math.min(first + (1 << shift), this.table.size));
     return (node.slots[index] = new RowNode(this.#owner, earliest, child));
   }
 

@@ -38,7 +38,9 @@ function extrapolate(count: number, sample: (fraction: number) => Sample): numbe
   let bytes = 0;
   let taken = 0;
   for (; taken < Math.min(count, SAMPLES_MAX) && bytes < SAMPLED_BYTES_MAX; taken++) {
-    const [key, stored] = sample(count <= SAMPLES_MAX ? (taken + 0.5) / count : (taken * GOLDEN_RATIO) % 1);
+    const [key, stored] = sample(
+      count <= SAMPLES_MAX ? (taken + 0.5) / count : (taken * GOLDEN_RATIO) % 1,
+    );
     bytes += elementSize([key, contentOf(stored)]) + TABLE_ENTRY_BYTES;
   }
   return Math.ceil((bytes * count) / taken);

@@ -45,7 +45,19 @@ function hasCode(code: string): (error: { code: string }) => boolean {
 tables('every kind of key and value survives being written and then copied', () => {
   const cycle: Record<string, unknown> = {};
   cycle.self = cycle;
-  const keys = [0, '0', 0n, Number.NaN, null, undefined, true, '', '\ud800', 'é'.repeat(65_536), { a: [1] }];
+  const keys = [
+    0,
+    '0',
+    0n,
+    Number.NaN,
+    null,
+    undefined,
+    true,
+    '',
+    '\ud800',
+    'é'.repeat(65_536),
+    { a: [1] },
+  ];
   const values = [
     cycle,
     JSON.parse('{"__proto__":1,"constructor":{"__proto__":2,"constructor":3}}'),
@@ -57,7 +69,10 @@ tables('every kind of key and value survives being written and then copied', () 
   ];
   const pairs = values.map((value, i) => [i < keys.length ? keys[i] : i, value] as const);
   const { entries } = new View(pairs).restored().restored();
-  deepStrictEqual([...mapCursor(entries.cursor(), ({ key, value }) => [key, contentOf(value)])], pairs);
+  deepStrictEqual(
+    [...mapCursor(entries.cursor(), ({ key, value }) => [key, contentOf(value)])],
+    pairs,
+  );
   for (const [key, value] of pairs) deepStrictEqual(forReader(entries.get(key)), value);
   assert.ok(entries.has(-0));
   assert.not(entries.has(Symbol('absent')));
@@ -77,14 +92,18 @@ tables('values are deeply frozen, or copied for each reader', () => {
 tables('opening decodes no entry, and the next table decodes no unchanged value', () => {
   const view = new View(records(5000));
   const { key, value } = EntryTable.prototype;
-  EntryTable.prototype.key = EntryTable.prototype.value = () => assert.unreachable('an entry was decoded');
+  EntryTable.prototype.key = EntryTable.prototype.value = () =>
+    assert.unreachable('an entry was decoded');
   try {
     view.restored().entries.set('key7', 7, 2, NEVER);
     view.restored();
   } finally {
     Object.assign(EntryTable.prototype, { key, value });
   }
-  deepStrictEqual([view.entries.get('key7'), view.entries.get('key8')], [7, { n: 8, text: 'text' }]);
+  deepStrictEqual(
+    [view.entries.get('key7'), view.entries.get('key8')],
+    [7, { n: 8, text: 'text' }],
+  );
 });
 
 tables('writing takes many short steps, even if the entries are tiny', () => {

@@ -29,21 +29,30 @@ export class EntryTableHooks<K, V> implements TableHooks {
   stateBytes(): number {
     const { rows, added } = this.#parts();
     let bytes = heapBytes(added);
-    if (rows !== undefined) bytes += tableBytes(rows, rows.live - rows.overwritten) + overwrittenBytes(rows);
+    if (rows !== undefined)
+      bytes += tableBytes(rows, rows.live - rows.overwritten) + overwrittenBytes(rows);
     return bytes > this.#bytesMax || this.#host.entries().size > this.#entriesMax ? 0 : bytes;
   }
 
   overlayBytes(): number {
     const { rows, added } = this.#parts();
     if (rows === undefined) return heapBytes(added);
-    return heapBytes(added) + overwrittenBytes(rows) + tableBytes(rows, rows.table.size - rows.live);
+    return (
+      heapBytes(added) + overwrittenBytes(rows) + tableBytes(rows, rows.table.size - rows.live)
+    );
   }
 
   freezeTable(): FrozenBytes {
     const { rows, added } = this.#parts();
     const { size } = this.#host.entries();
     const isSorted = added instanceof SortedEntries;
-    const source = { size, rows: rows?.snapshot(), added: added.cursor(), isSorted, seed: this.#newSeed() };
+    const source = {
+      size,
+      rows: rows?.snapshot(),
+      added: added.cursor(),
+      isSorted,
+      seed: this.#newSeed(),
+    };
     return { pieces: this.#notingOverflow(writeTable(source, this.#bytesMax), size) };
   }
 
@@ -66,7 +75,9 @@ export class EntryTableHooks<K, V> implements TableHooks {
 
   #parts(): Pick<Overlay<K, V>, 'rows' | 'added'> {
     const entries = this.#host.entries();
-    return entries instanceof Overlay ? entries : { rows: undefined, added: entries as HeapEntries<K, V> };
+    return entries instanceof Overlay
+      ? entries
+      : { rows: undefined, added: entries as HeapEntries<K, V> };
   }
 
   *#notingOverflow(pieces: Iterable<Uint8Array>, size: number): Iterable<Uint8Array> {

@@ -1,9 +1,9 @@
 /** Writes a table in short steps, and copies the unchanged entries of the previous table as bytes. */
-import assert from 'node:assert';
 import { TangoError } from '../../common/tango-error.ts';
 import { encodeToRange, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { type EncodedBytes, OBJECT } from '../../runtime/objects/values/value-format.ts';
+import { assert } from '../../shared-memory/assert.ts';
 import { contentOf } from '../base/stored-value.ts';
 import { BEFORE_ALL_DEADLINES, type Cursor, NEVER } from '../map/versioned-entries.ts';
 import type { EntryTable } from './entry-table.ts';
@@ -148,7 +148,10 @@ class TableWriter {
 
   /** Yields the remaining pieces. */
   *end(): Iterable<Uint8Array> {
-    assert(this.#count === this.#starts.length - 1, 'the cursors deliver every entry of the snapshot');
+    assert(
+      this.#count === this.#starts.length - 1,
+      'the cursors deliver every entry of the snapshot',
+    );
     const entriesEnd = (this.#starts[this.#count] = this.#pageStart + this.#at);
     const padding = new Uint8Array(-entriesEnd & 7);
     const footer = Buffer.alloc(layout.FOOTER_BYTES);
@@ -157,13 +160,16 @@ class TableWriter {
     footer.writeUInt32LE(this.#seed, layout.SEED_AT);
     footer.writeUInt32LE(entriesEnd + padding.length, layout.BOUNDS_AT);
     footer.writeUInt32LE(layout.LAYOUT, layout.LAYOUT_AT);
-    const arrays = [this.#bounds, this.#starts, this.#slots].map(({ buffer }) => new Uint8Array(buffer));
+    const arrays = [this.#bounds, this.#starts, this.#slots].map(
+      ({ buffer }) => new Uint8Array(buffer),
+    );
     const rest = [padding, ...arrays, encodeValue(this.#shapes, 'the shapes'), footer];
     this.#checkSize(rest.reduce((sum, { length }) => sum + length, entriesEnd));
     yield* this.#fullPages;
     yield this.#page.subarray(0, this.#at);
     for (const bytes of rest) {
-      for (let at = 0; at < bytes.length; at += PAGE_BYTES) yield bytes.subarray(at, at + PAGE_BYTES);
+      for (let at = 0; at < bytes.length; at += PAGE_BYTES)
+        yield bytes.subarray(at, at + PAGE_BYTES);
     }
   }
 
