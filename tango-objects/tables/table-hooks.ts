@@ -15,10 +15,12 @@ import { TableTooLargeError, writeTable } from './table-writer.ts';
 export class EntryTableHooks<K, V> implements TableHooks {
   readonly #host: TableHost<K, V>;
   readonly #bytesMax: number;
+  readonly #newSeed: () => number;
   /** After a table has exceeded #bytesMax despite its estimate, the state must shrink below this size. */
   #entriesMax = Number.POSITIVE_INFINITY;
 
-  constructor(host: TableHost<K, V>, bytesMax = TABLE_BYTES_MAX) {
+  constructor(host: TableHost<K, V>, bytesMax = TABLE_BYTES_MAX, newSeed = randomSeed) {
+    this.#newSeed = newSeed;
     this.#host = host;
     this.#bytesMax = bytesMax;
   }
@@ -27,21 +29,30 @@ export class EntryTableHooks<K, V> implements TableHooks {
   stateBytes(): number {
     const { rows, added } = this.#parts();
     let bytes = heapBytes(added);
-    if (rows !== undefined) bytes += tableBytes(rows, rows.live - rows.overwritten) + overwrittenBytes(rows);
+    if (rows !== undefined)
+      bytes += tableBytes(rows, rows.live - rows.overwritten) + overwrittenBytes(rows);
     return bytes > this.#bytesMax || this.#host.entries().size > this.#entriesMax ? 0 : bytes;
   }
 
   overlayBytes(): number {
     const { rows, added } = this.#parts();
     if (rows === undefined) return heapBytes(added);
-    return heapBytes(added) + overwrittenBytes(rows) + tableBytes(rows, rows.table.size - rows.live);
+    return (
+      heapBytes(added) + overwrittenBytes(rows) + tableBytes(rows, rows.table.size - rows.live)
+    );
   }
 
   freezeTable(): FrozenBytes {
     const { rows, added } = this.#parts();
     const { size } = this.#host.entries();
     const isSorted = added instanceof SortedEntries;
-    const source = { size, rows: rows?.snapshot(), added: added.cursor(), isSorted };
+    const source = {
+      size,
+      rows: rows?.snapshot(),
+      added: added.cursor(),
+      isSorted,
+      seed: this.#newSeed(),
+    };
     return { pieces: this.#notingOverflow(writeTable(source, this.#bytesMax), size) };
   }
 
@@ -64,7 +75,9 @@ export class EntryTableHooks<K, V> implements TableHooks {
 
   #parts(): Pick<Overlay<K, V>, 'rows' | 'added'> {
     const entries = this.#host.entries();
-    return entries instanceof Overlay ? entries : { rows: undefined, added: entries as HeapEntries<K, V> };
+    return entries instanceof Overlay
+      ? entries
+      : { rows: undefined, added: entries as HeapEntries<K, V> };
   }
 
   *#notingOverflow(pieces: Iterable<Uint8Array>, size: number): Iterable<Uint8Array> {
@@ -75,6 +88,11 @@ export class EntryTableHooks<K, V> implements TableHooks {
       throw error;
     }
   }
+}
+
+/** With a random hash seed, keys from untrusted input cannot be chosen to collide. */
+function randomSeed(): number {
+  return crypto.getRandomValues(new Uint32Array(1))[0];
 }
 
 /**

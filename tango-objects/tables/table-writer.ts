@@ -3,6 +3,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { encodeToRange, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { type EncodedBytes, OBJECT } from '../../runtime/objects/values/value-format.ts';
+import { assert } from '../../shared-memory/assert.ts';
 import { contentOf } from '../base/stored-value.ts';
 import { BEFORE_ALL_DEADLINES, type Cursor, NEVER } from '../map/versioned-entries.ts';
 import type { EntryTable } from './entry-table.ts';
@@ -18,6 +19,8 @@ export interface TableSource {
   readonly added: Cursor<unknown, unknown>;
   /** Whether the added keys belong between the old table's keys, in key order, instead of after them. */
   readonly isSorted: boolean;
+  /** The seed of the key hashes, an unsigned 32-bit integer. */
+  readonly seed: number;
 }
 
 /** A step ends after this many entries, or once it has filled a page. */
@@ -36,10 +39,10 @@ const NO_BYTES = new Uint8Array(0);
  * would exceed `bytesMax`.
  */
 export function* writeTable(
-  { size, rows, added, isSorted }: TableSource,
+  { size, rows, added, isSorted, seed }: TableSource,
   bytesMax = layout.TABLE_BYTES_MAX,
 ): Iterable<Uint8Array> {
-  const writer = new TableWriter(size, rows?.table, bytesMax);
+  const writer = new TableWriter(size, rows?.table, seed, bytesMax);
   let entry = 0;
   for (let hasAdded = true; hasAdded; ) {
     hasAdded = added.advance(BEFORE_ALL_DEADLINES);
@@ -65,8 +68,7 @@ export class TableTooLargeError extends TangoError {
 }
 
 class TableWriter {
-  /** A random seed keeps an application's input from being chosen so that its keys collide. */
-  readonly #seed = crypto.getRandomValues(new Uint32Array(1))[0];
+  readonly #seed: number;
   readonly #bytesMax: number;
   readonly #bounds: Float64Array;
   readonly #starts: Uint32Array;
@@ -84,7 +86,8 @@ class TableWriter {
   #pageStart = 0;
   #at = 0;
 
-  constructor(size: number, old: EntryTable | undefined, bytesMax: number) {
+  constructor(size: number, old: EntryTable | undefined, seed: number, bytesMax: number) {
+    this.#seed = seed;
     this.#bytesMax = bytesMax;
     this.#bounds = new Float64Array(2 * layout.blockCount(size));
     this.#starts = new Uint32Array(size + 1);
@@ -145,6 +148,10 @@ class TableWriter {
 
   /** Yields the remaining pieces. */
   *end(): Iterable<Uint8Array> {
+    assert(
+      this.#count === this.#starts.length - 1,
+      'the cursors deliver every entry of the snapshot',
+    );
     const entriesEnd = (this.#starts[this.#count] = this.#pageStart + this.#at);
     const padding = new Uint8Array(-entriesEnd & 7);
     const footer = Buffer.alloc(layout.FOOTER_BYTES);
@@ -153,13 +160,16 @@ class TableWriter {
     footer.writeUInt32LE(this.#seed, layout.SEED_AT);
     footer.writeUInt32LE(entriesEnd + padding.length, layout.BOUNDS_AT);
     footer.writeUInt32LE(layout.LAYOUT, layout.LAYOUT_AT);
-    const arrays = [this.#bounds, this.#starts, this.#slots].map(({ buffer }) => new Uint8Array(buffer));
+    const arrays = [this.#bounds, this.#starts, this.#slots].map(
+      ({ buffer }) => new Uint8Array(buffer),
+    );
     const rest = [padding, ...arrays, encodeValue(this.#shapes, 'the shapes'), footer];
     this.#checkSize(rest.reduce((sum, { length }) => sum + length, entriesEnd));
     yield* this.#fullPages;
     yield this.#page.subarray(0, this.#at);
     for (const bytes of rest) {
-      for (let at = 0; at < bytes.length; at += PAGE_BYTES) yield bytes.subarray(at, at + PAGE_BYTES);
+      for (let at = 0; at < bytes.length; at += PAGE_BYTES)
+        yield bytes.subarray(at, at + PAGE_BYTES);
     }
   }
 
