@@ -3,7 +3,7 @@
  * are due at that time, and reports them for deletion. map-expiry.ts defines "due" and "expired".
  */
 import type { DueEntry, MapExpiry } from './map-expiry.ts';
-import type { RangeCursor } from './range-cursor.ts';
+import type { RankedCursor } from './range-cursor.ts';
 import { BEFORE_ALL_DEADLINES, type Cursor } from './versioned-entries.ts';
 
 /** How many due entries one read may delete, outside and inside a transaction. The sweep deletes the rest. */
@@ -47,7 +47,7 @@ export class ExpiryScan<K> {
   }
 
   /** Skips `count` entries, not counting the entries that are due. */
-  skipLive(cursor: RangeCursor<K, unknown>, count: number): void {
+  skipLive(cursor: RankedCursor<K, unknown>, count: number): void {
     for (let rest = count; rest > 0 && this.advance(cursor); ) {
       rest = cursor.skip(rest - 1, this.#now, (key, deadline) => this.skipIfDue(key, deadline));
     }

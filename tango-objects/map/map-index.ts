@@ -1,96 +1,76 @@
 /**
  * One secondary index of a map: a hash table from index values to keys. The first range query also builds a
- * sorted tree, which is maintained from then on.
+ * sorted tree, which is maintained from then on. If the map has a table, both hold only the entries that have
+ * changed since, and queries merge them with a TableIndex.
  */
 
-import { invalid, show } from '../../common/arguments.ts';
+import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { decodeKey, encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
+import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
-import { compareKeys, normalizeKey } from '../collections/key-order.ts';
+import { compareKeys } from '../collections/key-order.ts';
 import type { KeyId } from '../collections/keyed-map.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
-import type { IndexDefinition } from './map-options.ts';
-import type { RowShape } from './range-cursor.ts';
+import {
+  FAILED,
+  type IndexRow,
+  type IndexValues,
+  type OrderedKey,
+  orderedValue,
+} from './index-values.ts';
+import type { KeyRange } from './key-range.ts';
+import { MergedIndexCursor } from './merged-index-cursor.ts';
+import { RangeCursor, type RankedCursor, type RowShape } from './range-cursor.ts';
+import type { TableIndex } from './table-index.ts';
+import { TableIndexCursor } from './table-index-cursor.ts';
 import type { VersionedEntries } from './versioned-entries.ts';
 
-/**
- * An entry's encoded values in one index, the index function's error, or undefined if the index omits the
- * entry.
- */
-export type IndexValues = ObjectKey | ObjectKey[] | { readonly cause: unknown } | undefined;
-
 /** What the indexes store about one key of the map. */
-export interface IndexedKey<K> {
-  readonly key: K;
-  /** A sequence number that gives the insertion order of the keys. */
-  readonly order: number;
+export interface IndexedKey<K> extends OrderedKey<K> {
   /** The entry's index values, with one element per index of the map. */
   readonly indexValues: readonly IndexValues[];
 }
 
-/** A key of the sorted tree. There is one row for each index value of each entry. */
-interface Row<K> extends Omit<IndexedKey<K>, 'indexValues'> {
-  readonly value: unknown;
-}
+export type KeyOrder<K> = (one: OrderedKey<K>, other: OrderedKey<K>) => number;
 
-export type KeyOrder<K> = (
-  one: Omit<IndexedKey<K>, 'indexValues'>,
-  other: Omit<IndexedKey<K>, 'indexValues'>,
-) => number;
-
-/** Lets a RangeCursor read the sorted tree of an index. */
-export const INDEX_ROWS: RowShape = {
-  bound: ({ value }: Row<unknown>) => value,
-  key: ({ key }: Row<unknown>) => key,
+/** These let a RangeCursor read the sorted tree. The cursor's `key` is the map's key, or the whole row. */
+const MAP_KEYS: RowShape = {
+  bound: ({ value }: IndexRow<unknown>) => value,
+  key: ({ key }: IndexRow<unknown>) => key,
 };
+const WHOLE_ROWS: RowShape = { bound: MAP_KEYS.bound, key: (row) => row };
 
-/** The index value for entries whose index function threw. No real value encodes to the empty string. */
-const FAILED = '';
+const THREW = 'an index function threw an error';
+const UNSORTABLE = 'an index value cannot be sorted';
 
-/** Runs an index function and encodes its results. `value` returns the entry's value, and may throw. */
-export function indexValuesOf<K, V>(
-  index: IndexDefinition<K, V>,
-  key: K,
-  value: () => V,
-): IndexValues {
-  try {
-    if (typeof index === 'function') {
-      const found = index(value(), key);
-      return found === undefined ? undefined : encodeKey(found);
-    }
-    const all = index.each(value(), key) ?? [];
-    // Reject a string, which would otherwise be indexed under each of its characters.
-    if (typeof all !== 'object') throw invalid('each()', all, 'an array or another collection');
-    return [...all].filter((one) => one !== undefined).map(encodeKey);
-  } catch (cause) {
-    return { cause };
-  }
-}
-
-export class MapIndex<K> {
+export class MapIndex<K, V> {
   readonly #name: string;
   /** This index's position among the map's indexes, and so in IndexedKey.indexValues. */
   readonly #number: number;
   readonly #order: KeyOrder<K>;
   readonly #entries: VersionedEntries<K, unknown>;
+  readonly #table: TableIndex<K, V> | undefined;
+  readonly #compareRows = (one: IndexRow<K>, other: IndexRow<K>): number =>
+    compareKeys(one.value, other.value) || this.#order(one, other);
   readonly #keysByValue = new GrowingMap<ObjectKey, GrowingMap<KeyId, IndexedKey<K>>>();
   /**
    * The sorted tree, or undefined until a range needs it. It also holds the entries' values and deadlines,
    * so that a range reads nothing else.
    */
-  #ordered: SortedEntries<Row<K>, unknown> | undefined;
+  #ordered: SortedEntries<IndexRow<K>, unknown> | undefined;
 
   constructor(
     name: string,
     number: number,
     order: KeyOrder<K>,
     entries: VersionedEntries<K, unknown>,
+    table: TableIndex<K, V> | undefined,
   ) {
     this.#name = name;
     this.#number = number;
     this.#order = order;
     this.#entries = entries;
+    this.#table = table;
   }
 
   /**
@@ -131,33 +111,51 @@ export class MapIndex<K> {
   find(value: unknown): K[] {
     this.#checkFailures();
     if (value === undefined) return [];
-    const found = Array.from(this.#keysByValue.get(encodeKey(value)) ?? [], ([, record]) => record);
+    const indexValue = encodeKey(value);
+    const found: OrderedKey<K>[] = this.#table?.find(indexValue) ?? [];
+    for (const [, record] of this.#keysByValue.get(indexValue) ?? []) found.push(record);
     return found.sort(this.#order).map(({ key }) => key);
   }
 
   /**
-   * Returns the sorted tree, and builds it in O(n log n) on first use. Throws like find(), and also if an
-   * index value cannot be ordered.
+   * Returns a cursor on a range of the index. Throws like find(), and also if an index value cannot be
+   * ordered.
+   *
+   * @param outlivesChanges Whether the cursor may be used after the map has changed. If so, it reads
+   * copy-on-write snapshots.
    */
-  ordered(): SortedEntries<Row<K>, unknown> {
-    if (this.#ordered !== undefined) return this.#ordered;
+  cursor(range: KeyRange, outlivesChanges: boolean): RankedCursor<K, unknown> {
     this.#checkFailures();
-    const rows: Row<K>[] = [];
+    const table = this.#table;
+    const unsortable = table?.firstUnsortable();
+    if (unsortable !== undefined) throw this.#error(UNSORTABLE, unsortable);
+    const ordered = (this.#ordered ??= this.#sort());
+    const root = outlivesChanges ? ordered.snapshot() : ordered.root;
+    if (table === undefined) return new RangeCursor(root, range, MAP_KEYS);
+    return new MergedIndexCursor<K>(
+      new TableIndexCursor(table, range, outlivesChanges),
+      new RangeCursor<IndexRow<K>, unknown>(root, range, WHOLE_ROWS),
+      this.#compareRows,
+      range.reverse === true,
+    );
+  }
+
+  /** Builds the sorted tree in O(n log n). */
+  #sort(): SortedEntries<IndexRow<K>, unknown> {
+    const rows: IndexRow<K>[] = [];
     for (const [indexValue, bucket] of this.#keysByValue) {
       const value = orderedValue(indexValue);
       for (const [, record] of bucket) {
-        if (value === undefined) throw this.#error('an index value cannot be sorted', record);
+        if (value === undefined) throw this.#error(UNSORTABLE, record);
         rows.push(rowOf(value, record));
       }
     }
-    const compare = (one: Row<K>, other: Row<K>): number =>
-      compareKeys(one.value, other.value) || this.#order(one, other);
-    this.#ordered = new SortedEntries(compare);
-    for (const row of rows.sort(compare)) this.#setRow(this.#ordered, row);
-    return this.#ordered;
+    const ordered = new SortedEntries<IndexRow<K>, unknown>(this.#compareRows);
+    for (const row of rows.sort(this.#compareRows)) this.#setRow(ordered, row);
+    return ordered;
   }
 
-  #setRow(ordered: SortedEntries<Row<K>, unknown>, row: Row<K>): void {
+  #setRow(ordered: SortedEntries<IndexRow<K>, unknown>, row: IndexRow<K>): void {
     ordered.set(row, this.#entries.get(row.key), 0, this.#entries.deadline(row.key));
   }
 
@@ -168,27 +166,21 @@ export class MapIndex<K> {
   }
 
   #checkFailures(): void {
-    for (const [, record] of this.#keysByValue.get(FAILED) ?? []) {
-      const failure = record.indexValues[this.#number] as { cause: unknown };
-      throw this.#error('an index function threw an error', record, failure);
-    }
+    const row = this.#table?.firstFailed();
+    if (row !== undefined) throw this.#error(THREW, row, row.indexValues());
+    const failed = this.#keysByValue.get(FAILED);
+    if (failed === undefined) return;
+    const [[, record]] = failed;
+    throw this.#error(THREW, record, record.indexValues[this.#number]);
   }
 
-  #error(what: string, { key }: IndexedKey<K>, details?: { cause: unknown }): TangoError {
+  #error(what: string, { key }: OrderedKey<K>, failure?: IndexValues): TangoError {
+    const details = typeof failure === 'object' && 'cause' in failure ? failure : undefined;
     const text = `${what}: index=${this.#name}, key=${show(key)}`;
     return new TangoError('ERR_INVALID_ARGUMENT', text, details);
   }
 }
 
-function rowOf<K>(value: unknown, { key, order }: IndexedKey<K>): Row<K> {
+function rowOf<K>(value: unknown, { key, order }: IndexedKey<K>): IndexRow<K> {
   return { value, key, order };
-}
-
-/** Decodes an index value for the sorted tree. Returns undefined if it is not a valid sorted-map key. */
-function orderedValue(indexValue: ObjectKey): unknown {
-  try {
-    return indexValue === FAILED ? undefined : normalizeKey(decodeKey(indexValue));
-  } catch {
-    return undefined;
-  }
 }

@@ -13,9 +13,8 @@ import { ExpiryScan } from './expiry-scan.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import type { KeyRange, RangeIterator } from './key-range.ts';
 import type { MapExpiry } from './map-expiry.ts';
-import { INDEX_ROWS } from './map-index.ts';
 import type { StoredValue } from './map-operation.ts';
-import { RangeCursor } from './range-cursor.ts';
+import { RangeCursor, type RankedCursor } from './range-cursor.ts';
 import type { Cursor, VersionedEntries } from './versioned-entries.ts';
 
 /** The parts of a map's view that a MapScanner reads. */
@@ -101,15 +100,14 @@ export class MapScanner<K, V> {
    * @param outlivesChanges Whether the cursor may be used after the map has changed. If so, it reads a
    * copy-on-write snapshot of the tree.
    */
-  #rangeCursor(range: KeyRange, outlivesChanges: boolean): RangeCursor<K, StoredValue> {
+  #rangeCursor(range: KeyRange, outlivesChanges: boolean): RankedCursor<K, StoredValue> {
     const { index } = range;
-    const tree =
-      index === undefined ? this.#map.entries : this.#map.indexes().byName(index).ordered();
+    if (index !== undefined) return this.#map.indexes().byName(index).cursor(range, outlivesChanges);
+    const tree = this.#map.entries;
     if (!(tree instanceof SortedEntries)) {
       throw invalid('index', index, 'the name of an index: only a sorted map has ranges of keys');
     }
-    const shape = index === undefined ? undefined : INDEX_ROWS;
-    return new RangeCursor(outlivesChanges ? tree.snapshot() : tree.root, range, shape);
+    return new RangeCursor(outlivesChanges ? tree.snapshot() : tree.root, range);
   }
 
   /** Lazily yields `pick(entry)` for up to `limit` entries, and skips the entries that are due. */

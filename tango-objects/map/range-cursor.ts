@@ -15,10 +15,17 @@ export interface RowShape {
   key(row: unknown): unknown;
 }
 
+/** What a range query needs from a cursor. RangeCursor documents the members. */
+export interface RankedCursor<K, V> extends Cursor<K, V> {
+  readonly remaining: number;
+  skip(count: number, now: number, onDue: (key: K, deadline: number) => void): number;
+  seek(bound: unknown): void;
+}
+
 const KEYS: RowShape = { bound: (row) => row, key: (row) => row };
 
 /** Applies a range's bounds and direction; the caller applies offset and limit. The tree must not change. */
-export class RangeCursor<K, V> implements Cursor<K, V> {
+export class RangeCursor<K, V> implements RankedCursor<K, V> {
   readonly #root: SortedNode<unknown>;
   readonly #shape: RowShape;
   readonly #isReverse: boolean;

@@ -152,7 +152,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * iterator. In a transaction, it conflicts with every change of the map.
    *
    * The call is O(log n), and each entry O(1). The first `range` or `count` on an index sorts the index,
-   * which blocks the thread for O(n log n). After that, each change costs an extra O(log n).
+   * which blocks the thread for O(n log n). After that, each change costs an extra O(log n). A large map
+   * sorts its indexes in time slices, and the call sorts only the changes since the last checkpoint.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, if the index fails as in {@link find}, or if
    *   the index contains a value that is not a valid key for a {@link TangoSortedMap}.

@@ -1,0 +1,68 @@
+/** Runs index functions, and converts their results for lookup and for sorting. */
+import { invalid } from '../../common/arguments.ts';
+import { decodeKey, encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
+import { normalizeKey } from '../collections/key-order.ts';
+import type { IndexDefinition } from './map-options.ts';
+
+/**
+ * An entry's encoded values in one index, the index function's error, or undefined if the index omits the
+ * entry.
+ */
+export type IndexValues = ObjectKey | ObjectKey[] | { readonly cause: unknown } | undefined;
+
+/** A key of the map, and its place in insertion order. */
+export interface OrderedKey<K> {
+  readonly key: K;
+  /** The key's entry number in the table, or a higher sequence number if the key was added later. */
+  readonly order: number;
+}
+
+/** An index has one row for each index value of each entry. */
+export interface IndexRow<K> extends OrderedKey<K> {
+  /** The index value, normalized by normalizeKey(). */
+  readonly value: unknown;
+}
+
+/** The index value for entries whose index function threw. No real value encodes to the empty string. */
+export const FAILED = '';
+
+/** Runs an index function and encodes its results. `value` returns the entry's value, and may throw. */
+export function indexValuesOf<K, V>(
+  index: IndexDefinition<K, V>,
+  key: K,
+  value: () => V,
+): IndexValues {
+  try {
+    if (typeof index !== 'function') return resultsOf(index, key, value()).map(encodeKey);
+    const found = index(value(), key);
+    return found === undefined ? undefined : encodeKey(found);
+  } catch (cause) {
+    return { cause };
+  }
+}
+
+/** Runs an index function and returns its results, except undefined. Throws if the function throws. */
+export function resultsOf<K, V>(index: IndexDefinition<K, V>, key: K, value: V): unknown[] {
+  if (typeof index === 'function') {
+    const found = index(value, key);
+    return found === undefined ? [] : [found];
+  }
+  const all = index.each(value, key) ?? [];
+  // Reject a string, which would otherwise be indexed under each of its characters.
+  if (typeof all !== 'object') throw invalid('each()', all, 'an array or another collection');
+  return [...all].filter((one) => one !== undefined);
+}
+
+/** Decodes an index value for sorting. Returns undefined if it is not a valid sorted-map key. */
+export function orderedValue(indexValue: ObjectKey): unknown {
+  try {
+    return indexValue === FAILED ? undefined : normalizeKey(decodeKey(indexValue));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Like orderedValue(), for a result of an index function that has not been encoded. */
+export function orderedResult(result: unknown): unknown {
+  return typeof result === 'object' ? orderedValue(encodeKey(result)) : normalizeKey(result);
+}

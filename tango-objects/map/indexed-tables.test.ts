@@ -1,0 +1,157 @@
+/** Compares the indexed queries of table-backed maps with the queries of small maps, on real logs. */
+import { deepStrictEqual } from 'node:assert';
+import { setImmediate } from 'node:timers/promises';
+import { deserialize, serialize } from 'node:v8';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Random } from '../../actors/testing/simulation/random.ts';
+import { amount } from '../../shared-memory/testing/amounts.ts';
+import type { ViewEntries } from '../tables/table-access.ts';
+import type { Tango } from '../tango.ts';
+import {
+  type Item,
+  ITEM_INDEXES,
+  randomItem,
+  randomQuery,
+} from '../testing/support/index-queries.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
+import type { MapOptions } from './map-options.ts';
+import type { TangoMap } from './tango-map.ts';
+import { TangoSortedMap } from './tango-sorted-map.ts';
+
+const MIB = 1024 * 1024;
+const logs = new OpenedLogs({ logBytes: 8 * MIB, attachMax: 16, link: 'direct' });
+const indexedTables = suite('indexed tables');
+const SEED = Number(process.env.SEED ?? 1);
+const RUNS = amount('RUNS', { short: 2, long: 12 });
+const ROUNDS = 8;
+const STEPS_PER_ROUND = 40;
+const KEYS = 120;
+const HOUR_MS = 3_600_000;
+const ROLLBACK = new Error('roll back');
+
+indexedTables.after.each(() => logs.close());
+
+type ItemMap = TangoMap<number, Item> | TangoSortedMap<number, Item>;
+type Kind = 'map' | 'sortedMap';
+
+/** One of the two logs. `readers` collects the queries that were started on its map. */
+interface Side {
+  readonly tango: Tango;
+  map: ItemMap;
+  readonly readers: (() => unknown)[];
+}
+
+type Step = (side: Side) => void;
+
+async function openLog(tableBytes: number): Promise<Tango> {
+  const before = process.env.TANGOLOG_TEST_TABLE_BYTES;
+  process.env.TANGOLOG_TEST_TABLE_BYTES = String(tableBytes);
+  try {
+    return await logs.open();
+  } finally {
+    process.env.TANGOLOG_TEST_TABLE_BYTES = before ?? '';
+  }
+}
+
+function tableOf(map: ItemMap): unknown {
+  return (map as unknown as { stored: ViewEntries<number, unknown> }).stored.rows?.table;
+}
+
+function randomStep(random: Random, depth = 0): Step {
+  const key = random.below(KEYS);
+  const what = random.below(100);
+  if (what < 35) {
+    const item = randomItem(random, 1 / KEYS);
+    return ({ map }) => map.setSync(key, item);
+  }
+  if (what < 45) return ({ map }) => map.deleteSync(key);
+  if (what < 50) return ({ map }) => map.touchSync(key, HOUR_MS);
+  if (what < 53) {
+    return ({ map }) => {
+      if (map instanceof TangoSortedMap) map.clearSync({ gte: key, lt: key + 8 });
+    };
+  }
+  if (what < 54 && depth > 0) return ({ map }) => map.clearSync();
+  if (what < 64 && depth < 2) return randomTransaction(random, depth + 1);
+  const query = randomQuery(random);
+  return ({ map, readers }) => readers.push(query(map));
+}
+
+function randomTransaction(random: Random, depth: number): Step {
+  const steps = Array.from({ length: 6 }, () => randomStep(random, depth));
+  const isRolledBack = random.chance(0.5);
+  return (side) => {
+    try {
+      side.tango.transactSync(() => {
+        for (const step of steps) step(side);
+        if (isRolledBack) throw ROLLBACK;
+      });
+    } catch (error) {
+      if (error !== ROLLBACK) throw error;
+    }
+  };
+}
+
+/** Returns the number of different tables that the queries ran on. */
+async function run(kind: Kind, random: Random, hasCodec: boolean): Promise<number> {
+  const options: MapOptions<number, Item> = {
+    indexes: ITEM_INDEXES,
+    codec: hasCodec ? { encode: serialize, decode: deserialize } : undefined,
+  };
+  const openMap = (tango: Tango): Promise<ItemMap> =>
+    kind === 'map' ? tango.map('items', options) : tango.sortedMap('items', options);
+  const sides: Side[] = [];
+  for (const tableBytes of [512, 64 * MIB]) {
+    const tango = await openLog(tableBytes);
+    sides.push({ tango, map: await openMap(tango), readers: [] });
+  }
+  const [large, small] = sides;
+  const tables = new Set<unknown>();
+  for (let round = 0; round < ROUNDS; round++) {
+    // Some rounds leave so few entries that the map returns to the heap.
+    if (random.chance(0.15))
+      for (const { map } of sides) for (let key = 2; key < KEYS; key++) map.deleteSync(key);
+    else if (small.map.size < KEYS / 4) {
+      for (let i = 0; i < KEYS; i++) {
+        const [key, item] = [random.below(KEYS), randomItem(random, 1 / KEYS)];
+        for (const { map } of sides) map.setSync(key, item);
+      }
+    }
+    // The changes run beside the checkpoint and the rebase that follows it.
+    const checkpoint = large.tango.checkpoint();
+    for (let i = 0; i < STEPS_PER_ROUND; i++) {
+      const step = randomStep(random);
+      for (const side of sides) step(side);
+      tables.add(tableOf(large.map));
+      if (random.chance(0.5)) await setImmediate();
+    }
+    await checkpoint;
+    const restored = await openMap(await logs.attach(large.tango));
+    for (let i = 0; i < 5; i++) {
+      const query = randomQuery(random);
+      deepStrictEqual(query(restored)(), query(small.map)(), `a new client differs: round=${round}`);
+    }
+  }
+  assert.is(tableOf(small.map), undefined);
+  assert.is(large.readers.length, small.readers.length);
+  for (const [i, read] of large.readers.entries()) deepStrictEqual(read(), small.readers[i]());
+  tables.delete(undefined);
+  return tables.size;
+}
+
+for (const kind of ['map', 'sortedMap'] as const) {
+  indexedTables(`a table-backed ${kind} answers indexed queries like a small one`, async () => {
+    for (let seed = SEED; seed < SEED + RUNS; seed++) {
+      try {
+        const tables = await run(kind, new Random(seed), seed % 2 === 0);
+        assert.ok(tables >= 2, `the map must have been rebased: tables=${tables}`);
+      } catch (cause) {
+        throw new Error(`again with: SEED=${seed} RUNS=1 node ${process.argv[1]}\n${cause}`);
+      }
+      await logs.close();
+    }
+  });
+}
+
+indexedTables.run();

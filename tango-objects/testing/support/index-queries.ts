@@ -1,0 +1,88 @@
+/** Random values and queries for tests that compare two implementations of a map's indexes. */
+import type { Random } from '../../../actors/testing/simulation/random.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import type { IndexRangeOptions, RangeIterator } from '../../map/key-range.ts';
+import type { IndexDefinition } from '../../map/map-options.ts';
+
+export interface Item {
+  readonly size: number;
+  readonly tags: readonly unknown[];
+  /** Makes the index `fragile` throw, or return a value that cannot be encoded or sorted. */
+  readonly fault?: 'throws' | 'invalid' | 'unsortable';
+}
+
+export interface Queried {
+  find(index: string, value: unknown): unknown;
+  range(range: IndexRangeOptions): RangeIterator<unknown, unknown>;
+  count(range: IndexRangeOptions): number;
+}
+
+export const ITEM_INDEXES: Record<string, IndexDefinition<number, Item>> = {
+  size: ({ size }) => size,
+  tag: { each: ({ tags }) => tags },
+  name: ({ size }, key) => (size % 5 === 0 ? undefined : `${key % 7}/${size}`),
+  fragile: ({ size, fault }) => {
+    if (fault === 'throws') throw new Error('the item is faulty');
+    if (fault === undefined) return size % 3;
+    return fault === 'invalid' ? Symbol.iterator : { size: 0 };
+  },
+};
+
+const SIZES = 100;
+/** A Buffer and a Uint8Array, and [0] and [-0], sort as equal. */
+const TAGS = [
+  ...[null, true, -0, 0, 1.5, Number.NaN, 7n, '', 'a', 'ab', 'b', new Date(5)],
+  ...[Uint8Array.of(1), Buffer.of(1), [0], [-0], ['a'], ['a', 1]],
+];
+const FAULTS = ['throws', 'invalid', 'unsortable'] as const;
+
+export function randomItem(random: Random, faultChance: number): Item {
+  const tags = Array.from({ length: random.below(4) }, () => random.pick([undefined, ...TAGS]));
+  const item = { size: random.below(SIZES), tags };
+  return random.chance(faultChance) ? { ...item, fault: random.pick(FAULTS) } : item;
+}
+
+/**
+ * Returns a query. Starting it returns a function that reads the result, which must not depend on changes that
+ * were made in between.
+ */
+export function randomQuery(random: Random): (map: Queried) => () => unknown {
+  const index = random.pick(Object.keys(ITEM_INDEXES));
+  const indexValue = (): unknown => {
+    if (index === 'tag') return random.pick(TAGS);
+    if (index === 'name') return `${random.below(7)}/${random.below(SIZES)}`;
+    return random.below(index === 'size' ? SIZES : 3);
+  };
+  const value = index === 'fragile' && random.chance(0.3) ? { size: 0 } : indexValue();
+  const range: IndexRangeOptions = {
+    index,
+    reverse: random.chance(0.5),
+    ...(random.chance(0.5) && { [random.pick(['gt', 'gte'])]: indexValue() }),
+    ...(random.chance(0.5) && { [random.pick(['lt', 'lte'])]: indexValue() }),
+    ...(random.chance(0.1) && { prefix: random.pick(['a', '3/', ['a']]) }),
+    ...(random.chance(0.5) && { offset: Math.floor(random.logarithmic(1, 1000)) }),
+    ...(random.chance(0.8) && { limit: random.below(20) }),
+  };
+  const sought = random.chance(0.3) ? indexValue() : undefined;
+  return (map) => {
+    const found = outcomeOf(() => map.find(index, value));
+    const count = outcomeOf(() => map.count(range));
+    const iterator = outcomeOf(() => map.range(range));
+    return () => {
+      if (typeof iterator === 'string') return [found, count, iterator];
+      const first = iterator.next();
+      if (sought !== undefined) iterator.seek(sought);
+      return [found, count, first, [...iterator]];
+    };
+  };
+}
+
+/** Returns the result, or describes the error. The key is left out: any faulty entry may be reported. */
+export function outcomeOf<T>(call: () => T): T | string {
+  try {
+    return call();
+  } catch (error) {
+    if (!(error instanceof TangoError)) throw error;
+    return `${error.code}, ${error.message.split(', key=')[0]}, hasCause=${'cause' in error}`;
+  }
+}
