@@ -19,8 +19,9 @@ import {
   orderedValue,
 } from './index-values.ts';
 import type { KeyRange } from './key-range.ts';
-import { MergedIndexCursor } from './merged-index-cursor.ts';
-import { RangeCursor, type RankedCursor, type RowShape } from './range-cursor.ts';
+import { MergedIndexCursor, WHOLE_ROWS } from './merged-index-cursor.ts';
+import { RangeCursor } from './range-cursor.ts';
+import type { QueryCursor, RowShape } from './ranked-cursor.ts';
 import type { TableIndex } from './table-index.ts';
 import { TableIndexCursor } from './table-index-cursor.ts';
 import type { VersionedEntries } from './versioned-entries.ts';
@@ -33,12 +34,8 @@ export interface IndexedKey<K> extends OrderedKey<K> {
 
 export type KeyOrder<K> = (one: OrderedKey<K>, other: OrderedKey<K>) => number;
 
-/** These let a RangeCursor read the sorted tree. The cursor's `key` is the map's key, or the whole row. */
-const MAP_KEYS: RowShape = {
-  bound: ({ value }: IndexRow<unknown>) => value,
-  key: ({ key }: IndexRow<unknown>) => key,
-};
-const WHOLE_ROWS: RowShape = { bound: MAP_KEYS.bound, key: (row) => row };
+/** Lets a RangeCursor read the sorted tree of an index, with the map's keys as its keys. */
+const MAP_KEYS: RowShape = { ...WHOLE_ROWS, key: ({ key }: IndexRow<unknown>) => key };
 
 const THREW = 'an index function threw an error';
 const UNSORTABLE = 'an index value cannot be sorted';
@@ -124,7 +121,7 @@ export class MapIndex<K, V> {
    * @param outlivesChanges Whether the cursor may be used after the map has changed. If so, it reads
    * copy-on-write snapshots.
    */
-  cursor(range: KeyRange, outlivesChanges: boolean): RankedCursor<K, unknown> {
+  cursor(range: KeyRange, outlivesChanges: boolean): QueryCursor<K, unknown> {
     this.#checkFailures();
     const table = this.#table;
     const unsortable = table?.firstUnsortable();

@@ -8,17 +8,17 @@ import { invalid } from '../../common/arguments.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
 import { normalizeKey } from '../collections/key-order.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
-import { SortedEntries } from '../collections/sorted-entries.ts';
 import { ExpiryScan } from './expiry-scan.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import type { KeyRange, RangeIterator } from './key-range.ts';
 import type { MapExpiry } from './map-expiry.ts';
 import type { StoredValue } from './map-operation.ts';
-import { RangeCursor, type RankedCursor } from './range-cursor.ts';
+import { isRanked, type QueryCursor } from './ranked-cursor.ts';
 import type { Cursor, VersionedEntries } from './versioned-entries.ts';
 
 /** The parts of a map's view that a MapScanner reads. */
 export interface ScannedMap<K, V> {
+  /** The current entries. A restore or a rebase replaces them, so do not keep them. */
   readonly entries: VersionedEntries<K, StoredValue>;
   /** Returns undefined if no entry can expire in this view. */
   expiry(): MapExpiry<K> | undefined;
@@ -100,14 +100,14 @@ export class MapScanner<K, V> {
    * @param outlivesChanges Whether the cursor may be used after the map has changed. If so, it reads a
    * copy-on-write snapshot of the tree.
    */
-  #rangeCursor(range: KeyRange, outlivesChanges: boolean): RankedCursor<K, StoredValue> {
+  #rangeCursor(range: KeyRange, outlivesChanges: boolean): QueryCursor<K, StoredValue> {
     const { index } = range;
-    if (index !== undefined) return this.#map.indexes().byName(index).cursor(range, outlivesChanges);
-    const tree = this.#map.entries;
-    if (!(tree instanceof SortedEntries)) {
+    if (index === undefined) {
+      const { entries } = this.#map;
+      if (isRanked(entries)) return entries.rangeCursor(range, outlivesChanges);
       throw invalid('index', index, 'the name of an index: only a sorted map has ranges of keys');
     }
-    return new RangeCursor(outlivesChanges ? tree.snapshot() : tree.root, range);
+    return this.#map.indexes().byName(index).cursor(range, outlivesChanges);
   }
 
   /** Lazily yields `pick(entry)` for up to `limit` entries, and skips the entries that are due. */

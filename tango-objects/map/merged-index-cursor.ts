@@ -1,21 +1,24 @@
 /**
  * A cursor over a range of an index on a table-backed map. It merges the rows of the table with the rows of
- * the entries that have changed since. RangeCursor documents the methods.
+ * the entries that have changed since. RankedCursor documents the methods.
  */
 import type { IndexRow } from './index-values.ts';
 import { firstFailing } from './live-ranks.ts';
-import type { RankedCursor } from './range-cursor.ts';
+import type { QueryCursor, RankedCursor, RowShape } from './ranked-cursor.ts';
 import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
 
 /** One of the two sorted sequences. Its `key` is a row of the index, and its `value` is the stored value. */
-export interface RowCursor<K> extends Omit<RankedCursor<IndexRow<K>, unknown>, 'version'> {
-  /** The number of rows that sort before the cursor. Setting it moves the cursor. */
-  boundary: number;
-}
+type RowCursor<K> = RankedCursor<IndexRow<K>, unknown>;
+
+/** The shape that both sequences must use. */
+export const WHOLE_ROWS: RowShape = {
+  bound: ({ value }: IndexRow<unknown>) => value,
+  key: (row) => row,
+};
 
 type RowOrder<K> = (one: IndexRow<K>, other: IndexRow<K>) => number;
 
-export class MergedIndexCursor<K> implements RankedCursor<K, unknown> {
+export class MergedIndexCursor<K> implements QueryCursor<K, unknown> {
   /** An index does not store versions. */
   readonly version = 0;
   readonly #table: RowCursor<K>;
@@ -65,7 +68,7 @@ export class MergedIndexCursor<K> implements RankedCursor<K, unknown> {
     return tableHasRow || changesHaveRow;
   }
 
-  skip(count: number, now: number, onDue: (key: K, deadline: number) => void): number {
+  skip(count: number, now: number, onDue?: (key: K, deadline: number) => void): number {
     const table = this.#table;
     const changes = this.#changes;
     const skipped = Math.min(count, this.remaining);
@@ -78,7 +81,7 @@ export class MergedIndexCursor<K> implements RankedCursor<K, unknown> {
       firstFailing(most - least, (i) =>
         this.#precedes(this.#peek(table, least + i), this.#peek(changes, skipped - least - i - 1)),
       );
-    const onDueRow = (row: IndexRow<K>, deadline: number): void => onDue(row.key, deadline);
+    const onDueRow = (row: IndexRow<K>, deadline: number): void => onDue?.(row.key, deadline);
     return table.skip(ofTable, now, onDueRow) + changes.skip(skipped - ofTable, now, onDueRow);
   }
 

@@ -63,6 +63,10 @@ export class TableIndex<K, V = unknown> {
     return new TableRow(this, this.rows.sorted[rank]);
   }
 
+  deadlineAt(rank: number): number {
+    return this.table.entries.deadline(this.rows.entries[this.rows.sorted[rank]]);
+  }
+
   /** Returns a row that is not masked and whose index function threw, if there is one. */
   firstFailed(): TableRow<K, V> | undefined {
     return this.#firstLive(this.rows.failedFrom, this.rows.sorted.length);
