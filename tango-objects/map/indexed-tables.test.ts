@@ -9,8 +9,8 @@ import { amount } from '../../shared-memory/testing/amounts.ts';
 import type { ViewEntries } from '../tables/table-access.ts';
 import type { Tango } from '../tango.ts';
 import {
-  type Item,
   ITEM_INDEXES,
+  type Item,
   randomItem,
   randomQuery,
 } from '../testing/support/index-queries.ts';
@@ -130,7 +130,11 @@ async function run(kind: Kind, random: Random, hasCodec: boolean): Promise<numbe
     const restored = await openMap(await logs.attach(large.tango));
     for (let i = 0; i < 5; i++) {
       const query = randomQuery(random);
-      deepStrictEqual(query(restored)(), query(small.map)(), `a new client differs: round=${round}`);
+      deepStrictEqual(
+        query(restored)(),
+        query(small.map)(),
+        `a new client differs: round=${round}`,
+      );
     }
   }
   assert.is(tableOf(small.map), undefined);

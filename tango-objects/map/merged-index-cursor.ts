@@ -30,7 +30,12 @@ export class MergedIndexCursor<K> implements QueryCursor<K, unknown> {
   #current: RowCursor<K>;
 
   /** Both cursors must have the same range. */
-  constructor(table: RowCursor<K>, changes: RowCursor<K>, compare: RowOrder<K>, isReverse: boolean) {
+  constructor(
+    table: RowCursor<K>,
+    changes: RowCursor<K>,
+    compare: RowOrder<K>,
+    isReverse: boolean,
+  ) {
     this.#table = this.#current = table;
     this.#changes = changes;
     this.#compare = compare;

@@ -111,7 +111,12 @@ class RowCollector<K, V> {
     }
     for (let i = 0; i < results.length; i++) {
       const value = orderedResult(results[i]);
-      this.#addRow(value === undefined ? this.#unsortable : this.#sortable, entry, encoded[i], value);
+      this.#addRow(
+        value === undefined ? this.#unsortable : this.#sortable,
+        entry,
+        encoded[i],
+        value,
+      );
     }
   }
 

@@ -13,8 +13,8 @@ import { KeyedMap } from '../collections/keyed-map.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { NumberedEntries } from '../tables/table-access.ts';
 import {
-  type Item,
   ITEM_INDEXES,
+  type Item,
   outcomeOf,
   randomItem,
   randomQuery,
