@@ -20,6 +20,7 @@ import type { MapChange } from '../base/change-types.ts';
 import { contentOf, forReader, toStored } from '../base/stored-value.ts';
 import type { Follower, ViewEntries } from '../tables/table-access.ts';
 import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
+import { indexFollower } from './index-follower.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
 import {
@@ -48,7 +49,7 @@ import {
 } from './map-operation.ts';
 import { checkMapOptions, type MapOptions, type ValueCodec } from './map-options.ts';
 import type { ScannedMap } from './map-scanner.ts';
-import { BEFORE_ALL_DEADLINES, type HeapEntries, mapCursor, NEVER } from './versioned-entries.ts';
+import { type HeapEntries, mapCursor, NEVER } from './versioned-entries.ts';
 
 /** An entry that was parsed from a checkpoint. */
 export type StoredEntry<K> = readonly [
@@ -347,18 +348,10 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   #follow(next: ViewEntries<K, StoredValue>): Follower<K> | undefined {
     const indexes = this.newIndexes(next);
     if (indexes === undefined) return undefined;
-    const index = (key: K, stored: StoredValue) => indexes.set(key, () => this.decoded(stored));
-    return {
-      *build() {
-        const cursor = next.cursor();
-        while (cursor.advance(BEFORE_ALL_DEADLINES)) yield index(cursor.key, cursor.value);
-      },
-      changed: (key) => (next.has(key) ? index(key, next.get(key)) : indexes.delete(key)),
-      cleared: () => indexes.clear(),
-      switchOver: () => {
-        this.indexes = indexes;
-      },
-    };
+    const decode = (stored: StoredValue): V => this.decoded(stored);
+    return indexFollower(indexes, next, decode, () => {
+      this.indexes = indexes;
+    });
   }
 
   /** Applies the operations that set no value. */
