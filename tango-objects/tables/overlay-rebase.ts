@@ -94,7 +94,7 @@ function* fill<K, V>(next: ViewEntries<K, V>, cursor: Cursor<K, V>): Iterable<vo
   }
 }
 
-const NO_STEPS: readonly void[] = [];
+const NO_STEPS: readonly undefined[] = [];
 
 /** Applies a recorded change. Returns the steps that report a deleted range to the follower. */
 function replay<K, V>(
