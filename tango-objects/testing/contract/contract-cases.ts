@@ -234,6 +234,9 @@ async function checkRollback(
   await forSteps(contract, randomOptions, async ([last, ...steps]) => {
     const caller = await fixture.openOne(contract);
     const model = await runSteps(caller, new ModelCaller(contract), steps);
+    // The hook may append entries, so it must run BEFORE the tail is read.
+    await caller.beforeStep?.(caller);
+    caller.beforeStep = undefined;
     const tail = log.tailSync();
     for (const how of ['transact', 'transactSync'] as const) {
       await runStep(caller, model, { ...last, how, end: 'throws' });

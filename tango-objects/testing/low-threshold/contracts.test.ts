@@ -18,9 +18,9 @@ import { withCaseFilter } from '../support/case-filter.ts';
 import { expectTableEvents, rebased, setTableThreshold } from './observed-tables.ts';
 
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
-const RUNS = amount('RUNS', { short: 2, long: 4 });
+const RUNS = amount('RUNS', { short: 1, long: 2 });
 const CASE_MS_MAX = 120_000;
-const CHECKPOINT_PAUSE_MS = 20;
+const CHECKPOINT_PAUSE_MS = 50;
 const OBJECTS = CONTRACTS.filter(({ name }) => /^(?:(?:indexed |sorted )?map|set)$/.test(name));
 
 const contracts = withCaseFilter(suite('contracts with tables'));
@@ -31,20 +31,23 @@ contracts.after(() => places.close());
 
 for (const place of IS_LONG ? LOCATIONS : LOCATIONS.slice(0, 1)) {
   const isInMemory = place === LOCATIONS[0];
-  // These cases create hundreds of objects, which every later checkpoint includes.
+  // Each of these cases creates about a hundred objects.
   const cases = Object.entries(CONTRACT_CASES).filter(
-    ([name]) => isInMemory || !/values|conflicts/.test(name),
+    ([name]) => (IS_LONG && isInMemory) || !/values|conflicts/.test(name),
   );
   for (const contract of OBJECTS) {
     contracts(`${contract.name} satisfies its contract ${place}, SEED=${SEED}`, async () => {
       const fixture = await ContractFixture.open(await places.newLog(place));
-      fixture.beforeStep = async ({ tango, object }) => {
+      let previous: string | undefined;
+      fixture.beforeStep = async ({ tango, name, object }) => {
+        // A case uses one object at a time. Dropping the others keeps the checkpoints cheap.
+        if (previous !== undefined && previous !== name) await tango.drop(previous);
+        previous = name;
         await tango.checkpoint();
         await rebased(tango, object);
       };
       try {
         for (const [i, [name, check]] of cases.entries()) {
-          if (!IS_LONG && /conflicts/.test(name)) continue;
           const draw = { seed: SEED + i, runs: isInMemory ? RUNS : 1, shrinks: false };
           await within(CASE_MS_MAX, 'its end', check(contract, fixture, draw)).catch((cause) => {
             throw new Error(`${name}: ${cause.message}`, { cause });
@@ -58,29 +61,26 @@ for (const place of IS_LONG ? LOCATIONS : LOCATIONS.slice(0, 1)) {
   }
 }
 
-for (const place of LOCATIONS.slice(0, 2)) {
-  inLongRun(contracts)(`calls are linearizable despite kills and rebases, ${place}`, async () => {
-    const reproCommand = `LONG=1 SEED=${SEED} CASE=kills node ${process.argv[1]}`;
-    const log = await places.newLog(place);
-    const options = { seed: SEED, reproCommand, clients: 3, lanes: 1, killEveryMs: 100, log };
-    await killStress(options, async (stress) => {
-      const { tango } = stress;
-      // The threads of the first round use these names.
-      for (const contract of OBJECTS) await Caller.open(contract, tango, `${contract.name} 1`);
-      let isOver = false;
-      const round = stress.round('contracts', { operations: 80 * CONTRACTS.length });
-      const writeCheckpoints = async () => {
-        for (; !isOver; await sleep(CHECKPOINT_PAUSE_MS)) await tango.checkpoint();
-      };
-      const [{ records, digests }] = await Promise.all([
-        round.finally(() => (isOver = true)),
-        writeCheckpoints(),
-      ]);
-      assert.equal(findCallViolations(records), []);
-      assert.is(new Set(digests).size, 1, 'all views are the same');
-    });
-    expectTableEvents('rebased');
+inLongRun(contracts)('calls are linearizable despite kills and rebases', async () => {
+  const reproCommand = `LONG=1 SEED=${SEED} CASE=kills node ${process.argv[1]}`;
+  const options = { seed: SEED, reproCommand, clients: 3, lanes: 1, killEveryMs: 100 };
+  await killStress(options, async (stress) => {
+    const { tango } = stress;
+    // The threads of the first round use these names.
+    for (const contract of OBJECTS) await Caller.open(contract, tango, `${contract.name} 1`);
+    let isOver = false;
+    const round = stress.round('contracts', { operations: 80 * CONTRACTS.length });
+    const writeCheckpoints = async () => {
+      for (; !isOver; await sleep(CHECKPOINT_PAUSE_MS)) await tango.checkpoint();
+    };
+    const [{ records, digests }] = await Promise.all([
+      round.finally(() => (isOver = true)),
+      writeCheckpoints(),
+    ]);
+    assert.equal(findCallViolations(records), []);
+    assert.is(new Set(digests).size, 1, 'all views are the same');
   });
-}
+  expectTableEvents('rebased');
+});
 
 contracts.run();

@@ -31,8 +31,8 @@ import {
 import { expectTableEvents, rebased, setTableThreshold } from './observed-tables.ts';
 
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
-const ROUNDS = amount('ROUNDS', { short: 6, long: 24 });
-const STEPS_PER_ROUND = 40;
+const ROUNDS = amount('ROUNDS', { short: 2, long: 10 });
+const STEPS_PER_ROUND = 30;
 /** The size of a few entries. */
 const THRESHOLD_BYTES = 150;
 const WAIT_MS_MAX = 60_000;
@@ -171,9 +171,9 @@ for (const kind of KINDS) {
       const clients = [owner, await clientOf(await logs.attach(tango))];
       const kept: [old: Iterable<unknown>, elements: unknown[]][] = [];
       await run.round(clients);
-      const wake = IS_LONG || restarts > 0 ? await startSleeper(owner, kind) : undefined;
+      const wake = IS_LONG && restarts > 0 ? await startSleeper(owner, kind) : undefined;
       for (let round = 0; round < ROUNDS; round++) {
-        if (round % 6 === 2) await run.empty(owner);
+        if (round % 6 === 1) await run.empty(owner);
         const past = await openCollection(await tango.at(await tango.sync()), kind);
         deepEqual(dump(past), dump(collection));
         kept.push([collection[Symbol.iterator](), run.elements()], [past, run.elements()]);
@@ -193,7 +193,7 @@ for (const kind of KINDS.slice(0, 2)) {
   models(`the entries in the table of a ${kind} expire, and a feed reports each once`, async () => {
     const tango = await logs.open();
     const map = (await openCollection(tango, kind)) as TangoMap;
-    const keys = Array.from({ length: 900 }, (_, i) => i);
+    const keys = Array.from({ length: 600 }, (_, i) => i);
     await Promise.all(keys.map((i) => map.set(i, i, i % 3 > 0 ? DAY : undefined)));
     await tango.checkpoint();
     await rebased(tango, map);

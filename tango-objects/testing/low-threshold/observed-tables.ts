@@ -42,6 +42,11 @@ export function expectTableEvents(...events: readonly TableEvent[]): void {
   assert.equal(missing, [], `tables were used: counts=${seen}`);
 }
 
+/** Throws unless some view has been restored from a table, or rebased onto one. */
+export function expectAnyTable(): void {
+  expectTableEvents(counts.has('rebased') ? 'rebased' : 'restored');
+}
+
 /** Resolves once the client has played the log, and the rebase of its view `object` is over. */
 export async function rebased(tango: Tango, object: object): Promise<void> {
   await tango.sync();

@@ -11,7 +11,15 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 
 /** The paths are relative to `testing/`. */
-const FILES = ['objects/expiry', 'history/history', 'checkpoints/checkpoint'];
+const FILES = [
+  'history/history',
+  'history/trimmed-feeds',
+  'checkpoints/checkpoint',
+  'objects/keys-and-values',
+  'objects/drop',
+  'transactions/call-order',
+  '../../cli/store-tools/round-trip',
+];
 const FILE_MS_MAX = 300_000;
 
 const suites = withCaseFilter(suite('suites with tables'));
