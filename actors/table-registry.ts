@@ -34,7 +34,7 @@ interface Registered {
   readonly sinceMs: number;
 }
 
-/** How often obsolete tables are released. A table that is requested for a snapshot stays at least as long. */
+/** How often obsolete tables are released. The table of a snapshot stays at least as long. */
 const SWEEP_MS = 500;
 
 /** One thread's request for a table's memory. It works without the event loop. */
@@ -123,7 +123,8 @@ class TableRegistry {
   #serve(request: Request): void {
     const { id, replyTo, isRepeated } = request;
     const mayAllocate = isRepeated || (!this.#isStandby && this.#deferred === undefined);
-    const table = this.#tables.get(id.position) ?? (mayAllocate ? this.#tryAllocate(id) : undefined);
+    const table =
+      this.#tables.get(id.position) ?? (mayAllocate ? this.#tryAllocate(id) : undefined);
     if (table !== undefined) post(replyTo, table.buffer);
     else this.#deferred?.push(request);
   }

@@ -1,5 +1,5 @@
 /**
- * The memory of one table (runtime/objects/base/table-state.ts), which threads fill from the log part by part.
+ * The memory of one table (runtime/objects/base/table-state.ts), which threads fill part by part.
  *
  *    0 +--------------------------------------------------+
  *      | filled: the number of parts that are complete    |
@@ -43,7 +43,7 @@ export class SharedTable {
     const offset = index === last ? length - part.length : index * part.length;
     const fits =
       index === last
-        ? offset === 0 === (last === 0) && offset >= last * part.length
+        ? (offset === 0) === (last === 0) && offset >= last * part.length
         : last * part.length < length && length <= this.#partCount * part.length;
     if (part.length === 0 || !fits) return false;
     // fill() copies with memcpy. set() is several times slower if its target is shared memory.

@@ -105,7 +105,9 @@ function otherRows(): string[] {
     'marks without a checkpoint': Object.values(OtherMark),
     'checkpoint index fields': INDEX_FIELDS,
     'checkpoint section fields': SECTION_FIELDS,
-    'state tags': knownBytes((bytes) => isTable(bytes) || [...new StateReader().read(Buffer.concat([bytes], 9))]),
+    'state tags': knownBytes(
+      (bytes) => isTable(bytes) || [...new StateReader().read(Buffer.concat([bytes], 9))],
+    ),
     'value tags': knownBytes((bytes) => decodeValue(bytes), CODES.slice(1, SHORT_ARRAY)),
     'classes of bytes': [BYTE_CLASSES.length],
     'range fields': RANGE_FIELDS,

@@ -23,14 +23,26 @@ const folder = mkdtempSync(join(tmpdir(), 'tangolog-tables-'));
 tables.after(() => rmSync(folder, { recursive: true }));
 
 async function contentsOf(tango: Tango): Promise<unknown[]> {
-  return [[...(await tango.map('map'))], [...(await tango.sortedMap('sorted'))], [...(await tango.set('set'))]];
+  return [
+    [...(await tango.map('map'))],
+    [...(await tango.sortedMap('sorted'))],
+    [...(await tango.set('set'))],
+  ];
 }
 
 tables('verify, inspect, export, import and backup read tables and the later changes', async () => {
-  const [store, imported, backup] = ['store', 'imported', 'backup'].map((name) => join(folder, name));
+  const [store, imported, backup] = ['store', 'imported', 'backup'].map((name) =>
+    join(folder, name),
+  );
   const expected = await inStore(store, async (tango) => {
-    const [map, sorted, set] = [await tango.map('map'), await tango.sortedMap('sorted'), await tango.set('set')];
-    await Promise.all(KEYS.flatMap((key) => [map.set(key, { key }), sorted.set(key, 1), set.add(key)]));
+    const [map, sorted, set] = [
+      await tango.map('map'),
+      await tango.sortedMap('sorted'),
+      await tango.set('set'),
+    ];
+    await Promise.all(
+      KEYS.flatMap((key) => [map.set(key, { key }), sorted.set(key, 1), set.add(key)]),
+    );
     await tango.forget(await tango.checkpoint());
     assert.ok(viewsOf(tango).largeViews.usesTables);
     await map.delete(KEYS[0]);

@@ -34,7 +34,10 @@ export class GuardedRestore {
   /** See Player.restoringTable. */
   ofTable(view: TableView | undefined, state: Uint8Array): TableRestoring {
     const restoring = this.#guarded(() => restoringTableOf(view, state));
-    return { steps: this.#steps(restoring?.steps ?? []), end: () => this.#end(() => restoring?.end()) };
+    return {
+      steps: this.#steps(restoring?.steps ?? []),
+      end: () => this.#end(() => restoring?.end()),
+    };
   }
 
   *#steps(steps: Iterable<void>): Iterable<void> {

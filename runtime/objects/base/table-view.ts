@@ -1,8 +1,15 @@
 /** The runtime's side of one view that implements the hooks in table-state.ts. */
-import { noteSharedGarbage } from '../../../shared-memory/shared-garbage.ts';
+
 import { unknownFormat } from '../../../common/unknown-format.ts';
+import { noteSharedGarbage } from '../../../shared-memory/shared-garbage.ts';
 import { encodeTable, type FrozenBytes, tableIn } from './object-state.ts';
-import { type Rebase, TABLE_HOOKS, type TableBacked, type TableHooks, type TableRestoring } from './table-state.ts';
+import {
+  type Rebase,
+  TABLE_HOOKS,
+  type TableBacked,
+  type TableHooks,
+  type TableRestoring,
+} from './table-state.ts';
 
 /** Returns undefined if the object's class has no table hooks. */
 export function tableViewOf(object: object): TableView | undefined {

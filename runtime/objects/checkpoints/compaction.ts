@@ -97,7 +97,8 @@ export class Compaction {
     this.#garbage = new LogGarbage(context);
     this.#tables = new TableSchedule(context, context.largeViews, this.#garbage);
     this.#historySpace =
-      Math.min(historyBytes, nominalBytes(memory.sizes) * space.chains) * (1 + 1 / GARBAGE_PER_COST);
+      Math.min(historyBytes, nominalBytes(memory.sizes) * space.chains) *
+      (1 + 1 / GARBAGE_PER_COST);
     this.backpressure = new Backpressure(context, this, this.#garbage);
     this.#writer = new WriterWatch(context.client);
   }
@@ -146,7 +147,8 @@ export class Compaction {
     const checks =
       appendedBytes >= this.checksAgainAt.bytes || appends >= this.checksAgainAt.appends;
     if (checks) {
-      const bytes = Math.min(this.#garbage.bytesMin(), largeViews.bytesMin) / CHECKS_PER_MIN_GARBAGE;
+      const bytes =
+        Math.min(this.#garbage.bytesMin(), largeViews.bytesMin) / CHECKS_PER_MIN_GARBAGE;
       this.checksAgainAt = {
         bytes: appendedBytes + bytes,
         appends: appends + bytes / client.space.footprint(0, 1),
@@ -155,7 +157,12 @@ export class Compaction {
     if (!this.isOn || this.#isRunning) return false;
     if (requests.isDue) return true;
     if (!checks) return false;
-    return this.#isStateStartDue || this.#isTrimDue() || this.#isCheckpointDue() || this.#tables.isPlayDue();
+    return (
+      this.#isStateStartDue ||
+      this.#isTrimDue() ||
+      this.#isCheckpointDue() ||
+      this.#tables.isPlayDue()
+    );
   }
 
   /** Call periodically. Deletions and closed feeds can make compaction due without adding much to the log. */
@@ -172,7 +179,8 @@ export class Compaction {
     const mayRetry = this.#mayFitAfterDeletions();
     if (mayRetry) [this.#retryAt, this.#failedAt] = [0, undefined];
     const hasBecomeIdle = this.#tables.maintain();
-    if (hasPinMoved || hasChanged || mayRetry || hasBecomeIdle) this.checksAgainAt = { bytes: 0, appends: 0 };
+    if (hasPinMoved || hasChanged || mayRetry || hasBecomeIdle)
+      this.checksAgainAt = { bytes: 0, appends: 0 };
   }
 
   /** Trims and writes a checkpoint if they are due or requested. `isForced` makes a checkpoint due. */

@@ -54,10 +54,13 @@ export class TableSchedule {
     // A thread that has not played the newest checkpoint yet cannot know whether it has tables.
     const mayUseTables =
       playback.position < client.memory.usage.stateStart() && this.#views.areStatesLarge;
-    return (this.#views.usesTables || mayUseTables) && this.#garbage.bytes() >= this.#bytesFor(CLOSE_SHARE);
+    return (
+      (this.#views.usesTables || mayUseTables) &&
+      this.#garbage.bytes() >= this.#bytesFor(CLOSE_SHARE)
+    );
   }
 
-  /** Whether play() should be called. A thread that only writes would otherwise never see its overlays grow. */
+  /** Whether play() should be called. Otherwise a thread that only writes would not see its overlays. */
   isPlayDue(): boolean {
     if (this.#views.isEmpty) return false;
     const appended = this.#context.client.counters.get(Counter.APPENDED_BYTES);

@@ -381,7 +381,8 @@ export class Playback {
     player.writer = writer;
     const result = player.apply(update, at);
     const { table } = player;
-    if (table && (table.playedBytes += update.end - update.start) >= table.notifiesAt) table.onGrown();
+    if (table && (table.playedBytes += update.end - update.start) >= table.notifiesAt)
+      table.onGrown();
     return result;
   }
 

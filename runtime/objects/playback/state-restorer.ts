@@ -42,11 +42,7 @@ export function* readStates(
 }
 
 /** Reads one state, and returns a function that restores it. Most of the work is done here. */
-function* read(
-  reading: Reading,
-  player: Player,
-  section: Section,
-): Procedure<() => void> {
+function* read(reading: Reading, player: Player, section: Section): Procedure<() => void> {
   const { loader, timeSlice, runObjectCode } = reading;
   const { bytes, parts, digest } = section;
   if (timeSlice.isOver()) yield* timeSlice.next();

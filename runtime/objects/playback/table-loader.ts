@@ -4,13 +4,7 @@ import { allocateTable, SharedTable } from '../../../shared-memory/shared-table.
 import type { Section } from '../base/checkpoint-index.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { corruptPartError, partAt } from '../records/large-record.ts';
-import {
-  type LogClient,
-  memoryError,
-  type Procedure,
-  pause,
-  TimeSlice,
-} from '../records/log.ts';
+import { type LogClient, memoryError, type Procedure, pause, TimeSlice } from '../records/log.ts';
 import { PART_OVERHEAD_BYTES } from '../records/record.ts';
 
 const POLL_MS = 0.1;

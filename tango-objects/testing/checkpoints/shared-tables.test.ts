@@ -107,7 +107,11 @@ tables('another thread completes a table whose filler has died', async () => {
   viewsOf(tango).largeViews.close();
   await tango.checkpoint();
   for (const diesAtPart of [0, 2]) {
-    await within(WAIT_MS, 'the death', once(startWorker({ handle: tango.handle, diesAtPart }), 'exit'));
+    await within(
+      WAIT_MS,
+      'the death',
+      once(startWorker({ handle: tango.handle, diesAtPart }), 'exit'),
+    );
   }
   assert.equal((await numbersOf(await logs.attach(tango))).all(), range(0, COUNT));
 });
@@ -209,18 +213,24 @@ tables('a thread without the class preserves the table and the later changes', a
   assert.equal((await numbersOf(await logs.attach(tango))).all(), range(0, COUNT + 1));
 });
 
-tables('early checkpoints bound the overlay of a thread that only writes, and keep the history', async () => {
-  const tango = await logs.openWithThreads();
-  const numbers = await numbersOf(tango);
-  const raw = await tango.log.append(Uint8Array.of(1));
-  await add(numbers, 0, COUNT);
-  const position = await tango.sync();
-  for (let count = COUNT; count < 10 * COUNT; count += 50) await add(numbers, count, count + 50);
-  await until('a small overlay', () => numbers.table.length >= 8 * COUNT);
-  assert.ok(new LogMemory(tango.handle.buffers).sequencer.trimMark() <= raw);
-  assert.equal((await (await tango.at(position)).object(NumberTable, 'numbers')).all(), range(0, COUNT));
-  assert.equal(numbers.all(), range(0, 10 * COUNT));
-});
+tables(
+  'early checkpoints bound the overlay of a thread that only writes, and keep the history',
+  async () => {
+    const tango = await logs.openWithThreads();
+    const numbers = await numbersOf(tango);
+    const raw = await tango.log.append(Uint8Array.of(1));
+    await add(numbers, 0, COUNT);
+    const position = await tango.sync();
+    for (let count = COUNT; count < 10 * COUNT; count += 50) await add(numbers, count, count + 50);
+    await until('a small overlay', () => numbers.table.length >= 8 * COUNT);
+    assert.ok(new LogMemory(tango.handle.buffers).sequencer.trimMark() <= raw);
+    assert.equal(
+      (await (await tango.at(position)).object(NumberTable, 'numbers')).all(),
+      range(0, COUNT),
+    );
+    assert.equal(numbers.all(), range(0, 10 * COUNT));
+  },
+);
 
 tables('writes no early checkpoint if the history needs the space', async () => {
   const tango = await logs.openWithThreads({ logBytes: 2 ** 24, historyBytes: 11 * 2 ** 20 });

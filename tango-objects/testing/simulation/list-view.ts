@@ -83,7 +83,12 @@ export class ListView implements Player {
     const restoreTable = (): never => {
       throw new Error('a list is never stored as a table');
     };
-    restoreState(state, { reset, restoring, restoreTable, apply: (bytes, at) => this.#append(bytes, at) });
+    restoreState(state, {
+      reset,
+      restoring,
+      restoreTable,
+      apply: (bytes, at) => this.#append(bytes, at),
+    });
     this.#watcher.restored(this);
   }
 
