@@ -42,6 +42,8 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Removes socket files left by a process that crashed.
   'actors/local-socket.ts',
   'actors/start-thread.ts',
+  // Releases obsolete tables on a timer. It does not run in the simulator.
+  'actors/table-registry.ts',
   // Retries the connection to a monitor that has not started yet.
   'actors/watch.ts',
   // Enforces a time budget for a run of many seeds. The seeds never see this clock.
