@@ -8,14 +8,14 @@ import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { open } from '../index.ts';
-import type { FileRecord, indexFiles } from './file-index.ts';
+import { open, type Tango } from '../index.ts';
 
 const EXAMPLE = new URL(`./file-index${extname(import.meta.url)}`, import.meta.url);
 const RUN_MS_MAX = 120_000;
 const IS_LONG = process.env.LONG === '1';
 
 type Texts = Record<string, string>;
+type Tasks = { indexFiles(tango: Tango, input: { root: string; paths: string[] }): number };
 
 const fileIndex = suite('file-index');
 let [folder, store, root] = ['', '', ''];
@@ -58,7 +58,7 @@ async function dropVanishedFiles(): Promise<void> {
   const input = { root, paths: fs.readdirSync(root) };
   {
     await using tango = await open({ directory: store });
-    await using pool = tango.pool<{ indexFiles: typeof indexFiles }>({ module: EXAMPLE });
+    await using pool = tango.pool<Tasks>({ module: EXAMPLE });
     assert.is(await pool.run('indexFiles', input), 3);
     for (const path of ['vanishes', 'becomes a folder']) fs.rmSync(join(root, path));
     fs.mkdirSync(join(root, 'becomes a folder'));
@@ -125,7 +125,7 @@ function run(exitCode: number, ...folders: string[]) {
 
 async function expectIndex(texts: Texts): Promise<void> {
   await using tango = await open({ directory: store });
-  const files = await tango.sortedMap<string, FileRecord>('files');
+  const files = await tango.sortedMap<string, { size: number; hash: string }>('files');
   const hashOf = (text: string) => createHash('sha256').update(text).digest('hex');
   assert.equal(
     Array.from(files, ([path, { size, hash }]) => [path, size, hash]),

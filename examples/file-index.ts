@@ -16,7 +16,7 @@ import { join, posix } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import { open, type Tango } from '../index.ts';
 
-export interface FileRecord {
+interface FileRecord {
   readonly size: number;
   readonly modifiedMs: number;
   readonly hash: string;
@@ -121,7 +121,8 @@ async function listDuplicates(tango: Tango): Promise<void> {
 
 /**
  * Renames a folder. Readers of the index see all its files under the old name or all under the new name. If
- * the program dies after renaming on disk, or the transaction exceeds 16 MiB, the next scan repairs the index.
+ * the program dies after renaming on disk, or the transaction exceeds 16 MiB, the next scan repairs the
+ * index.
  */
 async function renameFolder(tango: Tango, root: string, from: string, to: string): Promise<void> {
   // The final slash makes the prefix `photos/` exclude the folder `photos-2024`.

@@ -20,7 +20,9 @@ const LONGEST_FIRST = [
 
 /** Matches the source of a test that measures its process or changes it permanently. */
 const NEEDS_OWN_PROCESS =
-  /heapBytes|(?:memory|cpu)Usage|\/proc\/self|node:(?:inspector|test)|fake-timers|^process\.|process\.on\(|setTableThreshold/m;
+  /heapBytes|(?:memory|cpu)Usage|\/proc\/self|node:(?:inspector|test)|fake-timers|^process\.|process\.on\(/m;
+/** Matches the source of a test that changes the table threshold of its process. */
+const LOWERS_THRESHOLD = /setTableThreshold/;
 
 /**
  * Returns the test files whose paths below `folder` contain `filter`, in the order of LONGEST_FIRST. The
@@ -49,7 +51,8 @@ export function groupFiles(files: readonly string[], size: number): string[][] {
   const groups: string[][] = [];
   let shared: string[] = [];
   for (const file of files) {
-    if (NEEDS_OWN_PROCESS.test(readFileSync(file, 'utf8'))) groups.push([file]);
+    const source = readFileSync(file, 'utf8');
+    if (NEEDS_OWN_PROCESS.test(source) || LOWERS_THRESHOLD.test(source)) groups.push([file]);
     else if (shared.push(file) === 1) groups.push(shared);
     if (shared.length >= size) shared = [];
   }

@@ -1,6 +1,6 @@
 /**
- * A program that takes one measurement of the experiment `size`. Its argument is `[StoreOptions, SizeTask]` as
- * JSON. It prints `Metrics` as lines of JSON, and the last line is the result.
+ * A program that takes one measurement of the experiment `size`. Its argument is `[StoreOptions, SizeTask]`
+ * as JSON. It prints `Metrics` as lines of JSON, and the last line is the result.
  */
 import { writeSync } from 'node:fs';
 import { type Metrics, type OpenStore, openerOf, type StoreOptions } from './contender-store.ts';
