@@ -13,7 +13,7 @@ const run = runnerOf<Task, Results>(new URL('./large-maps-process.js', import.me
 const parameters = {
   records: { quick: 1000, default: 50_000, full: 500_000 },
   /** Only this build is measured at this size, and only its first `get` in a new thread. */
-  largerRecords: { quick: 2000, default: 200_000, full: 2_000_000 },
+  largerRecords: { quick: 2000, default: 100_000, full: 2_000_000 },
   threadCount: { quick: 2, full: 8 },
   /** The duration of a loop of reads. An equally long warm-up precedes it. */
   loopMs: { quick: 5, default: 150, full: 1000 },

@@ -218,14 +218,12 @@ models.run();
 async function startSleeper({ tango, collection }: Client, kind: Kind) {
   const worker = new Worker(SLEEPER, { workerData: { handle: tango.handle, kind } });
   const answer = async () => (await within(WAIT_MS_MAX, 'an answer', once(worker, 'message')))[0];
-  const word = new Int32Array(new SharedArrayBuffer(4));
   const elements = [...collection];
-  worker.postMessage(word);
   await answer();
   worker.unref();
   return async () => {
-    Atomics.store(word, 0, 1);
-    Atomics.notify(word, 0);
+    worker.ref();
+    worker.postMessage('wake');
     deepEqual(await answer(), [elements, dump(collection)]);
     await worker.terminate();
   };

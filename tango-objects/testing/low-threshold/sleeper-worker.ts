@@ -1,20 +1,18 @@
 /**
- * A thread that sleeps with an open iterator, while its table is replaced and trimmed. For each message, it
- * opens an iterator and blocks until the message's word is set. It then posts the iterator's elements and
- * the current elements.
+ * A thread that blocks with an open iterator, while its table is replaced and trimmed. When it receives a
+ * message, it posts the iterator's elements and the current elements.
  */
-import { parentPort, workerData } from 'node:worker_threads';
+import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
+import { block } from '../../../shared-memory/testing/block.ts';
 import { attach } from '../../tango.ts';
 import { dump, openCollection } from './collections.ts';
 
-const SLEEP_MS_MAX = 120_000;
+const POLL_MS = 20;
 
-const opened = attach(workerData.handle).then((tango) => openCollection(tango, workerData.kind));
-
-parentPort?.on('message', async (word: Int32Array) => {
-  const collection = await opened;
+void attach(workerData.handle).then(async (tango) => {
+  const collection = await openCollection(tango, workerData.kind);
   const iterator = collection[Symbol.iterator]();
-  parentPort?.postMessage('asleep');
-  Atomics.wait(word, 0, 0, SLEEP_MS_MAX);
-  parentPort?.postMessage([[...iterator], dump(collection)]);
+  parentPort!.postMessage('asleep');
+  while (receiveMessageOnPort(parentPort!) === undefined) block(POLL_MS);
+  parentPort!.postMessage([[...iterator], dump(collection)]);
 });
