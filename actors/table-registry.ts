@@ -7,7 +7,8 @@
  *
  * The registries send each other their new tables, and all their tables to a registry that has just started.
  * Either registry answers for a table that it knows. The housekeeper's registry allocates new tables once it
- * has heard from the standby. A repeated request means that one registry is down, so the other allocates.
+ * has heard from the standby. Repeated requests mean that one registry is down or slow, so the other
+ * allocates. If both do, the requesting thread tells them which buffer it has chosen.
  */
 import { BroadcastChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { performance, setInterval } from '../shared-memory/real-time.ts';
@@ -22,10 +23,10 @@ export interface TableId {
   readonly bytes: number;
 }
 
-type Request = { kind: 'request'; id: TableId; replyTo: string; isRepeated: boolean };
+type Request = { kind: 'request'; id: TableId; replyTo: string; repeats: number };
 type RegistryMessage =
   | Request
-  | { kind: 'allocated'; id: TableId; buffer: SharedArrayBuffer }
+  | { kind: 'allocated' | 'chosen'; id: TableId; buffer: SharedArrayBuffer }
   | { kind: 'started' | 'announcedAll' };
 
 interface Registered {
@@ -36,6 +37,8 @@ interface Registered {
 
 /** How often obsolete tables are released. The table of a snapshot stays at least as long. */
 const SWEEP_MS = 500;
+/** After this many repeats of a request, a new housekeeper stops waiting for the standby's tables. */
+const REPEATS_WITHOUT_STANDBY = 4;
 
 /** One thread's request for a table's memory. It works without the event loop. */
 export class TableRequest {
@@ -44,7 +47,7 @@ export class TableRequest {
   readonly #replyTo: string;
   readonly #replies: BroadcastChannel;
   #buffer: SharedArrayBuffer | undefined;
-  #isRepeated = false;
+  #sent = 0;
 
   /** @param registries See LogBuffers.tableChannel. */
   constructor(registries: string, id: TableId) {
@@ -61,9 +64,8 @@ export class TableRequest {
 
   /** Sends the request, or repeats it. */
   send(): void {
-    const [id, replyTo, isRepeated] = [this.#id, this.#replyTo, this.#isRepeated];
-    post(this.#registries, { kind: 'request', id, replyTo, isRepeated });
-    this.#isRepeated = true;
+    const [id, replyTo, repeats] = [this.#id, this.#replyTo, this.#sent++];
+    post(this.#registries, { kind: 'request', id, replyTo, repeats });
   }
 
   /** Returns the memory, or undefined if no reply has arrived yet. */
@@ -75,6 +77,8 @@ export class TableRequest {
   /** Must be called: a reply that waits in an open channel keeps its table in memory. */
   close(): void {
     this.#replies.close();
+    if (this.#sent > 1 && this.#buffer !== undefined)
+      post(this.#registries, { kind: 'chosen', id: this.#id, buffer: this.#buffer });
     this.#buffer = undefined;
   }
 }
@@ -106,8 +110,9 @@ class TableRegistry {
 
   #receive(message: RegistryMessage): void {
     if (message.kind === 'request') return this.#serve(message);
-    if (message.kind === 'allocated') {
-      if (!this.#tables.has(message.id.position)) this.#add(message.id, message.buffer);
+    if ('buffer' in message) {
+      const isKnown = this.#tables.has(message.id.position);
+      if (!isKnown || message.kind === 'chosen') this.#add(message.id, message.buffer);
       return;
     }
     if (message.kind === 'started') {
@@ -121,8 +126,10 @@ class TableRegistry {
   }
 
   #serve(request: Request): void {
-    const { id, replyTo, isRepeated } = request;
-    const mayAllocate = isRepeated || (!this.#isStandby && this.#deferred === undefined);
+    const { id, replyTo, repeats } = request;
+    const mayAllocate = this.#isStandby
+      ? repeats > 0
+      : this.#deferred === undefined || repeats >= REPEATS_WITHOUT_STANDBY;
     const table =
       this.#tables.get(id.position) ?? (mayAllocate ? this.#tryAllocate(id) : undefined);
     if (table !== undefined) post(replyTo, table.buffer);
