@@ -10,6 +10,7 @@
  * has heard from the standby. Repeated requests mean that one registry is down or slow, so the other
  * allocates. If both do, the requesting thread tells them which buffer it has chosen.
  */
+import { randomUUID } from 'node:crypto';
 import { BroadcastChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { performance, setInterval } from '../shared-memory/real-time.ts';
 import { noteSharedGarbage } from '../shared-memory/shared-garbage.ts';
@@ -53,8 +54,8 @@ export class TableRequest {
   constructor(registries: string, id: TableId) {
     this.#registries = registries;
     this.#id = id;
-    // Threads that wait for the same table share the channel, and the first reply serves all of them.
-    this.#replyTo = `${registries}/${id.position}`;
+    // The name is unique, so that a late reply to an earlier request cannot arrive here.
+    this.#replyTo = `${registries}/${randomUUID()}`;
     this.#replies = new BroadcastChannel(this.#replyTo);
     this.#replies.onmessage = (event) => {
       this.#buffer ??= (event as MessageEvent).data;

@@ -45,8 +45,9 @@ function rebasesEnded(tango: Tango): Promise<void> {
 }
 
 /** Opens a log whose list is a table with an empty overlay. It writes checkpoints only on request. */
-async function withTable(options: OpenOptions = {}): Promise<[Tango, NumberTable]> {
-  const tango = await logs.openWithThreads({ compaction: false, ...options });
+async function withTable(): Promise<[Tango, NumberTable]> {
+  // For a small log, open() waits until the threads of the table registries have started.
+  const tango = await logs.openWithThreads({ compaction: false, logBytes: 2 ** 20 });
   const numbers = await numbersOf(tango);
   await add(numbers, 0, COUNT);
   await tango.checkpoint();
