@@ -57,8 +57,7 @@ export class HotEntries {
     const found = new FoundEntry(entry);
     if (!this.#admit(table.starts[entry + 1] - table.starts[entry] + ENTRY_BYTES)) return found;
     if (isObject) this.#byNumber.set(entry, found);
-    // Use the table's copy of the key. The caller's string may be a slice that retains a much larger string.
-    else this.#byKey.set(table.key(entry), found);
+    else this.#byKey.set(key, found);
     return found;
   }
 

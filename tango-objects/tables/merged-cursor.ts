@@ -123,7 +123,7 @@ export class MergedCursor<K, V> extends RankedCursor<K, V> {
     return false;
   }
 
-  /** Moves onto the next table entry. If it is due, may pass up to `max` due entries. Returns their number. */
+  /** Moves onto the next table entry. If it is due, may pass up to `max` entries. Returns their number. */
   #passEntries(step: number, max: number, now: number): number {
     const { rows } = this.#keys;
     const entry = (this.#entry = this.#nextEntry);

@@ -36,7 +36,7 @@ export class OverlayRebase<K, V> implements Rebase {
   readonly #host: TableHost<K, V>;
   /** The entries that record the changes. Undefined once the rebase is over, to release the old table. */
   #old: Overlay<K, V> | undefined;
-  /** The entries at the mark, in case the checkpoint stores no table. Undefined if they are a plain collection. */
+  /** The entries at the mark, in case the checkpoint stores no table. Undefined if #isWrapper. */
   #atMark: Cursor<K, V> | undefined;
   /** Whether #old exists only to record the changes of a plain collection. */
   readonly #isWrapper: boolean;
@@ -71,7 +71,8 @@ export class OverlayRebase<K, V> implements Rebase {
         if (++count % STEP_ITEMS_MAX === 0) yield;
       }
     }
-    // Do not yield between finding no more changes and the switch. An open undo scope refers to the old entries.
+    // Do not yield between finding no more changes and the switch. Give up during speculation, because an
+    // open undo scope refers to the old entries.
     if (this.#old !== old || this.#host.entries() !== old || old.isSpeculating) return;
     this.#host.replace(next);
     follower?.switchOver();

@@ -75,6 +75,7 @@ export class RowTree implements ChangedRows {
   }
 
   row(entry: number): Row | undefined {
+    if (this.#root.deleted + this.#root.overwritten === 0) return undefined;
     let slot: Slot = this.#root;
     for (
       let shift = this.#shift;

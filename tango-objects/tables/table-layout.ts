@@ -11,7 +11,11 @@
  */
 import { encodeToRange } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
+import {
+  type EncodedBytes,
+  SHORT_TEXT,
+  SHORT_TEXT_MAX,
+} from '../../runtime/objects/values/value-format.ts';
 
 /** The number of this layout. */
 export const LAYOUT = 1;
@@ -49,8 +53,23 @@ export function slotCount(size: number): number {
   return size + (size >> 1) + 1;
 }
 
-/** Encodes a key. Two keys have the same bytes if and only if they are equal. */
+/** The reused result of encodeTableKey() for short ASCII strings. */
+const shortKey = { bytes: new Uint8Array(1 + SHORT_TEXT_MAX), start: 0, end: 0 };
+
+/**
+ * Encodes a key. Two keys have the same bytes if and only if they are equal. The result is valid only until
+ * the next call.
+ */
 export function encodeTableKey(key: unknown): EncodedBytes {
+  // Fast path for the most frequent keys.
+  if (typeof key === 'string' && key.length <= SHORT_TEXT_MAX) {
+    const { bytes } = shortKey;
+    let allBits = 0;
+    bytes[0] = SHORT_TEXT | key.length;
+    for (let i = 0; i < key.length; i++) allBits |= bytes[i + 1] = key.charCodeAt(i);
+    shortKey.end = 1 + key.length;
+    if (allBits <= 0x7f) return shortKey;
+  }
   // Role.KEY limits the size in bytes, but the limit of a string key is in characters.
   return encodeToRange(key, 'the key', typeof key === 'string' ? Role.VALUE : Role.KEY, 0);
 }
