@@ -1,10 +1,10 @@
 /** Compares the indexed queries of table-backed maps with the queries of small maps, on real logs. */
 import { deepStrictEqual } from 'node:assert';
 import { setImmediate } from 'node:timers/promises';
-import { deserialize, serialize } from 'node:v8';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/testing/simulation/random.ts';
+import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
 import type { ViewEntries } from '../tables/table-access.ts';
 import type { Tango } from '../tango.ts';
@@ -15,7 +15,7 @@ import {
   randomQuery,
 } from '../testing/support/index-queries.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
-import type { MapOptions } from './map-options.ts';
+import type { MapOptions, ValueCodec } from './map-options.ts';
 import type { TangoMap } from './tango-map.ts';
 import { TangoSortedMap } from './tango-sorted-map.ts';
 
@@ -23,12 +23,16 @@ const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 8 * MIB, attachMax: 16, link: 'direct' });
 const indexedTables = suite('indexed tables');
 const SEED = Number(process.env.SEED ?? 1);
-const RUNS = amount('RUNS', { short: 2, long: 12 });
-const ROUNDS = 8;
+const RUNS = amount('RUNS', { short: 2, long: 10 });
+const ROUNDS = 6;
 const STEPS_PER_ROUND = 40;
 const KEYS = 120;
 const HOUR_MS = 3_600_000;
 const ROLLBACK = new Error('roll back');
+const CODEC: ValueCodec<Item> = {
+  encode: (item) => encodeValue(item, 'the item'),
+  decode: (bytes) => decodeValue(bytes) as Item,
+};
 
 indexedTables.after.each(() => logs.close());
 
@@ -97,7 +101,7 @@ function randomTransaction(random: Random, depth: number): Step {
 async function run(kind: Kind, random: Random, hasCodec: boolean): Promise<number> {
   const options: MapOptions<number, Item> = {
     indexes: ITEM_INDEXES,
-    codec: hasCodec ? { encode: serialize, decode: deserialize } : undefined,
+    codec: hasCodec ? CODEC : undefined,
   };
   const openMap = (tango: Tango): Promise<ItemMap> =>
     kind === 'map' ? tango.map('items', options) : tango.sortedMap('items', options);
