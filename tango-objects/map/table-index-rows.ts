@@ -1,6 +1,6 @@
 /**
- * Builds the immutable part of an index on a table, in short steps. The result consists of typed arrays, about
- * 22 bytes per row. The index values are in memory only while the rows are being sorted.
+ * Builds the immutable part of an index on a table, in short steps. The result consists of typed arrays,
+ * about 22 bytes per row. The index values are in memory only while the rows are being sorted.
  *
  * Rows are numbered in the order of their entries, and a row's rank is its position in sorted order:
  *

@@ -43,8 +43,8 @@ export function randomItem(random: Random, faultChance: number): Item {
 }
 
 /**
- * Returns a query. Starting it returns a function that reads the result, which must not depend on changes that
- * were made in between.
+ * Returns a query. Starting it returns a function that reads the result, which must not depend on changes
+ * that were made in between.
  */
 export function randomQuery(random: Random): (map: Queried) => () => unknown {
   const index = random.pick(Object.keys(ITEM_INDEXES));
