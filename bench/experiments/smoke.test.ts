@@ -109,9 +109,8 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   ],
   'large-maps': [
     ...combine(['first get'], ['restart', 'new thread', 'new thread, larger map']),
-    ...combine(['get'], ['hot keys', 'random keys']),
     ...combine(['overwrites'], ['', 'writer pause', 'reader pause', 'peak RSS']),
-    ...['RSS', 'iteration'],
+    ...['RSS', 'get, hot keys', 'get, random keys', 'iteration'],
   ],
   adapters: ['both'],
   pool: ['empty task', 'task with a transaction'],

@@ -20,7 +20,7 @@ export interface OpenStore {
   get(key: string): unknown;
   /** Like `get`, but lmdb may reuse its snapshot, which is faster. */
   getRecent(key: string): unknown;
-  forEach(visit: (value: unknown) => void): void;
+  visitValues(visit: (value: unknown) => void): void;
   set(key: string, value: unknown): Promise<unknown>;
   setSync(key: string, value: unknown): unknown;
   transact(body: () => void): unknown;
@@ -61,7 +61,7 @@ export async function openerOf(
       handle: tango.handle,
       get: (key) => map.get(key),
       getRecent: (key) => map.get(key),
-      forEach(visit) {
+      visitValues(visit) {
         for (const [, value] of map.entries()) visit(value);
       },
       set: (key, value) => map.set(key, value),
@@ -82,7 +82,7 @@ function wrapLmdb(database: LmdbDatabase): OpenStore {
       return database.get(key);
     },
     getRecent: (key) => database.get(key),
-    forEach(visit) {
+    visitValues(visit) {
       for (const { value } of database.getRange()) visit(value);
     },
     set: (key, value) => database.put(key, value),

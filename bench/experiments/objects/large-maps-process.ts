@@ -62,9 +62,8 @@ async function load(store: OpenStore, from: number): Promise<void> {
 
 /** Starts a thread. `stop` makes it check the `mtime` of record 0, and resolves to its longest `get`. */
 async function startThread({ handle }: OpenStore) {
-  const worker = new Worker(new URL(import.meta.url), {
-    workerData: [{ ...options, handle }, task],
-  });
+  const workerData = [{ ...options, handle }, task];
+  const worker = new Worker(new URL(import.meta.url), { workerData });
   const [firstGetNs]: number[] = await once(worker, 'message');
   const stop = async (mtime = recordOf(0).mtime): Promise<number> => {
     worker.postMessage(mtime);
@@ -112,8 +111,7 @@ function read(store: OpenStore): Results {
     const keys = numbers.map((n) => Buffer.from(pathOf(n)).toString());
     let at = 0;
     const loop = () => {
-      let gets = 0;
-      const startMs = performance.now();
+      let [gets, startMs] = [0, performance.now()];
       for (; gets % BATCH !== 0 || nsSince(startMs) < 1e6 * task.loopMs || gets === 0; gets++) {
         check(store.getRecent(keys[at]), numbers[at]);
         if (++at === keyCount) at = 0;
@@ -124,12 +122,9 @@ function read(store: OpenStore): Results {
     return loop();
   };
   const gets = { 'get, hot keys': rateOf(HOT_KEYS), 'get, random keys': rateOf(task.records) };
-  const { records } = task;
+  const [records, startMs] = [task.records, performance.now()];
   let sum = 0;
-  const startMs = performance.now();
-  store.forEach((record) => {
-    sum += (record as FileRecord).size + 1;
-  });
+  store.visitValues((record) => (sum += (record as FileRecord).size + 1));
   const iteration = result((1e9 * records) / nsSince(startMs), 'records/s', records);
   equal(sum, (records * (records + 1)) / 2, 'the iteration visits every record once');
   return { ...gets, iteration };

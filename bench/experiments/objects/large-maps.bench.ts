@@ -23,8 +23,7 @@ const parameters = {
 export const experiment: Experiment<typeof parameters> = {
   name: 'large-maps',
   title: 'Large maps in many threads',
-  description:
-    'First reads, memory, reads and overwrites, compared with an earlier build and lmdb.',
+  description: 'Start-up, memory, reads and overwrites, compared with an earlier build and lmdb.',
   parameters,
   async run(sizes, report) {
     const contenders = findContenders(report);
