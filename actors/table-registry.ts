@@ -5,10 +5,10 @@
  *
  *   thread ── request ──▶ both registries ── buffer ──▶ a channel that is open only for this request
  *
- * The registries send each other their new tables, and all their tables to a registry that has just started.
- * Either registry answers for a table that it knows. The housekeeper's registry allocates new tables once it
- * has heard from the standby. Repeated requests mean that one registry is down or slow, so the other
- * allocates. If both do, the requesting thread tells them which buffer it has chosen.
+ * The registries send each other their new tables, and all their tables to a registry that has just
+ * started. Either registry answers for a table that it knows. The housekeeper's registry allocates new
+ * tables once it has heard from the standby. Repeated requests mean that one registry is down or slow, so
+ * the other allocates. If both do, the requesting thread tells them which buffer it has chosen.
  */
 import { randomUUID } from 'node:crypto';
 import { BroadcastChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
