@@ -44,6 +44,10 @@ export interface RowShape {
 
 const KEYS: RowShape = { bound: (row) => row, key: (row) => row };
 
+/** The part of a RankedCursor that a range query uses. */
+export type QueryCursor<K, V> = Cursor<K, V> &
+  Pick<RankedCursor<K, V>, 'remaining' | 'skip' | 'seek'>;
+
 /** Applies a range's bounds and direction; the caller applies offset and limit. The keys must not change. */
 export abstract class RankedCursor<K, V> implements Cursor<K, V> {
   abstract readonly key: K;
