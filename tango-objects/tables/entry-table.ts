@@ -1,6 +1,7 @@
 /** Reads a table in place. table-layout.ts describes the bytes. */
 import { TangoError } from '../../common/tango-error.ts';
 import { unknownFormat } from '../../common/unknown-format.ts';
+import type { TextWindow } from '../../runtime/objects/values/text-window.ts';
 import { decodeShaped, decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { type Shape, shapeOf } from '../../runtime/objects/values/value-decoder.ts';
 import { SHORT_TEXT, SHORT_TEXT_MAX } from '../../runtime/objects/values/value-format.ts';
@@ -72,24 +73,27 @@ export class EntryTable implements NumberedEntries {
     throw damaged(bytes.length);
   }
 
-  key(entry: number): unknown {
+  /** A key never moves the window, so the result of reading only the keys retains no values. */
+  key(entry: number, window?: TextWindow): unknown {
     const { bytes } = this;
     const start = this.keyStart(entry);
     const head = bytes[start];
     if ((head & ~SHORT_TEXT_MAX) !== SHORT_TEXT)
       return decodeValue(bytes, start, this.keyEnd(entry));
+    const length = head & SHORT_TEXT_MAX;
     // Bypass the decoder's string cache: the keys of a table are all different.
-    return bytes.toString('latin1', start + 1, start + 1 + (head & SHORT_TEXT_MAX));
+    return window?.peek(start + 1, length) ?? bytes.toString('latin1', start + 1, start + 1 + length);
   }
 
-  value(entry: number): unknown {
+  /** Sequential readers pass a window on `bytes`. */
+  value(entry: number, window?: TextWindow): unknown {
     const { bytes, starts } = this;
     const head = bytes[starts[entry]];
     const start = this.#skipNumber(this.keyEnd(entry));
     const end = starts[entry + 1] - (head < layout.HAS_DEADLINE ? 0 : layout.DEADLINE_BYTES);
     const shape = head & layout.SHAPES_MAX;
     if (shape === 0) return toStored(decodeValue(bytes, start, end));
-    return decodeShaped(bytes, start, end, this.shapes[shape - 1], toStored);
+    return decodeShaped(bytes, start, end, this.shapes[shape - 1], toStored, window);
   }
 
   version(entry: number): number {

@@ -1,4 +1,5 @@
 /** Iterates in key order over the live entries of a sorted table, merged with the added keys. */
+import { TextWindow } from '../../runtime/objects/values/text-window.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
 import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
@@ -75,6 +76,7 @@ export class MergedKeys implements RankedKeys {
 export class MergedCursor<K, V> extends RankedCursor<K, V> {
   deadline = NEVER;
   readonly #keys: MergedKeys;
+  readonly #window: TextWindow;
   /** The value of `boundary` for which the next three fields are valid. */
   #locatedAt = -1;
   /** The next entry of the table and the rank of the next added key, in the direction of the cursor. */
@@ -91,15 +93,16 @@ export class MergedCursor<K, V> extends RankedCursor<K, V> {
   constructor(keys: MergedKeys, range: KeyRange) {
     super(keys, range);
     this.#keys = keys;
+    this.#window = new TextWindow(keys.rows.table.bytes);
   }
 
   get key(): K {
-    return (this.#entry < 0 ? this.#addedKey : this.#keys.rows.table.key(this.#entry)) as K;
+    return (this.#entry < 0 ? this.#addedKey : this.#keys.rows.table.key(this.#entry, this.#window)) as K;
   }
 
   get value(): V {
     return (
-      this.#row === undefined ? this.#keys.rows.table.value(this.#entry) : this.#row.value
+      this.#row === undefined ? this.#keys.rows.table.value(this.#entry, this.#window) : this.#row.value
     ) as V;
   }
 

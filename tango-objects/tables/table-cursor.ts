@@ -1,4 +1,5 @@
 /** Iterates in insertion order: over the live entries of a table, and then over the added keys. */
+import { TextWindow } from '../../runtime/objects/values/text-window.ts';
 import { type Cursor, NEVER } from '../map/versioned-entries.ts';
 import type { RowTree } from './row-tree.ts';
 import type { Row } from './table-access.ts';
@@ -8,6 +9,7 @@ export class TableCursor<K, V> implements Cursor<K, V> {
   deadline = NEVER;
   readonly #rows: RowTree;
   readonly #added: Cursor<K, V>;
+  readonly #window: TextWindow;
   #next = 0;
   /** The current entry of the table, or -1 once the cursor has reached the added keys. */
   #entry = -1;
@@ -18,14 +20,15 @@ export class TableCursor<K, V> implements Cursor<K, V> {
   constructor(rows: RowTree, added: Cursor<K, V>) {
     this.#rows = rows;
     this.#added = added;
+    this.#window = new TextWindow(rows.table.bytes);
   }
 
   get key(): K {
-    return this.#entry < 0 ? this.#added.key : (this.#rows.table.key(this.#entry) as K);
+    return this.#entry < 0 ? this.#added.key : (this.#rows.table.key(this.#entry, this.#window) as K);
   }
 
   get value(): V {
-    return (this.#row === undefined ? this.#rows.table.value(this.#entry) : this.#row.value) as V;
+    return (this.#row === undefined ? this.#rows.table.value(this.#entry, this.#window) : this.#row.value) as V;
   }
 
   get version(): number {

@@ -10,6 +10,7 @@
  * from one value to the next, and some property names can corrupt that state.
  */
 import { decodeFlat } from './flat-value.ts';
+import type { TextWindow } from './text-window.ts';
 import { type Shape, ValueDecoder } from './value-decoder.ts';
 import { Role, ValueEncoder } from './value-encoder.ts';
 import type { EncodedBytes } from './value-format.ts';
@@ -65,6 +66,7 @@ export function decodeValue(bytes: Uint8Array, start = 0, end = bytes.length): u
 /**
  * Decodes and freezes an object whose encoding lacks the tag and the property names, which `shape` supplies.
  * If the object contains other objects, returns `freezeNested(object)` instead. Throws like decodeValue().
+ * @param window A window on `bytes`, which makes decoding a sequence of neighbouring values faster.
  */
 export function decodeShaped(
   bytes: Buffer,
@@ -72,8 +74,9 @@ export function decodeShaped(
   end: number,
   shape: Shape,
   freezeNested: (value: object) => unknown,
+  window?: TextWindow,
 ): unknown {
-  return decoder.decodeShaped(bytes, start, end, shape, freezeNested);
+  return decoder.decodeShaped(bytes, start, end, shape, freezeNested, window);
 }
 
 /** Decodes only the first `count` properties of an encoded object. */

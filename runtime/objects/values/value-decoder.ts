@@ -3,6 +3,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { unknownFormat } from '../../../common/unknown-format.ts';
 import { Stack } from './stack.ts';
 import { decodeLatin1 } from './string-cache.ts';
+import type { TextWindow } from './text-window.ts';
 import * as format from './value-format.ts';
 
 /** The property names of an object. */
@@ -14,7 +15,9 @@ export interface Shape {
 
 /** Returns the shape of objects with these property names. */
 export function shapeOf(names: readonly string[]): Shape {
-  return { names, isPlain: !names.some((name) => name in Object.prototype) };
+  // Object.keys() returns interned strings, which the inline caches in #shapedObject() compare by identity.
+  const interned = names.map((name) => Object.keys({ [name]: 0 })[0]);
+  return { names: interned, isPlain: !names.some((name) => name in Object.prototype) };
 }
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
@@ -29,6 +32,8 @@ const DATA_PROPERTY = { writable: true, enumerable: true, configurable: true };
 export class ValueDecoder {
   /** The input. It is released after each call, because it may be a table that would stay in memory. */
   #bytes = NO_BYTES;
+  /** The source of ASCII strings, if the caller of decodeShaped() has supplied one. */
+  #window: TextWindow | undefined;
   #at = 0;
   #end = 0;
   #hasReferences = false;
@@ -71,8 +76,10 @@ export class ValueDecoder {
     end: number,
     shape: Shape,
     freezeNested: (value: object) => unknown,
+    window: TextWindow | undefined,
   ): unknown {
     this.#bytes = bytes;
+    this.#window = window;
     this.#at = start;
     this.#end = end;
     this.#hasReferences = false;
@@ -80,15 +87,33 @@ export class ValueDecoder {
     this.#shapes.push(shape);
     this.#objectCount = 0;
     try {
-      const object = this.#object(shape);
+      const object = shape.isPlain ? this.#shapedObject(shape.names) : this.#object(shape);
       if (this.#at !== end) throw this.#corrupt();
       return this.#objectCount === 1 ? Object.freeze(object) : freezeNested(object);
     } catch (error) {
       throw error instanceof TangoError ? error : this.#corrupt(error);
     } finally {
       this.#bytes = NO_BYTES;
+      this.#window = undefined;
       this.#shapes.truncate(0);
     }
+  }
+
+  /**
+   * Like #object() for a plain shape, with the loop unrolled. Most values of a table have the same shape, so
+   * each assignment sees one property name, and V8 compiles it to a direct store.
+   */
+  #shapedObject(names: readonly string[]): object {
+    const object: Record<string, unknown> = this.#register({});
+    const { length } = names;
+    if (length > 0) object[names[0]] = this.#read();
+    if (length > 1) object[names[1]] = this.#read();
+    if (length > 2) object[names[2]] = this.#read();
+    if (length > 3) object[names[3]] = this.#read();
+    if (length > 4) object[names[4]] = this.#read();
+    if (length > 5) object[names[5]] = this.#read();
+    for (let i = 6; i < length; i++) object[names[i]] = this.#read();
+    return object;
   }
 
   #firstProperties(count: number): object {
@@ -111,7 +136,8 @@ export class ValueDecoder {
     if (head >= format.SMALL_INTEGER) return head & format.SMALL_INTEGER_MAX;
     if (head >= format.SHORT_TEXT) {
       const length = head & format.SHORT_TEXT_MAX;
-      return decodeLatin1(this.#bytes, this.#skip(length), length);
+      const from = this.#skip(length);
+      return this.#window?.read(from, length) ?? decodeLatin1(this.#bytes, from, length);
     }
     if (head >= format.SHORT_ARRAY) return this.#array(head & format.SHORT_ARRAY_MAX);
     return this.#other(head);
@@ -214,6 +240,7 @@ export class ValueDecoder {
   #text(encoding: 'latin1' | 'utf8' | 'utf16le'): string {
     const length = this.#length();
     const from = this.#skip(length);
+    if (encoding === 'latin1' && this.#window !== undefined) return this.#window.read(from, length);
     return this.#bytes.toString(encoding, from, from + length);
   }
 
