@@ -82,7 +82,9 @@ export class EntryTable implements NumberedEntries {
       return decodeValue(bytes, start, this.keyEnd(entry));
     const length = head & SHORT_TEXT_MAX;
     // Bypass the decoder's string cache: the keys of a table are all different.
-    return window?.peek(start + 1, length) ?? bytes.toString('latin1', start + 1, start + 1 + length);
+    return (
+      window?.peek(start + 1, length) ?? bytes.toString('latin1', start + 1, start + 1 + length)
+    );
   }
 
   /** Sequential readers pass a window on `bytes`. */

@@ -97,12 +97,16 @@ export class MergedCursor<K, V> extends RankedCursor<K, V> {
   }
 
   get key(): K {
-    return (this.#entry < 0 ? this.#addedKey : this.#keys.rows.table.key(this.#entry, this.#window)) as K;
+    return (
+      this.#entry < 0 ? this.#addedKey : this.#keys.rows.table.key(this.#entry, this.#window)
+    ) as K;
   }
 
   get value(): V {
     return (
-      this.#row === undefined ? this.#keys.rows.table.value(this.#entry, this.#window) : this.#row.value
+      this.#row === undefined
+        ? this.#keys.rows.table.value(this.#entry, this.#window)
+        : this.#row.value
     ) as V;
   }
 

@@ -24,11 +24,15 @@ export class TableCursor<K, V> implements Cursor<K, V> {
   }
 
   get key(): K {
-    return this.#entry < 0 ? this.#added.key : (this.#rows.table.key(this.#entry, this.#window) as K);
+    return this.#entry < 0
+      ? this.#added.key
+      : (this.#rows.table.key(this.#entry, this.#window) as K);
   }
 
   get value(): V {
-    return (this.#row === undefined ? this.#rows.table.value(this.#entry, this.#window) : this.#row.value) as V;
+    return (
+      this.#row === undefined ? this.#rows.table.value(this.#entry, this.#window) : this.#row.value
+    ) as V;
   }
 
   get version(): number {
