@@ -162,4 +162,15 @@ for (const kind of ['map', 'sortedMap'] as const) {
   });
 }
 
+indexedTables('an index reports the key -0 as 0, with and without a table', async () => {
+  const tango = await openLog(1);
+  const options = { indexes: { same: (value: string) => value } };
+  const map = await tango.map<number, string>('zero', options);
+  await map.set(-0, 'zero');
+  deepStrictEqual(map.find('same', 'zero'), [[0, 'zero']]);
+  await tango.checkpoint();
+  const restored = await (await logs.attach(tango)).map<number, string>('zero', options);
+  deepStrictEqual(restored.find('same', 'zero'), [[0, 'zero']]);
+});
+
 indexedTables.run();

@@ -70,7 +70,8 @@ export class KeyIndexes<K, V> {
     const entry = existing === undefined ? this.#mask(key) : NO_ENTRY;
     const indexValues = this.#definitions.map((index) => indexValuesOf(index, key, value));
     this.#put(id, {
-      key: existing?.key ?? key,
+      // The map reports the key -0 as 0.
+      key: existing?.key ?? (key === 0 ? (0 as K) : key),
       order: existing?.order ?? (entry === NO_ENTRY ? this.#nextOrder++ : entry),
       indexValues,
     });
