@@ -7,7 +7,7 @@ import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { RankedEntries } from '../map/ranked-cursor.ts';
 import { BEFORE_ALL_DEADLINES, type Cursor, type HeapEntries } from '../map/versioned-entries.ts';
 import { EntryTable } from './entry-table.ts';
-import { type Change, Overlay } from './overlay.ts';
+import { type Change, Overlay, type Recorder } from './overlay.ts';
 import { SortedOverlay } from './sorted-overlay.ts';
 import { DELETED, type Follower, type ViewEntries } from './table-access.ts';
 
@@ -34,57 +34,86 @@ export function overlayOn<K, V>(
 
 export class OverlayRebase<K, V> implements Rebase {
   readonly #host: TableHost<K, V>;
-  /** The entries that record the changes. Undefined once the rebase is over, to release the old table. */
-  #old: Overlay<K, V> | undefined;
-  /** The entries at the mark, in case the checkpoint stores no table. Undefined if #isWrapper. */
+  /** Attached to the view's entries until the rebase is over. An earlier rebase moves it to new entries. */
+  readonly #recorder: Recorder<K> = { changes: [] };
+  /** The entries at the mark, in case the checkpoint stores no table. Undefined for a plain collection. */
   #atMark: Cursor<K, V> | undefined;
-  /** Whether #old exists only to record the changes of a plain collection. */
-  readonly #isWrapper: boolean;
 
   constructor(host: TableHost<K, V>) {
     this.#host = host;
     const entries = host.entries();
-    this.#isWrapper = !(entries instanceof Overlay);
-    const old: Overlay<K, V> =
-      entries instanceof Overlay ? entries : overlayOn(entries as HeapEntries<K, V>, undefined);
-    old.recorded = [];
-    this.#old = old;
-    if (this.#isWrapper) host.replace(old);
-    else this.#atMark = old.cursor();
+    if (entries instanceof Overlay) this.#atMark = entries.cursor();
+    attach(host, this.#recorder);
   }
 
   *onto(table: Uint8Array | undefined): Iterable<void> {
-    const old = this.#old;
-    if (old === undefined || (table === undefined && this.#isWrapper)) return;
+    const host = this.#host;
+    const old = this.#recording();
+    if (old === undefined || (table === undefined && old.isWrapper)) return;
     const empty = old.createEmpty();
     const next = table === undefined ? empty : overlayOn(empty, new EntryTable(table));
     if (table === undefined) yield* fill(next, this.#atMark!);
     this.#atMark = undefined;
-    const follower = this.#host.follow?.(next);
+    const follower = host.follow?.(next);
     yield* follower?.build() ?? [];
-    let count = 0;
-    for (let changes = old.recorded ?? []; changes.length > 0; changes = old.recorded ?? []) {
-      old.recorded = [];
-      for (const change of changes) {
-        for (const _key of replay(change, next, follower))
-          if (++count % STEP_ITEMS_MAX === 0) yield;
-        if (++count % STEP_ITEMS_MAX === 0) yield;
-      }
-    }
-    // Do not yield between finding no more changes and the switch. Give up during speculation, because an
-    // open undo scope refers to the old entries.
-    if (this.#old !== old || this.#host.entries() !== old || old.isSpeculating) return;
-    this.#host.replace(next);
+    yield* catchUp(this.#recorder, next, follower);
+    // Do not yield between catching up and the switch. An open undo scope refers to the old entries.
+    if (this.#recording() !== old || old.isSpeculating) return;
+    host.replace(next);
     follower?.switchOver();
-    this.cancel();
+    for (const later of old.recorders.splice(0)) if (later !== this.#recorder) attach(host, later);
   }
 
   cancel(): void {
-    const old = this.#old;
-    this.#old = this.#atMark = undefined;
+    const old = this.#recording();
+    this.#atMark = undefined;
+    this.#recorder.changes = [];
     if (old === undefined) return;
-    old.recorded = undefined;
-    if (this.#isWrapper && this.#host.entries() === old) this.#host.replace(old.added);
+    old.recorders = old.recorders.filter((recorder) => recorder !== this.#recorder);
+    if (old.isWrapper && old.recorders.length === 0) this.#host.replace(old.added);
+  }
+
+  /** Returns the view's entries, or undefined if they no longer record changes for this rebase. */
+  #recording(): Overlay<K, V> | undefined {
+    const entries = this.#host.entries();
+    return entries instanceof Overlay && entries.recorders.includes(this.#recorder)
+      ? entries
+      : undefined;
+  }
+}
+
+/** Starts to record the view's changes. A plain collection is wrapped in an overlay for this. */
+function attach<K, V>(host: TableHost<K, V>, recorder: Recorder<K>): void {
+  const entries = host.entries();
+  const overlay: Overlay<K, V> =
+    entries instanceof Overlay ? entries : overlayOn(entries as HeapEntries<K, V>, undefined);
+  overlay.recorders.push(recorder);
+  if (overlay !== entries) host.replace(overlay);
+}
+
+/**
+ * Applies the recorded changes until none is left. A step handles two more items for each change recorded
+ * since the previous step, so that the backlog shrinks however fast the view changes. The second item covers
+ * the key's later deletion as part of a range.
+ */
+function* catchUp<K, V>(
+  recorder: Recorder<K>,
+  next: ViewEntries<K, V>,
+  follower: Follower<K> | undefined,
+): Iterable<void> {
+  let budget = STEP_ITEMS_MAX;
+  function* endStep(): Iterable<void> {
+    const before = recorder.changes.length;
+    yield;
+    budget = STEP_ITEMS_MAX + 2 * (recorder.changes.length - before);
+  }
+  while (recorder.changes.length > 0) {
+    const { changes } = recorder;
+    recorder.changes = [];
+    for (const change of changes) {
+      for (const _key of replay(change, next, follower)) if (--budget <= 0) yield* endStep();
+      if (--budget <= 0) yield* endStep();
+    }
   }
 }
 

@@ -17,13 +17,20 @@ export type Change<K> =
   | { readonly kind: 'ranks'; readonly from: number; readonly to: number }
   | { readonly kind: 'clear' };
 
+/** Collects the changes for one rebase. */
+export interface Recorder<K> {
+  changes: Change<K>[];
+}
+
 export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   implements ViewEntries<K, V>
 {
   readonly added: Added;
   rows: RowTree | undefined;
-  /** While this list is set, each change that is not speculative is appended to it. */
-  recorded: Change<K>[] | undefined;
+  /** Whether the overlay exists only to record the changes of `added`. */
+  readonly isWrapper: boolean;
+  /** Each change that is not speculative is appended to these recorders. */
+  recorders: Recorder<K>[] = [];
   /** Defined exactly when `rows` is. */
   #hot: HotEntries | undefined;
   /** The number of open undo scopes. */
@@ -32,6 +39,7 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   /** Without a table, the overlay only records the changes of `added`. */
   constructor(added: Added, table: EntryTable | undefined) {
     this.added = added;
+    this.isWrapper = table === undefined;
     this.rows = table && new RowTree(table);
     this.#hot = table && new HotEntries(table);
   }
@@ -87,7 +95,7 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
     const entry = this.#entryToChange(key);
     if (entry < 0) this.added.set(key, value, version, deadline);
     else this.rows!.overwrite(entry, row);
-    if (this.recorded !== undefined) this.record({ kind: 'key', key, row });
+    if (this.recorders.length > 0) this.record({ kind: 'key', key, row });
   }
 
   delete(key: K): boolean {
@@ -135,7 +143,7 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   }
 
   protected record(change: Change<K>): void {
-    if (this.#scopes === 0) this.recorded?.push(change);
+    if (this.#scopes === 0) for (const { changes } of this.recorders) changes.push(change);
   }
 
   /** Returns the key's entry number, or -1 if the key has no live entry in the table. */

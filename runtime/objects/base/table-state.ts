@@ -51,7 +51,8 @@ export interface TableHooks {
   /**
    * Called at the mark of a checkpoint, when the view equals the state that the checkpoint will store, if the
    * view is large or has a table. From now on the view records its changes, except speculative ones. The
-   * runtime cancels the previous rebase first, and also cancels a rebase before it restores the view.
+   * runtime cancels the previous rebase first, unless it is running: then onto() of the new rebase is called
+   * only after the running rebase has ended. Both are cancelled before the view is restored.
    */
   startRebase(): Rebase;
 }

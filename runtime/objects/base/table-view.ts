@@ -2,6 +2,7 @@
 
 import { unknownFormat } from '../../../common/unknown-format.ts';
 import { noteSharedGarbage } from '../../../shared-memory/shared-garbage.ts';
+import type { Section } from './checkpoint-index.ts';
 import { encodeTable, type FrozenBytes, tableIn } from './object-state.ts';
 import {
   type Rebase,
@@ -29,8 +30,12 @@ export class TableView {
   readonly #hooks: () => TableHooks | undefined;
   /** The size of the view's table, or 0 if it has none. */
   #tableBytes = 0;
-  /** The rebase that began at the last mark, until it completes or is cancelled. Read-only outside. */
-  rebase: Rebase | undefined;
+  /** The rebase that began at the last mark, until it runs or is cancelled. Read-only outside. */
+  waiting: Rebase | undefined;
+  /** The state that `waiting` will move to, if its checkpoint was played while another rebase was running. */
+  waitingSection: Section | undefined;
+  /** The rebase that is loading its table or running its steps. Read-only outside. */
+  running: Rebase | undefined;
   /** The bytes of the updates played since the last mark. Playback adds to it. */
   playedBytes = 0;
   /** Playback calls onGrown() when `playedBytes` reaches this value. */
@@ -82,7 +87,7 @@ export class TableView {
 
   /** Call BEFORE the state is replaced: the changes that a rebase has recorded no longer lead to it. */
   beforeRestore(): void {
-    this.cancelRebase();
+    this.cancelRebases();
     this.#tableBytes = 0;
     this.playedBytes = 0;
     if (Number.isFinite(this.notifiesAt)) this.notifiesAt = 0;
@@ -90,21 +95,37 @@ export class TableView {
 
   /** Call at a mark. */
   startRebase(): void {
-    this.cancelRebase();
-    this.rebase = this.#hooks()?.startRebase();
+    this.cancelWaiting();
+    this.waiting = this.#hooks()?.startRebase();
   }
 
-  /** Returns the steps of `rebase`. Run a step only while it is still the view's rebase. */
+  /** Makes the waiting rebase the running one, which later marks do not cancel. */
+  runWaiting(): void {
+    this.running = this.waiting;
+    this.waiting = this.waitingSection = undefined;
+  }
+
+  /** Returns the steps of `rebase`. Run a step only while it is still `running`. */
   *rebaseSteps(rebase: Rebase, state: Uint8Array | undefined): Generator<void, void> {
     yield* rebase.onto(state && tableIn(state));
     const released = this.#tableBytes;
     this.#tableBytes = state?.length ?? 0;
-    this.cancelRebase();
+    this.endRunning();
     noteSharedGarbage(released);
   }
 
-  cancelRebase(): void {
-    this.rebase?.cancel();
-    this.rebase = undefined;
+  cancelWaiting(): void {
+    this.waiting?.cancel();
+    this.waiting = this.waitingSection = undefined;
+  }
+
+  endRunning(): void {
+    this.running?.cancel();
+    this.running = undefined;
+  }
+
+  cancelRebases(): void {
+    this.cancelWaiting();
+    this.endRunning();
   }
 }

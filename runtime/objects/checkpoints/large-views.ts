@@ -5,6 +5,8 @@
  *   mark: the views record their changes ──▶ record ──▶ load the table ──▶ apply those changes ──▶ switch
  *
  * A rebase is only an optimization. If it fails or is cancelled, the view keeps its table and its overlay.
+ * A mark does not cancel a running rebase, because a view whose indexes take longer to build than the time
+ * between two checkpoints would never switch. The rebase of the newest mark waits for the running rebase.
  */
 import type { CheckpointIndex, Section } from '../base/checkpoint-index.ts';
 import { NO_DIGEST, TABLE_DIGEST } from '../base/object-state.ts';
@@ -34,6 +36,8 @@ export class LargeViews {
   readonly #context: CheckpointContext;
   /** The views that are large or have a table. */
   readonly #views = new Map<ObjectId, TableView>();
+  /** The views whose last rebase skipped its table. */
+  readonly #haveSkipped = new WeakSet<TableView>();
   /** The position after the mark at which the rebases began, until its record has been played. */
   #covered: Position | undefined;
   #hasCheckpointTables = false;
@@ -75,6 +79,7 @@ export class LargeViews {
   }
 
   onDropped(object: ObjectId): void {
+    this.#views.get(object)?.cancelRebases();
     this.#views.delete(object);
   }
 
@@ -82,7 +87,7 @@ export class LargeViews {
   onMark(covered: Position): void {
     this.#covered = covered;
     for (const [object, view] of this.#views) {
-      view.cancelRebase();
+      view.cancelWaiting();
       view.playedBytes = 0;
       this.#classify(object, view);
       if (this.#views.has(object) && !this.#isClosed) view.startRebase();
@@ -103,13 +108,15 @@ export class LargeViews {
   /** Cancels all rebases, so that close() does not wait for them. */
   close(): void {
     this.#isClosed = true;
-    for (const view of this.#views.values()) view.cancelRebase();
+    for (const view of this.#views.values()) view.cancelRebases();
   }
 
   /** Adds the view to the list or removes it, according to its size. */
   #classify(object: ObjectId, view: TableView): void {
     const isHealthy = this.#context.hosted.healthy(object) !== undefined;
-    const isListed = isHealthy && (view.hasTable || view.isLarge(this.bytesMin));
+    if (!isHealthy) view.cancelRebases();
+    const isListed =
+      isHealthy && (view.hasTable || view.running !== undefined || view.isLarge(this.bytesMin));
     if (isListed) this.#views.set(object, view);
     else this.#views.delete(object);
     view.notifiesAt = isListed
@@ -118,19 +125,25 @@ export class LargeViews {
   }
 
   #start(view: TableView, section: Section): void {
-    const { rebase } = view;
+    const rebase = view.waiting;
     if (rebase === undefined) {
       // The view was opened after the mark. This checkpoint already has most of what it has played.
       view.playedBytes = 0;
       return;
     }
+    if (view.running !== undefined) {
+      view.waitingSection = section;
+      return;
+    }
     // A list of changes (HISTORY) says nothing about the size of the state.
     const hasShrunk = view.hasTable && section.digest !== NO_DIGEST;
-    if (section.digest !== TABLE_DIGEST && !hasShrunk) return view.cancelRebase();
-    const isCancelled = (): boolean => view.rebase !== rebase;
+    if (section.digest !== TABLE_DIGEST && !hasShrunk) return view.cancelWaiting();
+    view.runWaiting();
+    const isCancelled = (): boolean => view.running !== rebase;
     const ended = (): void => {
       this.running--;
-      if (!isCancelled()) view.cancelRebase();
+      if (!isCancelled()) view.endRunning();
+      if (view.waitingSection !== undefined) this.#start(view, view.waitingSection);
     };
     this.running++;
     const procedure = unlessCancelled(this.#rebase(view, rebase, section), isCancelled);
@@ -141,13 +154,18 @@ export class LargeViews {
     const { client, playback } = this.#context;
     // Yield first, so that the work does not run inside the playback pass that reached the record.
     yield* pause(0);
-    // A thread that is catching up must not load a table that a later checkpoint has already replaced.
-    if (section.parts[0] < client.memory.usage.stateStart()) return;
+    // A thread that is catching up skips a table that a later checkpoint has already replaced. It never skips
+    // two in a row, because with frequent checkpoints every table may have been replaced by now.
+    const isReplaced = section.parts[0] < client.memory.usage.stateStart();
+    if (!this.#haveSkipped.delete(view) && isReplaced) {
+      this.#haveSkipped.add(view);
+      return;
+    }
     const isTable = section.digest === TABLE_DIGEST;
     const state = isTable ? yield* loadTable(client, playback.loader, section) : undefined;
     const steps = view.rebaseSteps(rebase, state);
     const timeSlice = new TimeSlice(client.context);
-    while (view.rebase === rebase) {
+    while (view.running === rebase) {
       if (!playback.tryRunObjectCode(() => steps.next())) yield* pause(RETRY_MS);
       else if (timeSlice.isOver()) yield* timeSlice.next();
     }

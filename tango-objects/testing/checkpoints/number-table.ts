@@ -15,7 +15,7 @@ export class NumberTable extends TangoObject<number | 'clear'> {
   overlay: number[] = [];
   /** Called in each step of a rebase. */
   onRebaseStep = (): void => {};
-  #recorded: (number | 'clear')[] | undefined;
+  readonly #recordings = new Set<(number | 'clear')[]>();
 
   add(operation: number | 'clear'): Promise<void> {
     return this.update(operation);
@@ -38,7 +38,7 @@ export class NumberTable extends TangoObject<number | 'clear'> {
   }
 
   protected apply(operation: number | 'clear'): void {
-    this.#recorded?.push(operation);
+    for (const recorded of this.#recordings) recorded.push(operation);
     if (operation === 'clear') this.overlay = [];
     else this.overlay.push(operation);
     if (operation === 'clear') this.table = new Float64Array(0);
@@ -60,9 +60,9 @@ export class NumberTable extends TangoObject<number | 'clear'> {
 
   #startRebase(): Rebase {
     const recorded: (number | 'clear')[] = [];
-    this.#recorded = recorded;
+    this.#recordings.add(recorded);
     const cancel = (): void => {
-      this.#recorded = undefined;
+      this.#recordings.delete(recorded);
     };
     return { onto: (table) => this.#rebase(table, recorded), cancel };
   }

@@ -18,6 +18,12 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
     seenBy: [TABLES, 'a restore cancels a rebase'],
   },
   {
+    what: 'a mark cancels a running rebase',
+    file: 'runtime/objects/base/table-view',
+    edits: [['startRebase() {', 'startRebase() { this.endRunning();']],
+    seenBy: ['tango-objects/tables/overlapping-rebases', 'a slow index'],
+  },
+  {
     what: 'a rebase runs inside a transaction',
     file: LARGE_VIEWS,
     edits: [['playback.tryRunObjectCode(() => steps.next())', 'steps.next()']],
