@@ -41,8 +41,12 @@ export function* replacedBy(
   loader: EntryLoader,
   { covered, limit, position: end }: PositionedSummary,
 ): Procedure<Position> {
+  const sections = [...(yield* sectionsOf(client, loader, end)).values()];
+  // Skip the checkpoint's own parts without loading them, because they may have to be read from the file.
+  const parts = new Set(sections.flatMap((section) => section.parts));
   const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
   for (let position = covered; position < end; position++) {
+    if (parts.has(position)) continue;
     if (timeSlice.isOver()) yield* timeSlice.next();
     const batch = yield* loader.load(position, ANY_STREAM);
     if (typeof batch === 'string') continue;
@@ -52,6 +56,5 @@ export function* replacedBy(
     if (batch.records.some((record) => lowestRequiredPosition(record) < limit)) return 0;
   }
   // The states may refer to values in the log. Values that were not relocated above `limit` must stay.
-  const lowest = lowestReferenceIn((yield* sectionsOf(client, loader, end)).values());
-  return Math.min(limit, lowest);
+  return Math.min(limit, lowestReferenceIn(sections));
 }

@@ -245,8 +245,11 @@ export class Playback {
       : isRestoreWorthwhile(memory.views.stateBytes(), entries);
     const mayJump = this.#listener.mayJump() && isRestoreCheaper;
     if (mayJump && (yield* this.#jump(Math.min(end, this.#coveredMax)))) return;
-    // Backpointers are unnecessary where #skipUnhosted() can skip entries.
-    if (memory.sequencer.grantRingCovers(this.position)) return yield* this.#scan(end);
+    // Backpointers are unnecessary where #skipUnhosted() can skip entries. It cannot skip the entries that
+    // precede a restart, so a scan of the file would read every part of a checkpoint.
+    const mayScanParts = isInFile && entries > this.#streams.size;
+    if (!mayScanParts && memory.sequencer.grantRingCovers(this.position))
+      return yield* this.#scan(end);
     const positions = yield* positionsOf(this.#client, this.#streams, {
       from: this.position,
       limit: end,

@@ -263,4 +263,30 @@ for (const processes of [false, true]) {
   });
 }
 
+tables('after a restart, a new thread does not read the table from the file again', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-tables-'));
+  const options: OpenOptions = { directory, durability: 'later', compaction: false };
+  try {
+    const first = await logs.openWithThreads(options);
+    await add(await numbersOf(first), 0, 10 * COUNT);
+    await first.checkpoint();
+    await logs.close();
+    const tango = await logs.openWithThreads(options);
+    const parts = (await numbersOf(tango)).table.byteLength / 1024;
+    const other = await logs.attach(tango);
+    const file = viewsOf(other).link.client.memory.file!;
+    const at = file.at.bind(file);
+    const read = new Set<number>();
+    file.at = (position, ignoresTrims) => {
+      read.add(position);
+      return at(position, ignoresTrims);
+    };
+    assert.equal((await numbersOf(other)).all(), range(0, 10 * COUNT));
+    assert.ok(read.size > 0 && read.size < parts / 2, `read=${read.size}, parts=${parts}`);
+  } finally {
+    await logs.close();
+    rmSync(directory, { recursive: true });
+  }
+});
+
 tables.run();

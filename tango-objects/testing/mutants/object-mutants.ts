@@ -334,7 +334,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'entries that views refer to are trimmed',
     file: 'runtime/objects/checkpoints/replaced-range',
-    edits: [['Math.min(limit, lowest)', 'limit']],
+    edits: [['Math.min(limit, lowestReferenceIn(sections))', 'limit']],
     seenBy: [REFERENCES, 'between the move and the mark'],
   },
   {
