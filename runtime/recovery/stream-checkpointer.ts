@@ -26,9 +26,11 @@ export function* checkpointStreams(
   client: LogAccess,
   positionsMin = INTERVAL_POSITIONS_MIN,
 ): Procedure<void> {
-  const { sequencer, capabilities, usage } = client.memory;
+  const { sequencer, capabilities, sizes, usage } = client.memory;
   // Write no checkpoints to etcd. With a shared store, only a client that has a gateway writes them.
   if (!capabilities.appendsLocally && client.gateway?.sharedStore === undefined) return;
+  // A store grants no positions while open() verifies it. An append would keep a core busy until then.
+  if (sizes.isKept && sequencer.grantLimit() <= sequencer.durableMark()) return;
   const intervalPositions = Math.max(positionsMin, POSITIONS_PER_STREAM * sequencer.streamsKnown);
   const base = sequencer.tail();
   const last = sequencer.checkpointPosition();
@@ -41,7 +43,7 @@ export function* checkpointStreams(
   const records = yield* copyRecords(client);
   if (records === undefined) return;
   sequencer.raiseCheckpointPosition(base);
-  const { backpointers, entryBytesMax } = client.memory.sizes;
+  const { backpointers, entryBytesMax } = sizes;
   // The scan of a store ignores checkpoints without records, so a log without streams lists one empty stream.
   if (records.length === 0) records.push({ stream: 0, positions: Array(backpointers).fill(-1) });
   for (const payload of encodeCheckpoint(base, records, backpointers, entryBytesMax)) {
