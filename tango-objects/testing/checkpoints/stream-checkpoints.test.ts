@@ -40,6 +40,15 @@ checkpoints('writes no stream checkpoint before the sequencer of a store is buil
   memory.sequencer.setBuilt(1);
   checkpointStreams(client, 1).next();
   assert.is(appends, 1);
+  // While open() verifies a store, the grant limit is the durable mark.
+  memory.sequencer.setTail(20);
+  memory.sequencer.raiseDurableMark(20);
+  memory.sequencer.raiseGrantLimit(20);
+  checkpointStreams(client, 1).next();
+  assert.is(appends, 1);
+  memory.sequencer.raiseGrantLimit(30);
+  checkpointStreams(client, 1).next();
+  assert.is(appends, 2);
 });
 
 checkpoints(
