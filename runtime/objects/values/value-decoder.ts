@@ -21,6 +21,7 @@ export function shapeOf(names: readonly string[]): Shape {
 }
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
+const DOUBLE_BITS = new DataView(new ArrayBuffer(8));
 
 /** The real Date class, saved in case fake timers replace the global. */
 const RealDate = Date;
@@ -140,7 +141,22 @@ export class ValueDecoder {
       return this.#window?.read(from, length) ?? decodeLatin1(this.#bytes, from, length);
     }
     if (head >= format.SHORT_ARRAY) return this.#array(head & format.SHORT_ARRAY_MAX);
-    return this.#other(head);
+    if (head === format.INTEGER) return this.#integer();
+    if (head === format.DOUBLE) return this.#double();
+    return head === format.ASCII_TEXT ? this.#text('latin1') : this.#other(head);
+  }
+
+  /** Reads the bytes directly, because Buffer's methods spend most of their time validating the offset. */
+  #integer(): number {
+    const bytes = this.#bytes;
+    const at = this.#skip(4);
+    return bytes[at] | (bytes[at + 1] << 8) | (bytes[at + 2] << 16) | (bytes[at + 3] << 24);
+  }
+
+  #double(): number {
+    DOUBLE_BITS.setInt32(0, this.#integer(), true);
+    DOUBLE_BITS.setInt32(4, this.#integer(), true);
+    return DOUBLE_BITS.getFloat64(0, true);
   }
 
   #other(head: number): unknown {
@@ -155,10 +171,6 @@ export class ValueDecoder {
         return true;
       case format.SHORT_INTEGER:
         return this.#bytes.readInt16LE(this.#skip(2));
-      case format.INTEGER:
-        return this.#bytes.readInt32LE(this.#skip(4));
-      case format.DOUBLE:
-        return this.#bytes.readDoubleLE(this.#skip(8));
       case format.OBJECT:
         return this.#object(this.#shape());
       case format.SHAPED:
@@ -171,8 +183,6 @@ export class ValueDecoder {
         return this.#map();
       case format.SET:
         return this.#set();
-      case format.ASCII_TEXT:
-        return this.#text('latin1');
       case format.TEXT:
         return this.#text('utf8');
       case format.BROKEN_TEXT:
@@ -184,7 +194,7 @@ export class ValueDecoder {
       case format.NEGATIVE_LARGE_BIGINT:
         return -BigInt(`0x${this.#read()}`);
       case format.DATE:
-        return this.#register(new RealDate(this.#bytes.readDoubleLE(this.#skip(8))));
+        return this.#register(new RealDate(this.#double()));
       case format.REG_EXP:
         return this.#register(new RegExp(String(this.#read()), String(this.#read())));
       case format.BYTES:
