@@ -8,6 +8,7 @@
  * replace, less the cost (log-garbage.ts).
  *
  * Large views get earlier checkpoints (table-schedule.ts), as long as those leave space for the history.
+ * A thread that only reads such views leaves trims to the threads that change them (other-writers.ts).
  *
  * Checkpoints and trims happen earlier if the log nears its size limit or the disk fills up, in which case
  * less than `historyBytes` is retained. Checkpoints are exempt from the size limit, and changes must leave
@@ -34,6 +35,7 @@ import type { Checkpointer } from './checkpointer.ts';
 import { HistoryTrimmer } from './history-trimmer.ts';
 import type { LargeViews } from './large-views.ts';
 import { LogGarbage } from './log-garbage.ts';
+import { OtherWriters } from './other-writers.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 import { TableSchedule } from './table-schedule.ts';
 import { WriterWatch } from './writer-watch.ts';
@@ -70,6 +72,7 @@ export class Compaction {
   /** The space that the history will need, together with the regular checkpoints in it. */
   readonly #historySpace: number;
   readonly #writer: WriterWatch;
+  readonly #otherWriters: OtherWriters;
   #isRunning = false;
   /**
    * Set when a checkpoint of a shared store has been played. Another process may have written it, so this
@@ -101,6 +104,7 @@ export class Compaction {
       (1 + 1 / GARBAGE_PER_COST);
     this.backpressure = new Backpressure(context, this, this.#garbage);
     this.#writer = new WriterWatch(context.client);
+    this.#otherWriters = new OtherWriters(context.client, context.largeViews);
   }
 
   /** Whether run() is in progress in this thread. */
@@ -158,7 +162,7 @@ export class Compaction {
     if (requests.isDue) return true;
     if (!checks) return false;
     return (
-      this.#isStateStartDue ||
+      (this.#isStateStartDue && !this.#otherWriters.areActive) ||
       this.#isTrimDue() ||
       this.#isCheckpointDue() ||
       this.#tables.isPlayDue()
@@ -179,7 +183,8 @@ export class Compaction {
     const mayRetry = this.#mayFitAfterDeletions();
     if (mayRetry) [this.#retryAt, this.#failedAt] = [0, undefined];
     const hasBecomeIdle = this.#tables.maintain();
-    if (hasPinMoved || hasChanged || mayRetry || hasBecomeIdle)
+    const haveOthersStopped = this.#otherWriters.maintain();
+    if (hasPinMoved || hasChanged || mayRetry || hasBecomeIdle || haveOthersStopped)
       this.checksAgainAt = { bytes: 0, appends: 0 };
   }
 
@@ -192,7 +197,7 @@ export class Compaction {
       // Take the request FIRST, so that a request that cannot be met is not retried at every change.
       const requested = requests.take();
       const written = client.counters.get(Counter.CHECKPOINTS);
-      if (this.#isStateStartDue) {
+      if (this.#isStateStartDue && !this.#otherWriters.areActive) {
         this.#isStateStartDue = false;
         yield* this.history.advanceStateStart();
       }
@@ -244,6 +249,7 @@ export class Compaction {
     const { checkpointer, client } = this.#context;
     while (this.#isRunning) yield* pause(WAIT_MS);
     this.maintain();
+    this.#otherWriters.reset();
     if (this.isOn) yield* this.run();
     const isDue = (): boolean =>
       this.#garbage.bytes() >= Math.max(garbageMin, garbagePerCost * this.#garbage.cost()) ||
@@ -294,7 +300,8 @@ export class Compaction {
     const { sequencer, usage } = this.#context.client.memory;
     const trimMark = sequencer.trimMark();
     if (this.#garbage.start <= trimMark) return false;
-    return usage.total() >= this.#trimAt || this.#isTooLong(trimMark);
+    const isScheduled = usage.total() >= this.#trimAt && !this.#otherWriters.areActive;
+    return isScheduled || this.#isTooLong(trimMark);
   }
 
   #isCheckpointDue(): boolean {

@@ -105,7 +105,9 @@ export class HistoryTrimmer {
   /** Returns the position below which the checkpoint replaces the log, or 0 if it is trimmed or damaged. */
   *#replacedBy(checkpoint: PositionedSummary): Procedure<Position> {
     const { client, playback } = this.#context;
-    let replaced = this.#replaced.get(checkpoint.position);
+    // If another thread has published this checkpoint's limit, it has already read the entries.
+    const isPublished = client.memory.usage.stateStart() === checkpoint.limit;
+    let replaced = isPublished ? checkpoint.limit : this.#replaced.get(checkpoint.position);
     try {
       replaced ??= (yield* unlessTrimmed(replacedBy(client, playback.loader, checkpoint))) ?? 0;
     } catch (error) {

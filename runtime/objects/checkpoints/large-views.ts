@@ -27,6 +27,8 @@ import type { CheckpointContext } from './state-encoder.ts';
 const CHECKS_PER_THRESHOLD = 16;
 /** How long to wait before retrying while a transaction function or apply() is using the views. */
 const RETRY_MS = 0.05;
+/** The longest time for which a rebase waits after each time slice while a blocking read is catching up. */
+const READ_PRIORITY_MS = 20;
 
 export class LargeViews {
   /** The size from which a state is stored as a table. */
@@ -66,6 +68,13 @@ export class LargeViews {
   newBytes(): number {
     let sum = 0;
     for (const view of this.#views.values()) sum += view.newBytes();
+    return sum;
+  }
+
+  /** Returns the bytes of the changes that the large views have played since the last mark. */
+  playedBytes(): number {
+    let sum = 0;
+    for (const view of this.#views.values()) sum += view.playedBytes;
     return sum;
   }
 
@@ -167,7 +176,20 @@ export class LargeViews {
     const timeSlice = new TimeSlice(client.context);
     while (view.running === rebase) {
       if (!playback.tryRunObjectCode(() => steps.next())) yield* pause(RETRY_MS);
-      else if (timeSlice.isOver()) yield* timeSlice.next();
+      else if (timeSlice.isOver()) {
+        yield* timeSlice.next();
+        yield* this.#waitForBlockingRead();
+      }
     }
+  }
+
+  /**
+   * A blocking read runs all procedures of its thread. If a rebase took every second time slice, the read
+   * would take twice as long, and leave twice as many new changes to the next read.
+   */
+  *#waitForBlockingRead(): Procedure<void> {
+    const { client, playback } = this.#context;
+    const endMs = client.context.now() + READ_PRIORITY_MS;
+    while (client.isBlocked && playback.isOccupied && client.context.now() < endMs) yield* pause(0);
   }
 }

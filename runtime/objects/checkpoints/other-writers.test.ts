@@ -1,0 +1,37 @@
+/** Tests when a thread leaves trims to other threads, with fake counters. */
+import assert from 'node:assert/strict';
+import { suite } from 'uvu';
+import type { LogClient } from '../records/log.ts';
+import { OtherWriters } from './other-writers.ts';
+
+const test = suite('other-writers');
+
+/** Returns a detector that has seen other threads change a large view, and the counts that it polls. */
+function activeWriters() {
+  const counts = { own: 0, appends: 1, played: 100 };
+  const client = {
+    counters: { get: () => counts.own },
+    memory: { counters: { sum: () => counts } },
+  };
+  const others = new OtherWriters(client as unknown as LogClient, {
+    playedBytes: () => counts.played,
+  });
+  assert.equal(others.maintain(), false);
+  assert.equal(others.areActive, true);
+  return { counts, others };
+}
+
+for (const [when, next] of [
+  ['the log is idle', {}],
+  ['only raw entries are appended', { appends: 2 }],
+  ['only another process writes', { played: 200 }],
+  ['it writes too', { own: 1, appends: 3, played: 200 }],
+] as const) {
+  test(`a reader resumes trimming when ${when}`, () => {
+    const { counts, others } = activeWriters();
+    Object.assign(counts, next);
+    assert.equal(others.maintain(), true);
+    assert.equal(others.areActive, false);
+    assert.equal(others.maintain(), false);
+  });
+}
