@@ -1,6 +1,6 @@
 /** Tests when a thread leaves trims to other threads, with fake counters. */
-import assert from 'node:assert/strict';
 import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
 import type { LogClient } from '../records/log.ts';
 import { OtherWriters } from './other-writers.ts';
 
@@ -16,8 +16,8 @@ function activeWriters() {
   const others = new OtherWriters(client as unknown as LogClient, {
     playedBytes: () => counts.played,
   });
-  assert.equal(others.maintain(), false);
-  assert.equal(others.areActive, true);
+  assert.is(others.maintain(), false);
+  assert.is(others.areActive, true);
   return { counts, others };
 }
 
@@ -30,8 +30,10 @@ for (const [when, next] of [
   test(`a reader resumes trimming when ${when}`, () => {
     const { counts, others } = activeWriters();
     Object.assign(counts, next);
-    assert.equal(others.maintain(), true);
-    assert.equal(others.areActive, false);
-    assert.equal(others.maintain(), false);
+    assert.is(others.maintain(), true);
+    assert.is(others.areActive, false);
+    assert.is(others.maintain(), false);
   });
 }
+
+test.run();
