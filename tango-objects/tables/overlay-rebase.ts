@@ -136,6 +136,7 @@ function replay<K, V>(
     case 'key': {
       const { key, row } = change;
       if (row === DELETED) next.delete(key);
+      else if (next instanceof Overlay) next.setRow(key, row);
       else next.set(key, row.value as V, row.version, row.deadline);
       follower?.changed(key);
       return NO_STEPS;

@@ -5,6 +5,7 @@
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { type Cursor, type HeapEntries, NEVER } from '../map/versioned-entries.ts';
+import { EncodedRow } from './encoded-row.ts';
 import type { EntryTable } from './entry-table.ts';
 import { HotEntries } from './hot-entries.ts';
 import { RowTree } from './row-tree.ts';
@@ -91,9 +92,17 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   }
 
   set(key: K, value: V, version = 0, deadline = NEVER): void {
-    const row = { value, version, deadline };
     const entry = this.#entryToChange(key);
-    if (entry < 0) this.added.set(key, value, version, deadline);
+    const row =
+      entry >= 0 && this.#scopes === 0 && EncodedRow.accepts(value)
+        ? new EncodedRow(value, version, deadline)
+        : { value, version, deadline };
+    this.setRow(key, row, entry);
+  }
+
+  /** Like set(), but does not decode the row's value if the key is in the table. */
+  setRow(key: K, row: Row, entry = this.#entryToChange(key)): void {
+    if (entry < 0) this.added.set(key, row.value as V, row.version, row.deadline);
     else this.rows!.overwrite(entry, row);
     if (this.recorders.length > 0) this.record({ kind: 'key', key, row });
   }

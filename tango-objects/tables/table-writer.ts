@@ -6,6 +6,7 @@ import { type EncodedBytes, OBJECT } from '../../runtime/objects/values/value-fo
 import { assert } from '../../shared-memory/assert.ts';
 import { contentOf } from '../base/stored-value.ts';
 import { BEFORE_ALL_DEADLINES, type Cursor, NEVER } from '../map/versioned-entries.ts';
+import { EncodedRow } from './encoded-row.ts';
 import type { EntryTable } from './entry-table.ts';
 import type { RowTree } from './row-tree.ts';
 import { DELETED, type Row } from './table-access.ts';
@@ -131,10 +132,13 @@ class TableWriter {
     return entry;
   }
 
-  add(key: EncodedBytes, { value: stored, version, deadline }: Row): void {
-    const value = contentOf(stored);
-    const { bytes, start, end } = encodeToRange(value, 'a value', Role.VALUE, 0);
-    const shape = bytes[start] === OBJECT ? this.#shapeOf(value as object, bytes, start) : 0;
+  add(key: EncodedBytes, row: Row): void {
+    const { version, deadline } = row;
+    const { bytes, start, end } =
+      row instanceof EncodedRow
+        ? row
+        : encodeToRange(contentOf(row.value), 'a value', Role.VALUE, 0);
+    const shape = bytes[start] === OBJECT ? this.#shapeOf(row, bytes, start) : 0;
     this.#reserve(key.end - key.start + end - start + ENTRY_FIELD_BYTES);
     const hash = layout.hashOf(this.#seed, key.bytes, key.start, key.end);
     this.#register(hash, this.#pageStart + this.#at, deadline);
@@ -218,8 +222,8 @@ class TableWriter {
     else page.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start), at);
   }
 
-  /** Returns the shape number for an object whose encoding starts at `start`, or 0 if it gets no shape. */
-  #shapeOf(value: object, bytes: Uint8Array, start: number): number {
+  /** Returns the shape number for a row's object, whose encoding starts at `start`, or 0 if it gets no shape. */
+  #shapeOf(row: Row, bytes: Uint8Array, start: number): number {
     const prefixes = this.#shapePrefixes;
     for (let shape = 0; shape < prefixes.length; shape++) {
       const prefix = prefixes[shape];
@@ -228,7 +232,7 @@ class TableWriter {
       if (i === prefix.length) return shape + 1;
     }
     if (prefixes.length === layout.SHAPES_MAX) return 0;
-    const names = Object.keys(value);
+    const names = Object.keys(contentOf(row.value) as object);
     if (names.reduce((sum, { length }) => sum + length + 1, 0) > SHAPE_BYTES_MAX) return 0;
     return this.#addShape(names);
   }
