@@ -18,7 +18,8 @@ import type { Tango } from '../../tango.ts';
 export type TableEvent = 'restored' | 'rebased' | 'shrunk';
 
 const counts = new Map<TableEvent, number>();
-const rebasing = new WeakSet<object>();
+/** The rebases of each view that are not over yet. One may wait while another is running. */
+const rebasing = new WeakMap<object, Set<object>>();
 
 for (const type of [TangoMap, TangoSortedMap, TangoSet]) {
   const prototype = type.prototype as TableBacked;
@@ -50,7 +51,7 @@ export function expectAnyTable(): void {
 /** Resolves once the client has played the log, and the rebase of its view `object` is over. */
 export async function rebased(tango: Tango, object: object): Promise<void> {
   await tango.sync();
-  await until('the rebase is over', () => !rebasing.has(object));
+  await until('the rebase is over', () => !rebasing.get(object)?.size);
 }
 
 function observe(object: object, hooks: TableHooks): TableHooks {
@@ -65,14 +66,14 @@ function observe(object: object, hooks: TableHooks): TableHooks {
     },
     startRebase() {
       const rebase = hooks.startRebase();
-      rebasing.add(object);
+      rebasing.set(object, (rebasing.get(object) ?? new Set<object>()).add(rebase));
       return {
         *onto(table) {
           yield* rebase.onto(table);
           count(table === undefined ? 'shrunk' : 'rebased');
         },
         cancel() {
-          rebasing.delete(object);
+          rebasing.get(object)?.delete(rebase);
           rebase.cancel();
         },
       };
