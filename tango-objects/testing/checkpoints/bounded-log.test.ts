@@ -387,12 +387,12 @@ inLongRun(bounded)(
       return free.apply(this, args);
     };
     try {
-      for (let i = 0; i < 60_000; i++) await maps[i % 2].set(i % 10, i);
+      for (let i = 0; i < 80_000; i++) await maps[i % 2].set(i % 10, i);
     } finally {
       LogSpace.prototype.free = free;
     }
     assert.ok(one.stats().log.units[0].watermark > 30_000, 'the log is trimmed again and again');
-    assert.ok(checks < 15_000, `free space checks: ${checks}`);
+    assert.ok(checks < 20_000, `free space checks: ${checks}`);
   },
 );
 
