@@ -222,7 +222,7 @@ class TableWriter {
     else page.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start), at);
   }
 
-  /** Returns the shape number for a row's object, whose encoding starts at `start`, or 0 if it gets no shape. */
+  /** Returns the shape number for the object whose encoding starts at `start`, or 0 if it gets no shape. */
   #shapeOf(row: Row, bytes: Uint8Array, start: number): number {
     const prefixes = this.#shapePrefixes;
     for (let shape = 0; shape < prefixes.length; shape++) {
