@@ -35,6 +35,8 @@ export interface Appended {
   readonly first: number;
   /** The position of each append, or NOT_APPENDED if the append was rejected because the log was full. */
   readonly positions: Float64Array;
+  /** How many of the thread's appends have been rejected, in all rounds. */
+  readonly rejected?: number;
 }
 
 export const NOT_APPENDED = -1;
@@ -81,6 +83,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
   readonly #payloads: Payloads;
   readonly #players: readonly StreamPlayer[];
   #sequence = 1;
+  #rejected = 0;
   #positions: number[] = [];
 
   constructor(context: LogLoadContext) {
@@ -106,7 +109,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
       ...Array.from({ length: window }, () => this.#appendLoop(first)),
       this.#playLoop(),
     ]);
-    return { first, positions: Float64Array.from(this.#positions) };
+    return { first, positions: Float64Array.from(this.#positions), rejected: this.#rejected };
   }
 
   /** Plays this thread's streams to the tail, and ends their round. No thread may be appending. */
@@ -136,6 +139,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
       } catch (error) {
         // If the log is full, end the round so that the main thread can trim it.
         if ((error as TangoError).code !== 'ERR_LOG_FULL') throw error;
+        this.#rejected++;
         return this.pause();
       }
       this.acknowledged(startMs);

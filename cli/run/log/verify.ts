@@ -49,6 +49,8 @@ export class ExpectedEntries {
   readonly workload: LogWorkload;
   /** How many appends were acknowledged. */
   count = 0;
+  /** See Appended.rejected. The index is the thread. */
+  readonly rejected: number[] = [];
   readonly #threads: Int16Array;
   readonly #sequences: Float64Array;
 
@@ -61,7 +63,8 @@ export class ExpectedEntries {
   }
 
   /** Adds the appends that were acknowledged to `thread`. */
-  add(thread: number, { first, positions }: Appended): void {
+  add(thread: number, { first, positions, rejected = 0 }: Appended): void {
+    this.rejected[thread] = rejected;
     for (let i = 0; i < positions.length; i++) {
       if (positions[i] !== NOT_APPENDED) this.#put(positions[i], { thread, sequence: first + i });
     }
@@ -111,7 +114,7 @@ export async function scanLog(
     for (; next < position; next++) checkAbsent(expected, next);
     next = position + 1;
     checkEntry(entry, expected, payloads);
-    checkWriter(entry, expected.at(position)!, incarnations);
+    checkWriter(entry, expected, incarnations);
     for (const stream of entry.streams) {
       if (!streams.has(stream)) streams.set(stream, []);
       streams.get(stream)?.push(position);
@@ -150,9 +153,10 @@ function checkEntry(entry: DataEntry, expected: ExpectedEntries, payloads: Paylo
 
 function checkWriter(
   { position, writer }: DataEntry,
-  { thread, sequence }: Identity,
+  entries: ExpectedEntries,
   incarnations: Map<number, number>,
 ): void {
+  const { thread, sequence } = entries.at(position)!;
   if (!incarnations.has(thread)) {
     for (const [other, incarnation] of incarnations) {
       if (incarnation !== writer.thread) continue;
@@ -162,7 +166,9 @@ function checkWriter(
     incarnations.set(thread, writer.thread);
   }
   const incarnation = incarnations.get(thread);
-  if (writer.thread === incarnation && writer.sequence === sequence) return;
+  // A rejected append may not have used a sequence number of the writer.
+  const unused = sequence - writer.sequence;
+  if (writer.thread === incarnation && unused >= 0 && unused <= entries.rejected[thread]) return;
   const expected = `writer ${incarnation}, append ${sequence}`;
   const found = `writer ${writer.thread}, append ${writer.sequence}`;
   throw new VerificationError({ position }, expected, found);
