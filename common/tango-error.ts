@@ -21,6 +21,7 @@ const CODES = [
   'ERR_UNSUPPORTED',
   'ERR_TYPE_MISMATCH',
   'ERR_DROPPED',
+  'ERR_OLD_VERSION',
   'ERR_QUEUE_FULL',
   'ERR_NO_NODE',
   'ERR_NODE_EXISTS',
@@ -75,6 +76,7 @@ const CODES = [
  * - `ERR_ASYNC_TRANSACTION`: A transaction function is async or returned a promise.
  * - `ERR_TYPE_MISMATCH`: The name belongs to an object of another type, or a map's codec does not match.
  * - `ERR_DROPPED`: The object was dropped.
+ * - `ERR_OLD_VERSION`: A newer version of the object's class has opened the object.
  * - `ERR_SESSION_EXPIRED`: The thread's session ended, so it has lost its locks and ephemeral nodes.
  *
  * Namespaces:

@@ -10,6 +10,10 @@ import { FORMAT } from '../../runtime/journal/store-shape.ts';
 import { INDEX_FIELDS, SECTION_FIELDS } from '../../runtime/objects/base/checkpoint-index.ts';
 import { isTable, StateReader } from '../../runtime/objects/base/object-state.ts';
 import { type ObjectType, typeNameOf } from '../../runtime/objects/base/object-type.ts';
+import {
+  VERSION_UPDATE_BYTES,
+  VERSION_UPDATE_TAG,
+} from '../../runtime/objects/base/object-version.ts';
 import { DIRECTORY_FIELDS } from '../../runtime/objects/hosting/directory.ts';
 import { decodeRecord, OtherMark, RECORD_VERSION } from '../../runtime/objects/records/record.ts';
 import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
@@ -108,6 +112,7 @@ function otherRows(): string[] {
     'state tags': knownBytes(
       (bytes) => isTable(bytes) || [...new StateReader().read(Buffer.concat([bytes], 9))],
     ),
+    'version update tag and length': [VERSION_UPDATE_TAG, VERSION_UPDATE_BYTES],
     'value tags': knownBytes((bytes) => decodeValue(bytes), CODES.slice(1, SHORT_ARRAY)),
     'classes of bytes': [BYTE_CLASSES.length],
     'range fields': RANGE_FIELDS,

@@ -119,7 +119,7 @@ export class TangoCounter extends ReplicatedObject<number> {
     return this.#value;
   }
 
-  protected restore(state: unknown): void {
+  protected restore(state: unknown, _version?: number): void {
     checkStoredNumber('state', 'counter', state);
     this.#value = state;
   }

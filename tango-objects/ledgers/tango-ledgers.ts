@@ -363,7 +363,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
     return { slices, references: locationsOf(this.#snapshotLedgers()) };
   }
 
-  protected restoring(): Restoring {
+  protected restoring(_version?: number): Restoring {
     const ledgers = new KeyedMap<number, Ledger>();
     let entryCount = 0;
     const take = (saved: SavedElement): void => {

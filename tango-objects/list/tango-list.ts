@@ -330,7 +330,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     return frozenState([], mapLazily(elements.values(), contentOf));
   }
 
-  protected restoring(): Restoring {
+  protected restoring(_version?: number): Restoring {
     const elements = new CountedTree<Stored<T>>();
     const take = (element: T) => elements.push(toStored(element));
     return stateRestorer('list', 0, take, () => {

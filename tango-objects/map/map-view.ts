@@ -280,7 +280,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     return { slices: slicesOf(states) };
   }
 
-  protected restoring(): Restoring {
+  protected restoring(_version?: number): Restoring {
     const entries = this.stored.createEmpty();
     // A TangoLogMap has no values here, so it builds its indexes on first use.
     const indexes = this.#hasValues ? this.newIndexes(entries) : undefined;
@@ -327,7 +327,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
       this.references !== undefined;
     if (hasOwnState) {
       return sliceOnlyHooks(
-        () => this.restoring(),
+        (version) => this.restoring(version),
         ({ key, value, version, deadline }) =>
           [key, contentOf(value), version].concat(deadline === NEVER ? [] : [deadline]),
       );

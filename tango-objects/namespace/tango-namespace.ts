@@ -413,7 +413,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return frozenState([[...this.#ended.values()]], this.#tree.all());
   }
 
-  protected restoring(): Restoring {
+  protected restoring(_version?: number): Restoring {
     const tree = new NodeTree();
     const take = (node: TreeNode): void => {
       checkStoredFields('state', 'namespace', node, NODE_FIELDS);

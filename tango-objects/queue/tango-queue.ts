@@ -243,7 +243,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     return frozenState([this.#head], mapLazily(this.#liveElements(), contentOf));
   }
 
-  protected restoring(): Restoring {
+  protected restoring(_version?: number): Restoring {
     const elements: Stored<T>[] = [];
     const take = (element: T) => elements.push(toStored(element));
     return stateRestorer('queue', 1, take, (head: number) => {

@@ -96,7 +96,7 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
     return contentOf(this.#value);
   }
 
-  protected restore(state: unknown): void {
+  protected restore(state: unknown, _version?: number): void {
     this.#value = toStored(state as T | undefined);
   }
 

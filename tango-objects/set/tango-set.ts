@@ -185,7 +185,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
     );
   }
 
-  protected restoring(): Restoring {
+  protected restoring(_version?: number): Restoring {
     const members = new KeyedMap<T, undefined>();
     const take = (value: T): void => members.set(value, undefined);
     return stateRestorer('set', 0, take, () => {
@@ -205,7 +205,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
     const base = TangoSet.prototype;
     if (this.freeze !== base.freeze || this.restoring !== base.restoring || this.references) {
       return sliceOnlyHooks(
-        () => this.restoring(),
+        (version) => this.restoring(version),
         ({ key }) => key,
       );
     }

@@ -102,7 +102,7 @@ function randomSeed(): number {
  * @param stateOf Converts an entry into an element of the base class's slices.
  */
 export function sliceOnlyHooks(
-  startRestoring: () => Restoring,
+  startRestoring: (version?: number) => Restoring,
   stateOf: (entry: Cursor<unknown, unknown>) => unknown,
 ): TableHooks {
   return {
@@ -111,9 +111,9 @@ export function sliceOnlyHooks(
     freezeTable: () => {
       throw new Error('the state of this class must be stored in slices');
     },
-    restoringTable: (table) => {
+    restoringTable: (table, version) => {
       const cursor = new Overlay(new KeyedMap(), new EntryTable(table)).cursor();
-      const restoring = startRestoring();
+      const restoring = startRestoring(version);
       function* steps(): Iterable<void> {
         for (const slice of slicesOf(mapCursor(cursor, stateOf))) yield restoring.take(slice);
       }

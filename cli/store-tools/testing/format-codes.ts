@@ -115,7 +115,8 @@ map state length: 4
 log-map state length: 7
 locks state length: 6
 checkpoint index fields: covered limit limitBefore aborted relocated sections
-state tags: 0 1 2 3 4
+state tags: 0 1 2 3 4 8 10
+version update tag and length: 0 5
 `;
 
 /** The rows of each format, starting with format 1. */

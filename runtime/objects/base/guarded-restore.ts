@@ -3,7 +3,6 @@ import type { TangoError } from '../../../common/tango-error.ts';
 import { decodeValue } from '../values/value-codec.ts';
 import type { Restoring } from './object-state.ts';
 import type { TableRestoring } from './table-state.ts';
-import { restoringTableOf, type TableView } from './table-view.ts';
 import { restoreFailedError } from './view-failures.ts';
 
 interface RestoreListener {
@@ -24,16 +23,17 @@ export class GuardedRestore {
   }
 
   /** See Player.restoring. */
-  ofSlices(restoring: Restoring): { take(slice: Uint8Array): void; end(): void } {
+  ofSlices(start: () => Restoring): { take(slice: Uint8Array): void; end(): void } {
+    const restoring = this.#guarded(start);
     return {
-      take: (slice) => this.#guarded(() => restoring.take(decodeValue(slice))),
-      end: () => this.#end(() => restoring.end()),
+      take: (slice) => this.#guarded(() => restoring?.take(decodeValue(slice))),
+      end: () => this.#end(() => restoring?.end()),
     };
   }
 
   /** See Player.restoringTable. */
-  ofTable(view: TableView | undefined, state: Uint8Array): TableRestoring {
-    const restoring = this.#guarded(() => restoringTableOf(view, state));
+  ofTable(start: () => TableRestoring): TableRestoring {
+    const restoring = this.#guarded(start);
     return {
       steps: this.#steps(restoring?.steps ?? []),
       end: () => this.#end(() => restoring?.end()),

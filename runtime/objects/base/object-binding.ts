@@ -6,12 +6,14 @@ import type { ObjectId, Update } from '../records/record.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import type { FrozenBytes } from './object-state.ts';
 import type { ObjectTime } from './object-time.ts';
+import type { ViewVersion } from './object-version.ts';
 import type { RecordOutcome } from './playback-listener.ts';
 import type { Player } from './player.ts';
 import type { SpeculativePlayer } from './undo-scopes.ts';
 
 /** The object's side: how playback and transactions access its view. */
 export interface ObjectPlayer extends Player, SpeculativePlayer {
+  readonly version: ViewVersion;
   /** Captures the state, so that it can be encoded in pieces while the view changes. */
   freeze(tableBytesMin?: number): FrozenBytes;
   /**

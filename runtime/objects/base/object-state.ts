@@ -6,14 +6,15 @@
  *
  *   STATE     slices
  *   HISTORY   one slice: the earlier state (encoded, or undefined) · changes with their locations
- *   TABLE     the tag · seven zero bytes, for alignment · the table
+ *   TABLE     the tag · three zero bytes · the version of the class (32 bits) · the table
  *
  *   slice     length (32 bits) · a value
  *
  * The slices follow a header, whose first byte is the tag STATE or HISTORY. If the state contains log
  * references, the tag also has the bit REFERS, and is followed by the lowest position that they need, as a
- * 64-bit float. A state is encoded and restored one slice at a time, so that the thread can do other work in
- * between.
+ * 64-bit float. If a class with a version above 0 wrote a STATE, the tag has the bit VERSIONED, and the header
+ * ends with that version (32 bits). A state is encoded and restored one slice at a time, so that the thread
+ * can do other work in between.
  */
 
 import { crc32 } from 'node:zlib';
@@ -29,6 +30,8 @@ const STATE = 0;
 const HISTORY = 1;
 const REFERS = 2;
 const TABLE = 4;
+const VERSIONED = 8;
+const VERSION_BYTES = 4;
 const TABLE_HEADER_BYTES = 8;
 const LOWEST_BYTES = 8;
 const LENGTH_BYTES = 4;
@@ -146,11 +149,49 @@ export function lowestOfState(state: Uint8Array): Position {
   return new DataView(state.buffer, state.byteOffset).getFloat64(1, true);
 }
 
+/** Adds the version of the class to the header of a state of the form STATE or TABLE. */
+export function withVersion(frozen: FrozenBytes, version: number): FrozenBytes {
+  return version === 0 ? frozen : { ...frozen, pieces: piecesWithVersion(frozen.pieces, version) };
+}
+
+/** The first non-empty piece must contain the whole header. */
+function* piecesWithVersion(pieces: Iterable<Uint8Array>, version: number): Iterable<Uint8Array> {
+  let isHeader = true;
+  for (const piece of pieces) {
+    if (!isHeader || piece.length === 0) {
+      yield piece;
+      continue;
+    }
+    isHeader = false;
+    const tag = isTable(piece) ? TABLE : piece[0] | VERSIONED;
+    const header = Buffer.alloc(headerBytes(tag));
+    header.set(piece.subarray(0, header.length - VERSION_BYTES));
+    header[0] = tag;
+    header.writeUint32LE(version, header.length - VERSION_BYTES);
+    yield concatPieces([header, piece.subarray(headerBytes(piece[0]))]);
+  }
+}
+
+/** Returns the version of the class that wrote a state of the form STATE or TABLE. Needs only the header. */
+export function versionOfState(state: Uint8Array): number {
+  if (!isTable(state) && (state[0] & VERSIONED) === 0) return 0;
+  const end = headerBytes(state[0]);
+  if (state.length < end) throw notIntactError();
+  return new DataView(state.buffer, state.byteOffset).getUint32(end - VERSION_BYTES, true);
+}
+
+/** Returns the size of the header that starts with `tag`. */
+export function headerBytes(tag: number): number {
+  if (tag === TABLE) return TABLE_HEADER_BYTES;
+  return 1 + (tag & REFERS ? LOWEST_BYTES : 0) + (tag & VERSIONED ? VERSION_BYTES : 0);
+}
+
 /** The view that restoreState() writes to. */
 export interface Restorable {
   /** Resets the view to its initial state. */
   reset(): void;
-  restoring(): Restoring;
+  /** @param version The version of the class that wrote the state. */
+  restoring(version: number): Restoring;
   /** Replaces the view with a state of the form TABLE. */
   restoreTable(state: Uint8Array): void;
   /** Applies an encoded operation. */
@@ -161,7 +202,7 @@ export interface Restorable {
 export function restoreState(bytes: Uint8Array, into: Restorable): void {
   if (isTable(bytes)) return into.restoreTable(bytes);
   if (isInSlices(bytes)) {
-    const restoring = into.restoring();
+    const restoring = into.restoring(versionOfState(bytes));
     for (const slice of slicesIn(bytes)) restoring.take(slice);
     return restoring.end();
   }
@@ -206,7 +247,7 @@ export class StateReader {
       const end = this.#endOfNext(rest);
       this.#needed = end;
       if (rest.length < end) break;
-      if (this.#tag === undefined) this.#tag = checkTag(rest[0]);
+      if (this.#tag === undefined) this.#tag = rest[0];
       else yield rest.subarray(LENGTH_BYTES, end);
       rest = rest.subarray(end);
     }
@@ -216,7 +257,7 @@ export class StateReader {
 
   /** Returns the size of the header or the next slice, or LENGTH_BYTES while its length is incomplete. */
   #endOfNext(rest: Uint8Array): number {
-    if (this.#tag === undefined) return (rest[0] & REFERS) === 0 ? 1 : 1 + LOWEST_BYTES;
+    if (this.#tag === undefined) return rest.length === 0 ? 1 : headerBytes(checkTag(rest[0]));
     if (rest.length < LENGTH_BYTES) return LENGTH_BYTES;
     return LENGTH_BYTES + new DataView(rest.buffer, rest.byteOffset).getUint32(0, true);
   }
@@ -230,7 +271,7 @@ export class StateReader {
 
 /** Returns true if the state has the form STATE. Only the first byte is needed. */
 export function isInSlices(state: Uint8Array): boolean {
-  return (state[0] & ~REFERS) === STATE;
+  return (state[0] & ~(REFERS | VERSIONED)) === STATE;
 }
 
 export function isTable(state: Uint8Array): boolean {
@@ -311,7 +352,7 @@ function notIntactError(): TangoError {
 
 function checkTag(tag: number): number {
   const kind = tag & ~REFERS;
-  if (kind === STATE || kind === HISTORY) return tag;
+  if (kind === STATE || kind === (STATE | VERSIONED) || kind === HISTORY) return tag;
   throw unknownFormat('state', `tag=${tag}`);
 }
 

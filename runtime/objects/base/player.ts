@@ -28,8 +28,11 @@ export interface Player {
    * @param tableBytesMin If given, a state of at least this size may be encoded as a table.
    */
   freeze?(tableBytesMin?: number): FrozenBytes;
-  /** Restores the state incrementally from encoded slices. The view does not change until end(). */
-  restoring?(): { take(slice: Uint8Array): void; end(): void };
+  /**
+   * Restores the state incrementally from encoded slices. The view does not change until end().
+   * @param version The version of the class that wrote the state.
+   */
+  restoring?(version: number): { take(slice: Uint8Array): void; end(): void };
   /** Like restoring(), for a state of the form TABLE. The view keeps `state`. */
   restoringTable?(state: Uint8Array): TableRestoring;
   /** Defined if the state of the object can be a table. */

@@ -25,11 +25,15 @@ import {
   type Restoring,
   restoreState,
   restoringWhole,
+  versionOfState,
+  withVersion,
 } from './object-state.ts';
+import { appendedChangeError, isVersionUpdate, ViewVersion } from './object-version.ts';
 import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import { dueUpdates, estimateGrowth } from './size-hooks.ts';
 import { ELEMENT_COUNT, NEXT_DEADLINE, type SizeHooks } from './state-growth.ts';
+import type { TableRestoring } from './table-state.ts';
 import { restoringTableOf, type TableView, tableViewOf } from './table-view.ts';
 import { type EncodedOperation, nestable, SpeculativeContext, type Undo } from './undo-scopes.ts';
 import { applyFailedError, restoreFailedError } from './view-failures.ts';
@@ -41,6 +45,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   /** The name under which the object was opened. It identifies the object in all threads. */
   readonly name: string;
   readonly #binding: ObjectBinding;
+  readonly #version: ViewVersion;
   readonly #table: TableView | undefined = tableViewOf(this);
   /** Set when the view can no longer be trusted, for example because apply() has thrown. */
   #failure: TangoError | undefined;
@@ -61,15 +66,19 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
     this.#binding = binding;
     this.name = binding.name;
+    this.#version = new ViewVersion(new.target, this.name);
     const hooks = this as SizeHooks;
     binding.bind({
       writer: undefined,
+      version: this.#version,
       apply: this.#applyEncoded,
       state: () => this.#state(),
       restore: (state) => this.#restoreAll(state),
-      freeze: (tableBytesMin) => this.#frozen(tableBytesMin),
-      restoring: () => this.#guardedRestore().ofSlices(this.restoring()),
-      restoringTable: (state) => this.#guardedRestore().ofTable(this.#table, state),
+      freeze: (tableBytesMin) => withVersion(this.#frozen(tableBytesMin), this.#version.own),
+      restoring: (version) =>
+        this.#guardedRestore(version).ofSlices(() => this.#restoring(version)),
+      restoringTable: (state) =>
+        this.#guardedRestore(versionOfState(state)).ofTable(() => this.#restoringTable(state)),
       table: this.#table,
       references: () => this.references?.() ?? [],
       frozenReferences: () => this.#frozenReferences(),
@@ -145,9 +154,11 @@ export abstract class ReplicatedObject<Operation = unknown> {
    * Replaces the whole state with a copy of a value that {@link checkpoint} returned, possibly in another
    * thread. It is called to load a checkpoint, and by default also to roll back a transaction's changes.
    *
+   * @param version The {@link ObjectType.version} of the class that wrote the state, which is at most the
+   *   version of this class. It is passed only if this class declares a version.
    * @throws `ERR_CORRUPT` from later calls on the object, if this method throws.
    */
-  protected abstract restore(state: unknown): void;
+  protected abstract restore(state: unknown, version?: number): void;
 
   /**
    * Returns every log location that the state refers to, so that those operations are not trimmed. Define
@@ -189,10 +200,11 @@ export abstract class ReplicatedObject<Operation = unknown> {
    * Starts to rebuild the state, and returns the {@link Restoring} that receives the slices from {@link
    * freeze}.
    *
+   * @param version The version of the class that wrote the slices, as in {@link restore}.
    * @default The value from {@link checkpoint} is passed to {@link restore}.
    */
-  protected restoring(): Restoring {
-    return restoringWhole((state) => this.restore(state));
+  protected restoring(version?: number): Restoring {
+    return restoringWhole((state) => this.restore(state, ...this.#version.argument(version)));
   }
 
   /**
@@ -204,7 +216,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
    */
   protected tryOut(): Undo {
     const state = encodeValue(this.checkpoint(), `the state of ${this.name}`);
-    return () => this.restore(decodeValue(state));
+    return () => this.restore(decodeValue(state), ...this.#version.argument());
   }
 
   /**
@@ -348,7 +360,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   #updateOf(operation: Operation, keys: readonly unknown[]): Update {
-    if (this.#failure?.code === 'ERR_DROPPED') throw this.#failure;
+    const failure = this.#failure;
+    if (failure?.code === 'ERR_DROPPED' || failure?.code === 'ERR_OLD_VERSION') throw failure;
     this.check(operation);
     const own = keys.length === 1 ? [encodeKey(keys[0])] : keys.map(encodeKey);
     return updateOf(this.#binding.id, own, operation, this.#framesOf, this.ownsOperations);
@@ -361,6 +374,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   #result<R>(result: unknown): R {
+    if (this.#failure?.code === 'ERR_OLD_VERSION') throw appendedChangeError(this.#failure);
     if (this.#failure !== undefined) throw this.#failure;
     if (result instanceof TangoError) throw result;
     return result as R;
@@ -373,6 +387,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
     isSpeculative = false,
   ): unknown => {
     if (!isSpeculative) {
+      if (isVersionUpdate(update)) {
+        this.#failure = this.#version.apply(update, this.#isFresh) ?? this.#failure;
+        return undefined;
+      }
       if (this.#failure !== undefined) return undefined;
       if (this.#isFresh) this.#saveInitialState();
     }
@@ -432,7 +450,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   #state(): Uint8Array {
-    const { pieces, thaw } = this.#frozen();
+    const { pieces, thaw } = withVersion(this.#frozen(), this.#version.own);
     try {
       return concatPieces(pieces);
     } finally {
@@ -473,17 +491,27 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /** Starts a restore in steps. If any step throws, the view fails. */
-  #guardedRestore(): GuardedRestore {
+  #guardedRestore(version: number): GuardedRestore {
     return new GuardedRestore(this.name, {
-      beforeEnd: () => this.#beforeRestore(),
+      beforeEnd: () => this.#beforeRestore(version),
       ended: (failure) => {
         this.#failure = failure;
       },
     });
   }
 
-  #beforeRestore(): void {
+  #restoring(version: number): Restoring {
+    return this.restoring(...this.#version.checkState(version));
+  }
+
+  #restoringTable(state: Uint8Array): TableRestoring {
+    const [version] = this.#version.checkState(versionOfState(state));
+    return restoringTableOf(this.#table, state, version);
+  }
+
+  #beforeRestore(version: number): void {
     this.#saveInitialState();
+    this.#version.restored(version);
     this.#table?.beforeRestore();
   }
 
@@ -493,18 +521,17 @@ export abstract class ReplicatedObject<Operation = unknown> {
     try {
       restoreState(state, {
         reset: () => {
-          if (this.#isFresh) return;
-          if (this.#initialState === undefined)
-            throw new Error('the state before the first change is unknown');
-          this.#restoreAll(this.#initialState);
+          if (this.#initialState !== undefined) this.#restoreAll(this.#initialState);
+          else if (!this.#isFresh) throw new Error('the state before the first change is unknown');
+          this.#version.restored(0);
         },
-        restoring: () => {
-          this.#beforeRestore();
-          return this.restoring();
+        restoring: (version) => {
+          this.#beforeRestore(version);
+          return this.#restoring(version);
         },
         restoreTable: (table) => {
-          this.#beforeRestore();
-          const { steps, end } = restoringTableOf(this.#table, table);
+          this.#beforeRestore(versionOfState(table));
+          const { steps, end } = this.#restoringTable(table);
           for (const _step of steps);
           end();
         },
@@ -512,6 +539,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
           this.#applyEncoded({ bytes, start: 0, end: bytes.length, operation: undefined }, at);
         },
       });
+      // Every view that starts after this checkpoint has the same history, including its version updates.
+      this.#version.dependsOnOlderState = false;
     } catch (cause) {
       this.#failure = restoreFailedError(this.name, cause);
     }

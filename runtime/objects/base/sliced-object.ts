@@ -27,7 +27,7 @@ export abstract class SlicedObject<Operation> extends ReplicatedObject<Operation
   }
 
   protected abstract override freeze(): FrozenState;
-  protected abstract override restoring(): Restoring;
+  protected abstract override restoring(version?: number): Restoring;
 
   protected checkpoint(): unknown {
     const frozen = this.freeze();
@@ -36,8 +36,8 @@ export abstract class SlicedObject<Operation> extends ReplicatedObject<Operation
     return all;
   }
 
-  protected restore(state: unknown): void {
-    const restoring = this.restoring();
+  protected restore(state: unknown, version?: number): void {
+    const restoring = this.restoring(version);
     for (const slice of state as unknown[]) restoring.take(slice);
     restoring.end();
   }

@@ -46,8 +46,9 @@ export interface TableHooks {
   /**
    * Starts to replace the state with a table. Throws ERR_CORRUPT, here or in a step, if the table is invalid.
    * Without indexes, the cost must not depend on the size of the table.
+   * @param version The version of the class that wrote the table, if this class declares a version.
    */
-  restoringTable(table: Uint8Array): TableRestoring;
+  restoringTable(table: Uint8Array, version?: number): TableRestoring;
   /**
    * Called at the mark of a checkpoint, when the view equals the state that the checkpoint will store, if the
    * view is large or has a table. From now on the view records its changes, except speculative ones. The

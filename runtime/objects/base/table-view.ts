@@ -19,8 +19,12 @@ export function tableViewOf(object: object): TableView | undefined {
 }
 
 /** Starts to restore a view from a state of the form TABLE. Throws ERR_CORRUPT or ERR_UNSUPPORTED. */
-export function restoringTableOf(view: TableView | undefined, state: Uint8Array): TableRestoring {
-  const restoring = view?.tryRestoring(state);
+export function restoringTableOf(
+  view: TableView | undefined,
+  state: Uint8Array,
+  version?: number,
+): TableRestoring {
+  const restoring = view?.tryRestoring(state, version);
   if (restoring === undefined) throw unknownFormat('state', 'form=table');
   return restoring;
 }
@@ -71,8 +75,8 @@ export class TableView {
   }
 
   /** See restoringTableOf(). Returns undefined if this instance cannot read tables. */
-  tryRestoring(state: Uint8Array): TableRestoring | undefined {
-    const restoring = this.#hooks()?.restoringTable(tableIn(state));
+  tryRestoring(state: Uint8Array, version?: number): TableRestoring | undefined {
+    const restoring = this.#hooks()?.restoringTable(tableIn(state), version);
     if (restoring === undefined) return undefined;
     const { length } = state;
     const end = (): void => {

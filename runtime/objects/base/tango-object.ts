@@ -9,7 +9,7 @@ import { ReplicatedObject } from './replicated-object.ts';
  * Every thread calls it with the same operations in log order, so it must be deterministic. If it throws on
  * an operation from the log, the object fails with `ERR_CORRUPT`. The object also fails if a checkpoint
  * shows that its state differs between threads, but only states of up to 64 KiB are compared. Other objects
- * are not affected. The optional static members `typeName` and `describe` are described in
+ * are not affected. The optional static members `typeName`, `version` and `describe` are described in
  * {@link ObjectType}. See docs/guides/objects.md.
  *
  * The errors below apply to every object, including the built-in ones. Reads and `Sync` methods throw them,
@@ -19,6 +19,7 @@ import { ReplicatedObject } from './replicated-object.ts';
  * @throws `ERR_CLOSED` if the log is closed.
  * @throws `ERR_CORRUPT` if `apply()` has failed or a log entry is lost.
  * @throws `ERR_DROPPED` if the object was dropped with {@link Tango.drop}.
+ * @throws `ERR_OLD_VERSION` if a class with a higher {@link ObjectType.version} has opened the object.
  * @throws `ERR_TRIMMED` if the log was trimmed past this thread's state and no checkpoint covers the gap.
  * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if the log does not respond. If the error of a change has a
  *   `position`, the change may or may not be in the log.

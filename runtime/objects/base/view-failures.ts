@@ -2,6 +2,7 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import { UnknownFormatError } from '../../../common/unknown-format.ts';
 import type { Position } from '../records/log.ts';
+import { OldVersionError } from './object-version.ts';
 
 export function applyFailedError(object: string, position: Position, cause: unknown): TangoError {
   const details = { object, position, cause };
@@ -14,6 +15,7 @@ export function applyFailedError(object: string, position: Position, cause: unkn
 }
 
 export function restoreFailedError(object: string, cause: unknown): TangoError {
+  if (cause instanceof OldVersionError) return cause;
   if (cause instanceof UnknownFormatError) {
     return new UnknownFormatError(`${cause.message}, object=${object}`, { object, cause });
   }

@@ -121,6 +121,17 @@ export class Checkpointer {
     }
   }
 
+  /** Waits until no checkpoint is in progress, and plays the records of the checkpoints that were. */
+  *waitUntilIdle(): Procedure<void> {
+    const { client, playback } = this.#context;
+    while (!this.#tryAcquire()) {
+      yield* pause(POLL_MS);
+      yield* playback.playTo(client.tail());
+    }
+    this.#release();
+    yield* playback.playTo(client.tail());
+  }
+
   /**
    * Writes a checkpoint for a thread that has requested one, unless a checkpoint already covers everything
    * below `position`. Does not relocate values, and does not wait for a checkpoint in progress.

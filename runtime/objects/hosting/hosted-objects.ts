@@ -19,15 +19,18 @@ import {
   storesReferences,
   typeNameOf,
 } from '../base/object-type.ts';
+import { versionOfClass, versionUpdate } from '../base/object-version.ts';
 import type { Player } from '../base/player.ts';
 import type { CheckpointRequests } from '../checkpoints/checkpoint-requests.ts';
+import type { Checkpointer } from '../checkpoints/checkpointer.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
 import type { DataQuota } from '../checkpoints/data-quota.ts';
+import { RecordAppender } from '../checkpoints/record-appender.ts';
 import { Playback } from '../playback/playback.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
 import { commitIn, invalid, type Position, type Procedure, pause } from '../records/log.ts';
-import type { ObjectId } from '../records/record.ts';
+import { type ObjectId, streamOf } from '../records/record.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import type { Directory } from './directory.ts';
 
@@ -47,6 +50,7 @@ export interface HostingContext extends ThreadContext {
   readonly directory: Directory;
   readonly requests: CheckpointRequests;
   readonly sessions: Sessions;
+  readonly checkpointer: Pick<Checkpointer, 'waitUntilIdle'>;
   readonly compaction: Pick<Compaction, 'onViewOpened'>;
   readonly quota: Pick<DataQuota, 'objectCreated'>;
   /** Creates the binding for a new object. `host` is called with the object's view. */
@@ -130,6 +134,8 @@ export class HostedObjects {
     const known = this.typeOf(object);
     // Only record the changes if the class is unknown, or if the open view has failed, as a new one would.
     if (known === undefined || this.byId.has(object)) return this.recorded(object);
+    // The object may still belong to an older version. Only opening it may raise its version.
+    if (versionOfClass(known)) return this.recorded(object);
     try {
       const name = this.#context.directory.objectOf(object)?.name ?? '';
       return detachedObject(known, object, name).player;
@@ -186,7 +192,7 @@ export class HostedObjects {
     since: Position,
   ): Promise<NewObject<O> & { count: number }> {
     const { client, playback, run, sync, bind } = this.#context;
-    for (;;) {
+    for (let hasSettled = false; ; ) {
       const past = new Playback(client);
       const { position } = playback;
       const { object, player } = newObject(type, (host) => bind(entry, host));
@@ -210,9 +216,45 @@ export class HostedObjects {
         if (playback.position === position) throw error;
         continue;
       }
+      if (this.#mustSettleVersion(entry.id, player, hasSettled)) {
+        this.#context.sessions.unwatch(object);
+        await run(this.#settleVersion(entry.id, player));
+        hasSettled = true;
+        continue;
+      }
       playback.host(entry.id, player);
       return { object, player, count: Math.max(restoredCount, player.count?.() ?? 0) };
     }
+  }
+
+  /** Returns true if the replayed view cannot be used because of its version. */
+  #mustSettleVersion(id: ObjectId, player: ObjectPlayer, hasSettled: boolean): boolean {
+    const { directory } = this.#context;
+    // The caller handles an object that was dropped during the replay.
+    if (directory.objectOf(id) === undefined || directory.dropped.has(id)) return false;
+    const { own, stored, dependsOnOlderState } = player.version;
+    return stored !== own || (dependsOnOlderState && !hasSettled);
+  }
+
+  /**
+   * Records the version of the view's class in the log, after which the object must be replayed again
+   * (protocol.md#versions). Throws the view's failure: the class is then too old, or cannot read the object
+   * and must not lock out the older code.
+   */
+  *#settleVersion(id: ObjectId, player: ObjectPlayer): Procedure<void> {
+    const { client, playback, priority, checkpointer } = this.#context;
+    const { own, stored } = player.version;
+    const failure = player.failure();
+    if (failure !== undefined && stored !== own) throw failure;
+    priority.end();
+    if (stored < own) {
+      const update = versionUpdate(id, own);
+      const position = yield* new RecordAppender(client).append([update], [streamOf(id)]);
+      yield* playback.playTo(position + 1);
+    }
+    // A checkpoint that began BEFORE the version update may still store a state of the older version. All
+    // views of the new version must start from that state, or they could differ.
+    yield* checkpointer.waitUntilIdle();
   }
 
   /** If the replay would be long, requests a checkpoint from another thread and starts `past` there. */

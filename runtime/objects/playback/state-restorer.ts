@@ -1,6 +1,12 @@
 /** Restores views from the states in a checkpoint. */
 import type { Section } from '../base/checkpoint-index.ts';
-import { isInSlices, StateReader, TABLE_DIGEST } from '../base/object-state.ts';
+import {
+  headerBytes,
+  isInSlices,
+  StateReader,
+  TABLE_DIGEST,
+  versionOfState,
+} from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { partAt, readParts } from '../records/large-record.ts';
@@ -48,11 +54,15 @@ function* read(reading: Reading, player: Player, section: Section): Procedure<()
   if (timeSlice.isOver()) yield* timeSlice.next();
   if (digest === TABLE_DIGEST) return yield* readTable(reading, player, section);
   const first = yield* partAt(loader, parts[0]);
-  if (player.restoring === undefined || !isInSlices(first)) {
+  if (
+    player.restoring === undefined ||
+    !isInSlices(first) ||
+    first.length < headerBytes(first[0])
+  ) {
     const state = yield* readParts(loader, parts, bytes);
     return () => player.restore(state);
   }
-  const restoring = player.restoring();
+  const restoring = player.restoring(versionOfState(first));
   const reader = new StateReader();
   for (const position of parts) {
     for (const slice of reader.read(yield* partAt(loader, position))) {

@@ -94,7 +94,10 @@ export interface Commit {
   readonly from?: Position;
 }
 
-/** The reserved key list of an update that relocates a value. It matches no application key. */
+/**
+ * The reserved key list of an update that relocates a value, or that records a version (object-version.ts).
+ * It matches no application key.
+ */
 export const RELOCATION_KEYS: readonly ObjectKey[] = ['r'];
 
 export function isRelocation({ keys }: Update): boolean {

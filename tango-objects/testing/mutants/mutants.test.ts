@@ -11,6 +11,7 @@ import { MONITORING_MUTANTS } from './monitoring-mutants.ts';
 import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 import { REBASE_MUTANTS } from './rebase-mutants.ts';
+import { VERSION_MUTANTS } from './version-mutants.ts';
 
 const mutants = suite('mutants');
 testMutants(mutants, [
@@ -23,6 +24,7 @@ testMutants(mutants, [
   ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,
   ...REBASE_MUTANTS,
+  ...VERSION_MUTANTS,
   ...MONITORING_MUTANTS,
 ]);
 mutants.run();
