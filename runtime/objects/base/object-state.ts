@@ -12,9 +12,9 @@
  *
  * The slices follow a header, whose first byte is the tag STATE or HISTORY. If the state contains log
  * references, the tag also has the bit REFERS, and is followed by the lowest position that they need, as a
- * 64-bit float. If a class with a version above 0 wrote a STATE, the tag has the bit VERSIONED, and the header
- * ends with that version (32 bits). A state is encoded and restored one slice at a time, so that the thread
- * can do other work in between.
+ * 64-bit float. If a class with a version above 0 wrote a STATE, the tag has the bit VERSIONED, and the
+ * header ends with that version (32 bits). A state is encoded and restored one slice at a time, so that the
+ * thread can do other work in between.
  */
 
 import { crc32 } from 'node:zlib';
@@ -141,6 +141,15 @@ export function concatPieces(pieces: Iterable<Uint8Array>): Uint8Array {
     at += piece.length;
   }
   return whole;
+}
+
+/** Encodes a captured state in one step, and releases it. */
+export function concatFrozen({ pieces, thaw }: FrozenBytes): Uint8Array {
+  try {
+    return concatPieces(pieces);
+  } finally {
+    for (const _step of thaw?.() ?? []);
+  }
 }
 
 /** Returns the lowest log position that the state refers to, or Infinity if it has no references. */

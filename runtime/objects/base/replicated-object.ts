@@ -16,7 +16,7 @@ import { Role } from '../values/value-encoder.ts';
 import { GuardedRestore } from './guarded-restore.ts';
 import { inTransactionError, type ObjectBinding } from './object-binding.ts';
 import {
-  concatPieces,
+  concatFrozen,
   encodeFrozen,
   encodeState,
   type FrozenBytes,
@@ -35,7 +35,13 @@ import { dueUpdates, estimateGrowth } from './size-hooks.ts';
 import { ELEMENT_COUNT, NEXT_DEADLINE, type SizeHooks } from './state-growth.ts';
 import type { TableRestoring } from './table-state.ts';
 import { restoringTableOf, type TableView, tableViewOf } from './table-view.ts';
-import { type EncodedOperation, nestable, SpeculativeContext, type Undo } from './undo-scopes.ts';
+import {
+  type EncodedOperation,
+  nestable,
+  operationOf,
+  SpeculativeContext,
+  type Undo,
+} from './undo-scopes.ts';
 import { applyFailedError, restoreFailedError } from './view-failures.ts';
 
 /** @internal See ObjectPlayer.mayLackEffect. A symbol cannot collide with the members of a subclass. */
@@ -450,12 +456,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   #state(): Uint8Array {
-    const { pieces, thaw } = withVersion(this.#frozen(), this.#version.own);
-    try {
-      return concatPieces(pieces);
-    } finally {
-      for (const _step of thaw?.() ?? []);
-    }
+    return concatFrozen(withVersion(this.#frozen(), this.#version.own));
   }
 
   /** Captures the state. Throws for a failed view, whose checkpoint would lose changes permanently. */
@@ -545,10 +546,4 @@ export abstract class ReplicatedObject<Operation = unknown> {
       this.#failure = restoreFailedError(this.name, cause);
     }
   }
-}
-
-/** Returns a new copy of the operation, so that one call of an object's code cannot affect the next. */
-function operationOf({ operation, bytes, start, end }: EncodedOperation): unknown {
-  if (operation === undefined) return decodeValue(bytes, start, end);
-  return Array.isArray(operation) ? operation.slice() : operation;
 }

@@ -9,6 +9,7 @@
  */
 import { SPECULATIVE_POSITION } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
+import { decodeValue } from '../values/value-codec.ts';
 import type { ApplyContext } from './player.ts';
 
 /** An encoded operation. */
@@ -138,4 +139,10 @@ export class SpeculativeContext implements ApplyContext {
   constructor(change: EncodedOperation) {
     this.change = change;
   }
+}
+
+/** Returns a new copy of the operation, so that one call of an object's code cannot affect the next. */
+export function operationOf({ operation, bytes, start, end }: EncodedOperation): unknown {
+  if (operation === undefined) return decodeValue(bytes, start, end);
+  return Array.isArray(operation) ? operation.slice() : operation;
 }
