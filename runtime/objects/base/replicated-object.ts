@@ -33,7 +33,6 @@ import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import { dueUpdates, estimateGrowth } from './size-hooks.ts';
 import { ELEMENT_COUNT, NEXT_DEADLINE, type SizeHooks } from './state-growth.ts';
-import type { TableRestoring } from './table-state.ts';
 import { restoringTableOf, type TableView, tableViewOf } from './table-view.ts';
 import {
   type EncodedOperation,
@@ -84,7 +83,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
       restoring: (version) =>
         this.#guardedRestore(version).ofSlices(() => this.#restoring(version)),
       restoringTable: (state) =>
-        this.#guardedRestore(versionOfState(state)).ofTable(() => this.#restoringTable(state)),
+        this.#guardedRestore(versionOfState(state)).ofTable(() =>
+          restoringTableOf(this.#table, state, this.#version),
+        ),
       table: this.#table,
       references: () => this.references?.() ?? [],
       frozenReferences: () => this.#frozenReferences(),
@@ -505,11 +506,6 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return this.restoring(...this.#version.checkState(version));
   }
 
-  #restoringTable(state: Uint8Array): TableRestoring {
-    const [version] = this.#version.checkState(versionOfState(state));
-    return restoringTableOf(this.#table, state, version);
-  }
-
   #beforeRestore(version: number): void {
     this.#saveInitialState();
     this.#version.restored(version);
@@ -532,7 +528,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
         },
         restoreTable: (table) => {
           this.#beforeRestore(versionOfState(table));
-          const { steps, end } = this.#restoringTable(table);
+          const { steps, end } = restoringTableOf(this.#table, table, this.#version);
           for (const _step of steps);
           end();
         },

@@ -3,7 +3,8 @@
 import { unknownFormat } from '../../../common/unknown-format.ts';
 import { noteSharedGarbage } from '../../../shared-memory/shared-garbage.ts';
 import type { Section } from './checkpoint-index.ts';
-import { encodeTable, type FrozenBytes, tableIn } from './object-state.ts';
+import { encodeTable, type FrozenBytes, tableIn, versionOfState } from './object-state.ts';
+import type { ViewVersion } from './object-version.ts';
 import {
   type Rebase,
   TABLE_HOOKS,
@@ -18,12 +19,13 @@ export function tableViewOf(object: object): TableView | undefined {
   return TABLE_HOOKS in object ? new TableView(() => backed[TABLE_HOOKS]?.()) : undefined;
 }
 
-/** Starts to restore a view from a state of the form TABLE. Throws ERR_CORRUPT or ERR_UNSUPPORTED. */
+/** Starts to restore a view from a state of the form TABLE. Throws if the view cannot read the state. */
 export function restoringTableOf(
   view: TableView | undefined,
   state: Uint8Array,
-  version?: number,
+  viewVersion: ViewVersion,
 ): TableRestoring {
+  const [version] = viewVersion.checkState(versionOfState(state));
   const restoring = view?.tryRestoring(state, version);
   if (restoring === undefined) throw unknownFormat('state', 'form=table');
   return restoring;
