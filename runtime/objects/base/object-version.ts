@@ -10,7 +10,8 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { invalid } from '../records/log.ts';
 import { type ObjectId, RELOCATION_KEYS, type Update } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
-import type { EncodedOperation } from './undo-scopes.ts';
+
+type StoredOperation = Pick<Update, 'operation' | 'bytes' | 'start' | 'end'>;
 
 export const VERSION_UPDATE_TAG = 0;
 export const VERSION_UPDATE_BYTES = 5;
@@ -50,7 +51,7 @@ export function versionUpdate(object: ObjectId, version: number): Update {
   return updateWith(object, RELOCATION_KEYS, bytes);
 }
 
-export function isVersionUpdate({ operation, bytes, start, end }: EncodedOperation): boolean {
+export function isVersionUpdate({ operation, bytes, start, end }: StoredOperation): boolean {
   if (operation !== undefined || end - start !== VERSION_UPDATE_BYTES) return false;
   return bytes[start] === VERSION_UPDATE_TAG;
 }
@@ -97,7 +98,7 @@ export class ViewVersion {
   }
 
   /** Applies a version update. Returns the view's failure if the class is too old. */
-  apply({ bytes, start }: EncodedOperation, isFresh: boolean): TangoError | undefined {
+  apply({ bytes, start }: StoredOperation, isFresh: boolean): TangoError | undefined {
     const version = new DataView(bytes.buffer, bytes.byteOffset).getUint32(start + 1, true);
     if (version <= this.stored) return undefined;
     this.stored = version;

@@ -8,6 +8,7 @@ import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd
 import type { FrozenState, Restoring } from '../../../runtime/objects/base/object-state.ts';
 import { BUILT_IN_TYPE_NAMES } from '../../../runtime/objects/base/object-version.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { BUILT_IN_TYPES } from '../../built-in-types.ts';
 import { TangoMap } from '../../map/tango-map.ts';
@@ -116,7 +117,7 @@ test('a rolling deploy in a shared store retains the new field', () =>
   rollingDeploy(() => logs.openWithThreads({ directory: folder, processes: true })));
 
 if (ETCD_VERSION !== undefined) {
-  test('a rolling deploy over etcd retains the new field', async () => {
+  inLongRun(test)('a rolling deploy over etcd retains the new field', async () => {
     const cluster = await EtcdCluster.start();
     try {
       const etcd = { endpoints: cluster.endpoints, prefix: 'versions' };
@@ -227,7 +228,7 @@ test('neither a checkpoint nor a class that fails to restore raises the version'
   assert.equal((await (await logs.attach(older)).object(Tally, 't')).read(), { sum: 1 });
 });
 
-test('a subclass of a map learns the version of slices and of tables', async () => {
+inLongRun(test)('a subclass of a map learns the version of slices and of tables', async () => {
   const seen: unknown[] = [];
   class Users extends TangoMap<number, string> {
     static override readonly typeName = 'users' as 'map';
