@@ -3,7 +3,8 @@
 import { unknownFormat } from '../../../common/unknown-format.ts';
 import { noteSharedGarbage } from '../../../shared-memory/shared-garbage.ts';
 import type { Section } from './checkpoint-index.ts';
-import { encodeTable, type FrozenBytes, tableIn } from './object-state.ts';
+import { encodeTable, type FrozenBytes, tableIn, versionOfState } from './object-state.ts';
+import type { ViewVersion } from './object-version.ts';
 import {
   type Rebase,
   TABLE_HOOKS,
@@ -18,9 +19,14 @@ export function tableViewOf(object: object): TableView | undefined {
   return TABLE_HOOKS in object ? new TableView(() => backed[TABLE_HOOKS]?.()) : undefined;
 }
 
-/** Starts to restore a view from a state of the form TABLE. Throws ERR_CORRUPT or ERR_UNSUPPORTED. */
-export function restoringTableOf(view: TableView | undefined, state: Uint8Array): TableRestoring {
-  const restoring = view?.tryRestoring(state);
+/** Starts to restore a view from a state of the form TABLE. Throws if the view cannot read the state. */
+export function restoringTableOf(
+  view: TableView | undefined,
+  state: Uint8Array,
+  viewVersion: ViewVersion,
+): TableRestoring {
+  const [version] = viewVersion.checkState(versionOfState(state));
+  const restoring = view?.tryRestoring(state, version);
   if (restoring === undefined) throw unknownFormat('state', 'form=table');
   return restoring;
 }
@@ -71,8 +77,8 @@ export class TableView {
   }
 
   /** See restoringTableOf(). Returns undefined if this instance cannot read tables. */
-  tryRestoring(state: Uint8Array): TableRestoring | undefined {
-    const restoring = this.#hooks()?.restoringTable(tableIn(state));
+  tryRestoring(state: Uint8Array, version?: number): TableRestoring | undefined {
+    const restoring = this.#hooks()?.restoringTable(tableIn(state), version);
     if (restoring === undefined) return undefined;
     const { length } = state;
     const end = (): void => {
