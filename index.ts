@@ -129,5 +129,11 @@ export type { TaskModule } from './tango-objects/pool/task-types.ts';
 export { TangoQueue } from './tango-objects/queue/tango-queue.ts';
 export { TangoRegister } from './tango-objects/register/tango-register.ts';
 export { TangoSet } from './tango-objects/set/tango-set.ts';
-export { attach, type ExportOptions, open, Tango } from './tango-objects/tango.ts';
+export {
+  attach,
+  type ExportOptions,
+  open,
+  Tango,
+  type UpgradeStep,
+} from './tango-objects/tango.ts';
 export { TangoSnapshot } from './tango-objects/tango-snapshot.ts';

@@ -21,6 +21,9 @@ const CODES = [
   'ERR_UNSUPPORTED',
   'ERR_TYPE_MISMATCH',
   'ERR_DROPPED',
+  'ERR_NO_OBJECT',
+  'ERR_OBJECT_EXISTS',
+  'ERR_NEWER_VERSION',
   'ERR_QUEUE_FULL',
   'ERR_NO_NODE',
   'ERR_NODE_EXISTS',
@@ -75,6 +78,9 @@ const CODES = [
  * - `ERR_ASYNC_TRANSACTION`: A transaction function is async or returned a promise.
  * - `ERR_TYPE_MISMATCH`: The name belongs to an object of another type, or a map's codec does not match.
  * - `ERR_DROPPED`: The object was dropped.
+ * - `ERR_NO_OBJECT`: The object to rename does not exist.
+ * - `ERR_OBJECT_EXISTS`: The new name of an object is taken.
+ * - `ERR_NEWER_VERSION`: A later version of the program has upgraded the data.
  * - `ERR_SESSION_EXPIRED`: The thread's session ended, so it has lost its locks and ephemeral nodes.
  *
  * Namespaces:

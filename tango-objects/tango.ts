@@ -10,6 +10,7 @@ import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
 import type { FeedIterable } from '../runtime/log/feed.ts';
 import { runTimeSliced, timeSliced } from '../runtime/log/time-slices.ts';
+import { inTransactionError } from '../runtime/objects/base/object-binding.ts';
 import { checkName } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
@@ -48,6 +49,7 @@ import { TangoQueue } from './queue/tango-queue.ts';
 import { TangoRegister } from './register/tango-register.ts';
 import { TangoSet } from './set/tango-set.ts';
 import { TangoSnapshot } from './tango-snapshot.ts';
+import { upgrade } from './upgrades/upgrade.ts';
 
 /** How long close() waits for pool tasks to finish. */
 const DRAIN_MS_MAX = 5000;
@@ -55,11 +57,17 @@ const DRAIN_MS_MAX = 5000;
 /** Options for {@link Tango.export}. */
 export interface ExportOptions {
   /**
-   * The names of the objects to export.
+   * The names of the objects to export. Such a partial export omits the progress of {@link Tango.upgrade}.
    * @default All objects. Locks are never exported.
    */
   readonly objects?: readonly string[] | undefined;
 }
+
+/**
+ * One step of {@link Tango.upgrade}. It receives the connection on which `upgrade` was called, and a `signal`
+ * that is aborted if the thread's session expires, after which another thread may be running the step.
+ */
+export type UpgradeStep = (tango: Tango, context: { readonly signal: AbortSignal }) => unknown;
 
 /**
  * One thread's connection to a log. It opens objects, runs transactions, and gives access to history and to
@@ -266,6 +274,60 @@ export class Tango extends RuntimeTango {
   /** Opens or creates a tree of nodes with a ZooKeeper-style API. See {@link TangoNamespace}. */
   namespace<T = unknown>(name: string, options?: ObjectOptions): Promise<TangoNamespace<T>> {
     return openObject<TangoNamespace<T>>(this, TangoNamespace, name, options);
+  }
+
+  /**
+   * Renames an object of any type for all threads, atomically and in O(1). Locks cannot be renamed, because
+   * their names are separate. See docs/guides/changing-data.md.
+   *
+   * The object keeps working wherever it is open. Its `name`, errors and metrics show the new name once the
+   * thread has caught up, as it does for any read. Opening the old name creates a new, empty object.
+   * Snapshots and change feeds use the name that the object had at their position.
+   *
+   * @throws `ERR_NO_OBJECT` if no object has the name `from`.
+   * @throws `ERR_OBJECT_EXISTS` if `from` exists and the name `to` is taken, even by the same object.
+   * @throws `ERR_INVALID_ARGUMENT` if a name is invalid or starts with U+0000, which is reserved.
+   * @throws `ERR_UNSUPPORTED` inside a transaction.
+   * @throws `ERR_LOG_FULL` if there is no space for the new name.
+   * @throws `ERR_TIMEOUT` if the log does not respond. The object may have been renamed.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * const users = await tango.map('users');
+   * await tango.rename('users', 'customers');
+   * await users.set(1, 'ann');
+   * console.log((await tango.map('customers')).get(1)); // ann
+   * ```
+   */
+  rename(from: string, to: string): Promise<void> {
+    if (this.world.transactions.isInBody) throw inTransactionError('an object is renamed');
+    return timeSliced(this.world.hosted.rename(from, to));
+  }
+
+  /**
+   * Runs the steps that the log has not completed yet, in order, and resolves once all are complete. Call it
+   * at startup, before you open objects. If several threads or processes call it, one runs the steps and the
+   * others wait. If no step is left, it takes no lock and writes nothing. See docs/guides/changing-data.md.
+   *
+   * A step is identified by its index, so only ever append to the array. If a step throws, the call rejects
+   * with that error. If it throws or its thread exits, its changes so far remain, and the next caller runs it
+   * again from the start. A step's changes are durable once it is complete, whatever their `durability`.
+   *
+   * @throws `ERR_NEWER_VERSION` if the log has completed or begun more steps than `steps` has.
+   * @throws `ERR_SESSION_EXPIRED` if this thread's session expired during a step, which then does not count.
+   * @throws `ERR_INVALID_ARGUMENT` if `steps` is not an array of functions.
+   * @throws `ERR_UNSUPPORTED` inside a transaction or a step.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * const steps = [async (tango) => (await tango.map('config')).set('port', 8080)];
+   * await tango.upgrade(steps);
+   * console.log((await tango.map('config')).get('port')); // 8080
+   * ```
+   */
+  upgrade(steps: readonly UpgradeStep[]): Promise<void> {
+    if (this.world.transactions.isInBody) throw inTransactionError('upgrade() is called');
+    return timeSliced(upgrade<Tango>(this, this.world.directory, steps));
   }
 
   /**

@@ -5,7 +5,7 @@ import { limitOf } from '../../runtime/journal/store-shape.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { SharedLog } from '../../runtime/shared-log.ts';
 import { exportLines } from '../../tango-objects/export/export-lines.ts';
-import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
+import { isHidden, isLockTable } from '../../tango-objects/monitoring/object-info.ts';
 import { count } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { withReadOnlyStore } from './read-only-log.ts';
@@ -57,7 +57,8 @@ export function exportStore(
       const others = await countOtherEntries(tango.log, store);
       hasWritten = true;
       await write(chunk);
-      return { objects: objects.length - missing.length, missing, ...others };
+      const listed = objects.filter((object) => !isHidden(object));
+      return { objects: listed.length - missing.length, missing, ...others };
     },
     { report, mayRepeat: () => !hasWritten },
   );

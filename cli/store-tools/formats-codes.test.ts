@@ -23,6 +23,7 @@ import { RANGE_FIELDS } from '../../tango-objects/map/map-operation.ts';
 import { MAP_ENTRY_LENGTH } from '../../tango-objects/map/map-view.ts';
 import { LOG_MAP_ENTRY_LENGTH } from '../../tango-objects/map/tango-log-map.ts';
 import { NODE_FIELDS } from '../../tango-objects/namespace/node-tree.ts';
+import { PROGRESS_FIELDS } from '../../tango-objects/upgrades/upgrade.ts';
 import { FORMAT_CODES } from './testing/format-codes.ts';
 
 const DECISION =
@@ -119,6 +120,7 @@ function otherRows(): string[] {
     'locks state length': [SAVED_REQUEST_LENGTH],
     'locks state fields': RELEASED_FIELDS,
     'namespace state fields': NODE_FIELDS,
+    'upgrades state fields': PROGRESS_FIELDS,
     'etcd begin fields': BASE_FIELDS,
     'etcd live fields': SURVIVORS_FIELDS,
   };

@@ -8,6 +8,7 @@ import { lockDirectory } from '../../runtime/journal/directory-lock.ts';
 import { DiskFolder, makeFolder } from '../../runtime/journal/disk-folder.ts';
 import { hasStore } from '../../runtime/journal/store-directory.ts';
 import { STORE_NAME } from '../../runtime/journal/store-file.ts';
+import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import {
@@ -254,7 +255,7 @@ class NewObjects {
   }
 
   get size(): number {
-    return this.#started.size;
+    return this.#started.size - Number(this.#started.has(UPGRADES_NAME));
   }
 
   /** Imports one line. Waits if too many changes are in flight. */

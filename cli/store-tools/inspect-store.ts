@@ -4,8 +4,11 @@ import type { DirectoryHolder } from '../../runtime/journal/directory-holder.ts'
 import { holderOf } from '../../runtime/journal/directory-lock.ts';
 import { listProcesses, type ProcessStats, statsOf } from '../../runtime/journal/process-files.ts';
 import { limitOf, type StoreShape } from '../../runtime/journal/store-shape.ts';
+import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
-import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
+import { isHidden } from '../../tango-objects/monitoring/object-info.ts';
+import { TangoRegister } from '../../tango-objects/register/tango-register.ts';
+import { progressOf, type UpgradeProgress } from '../../tango-objects/upgrades/upgrade.ts';
 import { count, grouped } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { showBytes } from '../text/option-values.ts';
@@ -26,6 +29,8 @@ export interface StoreReport {
   readonly processes: readonly ProcessStats[];
   readonly log: LogReport;
   readonly objects: readonly ObjectReport[];
+  /** The progress of `tango.upgrade()`. Absent if no step has begun. */
+  readonly upgrades?: UpgradeProgress;
 }
 
 export interface LogReport {
@@ -73,12 +78,13 @@ export function inspectStore(directory: string, report?: ReportProgress): Promis
       };
       const objects: ObjectReport[] = [];
       for (const object of snapshot.named()) {
-        if (isLockTable(object)) continue;
+        if (isHidden(object)) continue;
         const { name, type } = object;
         const { count: elements, bytes } = await classOfObject(object).inspect(snapshot, object);
         objects.push({ name, class: type, elements: elements ?? null, bytes: bytes ?? null });
       }
-      return { ...facts, ...users, log, objects };
+      const upgrades = progressOf((await snapshot.replayed(TangoRegister, UPGRADES_NAME)).object);
+      return { ...facts, ...users, log, objects, ...(upgrades.begun > 0 && { upgrades }) };
     },
     { report },
   );
@@ -111,6 +117,7 @@ export function describeStore(report: StoreReport): string {
     ],
     ...openRows(report),
     ...logRows(report.log),
+    ...upgradeRows(report),
   ];
   return `${formatRows(rows)}\n\n${objectTable(report.objects)}`;
 }
@@ -141,6 +148,13 @@ function logRows({ first, tail, lastBatch }: LogReport): string[][] {
     ['positions', `${grouped(tail - first)} live, ${grouped(first)} trimmed`],
     ['last batch', end],
   ];
+}
+
+function upgradeRows({ upgrades }: StoreReport): string[][] {
+  if (upgrades === undefined) return [];
+  const { begun, completed } = upgrades;
+  const unfinished = begun > completed ? `, step ${begun} begun` : '';
+  return [['upgrades', `${count(completed, 'step')} completed${unfinished}`]];
 }
 
 function objectTable(objects: readonly ObjectReport[]): string {

@@ -6,7 +6,7 @@
 import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
-import { isLockTable } from '../../tango-objects/monitoring/object-info.ts';
+import { isHidden } from '../../tango-objects/monitoring/object-info.ts';
 import { count } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { withReadOnlyStore } from './read-only-log.ts';
@@ -35,7 +35,7 @@ async function verifyObjects(
   let elements = 0;
   let unplayed = 0;
   const describe = (): string => `checked ${count(elements, 'element')}`;
-  const objects = snapshot.named().filter((object) => !isLockTable(object));
+  const objects = snapshot.named().filter((object) => !isHidden(object));
   for (const object of objects) {
     const objectClass = classOfObject(object);
     if (isKnownClass(object.type)) {

@@ -112,7 +112,7 @@ export class Views {
     const entry = { id: DIRECTORY_ID, name: 'the directory', options: undefined };
     this.directory = new Directory(
       this.bind(entry, (player) => this.playback.host(DIRECTORY_ID, player)),
-      (object, name) => this.#dropped(object, name),
+      { dropped: this.#dropped.bind(this), renamed: this.hosted.renamed.bind(this.hosted) },
     );
   }
 

@@ -1,7 +1,7 @@
 /** Implements `tango.objects()`, which lists the objects and their sizes. */
 
 import { TangoError } from '../../common/tango-error.ts';
-import { containerName } from '../../runtime/objects/base/object-type.ts';
+import { containerName, UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { listObjects } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
@@ -36,7 +36,7 @@ export async function objectInfos(
   await context.sync();
   context.openState.check();
   const { bytes } = await sizes.read();
-  const objects = listObjects(context).filter((object) => !isLockTable(object));
+  const objects = listObjects(context).filter((object) => !isHidden(object));
   return objects.map(({ id, name, type }) => {
     const info = { object: name, class: type, bytes: bytes.get(id) ?? 0 };
     const elements = readIfAvailable(() => elementsOf(openView(context, id)));
@@ -44,7 +44,12 @@ export async function objectInfos(
   });
 }
 
-/** Returns true for the internal object that stores all locks, which is hidden from the application. */
+/** Returns true for the internal objects, which are not listed or counted for the application. */
+export function isHidden(object: NamedObject): boolean {
+  return isLockTable(object) || object.name === UPGRADES_NAME;
+}
+
+/** Returns true for the internal object that stores all locks. */
 export function isLockTable({ name }: NamedObject): boolean {
   return name === containerName(LockTable);
 }

@@ -3,6 +3,7 @@
  * are open in this thread are read directly. For other objects, within the limits below, the survey builds
  * private views ("copies") from the log, so the dashboard also works in a thread that has opened nothing.
  */
+import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject, listObjects } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import { type ObjectId, streamOf } from '../../runtime/objects/records/record.ts';
@@ -14,7 +15,7 @@ import { type JobInfo, type JobStats, TangoJobs } from '../jobs/tango-jobs.ts';
 import type { LockHolder } from '../lock/lock-hold.ts';
 import { LockTable } from '../lock/lock-table.ts';
 import { ReplicatedMap } from '../map/replicated-map.ts';
-import { elementsOf, isLockTable, openView, readIfAvailable } from './object-info.ts';
+import { elementsOf, isHidden, isLockTable, openView, readIfAvailable } from './object-info.ts';
 
 /** The most rows in the panel of objects. */
 const OBJECTS_MAX = 50;
@@ -98,7 +99,7 @@ export class ObjectSurvey {
     await this.#copies.follow((all) => this.#toCopy(all, sizes));
     const all = listObjects(context);
     const objects = all
-      .filter((object) => !isLockTable(object))
+      .filter((object) => !isHidden(object))
       .map((object) => ({
         ...object,
         bytes: sizes.bytes.get(object.id) ?? 0,
@@ -157,7 +158,7 @@ function lockRows(table: unknown): LockRow[] {
   if (!(table instanceof LockTable)) return [];
   return firstOf(table.held(), LOCKS_SEARCHED_MAX)
     .map((name) => ({ name, holders: table.holders(name), waiting: table.waiting(name) }))
-    .filter(({ holders }) => holders.length > 0)
+    .filter(({ name, holders }) => holders.length > 0 && name !== UPGRADES_NAME)
     .sort((a, b) => b.waiting - a.waiting);
 }
 

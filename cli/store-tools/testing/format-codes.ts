@@ -116,6 +116,10 @@ log-map state length: 7
 locks state length: 6
 checkpoint index fields: covered limit limitBefore aborted relocated sections
 state tags: 0 1 2 3 4
+directory rename fields: rename to trimmed
+directory former name fields: id name at index
+directory state fields: entries dropped forgotten drops streams free formerNames
+upgrades state fields: begun completed
 `;
 
 /** The rows of each format, starting with format 1. */

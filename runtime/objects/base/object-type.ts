@@ -53,6 +53,9 @@ export function containerName(keeper: ObjectType<unknown>): string {
   return `\0${typeNameOf(keeper)}`;
 }
 
+/** The reserved name of the register and the lock of `tango.upgrade()`. Both are hidden from applications. */
+export const UPGRADES_NAME = '\0upgrades';
+
 const NAME_BYTES_MAX = 1024;
 
 /** Returns the methods to name in the error for an invalid `type`: the missing ones, or else all three. */
@@ -91,6 +94,13 @@ export function checkObject(type: unknown, name: unknown): void {
 export function checkName(name: unknown): string {
   if (isName(name)) return name;
   throw invalid('name', name, `a string of at most ${NAME_BYTES_MAX} bytes`);
+}
+
+/** Throws ERR_INVALID_ARGUMENT if the name is invalid, or is reserved for internal objects. */
+export function checkUnreservedName(argument: string, name: unknown): void {
+  if (isName(name) && !name.startsWith('\0')) return;
+  const expected = `a string of at most ${NAME_BYTES_MAX} bytes that does not start with U+0000`;
+  throw invalid(argument, name, expected);
 }
 
 const METHODS = ['apply', 'checkpoint', 'restore'];

@@ -3,6 +3,7 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { decodeSummary } from '../base/checkpoint-index.ts';
+import { UPGRADES_NAME } from '../base/object-type.ts';
 import type { DirectoryEntry } from '../hosting/directory.ts';
 import type { HostedObjects, HostingContext } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
@@ -40,6 +41,7 @@ import {
 import { isUnchanged } from '../records/trimmed-range.ts';
 import { decodeKey } from '../values/object-key.ts';
 import { decodeValue } from '../values/value-codec.ts';
+import { NameFilter } from './name-filter.ts';
 
 /**
  * The location of a change in the log. To resume a feed after a change, pass
@@ -78,7 +80,7 @@ export interface Change<O = unknown> extends ChangePlace {
  * @typeParam O The type of the operation, such as {@link MapChange}.
  */
 export interface ObjectChange<O = unknown> {
-  /** The name of the changed object. */
+  /** The name that the object had when it was changed. */
   readonly object: string;
   /**
    * The operation, in a form that resembles the call. See {@link MapChange}, {@link SetChange},
@@ -102,6 +104,7 @@ export interface ObjectChange<O = unknown> {
 export interface ChangesOptions {
   /**
    * The names of the objects to follow. Changes to other objects are omitted, even within a transaction.
+   * The feed follows an object across a {@link Tango.rename}, whether you pass its old or its new name.
    * @default All objects.
    */
   readonly objects?: readonly string[] | undefined;
@@ -146,16 +149,15 @@ export function readChanges(
   const { from = client.tail(), to, objects } = options;
   if (to !== undefined) checkPosition(to, 'to');
   if (objects !== undefined) checkNames(objects);
-  const names = objects && new Set(objects);
+  const names = objects && [...objects];
+  const createdAt = client.tail();
   const signal = checkSignal(options.signal);
   const place = checkPlace(from);
   const bounds = { to, isDurableOnly: true, signal, checkOpen: () => openState.check() };
-  return feedIterable(
-    client,
-    bounds,
-    place.position,
-    () => new ChangeSource(context, place, names),
-  );
+  return feedIterable(client, bounds, place.position, () => {
+    const filter = names && new NameFilter(context.directory, names, place.position, createdAt);
+    return new ChangeSource(context, place, filter);
+  });
 }
 
 /** The committed records of one entry. */
@@ -173,17 +175,17 @@ interface ReportableObject extends Pick<DirectoryEntry, 'id' | 'since'> {
 class ChangeSource implements FeedSource<Change>, StreamSet {
   readonly #context: HistoryContext;
   readonly #from: ChangePlace;
-  readonly #names: ReadonlySet<string> | undefined;
+  readonly #filter: NameFilter | undefined;
   readonly #entries: CommittedEntries;
   #entry: EntryChanges;
   /** The index of the next record to deliver from `#entry`. */
   #next = 0;
 
-  constructor(context: HistoryContext, from: ChangePlace, names: ReadonlySet<string> | undefined) {
+  constructor(context: HistoryContext, from: ChangePlace, filter: NameFilter | undefined) {
     this.#context = context;
     this.#from = from;
-    this.#names = names;
-    this.#entries = new CommittedEntries(context.client, from.position, names && this);
+    this.#filter = filter;
+    this.#entries = new CommittedEntries(context.client, from.position, filter && this);
     this.#entry = { position: from.position, records: [] };
   }
 
@@ -197,7 +199,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
       while (this.#next < records.length) {
         const { index, updates } = records[this.#next++];
         if (position === this.#from.position && index < this.#from.index) continue;
-        const changes = updates.flatMap((update) => this.#describe(update));
+        const changes = updates.flatMap((update) => this.#describe(update, position, index));
         if (changes.length > 0) return { position, index, updates: changes };
         if (isSliceOver()) await yieldToEventLoop();
       }
@@ -215,7 +217,10 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     const { client, run } = this.#context;
     const entries = this.#entries;
     // Catch up first, so that the directory knows the current names before their entries are read.
-    if (!entries.isInitialized) await this.#learnNames(entries.position);
+    if (!entries.isInitialized) {
+      await this.#learnNames(Math.max(entries.position, this.#filter?.createdAt ?? 0));
+      this.#filter?.matchCurrent(entries.position);
+    }
     for (let skippedTo: Position = -1; ; ) {
       try {
         return await run(entries.next(readLimit));
@@ -225,8 +230,8 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
         skippedTo = trimmed;
         // Play the directory up to the trim mark, so that it knows every object that was changed below it.
         await this.#learnNames(trimmed);
-        // If the directory no longer knows an object that was dropped in the trimmed range, the feed may have
-        // missed its changes.
+        // If the directory no longer knows an object that was dropped or renamed in the trimmed range, the
+        // feed may have missed its changes.
         if (this.#context.directory.forgotten >= entries.position) throw error;
         await run(entries.skipTrimmed(trimmed, this.#reportableObjects()));
       }
@@ -241,20 +246,20 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   /** Returns all objects whose changes the feed may report, including dropped objects. */
   #reportableObjects(): ReportableObject[] {
     const { entries, dropped } = this.#context.directory;
-    const names = this.#names;
+    const filter = this.#filter;
     const all: ReportableObject[] = [];
     for (const [name, { id, since }] of entries) all.push({ name, id, since });
     for (const [id, { name }] of dropped) all.push({ name, id, since: 0 });
-    if (names === undefined) return all;
+    if (filter === undefined) return all.filter(({ name }) => name !== UPGRADES_NAME);
     // A name that is not in the directory may belong to an object inside a container.
-    const hasParts = [...names].some((name) => !entries.has(name));
-    return all.filter(({ name, id }) => names.has(name) || (hasParts && this.#hasParts(id)));
+    const hasParts = [...filter.names].some((name) => !entries.has(name));
+    return all.filter(({ id }) => filter.mayFollow(id) || (hasParts && this.#hasParts(id)));
   }
 
   /** Returns true if the feed must read the stream. A stream whose name is not known yet is read too. */
   has(stream: StreamId): boolean {
     const name = this.#context.directory.nameIn(stream);
-    return name === undefined || this.#names?.has(name) !== false || this.#hasParts(stream);
+    return name === undefined || this.#filter?.mayFollow(stream) !== false || this.#hasParts(stream);
   }
 
   /** Returns true if the object is a container, such as the table that stores all locks. */
@@ -262,16 +267,21 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     return this.#context.hosted.typeOf(object)?.parts !== undefined;
   }
 
-  #describe(update: Update): ObjectChange[] {
+  #describe(update: Update, position: Position, index: number): ObjectChange[] {
     const { object, keys, bytes, start, end } = update;
-    const name = this.#context.directory.objectOf(object)?.name;
+    const { directory } = this.#context;
+    const name =
+      directory.formerNames.nameAt(object, position, index) ?? directory.objectOf(object)?.name;
     // Skip internal changes: relocated values, drops, and changes of the directory, which has no name.
     if (isRelocation(update) || isDrop(update) || name === undefined) return [];
+    if (name === UPGRADES_NAME) return [];
     const type = this.#context.hosted.typeOf(object);
-    if (type?.parts === undefined && this.#names?.has(name) === false) return [];
+    if (type?.parts === undefined && this.#filter?.follows(object, position) === false) return [];
     const operation = decodeValue(bytes, start, end);
     if (type?.parts !== undefined) {
-      const parts = type.parts(operation).filter(([part]) => this.#names?.has(part) !== false);
+      const parts = type
+        .parts(operation)
+        .filter(([part]) => part !== UPGRADES_NAME && this.#filter?.names.has(part) !== false);
       return parts.map(([part, change]) => ({ object: part, operation: change, keys: [] }));
     }
     const described = type?.describe === undefined ? operation : type.describe(operation);

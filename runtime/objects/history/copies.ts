@@ -33,7 +33,7 @@ export interface CopiesOptions {
 
 /** Lists the objects in this thread's directory in creation order, without catching up. */
 export function listObjects({ directory }: HistoryContext): ListedObject[] {
-  return Array.from(directory.entries, ([name, entry]) => ({ name, ...entry }));
+  return directory.list();
 }
 
 export class Copies {

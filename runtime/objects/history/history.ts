@@ -114,7 +114,7 @@ export class Snapshot implements ObjectsAt {
   named(): NamedObject[] {
     // This read throws if the directory's view has failed.
     this.#directory.find('');
-    return Array.from(this.#directory.entries, ([name, { type, refers }]) => {
+    return this.#directory.list().map(({ name, type, refers }) => {
       return { name, type, ...(refers && { refers }) };
     });
   }

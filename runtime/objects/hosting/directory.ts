@@ -1,13 +1,15 @@
 /**
  * The directory maps names to objects (protocol.md#names). It is itself a replicated object with a fixed id.
  * If several threads create the same name, the first record in the log determines its id and type. A drop
- * removes the name for all threads, and the name can then be created again.
+ * removes the name for all threads, and the name can then be created again. A rename moves the object's id to
+ * another name, so it affects neither the object's stream nor its views.
  *
  * The names of dropped objects are retained while the log still has their changes, so that change feeds can
  * report those changes. The stream of a dropped object is reused under a new object id, so late appends to
  * the old id affect no object.
  */
 
+import { TangoError } from '../../../common/tango-error.ts';
 import { checkStoredFields } from '../../../common/unknown-format.ts';
 import { FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import type { ObjectBinding } from '../base/object-binding.ts';
@@ -25,6 +27,7 @@ import { type Durability, type Position, Queue, type StreamId } from '../records
 import { SPECULATIVE_POSITION } from '../records/log-reference.ts';
 import { nextGeneration, type ObjectId } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
+import { type FormerName, FormerNames } from './former-names.ts';
 
 /** The approximate size of a new object's state. */
 const EMPTY_STATE_BYTES = 16;
@@ -45,6 +48,25 @@ interface Drop {
   readonly trimmed: Position;
 }
 
+interface Rename {
+  /** The current name of the object. */
+  readonly rename: string;
+  readonly to: string;
+  /** The trim mark at the time of the rename. Names that ended below it are forgotten. */
+  readonly trimmed: Position;
+}
+
+type Operation = NamedObject | Drop | Rename;
+
+/** The reason why a rename has no effect: its source is missing, or its target is taken. */
+type RenameRejection = 'missing' | 'taken';
+
+/** Receives the drops and renames that a view of the directory plays or restores. */
+export interface DirectoryListener {
+  dropped(object: ObjectId, name: string): void;
+  renamed(object: ObjectId, name: string): void;
+}
+
 /** The name and type of an object. This is also the operation that creates the object. */
 export interface NamedObject {
   readonly name: string;
@@ -60,6 +82,8 @@ interface Dropped extends NamedObject {
 interface State extends Pick<Directory, 'entries' | 'dropped' | 'forgotten' | 'drops'> {
   readonly streams: number;
   readonly free: readonly ObjectId[];
+  /** Absent if there are none. */
+  readonly formerNames?: readonly FormerName[];
 }
 
 const TYPE = 'directory';
@@ -67,21 +91,24 @@ const TYPE = 'directory';
 export const DIRECTORY_FIELDS = {
   create: ['name', 'type', 'refers'],
   drop: ['drop', 'trimmed'],
+  rename: ['rename', 'to', 'trimmed'],
+  'former name': ['id', 'name', 'at', 'index'],
   entry: ['id', 'type', 'since', 'refers'],
-  state: ['entries', 'dropped', 'forgotten', 'drops', 'streams', 'free'],
+  state: ['entries', 'dropped', 'forgotten', 'drops', 'streams', 'free', 'formerNames'],
 } as const;
 
 /** The public fields reflect what has been played so far. Only this class assigns them. */
-export class Directory extends ReplicatedObject<NamedObject | Drop> {
+export class Directory extends ReplicatedObject<Operation> {
   readonly #binding: ObjectBinding;
-  readonly #onDropped: (object: ObjectId, name: string) => void;
+  readonly #listener: DirectoryListener | undefined;
   entries = new Map<string, DirectoryEntry>();
   readonly #objects = new Map<ObjectId, NamedObject>();
   /** Dropped objects whose changes may still be in the log. */
   dropped = new Map<ObjectId, Dropped>();
   /** The ids in `dropped`, oldest first. Finding the first key of a Map is slow after many deletions. */
   readonly #dropOrder = new Queue<ObjectId>();
-  /** The highest drop position of an object that was removed from `dropped`, or -1. */
+  formerNames = new FormerNames();
+  /** The highest position of a drop or rename that was removed from `dropped` or `formerNames`, or -1. */
   forgotten: Position = -1;
   /** The total number of objects dropped. */
   drops = 0;
@@ -90,14 +117,10 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
   /** Unused object ids, each for the stream of a dropped object. New objects get these first. */
   readonly #free = new Queue<ObjectId>();
 
-  /** @param onDropped Called for each object that is dropped in this view. */
-  constructor(
-    binding: ObjectBinding,
-    onDropped: (object: ObjectId, name: string) => void = () => {},
-  ) {
+  constructor(binding: ObjectBinding, listener?: DirectoryListener) {
     super(binding);
     this.#binding = binding;
-    this.#onDropped = onDropped;
+    this.#listener = listener;
   }
 
   /** Catches up and returns the entry for a name, or undefined if there is no such object. */
@@ -110,7 +133,19 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
    * undefined if that object is unknown or dropped, even if another object now uses the stream.
    */
   nameIn(stream: StreamId): string | undefined {
-    return this.#objects.get(stream)?.name;
+    return this.currentName(stream);
+  }
+
+  /** Returns the current name of an object, or undefined if the object is unknown or dropped. */
+  currentName(object: ObjectId): string | undefined {
+    return this.#objects.get(object)?.name;
+  }
+
+  /** Lists the objects in creation order, without catching up. */
+  list(): (NamedObject & DirectoryEntry)[] {
+    // A rename moves its entry to the end of the Map.
+    const objects = Array.from(this.entries, ([name, entry]) => ({ name, ...entry }));
+    return objects.sort((a, b) => a.since - b.since);
   }
 
   /** Looks up an object by id. Also finds a dropped object while the log still has its changes. */
@@ -143,10 +178,35 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     return true;
   }
 
-  protected apply(operation: NamedObject | Drop, { position }: ApplyContext): unknown {
-    const isDrop = typeof operation === 'object' && operation !== null && 'drop' in operation;
-    checkStoredFields('operation', TYPE, operation, DIRECTORY_FIELDS[isDrop ? 'drop' : 'create']);
-    if (isDrop) return this.#drop(operation, position);
+  /**
+   * Renames an object. Must be called outside a transaction. Rejects with ERR_NO_OBJECT or ERR_OBJECT_EXISTS.
+   * @param trimmed The current trim mark.
+   */
+  async rename(
+    from: string,
+    to: string,
+    trimmed: Position,
+    durability: Durability | undefined,
+  ): Promise<void> {
+    // The keys make a concurrent drop of either name conflict, and look up the name again.
+    const change = () =>
+      this.change<RenameRejection | undefined>({ rename: from, to, trimmed }, [from, to]);
+    const rejection = await this.#binding.withDurability(durability, change);
+    if (rejection === 'missing') {
+      const text = `there is no object to rename: from=${from}, to=${to}`;
+      throw new TangoError('ERR_NO_OBJECT', text, { object: from });
+    }
+    if (rejection === 'taken') {
+      const text = `the new name is taken: from=${from}, to=${to}; drop or rename that object first`;
+      throw new TangoError('ERR_OBJECT_EXISTS', text, { object: to });
+    }
+  }
+
+  protected apply(operation: Operation, at: ApplyContext): unknown {
+    const { position } = at;
+    checkStoredFields('operation', TYPE, operation, DIRECTORY_FIELDS[kindOf(operation)]);
+    if ('drop' in operation) return this.#drop(operation, position);
+    if ('rename' in operation) return this.#rename(operation, at);
     const { name, type, refers } = operation;
     const known = this.entries.get(name);
     if (known !== undefined) return known;
@@ -158,7 +218,9 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
   }
 
   /** @internal */
-  protected [GROWTH_OF](operation: NamedObject | Drop): number {
+  protected [GROWTH_OF](operation: Operation): number {
+    // The state gains the new name, and retains the old name.
+    if ('rename' in operation) return elementSize(operation);
     if ('drop' in operation)
       return this.entries.has(operation.drop) ? FREES_UNKNOWN : ALWAYS_ALLOWED;
     const { name, ...fields } = operation;
@@ -169,17 +231,24 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
 
   protected checkpoint(): State {
     const { entries, dropped, forgotten, drops } = this;
-    return { entries, dropped, forgotten, drops, streams: this.#streams, free: [...this.#free] };
+    const ids = { streams: this.#streams, free: [...this.#free] };
+    const state = { entries, dropped, forgotten, drops, ...ids };
+    const formerNames = this.formerNames.all();
+    return formerNames.length === 0 ? state : { ...state, formerNames };
   }
 
   protected restore(state: unknown): void {
     checkStoredFields('state', TYPE, state, DIRECTORY_FIELDS.state);
     const before = this.entries;
-    const { entries, dropped, forgotten, drops, streams, free } = state as State;
+    const { entries, dropped, forgotten, drops, streams, free, formerNames = [] } = state as State;
     for (const entry of entries.values()) {
       checkStoredFields('state', TYPE, entry, DIRECTORY_FIELDS.entry);
     }
+    for (const former of formerNames) {
+      checkStoredFields('state', TYPE, former, DIRECTORY_FIELDS['former name']);
+    }
     this.entries = entries;
+    this.formerNames = new FormerNames(formerNames);
     this.dropped = dropped;
     this.forgotten = forgotten;
     this.drops = drops;
@@ -190,8 +259,25 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     for (const id of free) this.#free.add(id);
     this.#objects.clear();
     for (const [name, entry] of entries) this.#objects.set(entry.id, { name, ...entry });
-    for (const [name, { id }] of before)
-      if (entries.get(name)?.id !== id) this.#onDropped(id, name);
+    for (const [name, { id }] of before) {
+      const current = this.currentName(id);
+      if (current === undefined) this.#listener?.dropped(id, name);
+      else if (current !== name) this.#listener?.renamed(id, current);
+    }
+  }
+
+  #rename({ rename: from, to, trimmed }: Rename, at: ApplyContext): RenameRejection | undefined {
+    const entry = this.entries.get(from);
+    if (entry === undefined) return 'missing';
+    if (this.entries.has(to)) return 'taken';
+    const { id } = entry;
+    this.entries.delete(from);
+    this.entries.set(to, entry);
+    this.#objects.set(id, { name: to, ...entry });
+    this.#forget(trimmed);
+    this.formerNames.add({ id, name: from, at: at.position, index: at.index });
+    this.#listener?.renamed(id, to);
+    return undefined;
   }
 
   #drop({ drop: name, trimmed }: Drop, position: Position): DirectoryEntry | undefined {
@@ -207,18 +293,26 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     const next = nextGeneration(id);
     if (next !== undefined) this.#free.add(next);
     // A speculative drop will be rolled back, so do not report it.
-    if (position !== SPECULATIVE_POSITION) this.#onDropped(id, name);
+    if (position !== SPECULATIVE_POSITION) this.#listener?.dropped(id, name);
     return entry;
   }
 
-  /** Forgets the objects that were dropped below `trimmed`. */
+  /** Forgets the objects that were dropped, and the names that ended, below `trimmed`. */
   #forget(trimmed: Position): void {
+    this.forgotten = Math.max(this.forgotten, this.formerNames.forget(trimmed));
     for (let id = this.#dropOrder.first; id !== undefined; id = this.#dropOrder.first) {
       const { at } = this.dropped.get(id) as Dropped;
       if (at >= trimmed) return;
       this.#dropOrder.take();
       this.dropped.delete(id);
-      this.forgotten = at;
+      this.forgotten = Math.max(this.forgotten, at);
     }
   }
+}
+
+/** Classifies a stored operation, which may be any value. */
+function kindOf(operation: unknown): 'create' | 'drop' | 'rename' {
+  if (typeof operation !== 'object' || operation === null) return 'create';
+  if ('drop' in operation) return 'drop';
+  return 'rename' in operation ? 'rename' : 'create';
 }

@@ -11,6 +11,7 @@ import { RecordedHistory } from '../base/object-state.ts';
 import {
   checkObject,
   checkType,
+  checkUnreservedName,
   containerName,
   type NewObject,
   newObject,
@@ -61,6 +62,8 @@ export class HostedObjects {
   readonly #types: Map<string, ObjectType<unknown>>;
   readonly byId = new Map<ObjectId, HostedObject>();
   readonly #opening = new Map<string, Promise<unknown>>();
+  /** The objects that are being replayed. After a rename, calls for two names can reach the same object. */
+  readonly #replaying = new Map<ObjectId, Promise<unknown>>();
 
   constructor(context: HostingContext, types: readonly ObjectType<unknown>[]) {
     this.#context = context;
@@ -93,6 +96,27 @@ export class HostedObjects {
     this.#context.playback.unhost(object);
     hosted.player.drop(droppedError(name));
     this.#context.sessions.unwatch(hosted.object);
+  }
+
+  /** Called when the directory reports a rename. Updates the name of the open object, if there is one. */
+  renamed(object: ObjectId, name: string): void {
+    const hosted = this.byId.get(object);
+    if (hosted === undefined) return;
+    this.byId.set(object, { ...hosted, name });
+    // A custom class may use the property for a value of its own.
+    const view = hosted.object as { readonly name: unknown };
+    if (view.name === hosted.name) Reflect.set(view, 'name', name);
+  }
+
+  /** See Tango.rename. Must be called outside a transaction. */
+  async rename(from: string, to: string): Promise<void> {
+    const { client, directory, openState } = this.#context;
+    openState.check();
+    checkUnreservedName('from', from);
+    checkUnreservedName('to', to);
+    const entry = directory.entries.get(from);
+    const durability = commitIn(entry && this.byId.get(entry.id)?.options);
+    await directory.rename(from, to, client.memory.sequencer.trimMark(), durability);
   }
 
   /** Opens an object, creating it if needed. Until it is dropped, each call returns the same instance. */
@@ -159,14 +183,29 @@ export class HostedObjects {
     const known = this.byId.get(entry.id);
     if (known !== undefined) return sameObject(known, type, options);
     const { id, since } = entry;
-    const { object, player, count } = await this.#replay(type, { id, name, options }, since);
+    const otherReplay = this.#replaying.get(id);
+    if (otherReplay !== undefined) {
+      await otherReplay.catch(() => {});
+      return this.#open(type, name, options);
+    }
+    const replay = this.#replay(type, { id, name, options }, since);
+    this.#replaying.set(id, replay);
+    let replayed: Awaited<typeof replay>;
+    try {
+      replayed = await replay;
+    } finally {
+      this.#replaying.delete(id);
+    }
+    const { object, player, count } = replayed;
+    const currentName = directory.currentName(id);
     // If the object was dropped during the replay, start again.
-    if (directory.entries.get(name)?.id !== id) {
+    if (currentName === undefined) {
       this.#context.playback.unhost(id);
       this.#context.sessions.unwatch(object);
       return this.#open(type, name, options);
     }
     this.byId.set(id, { type, options, name, object, player });
+    if (currentName !== name) this.renamed(id, currentName);
     this.#types.set(typeName, type);
     this.#context.compaction.onViewOpened(id, count);
     // Play recent entries now, asynchronously, so that the first read does not block for long. Ignore errors

@@ -11,6 +11,7 @@ import { MONITORING_MUTANTS } from './monitoring-mutants.ts';
 import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 import { REBASE_MUTANTS } from './rebase-mutants.ts';
+import { UPGRADE_MUTANTS } from './upgrade-mutants.ts';
 
 const mutants = suite('mutants');
 testMutants(mutants, [
@@ -24,5 +25,6 @@ testMutants(mutants, [
   ...OBJECT_MUTANTS,
   ...REBASE_MUTANTS,
   ...MONITORING_MUTANTS,
+  ...UPGRADE_MUTANTS,
 ]);
 mutants.run();

@@ -6,7 +6,7 @@ export const CHAPTERS: Readonly<Record<string, string>> = {
   'Opening a log':
     'open OpenOptions attach AttachOptions EtcdOptions Durability LinkKind TangoHandle',
   'The Tango class':
-    'Tango ObjectOptions TransactOptions UntilOptions ExportOptions MigrateOptions',
+    'Tango ObjectOptions TransactOptions UntilOptions ExportOptions MigrateOptions UpgradeStep',
   Maps: `TangoMap TangoSortedMap TangoLogMap MapOptions LogMapOptions ExpiryOptions RangeOptions
     IndexRangeOptions RangeIterator ValueCodec IndexDefinition IndexFunction IndexName`,
   'Collections and values': 'TangoSet TangoList TangoQueue TangoCounter TangoRegister',

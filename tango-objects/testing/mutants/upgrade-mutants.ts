@@ -1,0 +1,32 @@
+/** Mutants of the rules for renames and upgrade steps, each with the test that must catch it. */
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
+
+const RENAME = 'tango-objects/testing/objects/rename';
+const UPGRADE = 'tango-objects/upgrades/upgrade';
+
+export const UPGRADE_MUTANTS: readonly Mutant[] = [
+  {
+    what: 'a rename does not conflict with a drop',
+    file: 'runtime/objects/hosting/directory',
+    edits: [['[from, to]', '[to]']],
+    seenBy: [RENAME, 'a drop that races'],
+  },
+  {
+    what: 'calls for the old and the new name each create a view',
+    file: 'runtime/objects/hosting/hosted-objects',
+    edits: [['otherReplay !== undefined', 'false']],
+    seenBy: [RENAME, 'while it is being opened'],
+  },
+  {
+    what: 'a runner that has lost the lock records its step',
+    file: UPGRADE,
+    edits: [['!hold.isHeld', 'false']],
+    seenBy: [UPGRADE, 'whose session has expired'],
+  },
+  {
+    what: 'an older program runs on the data of an interrupted step',
+    file: UPGRADE,
+    edits: [['begun <= known', 'completed <= known']],
+    seenBy: [UPGRADE, 'knows fewer steps'],
+  },
+];

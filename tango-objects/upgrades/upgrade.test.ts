@@ -1,0 +1,120 @@
+/** Tests `tango.upgrade()` in memory. upgrade-places.test.ts covers the other storage locations, and kills. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { block } from '../../shared-memory/testing/block.ts';
+import { until, within } from '../../shared-memory/testing/within.ts';
+import type { UpgradeStep } from '../tango.ts';
+import { withCaseFilter } from '../testing/support/case-filter.ts';
+import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+
+const test = withCaseFilter(suite('upgrade'));
+const logs = new OpenedLogs({ compaction: false });
+test.after.each(() => logs.close());
+
+const nothing: UpgradeStep = () => {};
+
+/** Returns a step that appends `value` to the list 'runs', without awaiting the change. */
+function pushing(value: number): UpgradeStep {
+  return async (tango) => void (await tango.list('runs')).push(value);
+}
+
+test('concurrent callers run each step once, in order, and all wait for the last', async () => {
+  const tango = await logs.open();
+  const clients = [tango, tango, await logs.attach(tango), await logs.attach(tango)];
+  const seen = clients.map(async (client) => {
+    await client.upgrade([1, 2, 3].map(pushing));
+    return [...(await client.list('runs'))];
+  });
+  for (const runs of await Promise.all(seen)) assert.equal(runs, [1, 2, 3]);
+  await tango.forget(await tango.checkpoint());
+  await (await logs.attach(tango)).upgrade([1, 2, 3, 4].map(pushing));
+  assert.equal([...(await tango.list('runs'))], [1, 2, 3, 4]);
+});
+
+test('writes nothing if no step is left', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  for (const steps of [[], [nothing]]) {
+    if (steps.length > 0) await tango.upgrade(steps);
+    const tail = await tango.sync();
+    await other.upgrade(steps);
+    assert.is(await tango.sync(), tail);
+  }
+});
+
+test('a step that throws runs again, and earlier steps do not', async () => {
+  const tango = await logs.open();
+  const error = new Error('the step failed');
+  const failed = tango.upgrade([pushing(1), () => Promise.reject(error), pushing(3)]);
+  assert.is(await failed.catch((thrown) => thrown), error);
+  await tango.upgrade([1, 2, 3].map(pushing));
+  assert.equal([...(await tango.list('runs'))], [1, 2, 3]);
+});
+
+test('a step that is interrupted by close() runs again in a waiting caller', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  let waiting: Promise<void> | undefined;
+  const closing: UpgradeStep = (own) => {
+    waiting = tango.upgrade([pushing(1)]);
+    return own.close();
+  };
+  assert.is(await codeOf(() => other.upgrade([closing])), 'ERR_CLOSED');
+  await within(10_000, 'the waiting caller', Promise.resolve(waiting));
+  assert.equal([...(await tango.list('runs'))], [1]);
+});
+
+test('rejects a program that knows fewer steps than have begun', async () => {
+  const tango = await logs.open();
+  await tango.upgrade([nothing]);
+  assert.is(await codeOf(() => tango.upgrade([])), 'ERR_NEWER_VERSION');
+  await tango.upgrade([nothing, () => Promise.reject(new Error())]).catch(() => {});
+  assert.is(await codeOf(() => tango.upgrade([nothing])), 'ERR_NEWER_VERSION');
+  await tango.upgrade([nothing, nothing]);
+});
+
+test('a runner whose session has expired cannot complete its step', async () => {
+  const tango = await logs.openWithThreads({ sessionTimeoutMs: 200 });
+  const counter = await tango.counter('changes');
+  const stalling: UpgradeStep = async (_tango, { signal }) => {
+    await until('the session has expired', () => {
+      if (!signal.aborted) block(500);
+      return signal.aborted;
+    });
+    // The step swallows the error that reports the expiry, so later changes are accepted again.
+    await counter.add(1).catch(() => {});
+  };
+  assert.is(await codeOf(() => tango.upgrade([stalling])), 'ERR_SESSION_EXPIRED');
+  await tango.upgrade([pushing(1)]);
+  assert.equal([...(await tango.list('runs'))], [1]);
+});
+
+test('rejects invalid steps, and calls from a step or a transaction', async () => {
+  const tango = await logs.open();
+  const tail = await tango.sync();
+  for (const steps of [undefined, nothing, [nothing, 1], new Array(1)]) {
+    assert.is(await codeOf(() => tango.upgrade(steps as [])), 'ERR_INVALID_ARGUMENT');
+  }
+  assert.is(await codeOf(() => tango.transact(() => void tango.upgrade([]))), 'ERR_UNSUPPORTED');
+  assert.is(await tango.sync(), tail);
+  const nested: UpgradeStep = async (own) => {
+    await own.sync();
+    await own.upgrade([nothing]);
+  };
+  const outcome = codeOf(() => tango.upgrade([nested]));
+  assert.is(await within(10_000, 'the nested call', outcome), 'ERR_UNSUPPORTED');
+});
+
+test('lists, feeds and metrics do not show the progress or the lock', async () => {
+  const tango = await logs.open();
+  await tango.upgrade([pushing(1)]);
+  assert.equal(Array.from(await tango.objects(), ({ object }) => object), ['runs']);
+  const changed: string[] = [];
+  for await (const { updates } of tango.changes({ from: 0, to: await tango.sync() })) {
+    changed.push(...updates.map(({ object }) => object));
+  }
+  assert.equal(changed, ['runs']);
+  assert.not.match(tango.metrics(), 'upgrades');
+});
+
+test.run();

@@ -1,0 +1,128 @@
+/**
+ * Implements `tango.upgrade()` (protocol.md#upgrades). A hidden register counts the steps, and a hidden lock
+ * admits one runner at a time. Both have the name UPGRADES_NAME.
+ */
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { checkFunction, invalid } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { checkStoredFields } from '../../common/unknown-format.ts';
+import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
+import type { Directory } from '../../runtime/objects/hosting/directory.ts';
+import type { Tango } from '../../runtime/tango.ts';
+import type { LockHold } from '../lock/lock-hold.ts';
+import { TangoLock } from '../lock/tango-lock.ts';
+import { TangoRegister } from '../register/tango-register.ts';
+
+/** The value of the register. `begun` is `completed + 1` while a step is running or interrupted. */
+export interface UpgradeProgress {
+  readonly begun: number;
+  readonly completed: number;
+}
+
+export const PROGRESS_FIELDS = ['begun', 'completed'] as const;
+
+type Step<T> = (tango: T, context: { readonly signal: AbortSignal }) => unknown;
+
+/** The step that the calling code belongs to. A call from a step would wait for that step forever. */
+const callingStep = new AsyncLocalStorage<RunningStep>();
+const runningSteps = new Set<RunningStep>();
+
+interface RunningStep {
+  readonly tango: Tango;
+}
+
+/** Runs the steps that the log has not completed. See Tango.upgrade. */
+export async function upgrade<T extends Tango>(
+  tango: T,
+  directory: Directory,
+  given: readonly Step<T>[],
+): Promise<void> {
+  const steps = checkSteps(given);
+  const caller = callingStep.getStore();
+  if (caller?.tango === tango && runningSteps.has(caller)) {
+    const text = 'upgrade() is called from one of its steps; put all steps in one array';
+    throw new TangoError('ERR_UNSUPPORTED', text);
+  }
+  await tango.sync();
+  if (steps.length === 0 && directory.find(UPGRADES_NAME) === undefined) return;
+  const register = await tango.object(TangoRegister, UPGRADES_NAME);
+  if (completedSteps(register, steps.length) === steps.length) return;
+  const hold = await (await tango.object(TangoLock, UPGRADES_NAME)).acquire();
+  try {
+    // Read the count again AFTER acquiring the lock: an earlier holder may have run the steps.
+    for (let index = completedSteps(register, steps.length); index < steps.length; index++) {
+      const begun = index + 1;
+      await record(tango, register, hold, { begun, completed: index });
+      await runStep(tango, steps[index], hold.signal);
+      // The step's changes, even if it did not await them, must be in the log BEFORE its completion.
+      await tango.settled();
+      await record(tango, register, hold, { begun, completed: begun });
+    }
+  } finally {
+    // A failed release is retried in the background, and must not hide the outcome of the steps.
+    await hold.release().catch(() => {});
+  }
+}
+
+/** Reads the register. Throws ERR_UNSUPPORTED if this version does not know its value. */
+export function progressOf(register: TangoRegister): UpgradeProgress {
+  const progress = register.get() ?? { begun: 0, completed: 0 };
+  checkStoredFields('state', 'upgrades', progress, PROGRESS_FIELDS);
+  return progress as UpgradeProgress;
+}
+
+/** Validates the steps, and returns a copy so that the caller cannot change them while they run. */
+function checkSteps<S>(steps: readonly S[]): S[] {
+  if (!Array.isArray(steps)) throw invalid('steps', steps, 'an array of functions');
+  const copy = Array.from<S>(steps);
+  for (const [index, step] of copy.entries()) checkFunction(`steps[${index}]`, step);
+  return copy;
+}
+
+/** Returns the number of completed steps. Throws if a step beyond the `known` steps has begun. */
+function completedSteps(register: TangoRegister, known: number): number {
+  const { begun, completed } = progressOf(register);
+  if (begun <= known) return completed;
+  const text = 'a later version of the program has upgraded the data';
+  const counts = `steps=${known}, begun=${begun}, completed=${completed}`;
+  const remedy = 'run a version that has all the steps, or restore a backup';
+  throw new TangoError('ERR_NEWER_VERSION', `${text}: ${counts}; ${remedy}`);
+}
+
+/**
+ * Writes the progress durably. The transaction reads the lock, so it cannot commit after the lock has passed
+ * to another runner.
+ */
+function record(
+  tango: Tango,
+  register: TangoRegister,
+  hold: LockHold,
+  progress: UpgradeProgress,
+): Promise<void> {
+  const write = (): void => {
+    if (!hold.isHeld) {
+      const text = "this thread's session expired during an upgrade";
+      const remedy = 'call upgrade() again';
+      throw new TangoError('ERR_SESSION_EXPIRED', `${text}: step=${progress.begun}; ${remedy}`);
+    }
+    register.setSync(progress);
+  };
+  return tango.transact(write, { durability: 'commit' });
+}
+
+async function runStep<T extends Tango>(
+  tango: T,
+  step: Step<T>,
+  signal: AbortSignal,
+): Promise<void> {
+  const running = { tango };
+  runningSteps.add(running);
+  try {
+    await callingStep.run(running, step, tango, { signal });
+  } finally {
+    runningSteps.delete(running);
+    // An enabled AsyncLocalStorage slows down every promise of the thread.
+    if (runningSteps.size === 0) callingStep.disable();
+  }
+}
