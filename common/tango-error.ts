@@ -23,7 +23,7 @@ const CODES = [
   'ERR_DROPPED',
   'ERR_NO_OBJECT',
   'ERR_OBJECT_EXISTS',
-  'ERR_NEWER_VERSION',
+  'ERR_OLD_VERSION',
   'ERR_QUEUE_FULL',
   'ERR_NO_NODE',
   'ERR_NODE_EXISTS',
@@ -80,7 +80,8 @@ const CODES = [
  * - `ERR_DROPPED`: The object was dropped.
  * - `ERR_NO_OBJECT`: The object to rename does not exist.
  * - `ERR_OBJECT_EXISTS`: The new name of an object is taken.
- * - `ERR_NEWER_VERSION`: A later version of the program has upgraded the data.
+ * - `ERR_OLD_VERSION`: A newer version of the object's class has opened the object, or the log has more
+ *   upgrade steps than the program.
  * - `ERR_SESSION_EXPIRED`: The thread's session ended, so it has lost its locks and ephemeral nodes.
  *
  * Namespaces:

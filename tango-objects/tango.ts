@@ -313,7 +313,7 @@ export class Tango extends RuntimeTango {
    * with that error. If it throws or its thread exits, its changes so far remain, and the next caller runs it
    * again from the start. A step's changes are durable once it is complete, whatever their `durability`.
    *
-   * @throws `ERR_NEWER_VERSION` if the log has completed or begun more steps than `steps` has.
+   * @throws `ERR_OLD_VERSION` if the log has completed or begun more steps than `steps` has.
    * @throws `ERR_SESSION_EXPIRED` if this thread's session expired during a step, which then does not count.
    * @throws `ERR_INVALID_ARGUMENT` if `steps` is not an array of functions.
    * @throws `ERR_UNSUPPORTED` inside a transaction or a step.

@@ -34,7 +34,7 @@ test('export and import preserve a rename and an interrupted step', async () => 
   assert.match(describeStore(report), '1 step completed, step 2 begun');
   await inStore(copy, async (tango) => {
     const counter = await tango.counter('new');
-    assert.is(await codeOf(() => tango.upgrade([() => {}])), 'ERR_NEWER_VERSION');
+    assert.is(await codeOf(() => tango.upgrade([() => {}])), 'ERR_OLD_VERSION');
     await tango.upgrade([() => counter.add(100), () => counter.add(1)]);
     assert.is(counter.value, 8);
   });

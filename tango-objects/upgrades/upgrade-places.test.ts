@@ -47,7 +47,7 @@ function startRunner(peer: Peer): Promise<void> {
 async function expectUpgraded(tango: Tango): Promise<void> {
   await within(WAIT_MS_MAX, 'the upgrade', tango.upgrade(STEPS));
   assert.equal([...(await tango.list('new'))], ['first', 'second']);
-  assert.is(await codeOf(() => tango.upgrade(STEPS.slice(1))), 'ERR_NEWER_VERSION');
+  assert.is(await codeOf(() => tango.upgrade(STEPS.slice(1))), 'ERR_OLD_VERSION');
 }
 
 for (const place of LOCATIONS) {

@@ -67,9 +67,9 @@ test('a step that is interrupted by close() runs again in a waiting caller', asy
 test('rejects a program that knows fewer steps than have begun', async () => {
   const tango = await logs.open();
   await tango.upgrade([nothing]);
-  assert.is(await codeOf(() => tango.upgrade([])), 'ERR_NEWER_VERSION');
+  assert.is(await codeOf(() => tango.upgrade([])), 'ERR_OLD_VERSION');
   await tango.upgrade([nothing, () => Promise.reject(new Error())]).catch(() => {});
-  assert.is(await codeOf(() => tango.upgrade([nothing])), 'ERR_NEWER_VERSION');
+  assert.is(await codeOf(() => tango.upgrade([nothing])), 'ERR_OLD_VERSION');
   await tango.upgrade([nothing, nothing]);
 });
 

@@ -87,7 +87,7 @@ function completedSteps(register: TangoRegister, known: number): number {
   const text = 'a later version of the program has upgraded the data';
   const counts = `steps=${known}, begun=${begun}, completed=${completed}`;
   const remedy = 'run a version that has all the steps, or restore a backup';
-  throw new TangoError('ERR_NEWER_VERSION', `${text}: ${counts}; ${remedy}`);
+  throw new TangoError('ERR_OLD_VERSION', `${text}: ${counts}; ${remedy}`);
 }
 
 /**

@@ -12,6 +12,7 @@ import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 import { REBASE_MUTANTS } from './rebase-mutants.ts';
 import { UPGRADE_MUTANTS } from './upgrade-mutants.ts';
+import { VERSION_MUTANTS } from './version-mutants.ts';
 
 const mutants = suite('mutants');
 testMutants(mutants, [
@@ -24,6 +25,7 @@ testMutants(mutants, [
   ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,
   ...REBASE_MUTANTS,
+  ...VERSION_MUTANTS,
   ...MONITORING_MUTANTS,
   ...UPGRADE_MUTANTS,
 ]);

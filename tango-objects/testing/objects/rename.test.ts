@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { running } from '../../../runtime/objects/base/running.ts';
-import { within } from '../../../shared-memory/testing/within.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
 import { BUILT_IN_CLASSES } from '../../built-in-types.ts';
 import type { Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
@@ -42,7 +42,7 @@ test('open handles keep working, and show the new name', async () => {
   assert.is(await other.map('b'), theirs);
   assert.match(other.metrics(), 'object="b"');
   assert.equal(await namesOf(other), ['b', 'later']);
-  assert.is((await other.queue('a')).size, 0);
+  assert.is((await other.queue('a')).peek(), undefined);
   await tango.drop('b');
   assert.is(await codeOf(() => theirs.size), 'ERR_DROPPED');
 });
@@ -72,11 +72,11 @@ test('a running job finishes, and an ephemeral node ends with its session', asyn
   await other.close();
   await within(10_000, 'the deletion', tango.until(() => !nodes.exists('/leader') || undefined));
   await jobs.add(1);
-  const job = await jobs.take();
-  await tango.rename('jobs', 'work');
-  await job.finish();
-  const { waiting, running } = (await tango.jobs('work')).stats();
-  assert.equal([waiting, running], [0, 0]);
+  const working = jobs.work(() => tango.rename('jobs', 'work'));
+  await until('the job has started', () => jobs.name === 'work');
+  await Promise.all([jobs.drain(), working]);
+  const { waiting, running, failed } = (await tango.jobs('work')).stats();
+  assert.equal([waiting, running, failed], [0, 0, 0]);
 });
 
 test('a rejected rename changes nothing', async () => {
