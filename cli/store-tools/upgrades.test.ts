@@ -30,7 +30,10 @@ test('export and import preserve a rename and an interrupted step', async () => 
   const imported = await importStore(copy, Readable.from([Buffer.from(text)]));
   assert.equal([exported.objects, imported.objects], [1, 1]);
   const report = await inspectStore(copy);
-  assert.equal(Array.from(report.objects, ({ name }) => name), ['new']);
+  assert.equal(
+    Array.from(report.objects, ({ name }) => name),
+    ['new'],
+  );
   assert.match(describeStore(report), '1 step completed, step 2 begun');
   await inStore(copy, async (tango) => {
     const counter = await tango.counter('new');

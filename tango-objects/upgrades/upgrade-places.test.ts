@@ -77,22 +77,25 @@ for (const place of LOCATIONS) {
   });
 }
 
-inLongRun(all)("a completed step with durability: 'later' survives a kill and a migration", async () => {
-  const directory = places.newDirectory();
-  const peer = Peer.inProcess();
-  peers.push(peer);
-  await peer.open({ directory, durability: 'later' });
-  const killed = peer.run(async ({ tango }) => {
-    const list = await tango.list('old');
-    await tango.upgrade([() => tango.rename('old', 'new'), () => list.push('first', 'second')]);
-    process.kill(process.pid, 'SIGKILL');
-  });
-  assert.is(await killed.catch(({ code }) => code), 'EXITED');
-  const tango = await logs.openWithThreads({ directory });
-  await expectUpgraded(tango);
-  if (!LOCATIONS.includes('over etcd')) return;
-  const { etcd } = await places.newLog('over etcd');
-  await expectUpgraded(logs.add(await tango.migrate({ etcd: etcd! })));
-});
+inLongRun(all)(
+  "a completed step with durability: 'later' survives a kill and a migration",
+  async () => {
+    const directory = places.newDirectory();
+    const peer = Peer.inProcess();
+    peers.push(peer);
+    await peer.open({ directory, durability: 'later' });
+    const killed = peer.run(async ({ tango }) => {
+      const list = await tango.list('old');
+      await tango.upgrade([() => tango.rename('old', 'new'), () => list.push('first', 'second')]);
+      process.kill(process.pid, 'SIGKILL');
+    });
+    assert.is(await killed.catch(({ code }) => code), 'EXITED');
+    const tango = await logs.openWithThreads({ directory });
+    await expectUpgraded(tango);
+    if (!LOCATIONS.includes('over etcd')) return;
+    const { etcd } = await places.newLog('over etcd');
+    await expectUpgraded(logs.add(await tango.migrate({ etcd: etcd! })));
+  },
+);
 
 all.run();

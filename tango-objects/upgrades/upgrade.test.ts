@@ -108,7 +108,10 @@ test('rejects invalid steps, and calls from a step or a transaction', async () =
 test('lists, feeds and metrics do not show the progress or the lock', async () => {
   const tango = await logs.open();
   await tango.upgrade([pushing(1)]);
-  assert.equal(Array.from(await tango.objects(), ({ object }) => object), ['runs']);
+  assert.equal(
+    Array.from(await tango.objects(), ({ object }) => object),
+    ['runs'],
+  );
   const changed: string[] = [];
   for await (const { updates } of tango.changes({ from: 0, to: await tango.sync() })) {
     changed.push(...updates.map(({ object }) => object));

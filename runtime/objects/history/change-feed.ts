@@ -259,7 +259,9 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   /** Returns true if the feed must read the stream. A stream whose name is not known yet is read too. */
   has(stream: StreamId): boolean {
     const name = this.#context.directory.nameIn(stream);
-    return name === undefined || this.#filter?.mayFollow(stream) !== false || this.#hasParts(stream);
+    return (
+      name === undefined || this.#filter?.mayFollow(stream) !== false || this.#hasParts(stream)
+    );
   }
 
   /** Returns true if the object is a container, such as the table that stores all locks. */

@@ -70,7 +70,11 @@ test('a running job finishes, and an ephemeral node ends with its session', asyn
   await (await other.namespace('nodes')).create('/leader', 1, { ephemeral: true });
   await tango.rename('nodes', 'tree');
   await other.close();
-  await within(10_000, 'the deletion', tango.until(() => !nodes.exists('/leader') || undefined));
+  await within(
+    10_000,
+    'the deletion',
+    tango.until(() => !nodes.exists('/leader') || undefined),
+  );
   await jobs.add(1);
   const working = jobs.work(() => tango.rename('jobs', 'work'));
   await until('the job has started', () => jobs.name === 'work');
@@ -230,7 +234,10 @@ test('trimmed names are forgotten, and a feed that needs them fails', async () =
   await tango.forget(await tango.checkpoint());
   await tango.rename('b', 'c');
   const formerNames = viewsOf(tango).directory.formerNames.all();
-  assert.equal(Array.from(formerNames, ({ name }) => name), ['b']);
+  assert.equal(
+    Array.from(formerNames, ({ name }) => name),
+    ['b'],
+  );
   assert.is(await codeOf(() => feedOf(tango, start, ['a'])), 'ERR_TRIMMED');
 });
 
