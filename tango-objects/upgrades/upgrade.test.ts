@@ -1,11 +1,10 @@
-/** Tests `tango.upgrade()` in memory. upgrade-places.test.ts covers the other storage locations, and kills. */
+/** Tests `tango.upgrade()` in memory. upgrade-places.test.ts covers the other locations, and kills. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { block } from '../../shared-memory/testing/block.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { UpgradeStep } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { codeOf, OpenedLogs, viewsOf } from '../testing/support/opened-logs.ts';
 
 const test = withCaseFilter(suite('upgrade'));
 const logs = new OpenedLogs({ compaction: false });
@@ -74,13 +73,14 @@ test('rejects a program that knows fewer steps than have begun', async () => {
 });
 
 test('a runner whose session has expired cannot complete its step', async () => {
-  const tango = await logs.openWithThreads({ sessionTimeoutMs: 200 });
+  const tango = await logs.open();
   const counter = await tango.counter('changes');
   const stalling: UpgradeStep = async (_tango, { signal }) => {
-    await until('the session has expired', () => {
-      if (!signal.aborted) block(500);
-      return signal.aborted;
-    });
+    // End the session, as another thread does when it detects a stall.
+    const { client, link } = viewsOf(tango);
+    const { views } = client.memory;
+    assert.ok(views.endSession(link.thread, views.beats(link.thread)));
+    await until('the signal is aborted', () => signal.aborted);
     // The step swallows the error that reports the expiry, so later changes are accepted again.
     await counter.add(1).catch(() => {});
   };

@@ -76,9 +76,11 @@ test('a running job finishes, and an ephemeral node ends with its session', asyn
     tango.until(() => !nodes.exists('/leader') || undefined),
   );
   await jobs.add(1);
-  const working = jobs.work(() => tango.rename('jobs', 'work'));
+  const stop = new AbortController();
+  const working = jobs.work(() => tango.rename('jobs', 'work'), { signal: stop.signal });
   await until('the job has started', () => jobs.name === 'work');
-  await Promise.all([jobs.drain(), working]);
+  stop.abort();
+  await within(10_000, 'the end of the job', working);
   const { waiting, running, failed } = (await tango.jobs('work')).stats();
   assert.equal([waiting, running, failed], [0, 0, 0]);
 });
