@@ -122,7 +122,7 @@ const LATER: readonly [type: ObjectType<unknown>, operations: unknown[], states:
   ],
   [
     Directory,
-    [{ rename: 'a' }, { name: 'a', type: 'map', flag: 1 }, { drop: 'a', trimmed: 0, flag: 1 }],
+    [{ alias: 'a' }, { name: 'a', type: 'map', flag: 1 }, { drop: 'a', trimmed: 0, flag: 1 }],
     [[{ ...NO_NAMES, more: 1 }]],
   ],
 ];
@@ -223,7 +223,7 @@ unknown(
   async () => {
     const tango = await logs.open();
     await tango.map('map');
-    logs.add(await attachScripted(tango.handle)).write(updateOf(DIRECTORY_ID, { rename: 'map' }));
+    logs.add(await attachScripted(tango.handle)).write(updateOf(DIRECTORY_ID, { alias: 'map' }));
     assert.is(await codeOf(() => tango.map('other')), 'ERR_UNSUPPORTED');
     assert.is(await codeOf(() => tango.checkpoint()), 'ERR_UNSUPPORTED');
   },
