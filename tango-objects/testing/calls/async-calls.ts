@@ -70,12 +70,14 @@ function tangoCalls(tango: Tango, position: number): Calls {
     object: () => tango.object(TangoMap, 'map'),
     queue: () => tango.queue('queue'),
     register: () => tango.register('register'),
+    rename: () => tango.rename('nothing', 'other'),
     set: () => tango.set('set'),
     sortedMap: () => tango.sortedMap('sorted'),
     stall: () => tango.stall('sequencer', -1),
     sync: () => tango.sync(),
     transact: () => tango.transact(() => 1),
     until: () => tango.until(() => 1),
+    upgrade: () => tango.upgrade([() => {}]),
   };
 }
 
