@@ -115,6 +115,10 @@ map state length: 4
 log-map state length: 7
 locks state length: 6
 checkpoint index fields: covered limit limitBefore aborted relocated sections
+directory rename fields: rename to trimmed
+directory former name fields: id name at index
+directory state fields: entries dropped forgotten drops streams free formerNames
+upgrades state fields: begun completed
 state tags: 0 1 2 3 4 8 10
 version update tag and length: 0 5
 `;

@@ -11,6 +11,7 @@ import { MONITORING_MUTANTS } from './monitoring-mutants.ts';
 import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 import { REBASE_MUTANTS } from './rebase-mutants.ts';
+import { UPGRADE_MUTANTS } from './upgrade-mutants.ts';
 import { VERSION_MUTANTS } from './version-mutants.ts';
 
 const mutants = suite('mutants');
@@ -26,5 +27,6 @@ testMutants(mutants, [
   ...REBASE_MUTANTS,
   ...VERSION_MUTANTS,
   ...MONITORING_MUTANTS,
+  ...UPGRADE_MUTANTS,
 ]);
 mutants.run();
