@@ -8,36 +8,40 @@ import { whenAborted } from '../../runtime/log/abort.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
 import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
+import type { JobsContext } from './jobs-context.ts';
 import type { Attempt, JobHandler, RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
 
 /** The longest delay that setTimeout() supports. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** What the loops need from their TangoJobs. */
-export interface JobSource {
-  /**
-   * Returns when the next isolated or ordinary job is due for this thread, or Infinity if there is no job.
-   */
-  dueAt(isIsolated: boolean): number;
-  /**
-   * Resolves once `isDone` returns true. `isDone` is called after each change, and also polled frequently.
-   */
-  until(isDone: () => boolean, signal: AbortSignal): Promise<unknown>;
-}
-
 export class JobWorkers<T> {
-  readonly #source: JobSource;
+  readonly #context: JobsContext<T>;
   readonly #jobs: RunningJobs<T>;
   readonly #idleLoops = new WaitQueue();
 
-  constructor(source: JobSource, jobs: RunningJobs<T>) {
-    this.#source = source;
+  constructor(context: JobsContext<T>, jobs: RunningJobs<T>) {
+    this.#context = context;
     this.#jobs = jobs;
   }
 
+  /** Runs `concurrency` loops, and settles once all of them have ended. */
+  async work(handler: JobHandler<T>, concurrency: number, signal?: AbortSignal): Promise<void> {
+    const stop = new AbortController();
+    if (signal?.aborted) stop.abort(signal.reason);
+    const unsubscribe = whenAborted(signal, () => stop.abort(signal?.reason));
+    // With this permanent listener, each wait for a job need not add and remove a listener on the signal.
+    whenAborted(stop.signal, unsubscribe);
+    // If one loop fails, the other loops stop too.
+    const loop = (): Promise<void> => this.#loop(handler, stop.signal).finally(() => stop.abort());
+    const loops = Array.from({ length: concurrency }, loop);
+    await Promise.allSettled(loops);
+    unsubscribe();
+    await Promise.all(loops);
+  }
+
   /** Runs one loop. Resolves once `signal` is aborted or the log is closed, and the current job has ended. */
-  async work(handler: JobHandler<T>, signal: AbortSignal): Promise<void> {
+  async #loop(handler: JobHandler<T>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
         await this.#jobs.run(await this.#next(signal), handler, signal);
@@ -76,9 +80,13 @@ export class JobWorkers<T> {
   /** Returns the kind of job to take now, or undefined. Has the side effects of chooseTake(). */
   #choose(): TakeKind | undefined {
     this.#jobs.checkOpen();
-    const source = this.#source;
     const now = Date.now();
-    return chooseTake(this, source.dueAt(false) <= now, source.dueAt(true) <= now);
+    return chooseTake(this, this.#dueAt(false) <= now, this.#dueAt(true) <= now);
+  }
+
+  /** Returns when this thread can take the next isolated or ordinary job. See JobTable.dueAt(). */
+  #dueAt(isIsolated: boolean): number {
+    return this.#context.table().dueAt(this.#context.thread, isIsolated);
   }
 
   /**
@@ -86,18 +94,19 @@ export class JobWorkers<T> {
    * timer only makes a job start on time between two checks.
    */
   async #wait(signal: AbortSignal): Promise<void> {
-    const dueAt = this.#source.dueAt(false);
-    const isDone = (): boolean => this.#choose() !== undefined || this.#source.dueAt(false) < dueAt;
+    const dueAt = this.#dueAt(false);
+    const isDone = (): true | undefined =>
+      this.#choose() !== undefined || this.#dueAt(false) < dueAt || undefined;
     const waitMs = dueAt - Date.now();
     // Skip the timer when it is not needed: with its own signal it would cost more than the next job.
     if (waitMs <= 0 || waitMs > TIMER_MS_MAX)
-      return void (await this.#source.until(isDone, signal));
+      return void (await this.#context.until(isDone, signal));
     const wait = new AbortController();
     const stop = (): void => wait.abort();
     const unsubscribe = whenAborted(signal, stop);
     const timer = setTimeout(stop, waitMs);
     try {
-      await this.#source.until(isDone, wait.signal);
+      await this.#context.until(isDone, wait.signal);
     } catch (error) {
       if (signal.aborted || !wait.signal.aborted) throw error;
     } finally {

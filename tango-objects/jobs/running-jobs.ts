@@ -1,6 +1,5 @@
 /** Takes, runs and aborts this thread's attempts for one jobs object, and records their results. */
 import { TangoError } from '../../common/tango-error.ts';
-import type { Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import {
   clearInterval,
   performance,
@@ -26,7 +25,7 @@ import {
 } from './job-operation.ts';
 import { codeOf, untilRecorded } from './job-retries.ts';
 import { runOf } from './job-rules.ts';
-import type { JobTable } from './job-table.ts';
+import type { JobsContext } from './jobs-context.ts';
 import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 
 /** How often the log is polled while jobs run. A wake-up for each append would slow down every writer. */
@@ -37,21 +36,6 @@ const POLL_MS = 20;
  */
 const SUBSCRIPTION_READS = 2;
 const LATE_PREFIX = 'after the job had finished: ';
-
-/** What the attempts need from their TangoJobs. */
-export interface JobsContext<T> {
-  readonly name: string;
-  /** The incarnation of this thread. */
-  readonly thread: number;
-  readonly sessions: Sessions;
-  table(): JobTable<T>;
-  now(): number;
-  /** Brings the view up to date. Throws if the view cannot be read. */
-  refresh(): void;
-  isInBody(): boolean;
-  change<R>(operation: Operation<T>): Promise<R>;
-  changeSync<R>(operation: Operation<T>, durability?: 'later'): R;
-}
 
 export type JobHandler<T> = (job: Job<T>) => unknown;
 

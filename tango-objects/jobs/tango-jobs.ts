@@ -11,7 +11,6 @@ import {
   invalid,
 } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -27,10 +26,8 @@ import {
   type SessionId,
 } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
-import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { forReader } from '../base/stored-value.ts';
 import type { Job } from './job.ts';
-import { publishFailure } from './job-failure.ts';
 import { jobsGrowth } from './job-growth.ts';
 import {
   COMPLETE,
@@ -39,27 +36,25 @@ import {
   FLAG_THREADS,
   LEAVE,
   type Operation,
-  PAUSE,
   RECOVER,
-  RECOVER_BATCH_SIZE,
   STOP_THREADS,
   type Submit,
   submitOperation,
   TAKE,
   TAKE_ISOLATED,
-  ThreadFlag,
 } from './job-operation.ts';
-import { checkJob, checkKey, checkMs, type JobOptions } from './job-options.ts';
+import { checkJob, checkKey, type JobOptions } from './job-options.ts';
 import {
   applyOperation,
-  type CrashedAttempt,
   hasEffect,
   type JobResult,
   runOfOperation,
-  THREAD_ENDED,
 } from './job-rules.ts';
 import { JobTable } from './job-table.ts';
-import { JobWorkers, TIMER_MS_MAX } from './job-workers.ts';
+import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
+import type { JobInfo, JobStats, WorkOptions } from './job-types.ts';
+import type { JobsContext } from './jobs-context.ts';
+import { JobWorkers } from './job-workers.ts';
 import { RunningJobs } from './running-jobs.ts';
 import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 
@@ -69,50 +64,6 @@ const TAKE_CONFLICT_KEY = 'taking';
 const conflictKeyOfJob = (key: string): string => `job ${key}`;
 const CONCURRENCY_MAX = 10_000;
 const STATES = ['waiting', 'running', 'failed'] as const;
-
-/** A job, as {@link TangoJobs.list} returns it. */
-export interface JobInfo<T> {
-  /** The job's key. */
-  readonly key: string;
-  /** The data that was passed to `add`. */
-  readonly data: T;
-  /** The number of attempts that have started and count against `retries`. See {@link Job.attempt}. */
-  readonly attempt: number;
-  /** The time at which the job is or was due, comparable with `Date.now()`. */
-  readonly dueAt: number;
-  /**
-   * Why the last attempt failed: the error and its causes, in at most 4,000 characters. Undefined if there
-   * is no error. A job that follows a permanently failed run under the same key, such as the next run of a
-   * repeating job, inherits the error.
-   */
-  readonly error: string | undefined;
-}
-
-/** The result of {@link TangoJobs.stats}. */
-export interface JobStats {
-  /** The number of waiting jobs, including jobs that are not due yet. */
-  readonly waiting: number;
-  /** The number of running jobs, in all threads and processes. */
-  readonly running: number;
-  /** The number of permanently failed jobs that are retained, at most 1,000. */
-  readonly failed: number;
-  /** The time since the earliest due time of any waiting job, in milliseconds, or 0 if no job is due. */
-  readonly lateMs: number;
-}
-
-/** The options of {@link TangoJobs.work}. */
-export interface WorkOptions {
-  /**
-   * The number of jobs that this call runs at once, from 1 to 10,000.
-   * @default `1`
-   */
-  readonly concurrency?: number | undefined;
-  /**
-   * Aborting this signal stops the call from taking more jobs. Running jobs continue. If a job's function
-   * throws the signal's reason, or an error caused by it, the job is requeued and the attempt is not counted.
-   */
-  readonly signal?: AbortSignal | undefined;
-}
 
 /**
  * A job queue that any thread of any process can work on. Open it with `tango.jobs(name)`.
@@ -149,6 +100,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   readonly #binding: ObjectBinding;
   readonly #sessions: Sessions | undefined;
+  readonly #context: JobsContext<T>;
   readonly #running: RunningJobs<T>;
   readonly #workers: JobWorkers<T>;
   #table = new JobTable<T>();
@@ -164,7 +116,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     super(binding);
     this.#binding = binding;
     this.#sessions = binding.sessions;
-    this.#running = new RunningJobs<T>({
+    this.#context = {
       name: this.name,
       thread: binding.writer,
       // Undefined only in a read-only view, where work() rejects.
@@ -178,14 +130,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
         binding.withDurability(durability, () =>
           this.changeSync(operation, conflictKeysOf(operation), ANY_GENERATION),
         ),
-    });
-    this.#workers = new JobWorkers<T>(
-      {
-        dueAt: (isIsolated) => this.#table.dueAt(this.writer, isIsolated),
-        until: (isDone, signal) => this.until(() => isDone() || undefined, signal),
-      },
-      this.#running,
-    );
+      until: (read, signal) => this.until(read, signal),
+      durably: (call) => binding.withDurability('commit', call),
+    };
+    this.#running = new RunningJobs(this.#context);
+    this.#workers = new JobWorkers(this.#context, this.#running);
   }
 
   /**
@@ -318,7 +267,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    */
   drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     this.outsideBody('jobs are waited for');
-    return timeSliced(this.#drain(options));
+    return timeSliced(drainProcess(this.#context, options));
   }
 
   /** @internal Returns all jobs for an export. */
@@ -346,33 +295,15 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    *   ended: Sessions calls endSession() for each of them once its thread is dead.
    */
   endedSessions(): Iterable<SessionId> {
-    const workers = this.#table.workers().map(incarnationOf);
-    return Array.from(new Set([...workers, ...this.#table.flaggedThreads()]), firstSessionOf);
+    return knownThreads(this.#table).map(firstSessionOf);
   }
 
   /**
    * @internal Recovers the jobs of a dead thread. A stalled thread does not count as dead, but the threads of
    *   a process that is frozen or cut off from its cluster do.
    */
-  async endSession(session: SessionId): Promise<void> {
-    const thread = incarnationOf(session);
-    // If several threads of one process have died, a job in any of them may have crashed the process.
-    const dead = this.#workingThreads(true).filter((other) => isSameProcess(thread, other));
-    // The crash counts as shared for all these threads, except a thread that ran an isolated job. Other
-    // threads keep running ordinary jobs during its isolation, so that job might never be alone when it
-    // crashes the process.
-    const sharing = dead.filter((other) => !this.#table.runsIsolated(other));
-    const isFlagged = (other: number): boolean => this.#table.hasFlag(other, ThreadFlag.CONCURRENT);
-    if (dead.length > 1 && !sharing.every(isFlagged)) {
-      await this.#change([FLAG_THREADS, sharing, ThreadFlag.CONCURRENT]);
-    }
-    while ([...this.endedSessions()].includes(session)) {
-      const keys = this.#table.keysOf(thread).slice(0, RECOVER_BATCH_SIZE);
-      const crashed = await this.#change<CrashedAttempt<T>[]>([RECOVER, thread, Date.now(), keys]);
-      for (const { job, retriesLeft } of crashed) {
-        publishFailure(this.name, job, retriesLeft, new Error(THREAD_ENDED));
-      }
-    }
+  endSession(session: SessionId): Promise<void> {
+    return recoverThread(this.#context, incarnationOf(session));
   }
 
   /** @internal This method and the next two implement SessionHolder. */
@@ -476,70 +407,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     // Recover crashed jobs first: an isolated job needs an idle thread, and this thread is still idle.
     const recovery = this.#sessions.endDeadThreads(this);
     if (recovery !== undefined) await recovery;
-    const stop = new AbortController();
-    if (signal?.aborted) stop.abort(signal.reason);
-    const unsubscribe = whenAborted(signal, () => stop.abort(signal?.reason));
-    // With this permanent listener, each wait for a job need not add and remove a listener on the signal.
-    whenAborted(stop.signal, unsubscribe);
-    const work = async (): Promise<void> => {
-      try {
-        await this.#workers.work(run, stop.signal);
-      } finally {
-        // If one loop fails, the other loops stop too.
-        stop.abort();
-      }
-    };
-    const loops = Array.from({ length: concurrency }, work);
-    await Promise.allSettled(loops);
-    unsubscribe();
-    await Promise.all(loops);
-  }
-
-  async #drain(options: { readonly timeoutMs?: number | undefined }): Promise<void> {
-    checkKeys('drain', options, ['timeoutMs']);
-    const { timeoutMs } = options;
-    if (timeoutMs !== undefined) checkMs('timeoutMs', timeoutMs);
-    const [first, last] = this.#sessions?.ofProcess() ?? [0, 0];
-    await this.#change([PAUSE, first, last]);
-    const timeout = new AbortController();
-    const cancelTimeout =
-      timeoutMs === undefined
-        ? () => {}
-        : wakeAfter(Math.min(timeoutMs, TIMER_MS_MAX), () => timeout.abort());
-    try {
-      const isDrained = (): true | undefined => {
-        this.ready();
-        return !this.#table.hasWorkers(first, last) || undefined;
-      };
-      await this.#durably(() => this.until(isDrained, timeout.signal));
-    } catch (error) {
-      if (!timeout.signal.aborted) throw error;
-      await this.#flagEndingThreads(first, last);
-    } finally {
-      cancelTimeout();
-    }
-  }
-
-  /** Flags the live threads in the range that still run jobs as TERMINATING. */
-  async #flagEndingThreads(first: number, last: number): Promise<void> {
-    const threads = this.#workingThreads(false)
-      .filter((thread) => thread >= first && thread <= last)
-      .filter((thread) => !this.#table.hasFlag(thread, ThreadFlag.CRASHED));
-    if (threads.length === 0) return;
-    await this.#durably(() => this.#change([FLAG_THREADS, threads, ThreadFlag.TERMINATING]));
-  }
-
-  /** Waits for the disk regardless of the object's durability: the process may exit after drain(). */
-  #durably<R>(call: () => Promise<R>): Promise<R> {
-    return this.#binding.withDurability('commit', call);
-  }
-
-  /** Returns the threads to which the log assigns jobs: either the dead threads or the live threads. */
-  #workingThreads(isDead: boolean): number[] {
-    const workers = this.#table
-      .workers()
-      .filter((worker) => this.#sessions?.isDead(worker) === isDead);
-    return [...new Set(workers.map(incarnationOf))];
+    await this.#workers.work(run, concurrency, signal);
   }
 
   /** Writes an operation. With ANY_GENERATION, it is accepted even if this thread's session has expired. */

@@ -15,7 +15,7 @@ import type { LogClient } from '../../runtime/log/log-client.ts';
 import { dataBytesMax } from '../../runtime/objects/checkpoints/data-quota.ts';
 import { isSameProcess, processOf } from '../../shared-memory/process-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
-import type { JobInfo } from '../jobs/tango-jobs.ts';
+import type { JobInfo } from '../jobs/job-types.ts';
 import { entriesLink } from './entries-page.ts';
 import { formatText, formatTime, formatValue } from './format-text.ts';
 import { type JobsRow, MAP_TYPE_NAMES, type Survey } from './object-survey.ts';

@@ -1,0 +1,45 @@
+/** The options and results of the methods of TangoJobs. The options of `add` are in job-options.ts. */
+
+/** A job, as {@link TangoJobs.list} returns it. */
+export interface JobInfo<T> {
+  /** The job's key. */
+  readonly key: string;
+  /** The data that was passed to `add`. */
+  readonly data: T;
+  /** The number of attempts that have started and count against `retries`. See {@link Job.attempt}. */
+  readonly attempt: number;
+  /** The time at which the job is or was due, comparable with `Date.now()`. */
+  readonly dueAt: number;
+  /**
+   * Why the last attempt failed: the error and its causes, in at most 4,000 characters. Undefined if there
+   * is no error. A job that follows a permanently failed run under the same key, such as the next run of a
+   * repeating job, inherits the error.
+   */
+  readonly error: string | undefined;
+}
+
+/** The result of {@link TangoJobs.stats}. */
+export interface JobStats {
+  /** The number of waiting jobs, including jobs that are not due yet. */
+  readonly waiting: number;
+  /** The number of running jobs, in all threads and processes. */
+  readonly running: number;
+  /** The number of permanently failed jobs that are retained, at most 1,000. */
+  readonly failed: number;
+  /** The time since the earliest due time of any waiting job, in milliseconds, or 0 if no job is due. */
+  readonly lateMs: number;
+}
+
+/** The options of {@link TangoJobs.work}. */
+export interface WorkOptions {
+  /**
+   * The number of jobs that this call runs at once, from 1 to 10,000.
+   * @default `1`
+   */
+  readonly concurrency?: number | undefined;
+  /**
+   * Aborting this signal stops the call from taking more jobs. Running jobs continue. If a job's function
+   * throws the signal's reason, or an error caused by it, the job is requeued and the attempt is not counted.
+   */
+  readonly signal?: AbortSignal | undefined;
+}

@@ -1,0 +1,22 @@
+/** The internal interface of a TangoJobs, for the modules that run, recover and wait for its jobs. */
+import type { Sessions } from '../../runtime/objects/sessions/sessions.ts';
+import type { Operation } from './job-operation.ts';
+import type { JobTable } from './job-table.ts';
+
+export interface JobsContext<T> {
+  readonly name: string;
+  /** The incarnation of this thread. */
+  readonly thread: number;
+  readonly sessions: Sessions;
+  table(): JobTable<T>;
+  now(): number;
+  /** Brings the view up to date. Throws if the view cannot be read. */
+  refresh(): void;
+  isInBody(): boolean;
+  change<R>(operation: Operation<T>): Promise<R>;
+  changeSync<R>(operation: Operation<T>, durability?: 'later'): R;
+  /** Resolves to the first result of `read` other than undefined. Calls it after each change, and often. */
+  until<R>(read: () => R | undefined, signal?: AbortSignal): Promise<R>;
+  /** Makes `call` wait for the disk, regardless of the object's durability. */
+  durably<R>(call: () => Promise<R>): Promise<R>;
+}
