@@ -31,6 +31,7 @@ const LINES: Readonly<Record<string, readonly RegExp[]>> = {
   service: [
     /"name":"ann",.*"rank":2\}\n\[\["bob",5\],\["ann",0\]\]\n\["ann"\]$/m,
     /^too many: 429, no session: 401\nfrom the next worker: Welcome, bob!\ntangolog_threads \d/m,
+    /^the nightly job has emptied the inboxes$/m,
   ],
   'time-travel': [/^in the evening: apple 8, pear 4, 3 orders$/m, /^restored: apple 8, pear 4$/m],
   tracing: [

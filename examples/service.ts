@@ -1,6 +1,7 @@
 /**
- * A complete service on one store: users, login sessions, a rate limit, a leaderboard, tags, jobs and
- * metrics. There are no passwords: signing up returns a session token. It serves until SIGINT or SIGTERM:
+ * A complete service on one store: users, login sessions, a rate limit, a leaderboard, tags, a job queue,
+ * a nightly job and metrics. There are no passwords: signing up returns a session token. It serves until
+ * SIGINT or SIGTERM:
  *
  *     node service.js DIRECTORY PORT 4                                   four processes under node:cluster
  *     pm2 start service.js -i 4 --kill-timeout 30000 -- DIRECTORY PORT   four processes under PM2
@@ -84,18 +85,21 @@ async function createHandler(tango: Tango): Promise<(request: IncomingMessage) =
   };
 }
 
-/** Runs the welcome jobs in a worker thread. If the thread dies, its replacement retries them. */
-async function welcomeUsers(handle: TangoHandle): Promise<void> {
+/** Runs the jobs in a worker thread. If the thread dies, its replacement retries them. */
+async function runJobs(handle: TangoHandle): Promise<void> {
   await using tango = await attach(handle);
   // This thread does not wait for the disk. If a crash loses a job's completion, the job runs again.
   const mail = await tango.jobs<string>('mail', { durability: 'later' });
   const inboxes = await tango.map<string, string>('inboxes', { durability: 'later' });
-  await mail.work((job) =>
+  const nightly = await tango.jobs('nightly');
+  const welcoming = mail.work((job) =>
     tango.transact(() => {
       inboxes.setSync(job.data, `Welcome, ${job.data}!`);
       job.finishSync();
     }),
   );
+  const tidying = nightly.work(() => inboxes.clear());
+  await Promise.all([welcoming, tidying]);
 }
 
 function startWorker(tango: Tango): Worker {
@@ -124,6 +128,9 @@ async function serve(directory?: string, port = '0'): Promise<void> {
   // The instances of PM2's cluster mode are node:cluster workers too.
   await using tango = await open({ directory, processes: cluster.isWorker });
   const handleRequest = await createHandler(tango);
+  // Every process adds the job at startup. It has a key, so it still runs only once per night.
+  const nightly = await tango.jobs('nightly');
+  await nightly.add(null, { key: 'empty inboxes', cron: '0 3 * * *', timeZone: 'Europe/Berlin' });
   const worker = startWorker(tango);
   let isStopping = false;
   const server = createServer(async (request, response) => {
@@ -144,7 +151,8 @@ async function serve(directory?: string, port = '0'): Promise<void> {
   if (directory === undefined) server.close();
   else Server.prototype.close.call(server);
   await once(server, 'close');
-  await (await tango.jobs('mail')).drain({ timeoutMs: 20_000 });
+  const queues = [await tango.jobs('mail'), nightly];
+  await Promise.all(queues.map((jobs) => jobs.drain({ timeoutMs: 20_000 })));
 }
 
 async function runDemo(base: string, tango: Tango, worker: Worker): Promise<void> {
@@ -164,10 +172,13 @@ async function runDemo(base: string, tango: Tango, worker: Worker): Promise<void
   );
   console.log(`from the next worker: ${await tango.until(() => inboxes.get('bob'))}`);
   console.log(/^tangolog_threads .*/m.exec(await send('GET', '/metrics'))?.[0]);
+  await (await tango.jobs('nightly')).runNow('empty inboxes');
+  await tango.until(() => inboxes.size === 0 || undefined);
+  console.log('the nightly job has emptied the inboxes');
 }
 
 const [directory, port, processes] = process.argv.slice(2);
-if (!isMainThread) void welcomeUsers(workerData as TangoHandle);
+if (!isMainThread) void runJobs(workerData as TangoHandle);
 else if (cluster.isPrimary && processes !== undefined) void supervise(Number(processes));
 // The channel to the primary process would keep a node:cluster worker alive.
 else void serve(directory, port).then(() => cluster.isWorker && process.exit());
