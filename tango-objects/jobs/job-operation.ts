@@ -9,7 +9,8 @@
 import { type UnknownFormatError, unknownFormat } from '../../common/unknown-format.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
-import { type JobFields, SUBMIT_FIELDS } from './job-options.ts';
+import { nextOccurrence } from './job-cron.ts';
+import { type JobFields, type JobLimit, SUBMIT_FIELDS } from './job-options.ts';
 import { appendFields } from './job-terms.ts';
 
 // Format 1. Only TAKE, DELETE and PAUSE are still written, and job-rules.ts applies them.
@@ -24,7 +25,7 @@ export const END_WORKER = 6;
 export const PAUSE = 7;
 
 // Format 2.
-/** Adds a job. */
+/** Adds a job. For a cron job, `delayMs` is the time until the first occurrence. */
 export const SUBMIT = 8;
 /** Like TAKE, which takes the next due ordinary job, but for an isolated job. */
 export const TAKE_ISOLATED = 9;
@@ -46,6 +47,24 @@ export const LEAVE = 16;
 export const RECOVER = 17;
 /** Removes a ThreadFlag. */
 export const UNFLAG_THREADS = 18;
+/** Fails a running job permanently, whatever retries it has left. */
+export const ABANDON = 19;
+/** Requeues a running job for a later time without counting its attempt. */
+export const POSTPONE = 20;
+/** Sets the progress of a running job. */
+export const PROGRESS = 21;
+/** Makes a waiting or failed job due. */
+export const RUN_NOW = 22;
+/** Replaces the limits of the queue. */
+export const LIMIT = 23;
+/** Pauses or resumes the whole queue. Unrelated to PAUSE. */
+export const SET_PAUSED = 24;
+/** Removes up to EXPIRE_BATCH_SIZE results whose `keepMs` has passed, with their finished jobs. */
+export const EXPIRE = 25;
+/** Supplies the result of a job that was finished before its function returned. */
+export const SET_RESULT = 26;
+
+export const EXPIRE_BATCH_SIZE = 1024;
 
 /** How many jobs of a dead thread are recovered in one change. */
 export const RECOVER_BATCH_SIZE = 256;
@@ -65,15 +84,23 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [PAUSE]: 3,
   [SUBMIT]: SUBMIT_FIELDS_START + SUBMIT_FIELDS.length,
   [TAKE_ISOLATED]: 4,
-  [COMPLETE]: 6,
-  [REJECT]: 7,
+  [COMPLETE]: 9,
+  [REJECT]: 9,
   [RELEASE]: 6,
   [LATE_ERROR]: 6,
   [FLAG_THREADS]: 3,
   [STOP_THREADS]: 3,
   [LEAVE]: 3,
-  [RECOVER]: 4,
+  [RECOVER]: 5,
   [UNFLAG_THREADS]: 3,
+  [ABANDON]: 8,
+  [POSTPONE]: 7,
+  [PROGRESS]: 6,
+  [RUN_NOW]: 3,
+  [LIMIT]: 4,
+  [SET_PAUSED]: 2,
+  [EXPIRE]: 2,
+  [SET_RESULT]: 4,
 };
 
 const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
@@ -128,6 +155,29 @@ export type LateError<T> = readonly [
   error: string,
 ];
 
+/**
+ * What the writing thread decides when an attempt ends: the next occurrence of a cron job, and the random
+ * number from 0 to 1 for a job with `jitter`. See job-endings.ts.
+ */
+export type Decisions = readonly [nextAt?: number | undefined, random?: number | undefined];
+
+export type Complete = readonly [
+  typeof COMPLETE,
+  ...run: Run,
+  now: number,
+  nextAt?: number | undefined,
+  result?: unknown,
+  isResultPending?: boolean | undefined,
+];
+
+export type Recover = readonly [
+  typeof RECOVER,
+  thread: number,
+  now: number,
+  keys: readonly string[],
+  decisions?: readonly Decisions[],
+];
+
 /** A stored operation. Threads are identified by their incarnation numbers. */
 export type Operation<T> =
   | readonly [typeof ADD, key: string, data: T, dueAt: number, ...Format1Options]
@@ -140,8 +190,22 @@ export type Operation<T> =
   | readonly [typeof END_WORKER, worker: SessionId, now: number, keys: readonly string[]]
   | readonly [typeof PAUSE, firstThread: number, lastThread: number]
   | Submit<T>
-  | readonly [typeof COMPLETE | typeof RELEASE, ...run: Run, now: number]
-  | readonly [typeof REJECT, ...run: Run, now: number, error: string]
+  | Complete
+  | readonly [typeof RELEASE, ...run: Run, now: number]
+  | readonly [typeof REJECT, ...run: Run, now: number, error: string, ...Decisions]
+  | readonly [typeof ABANDON, ...run: Run, now: number, error: string, nextAt?: number | undefined]
+  | readonly [typeof POSTPONE, ...run: Run, now: number, delayMs: number]
+  | readonly [typeof PROGRESS, ...run: Run, progress: unknown]
+  | readonly [typeof SET_RESULT, key: string, thread: number, result: unknown]
+  | readonly [typeof RUN_NOW, key: string, now: number]
+  | readonly [
+      typeof LIMIT,
+      concurrency: number | undefined,
+      max: number | undefined,
+      perMs: number | undefined,
+    ]
+  | readonly [typeof SET_PAUSED, isPaused: boolean]
+  | readonly [typeof EXPIRE, now: number]
   | LateError<T>
   | readonly [
       typeof FLAG_THREADS | typeof UNFLAG_THREADS,
@@ -150,7 +214,7 @@ export type Operation<T> =
     ]
   | readonly [typeof STOP_THREADS, threads: readonly number[], now: number]
   | readonly [typeof LEAVE, thread: number, now: number]
-  | readonly [typeof RECOVER, thread: number, now: number, keys: readonly string[]];
+  | Recover;
 
 /**
  * A change to a jobs object, as `tango.changes()` reports it. An operation that reached the log is reported
@@ -158,6 +222,11 @@ export type Operation<T> =
  *
  *  - `add`, `finish`, `fail`, `delete`: the key of the job that was added, was finished, had a failed
  *    attempt, or was deleted. `fail` also reports an error that was thrown after `job.finish()`.
+ *  - `postpone`, `progress`, `runNow`: the key of the job for which `retryIn`, `progress` or `runNow` was
+ *    called.
+ *  - `result`: the key of a job whose function returned after `job.finish()`.
+ *  - `limit`, `paused`: the queue got new limits, or was paused or resumed.
+ *  - `expire`: finished jobs whose `keepMs` had passed at this time were removed.
  *  - `take`: a thread asked for the next job.
  *  - `giveBack`: the keys of jobs whose attempts were interrupted by an orderly stop or a crash.
  *  - `pause`: a process called `drain()`.
@@ -167,10 +236,18 @@ export type Operation<T> =
 export type JobChange<T = unknown> =
   | { readonly add: string; readonly data: T }
   | { readonly take: true }
-  | { readonly finish: string }
+  /** `value` is the result of a job with `keepMs`. */
+  | { readonly finish: string; readonly value?: unknown }
   | { readonly fail: string; readonly error: string }
   | { readonly giveBack: readonly string[] }
   | { readonly delete: string }
+  | { readonly postpone: string; readonly delayMs: number }
+  | { readonly progress: string; readonly value: unknown }
+  | { readonly result: string; readonly value: unknown }
+  | { readonly runNow: string }
+  | { readonly limit: JobLimit }
+  | { readonly paused: boolean }
+  | { readonly expire: number }
   | { readonly pause: true }
   /** These threads have stopped, and their running jobs are waiting again. */
   | { readonly stop: readonly number[] }
@@ -185,8 +262,16 @@ export function submitOperation<T>(
   fields: JobFields,
 ): Submit<T> {
   const operation: [...Submit<T>] = [SUBMIT, key, data, now];
-  appendFields(operation, SUBMIT_FIELDS, fields);
+  const { cron, timeZone } = fields;
+  const logged =
+    cron === undefined ? fields : { ...fields, delayMs: nextOccurrence(cron, timeZone, now) - now };
+  appendFields(operation, SUBMIT_FIELDS, logged);
   return operation;
+}
+
+/** Builds the operation that sets limits. Call checkLimit() first. */
+export function limitOperation({ concurrency, max, perMs }: JobLimit): Operation<never> {
+  return [LIMIT, concurrency, max, perMs];
 }
 
 /** Converts a stored operation to a JobChange. Throws ERR_UNSUPPORTED for an unknown operation. */
@@ -200,12 +285,28 @@ export function describeJobs(change: unknown): JobChange {
     case TAKE_ISOLATED:
       return { take: true };
     case FINISH:
-    case COMPLETE:
       return { finish: change[1] };
+    case COMPLETE:
+      return change[7] === undefined ? { finish: change[1] } : { finish: change[1], value: change[7] };
+    case POSTPONE:
+      return { postpone: change[1], delayMs: change[6] };
+    case PROGRESS:
+      return { progress: change[1], value: change[5] };
+    case SET_RESULT:
+      return { result: change[1], value: change[3] };
+    case RUN_NOW:
+      return { runNow: change[1] };
+    case LIMIT:
+      return { limit: { concurrency: change[1], max: change[2], perMs: change[3] } };
+    case SET_PAUSED:
+      return { paused: change[1] };
+    case EXPIRE:
+      return { expire: change[1] };
     case FAIL:
     case LATE_ERROR:
       return { fail: change[1], error: change[5] };
     case REJECT:
+    case ABANDON:
       return { fail: change[1], error: change[6] };
     case GIVE_BACK:
     case RELEASE:

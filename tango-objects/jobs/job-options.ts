@@ -4,6 +4,7 @@
  * sharing of equal fields between jobs, and export and import.
  */
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
+import { checkCron, checkTimeZone } from './job-cron.ts';
 
 /** The options of {@link TangoJobs.add}. */
 export interface JobOptions {
@@ -38,8 +39,8 @@ export interface JobOptions {
    */
   readonly retries?: number | undefined;
   /**
-   * The delay before the first retry, in milliseconds. The delay doubles with each retry, up to one hour. A
-   * value above one hour is used unchanged for every retry.
+   * The delay before the first retry, in milliseconds. The delay doubles with each retry, up to
+   * `backoffMsMax`.
    * @default `1000`
    */
   readonly backoffMs?: number | undefined;
@@ -49,6 +50,73 @@ export interface JobOptions {
    * @default The job does not repeat.
    */
   readonly everyMs?: number | undefined;
+  /**
+   * Repeats the job on a cron schedule: five fields (minute, hour, day, month, weekday), six fields with the
+   * second first, or a name such as `@daily`. Requires a `key`, and excludes `everyMs` and `delayMs`. Missed
+   * runs are handled as for `everyMs`. Adding the same schedule again retains the next run.
+   *
+   * When daylight saving time skips 02:30, that run starts at 03:30. When 02:30 occurs twice, the job runs
+   * the first time. A schedule that matches every hour runs in every hour that passes.
+   * @default The job does not repeat.
+   * @example
+   * ```js
+   * const reports = await tango.jobs('reports');
+   * await reports.add({}, { key: 'nightly', cron: '0 3 * * *', timeZone: 'Europe/Berlin' });
+   * ```
+   */
+  readonly cron?: string | undefined;
+  /**
+   * The IANA time zone of `cron`, such as `'America/New_York'`. The zone of the machine is never used.
+   * @default `'UTC'`
+   */
+  readonly timeZone?: string | undefined;
+  /**
+   * Names a group, in 1 to 1,024 characters. The jobs of a group run one at a time, in the order in which
+   * they were added, over all threads and processes. A job that waits for its delay or for a retry holds
+   * back the later jobs of its group, whatever their priority. A job that has failed permanently does not.
+   * A repeating job has no place in the order: it runs when it is due and no job of its group has begun.
+   * @default The job belongs to no group.
+   */
+  readonly group?: string | undefined;
+  /**
+   * How long a finished job and the value that its function returned are retained, in milliseconds, at
+   * least 1.
+   * @default A finished job is removed at once.
+   */
+  readonly keepMs?: number | undefined;
+  /**
+   * The time limit of each attempt, in milliseconds, at least 1. When it passes, `job.signal` is aborted and
+   * the attempt counts as failed.
+   * @default No limit.
+   */
+  readonly timeoutMs?: number | undefined;
+  /**
+   * The longest delay before a retry, in milliseconds.
+   * @default One hour, or `backoffMs` if that is longer.
+   */
+  readonly backoffMsMax?: number | undefined;
+  /**
+   * The largest fraction, from 0 to 1, by which the delay before a retry is shortened at random. With 0.25,
+   * a delay of 8 seconds becomes 6 to 8 seconds.
+   * @default `0`
+   */
+  readonly jitter?: number | undefined;
+}
+
+/** The limits of a whole queue, over all threads and processes. */
+export interface JobLimit {
+  /**
+   * The maximum number of jobs that run at once, at least 1.
+   * @default No limit.
+   */
+  readonly concurrency?: number | undefined;
+  /**
+   * The maximum number of attempts that start in any period of `perMs`, from 1 to 100,000.
+   * @default No limit.
+   */
+  readonly max?: number | undefined;
+  /** The period of `max`, in milliseconds, at least 1. Set both options or neither. */
+  readonly perMs?: number | undefined;
 }
 
 export type FieldName = Exclude<keyof JobOptions, 'key'>;
@@ -77,6 +145,8 @@ interface JobField<Value extends FieldValue> {
 const PRIORITY_MAX = 1000;
 const RETRIES_MAX = 1_000_000;
 const KEY_LENGTH_MAX = 1024;
+/** The state holds the time of each start that counts against a rate limit. */
+const RATE_MAX = 100_000;
 
 /**
  * The order of the rows is part of the stored format, so a new field goes at the end. Its `default` is
@@ -92,6 +162,13 @@ const JOB_FIELDS: { readonly [Name in FieldName]: JobField<JobFields[Name]> } = 
   backoffMs: { default: 1000, check: checkMs },
   everyMs: { default: undefined, check: (name, value) => checkMs(name, value, 1) },
   delayMs: { default: undefined, check: checkMs },
+  group: { default: undefined, check: checkName },
+  keepMs: { default: undefined, check: (name, value) => checkMs(name, value, 1) },
+  timeoutMs: { default: undefined, check: (name, value) => checkMs(name, value, 1) },
+  backoffMsMax: { default: undefined, check: checkMs },
+  jitter: { default: undefined, check: checkFraction },
+  cron: { default: undefined, check: checkCron },
+  timeZone: { default: undefined, check: checkTimeZone },
 };
 
 /** The fields in the order of the table, which is their order in checkpoints and exports. */
@@ -119,16 +196,43 @@ export function checkJob(options: JobOptions): CheckedOptions {
       checked[name] = value;
     } else if (field.default !== undefined) checked[name] = field.default;
   }
-  if (checked.everyMs !== undefined && key === undefined) {
+  const { everyMs, cron, timeZone } = checked;
+  if ((everyMs ?? cron) !== undefined && key === undefined) {
     throw invalid('key', key, 'set for a repeating job');
   }
+  if (cron !== undefined) {
+    for (const name of ['everyMs', 'delayMs'] as const) {
+      if (checked[name] !== undefined) throw invalid(name, checked[name], 'omitted if cron is set');
+    }
+  } else if (timeZone !== undefined) throw invalid('timeZone', timeZone, 'omitted unless cron is set');
   return checked as CheckedOptions;
+}
+
+/** Validates the options of `limit`. Throws ERR_INVALID_ARGUMENT. */
+export function checkLimit(limit: JobLimit): JobLimit {
+  checkKeys('limit', limit, ['concurrency', 'max', 'perMs']);
+  const { concurrency, max, perMs } = limit;
+  if (concurrency !== undefined) checkInteger('concurrency', concurrency, 1, Number.MAX_SAFE_INTEGER);
+  if (max !== undefined || perMs !== undefined) {
+    checkInteger('max', max, 1, RATE_MAX);
+    checkMs('perMs', perMs, 1);
+  }
+  return { concurrency, max, perMs };
 }
 
 /** Throws ERR_INVALID_ARGUMENT unless `key` is a valid job key. */
 export function checkKey(key: unknown): asserts key is string {
-  if (typeof key === 'string' && key !== '' && key.length <= KEY_LENGTH_MAX) return;
-  throw invalid('key', key, `a string of 1 to ${KEY_LENGTH_MAX} characters`);
+  checkName('key', key);
+}
+
+function checkName(name: string, value: unknown): void {
+  if (typeof value === 'string' && value !== '' && value.length <= KEY_LENGTH_MAX) return;
+  throw invalid(name, value, `a string of 1 to ${KEY_LENGTH_MAX} characters`);
+}
+
+function checkFraction(name: string, value: unknown): void {
+  if (typeof value === 'number' && value >= 0 && value <= 1) return;
+  throw invalid(name, value, 'a number from 0 to 1');
 }
 
 /** Throws ERR_INVALID_ARGUMENT unless `ms` is a number from `minimum` to Number.MAX_SAFE_INTEGER. */
