@@ -4,11 +4,12 @@ import { wakeAfter } from '../../runtime/log/abort.ts';
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { publishFailure } from './job-failure.ts';
-import { FLAG_THREADS, PAUSE, RECOVER, RECOVER_BATCH_SIZE, ThreadFlag } from './job-operation.ts';
+import { FLAG_THREADS, PAUSE, ThreadFlag } from './job-operation.ts';
 import { checkMs } from './job-options.ts';
 import { type CrashedAttempt, THREAD_ENDED } from './job-rules.ts';
 import type { JobTable } from './job-table.ts';
-import { TIMER_MS_MAX } from './job-workers.ts';
+import { TIMER_MS_MAX } from './job-deadline.ts';
+import { recoverOperation } from './job-endings.ts';
 import type { JobsContext } from './jobs-context.ts';
 
 /** Returns the threads that have jobs or flags in the table. */
@@ -19,7 +20,7 @@ export function knownThreads<T>(table: JobTable<T>): number[] {
 
 /** Retries, releases or fails the jobs of a dead thread, and removes its flags. */
 export async function recoverThread<T>(context: JobsContext<T>, thread: number): Promise<void> {
-  const { name, table, change, now } = context;
+  const { name, table, change, now, random } = context;
   // If several threads of one process have died, a job in any of them may have crashed the process.
   const dead = workingThreads(context, true).filter((other) => isSameProcess(thread, other));
   // The crash counts as shared for all these threads, except a thread that ran an isolated job. Other
@@ -31,10 +32,9 @@ export async function recoverThread<T>(context: JobsContext<T>, thread: number):
     await change([FLAG_THREADS, sharing, ThreadFlag.CONCURRENT]);
   }
   while (knownThreads(table()).includes(thread)) {
-    const keys = table().keysOf(thread).slice(0, RECOVER_BATCH_SIZE);
-    const crashed = await change<CrashedAttempt<T>[]>([RECOVER, thread, now(), keys]);
+    const crashed = await change<CrashedAttempt<T>[]>(recoverOperation(table(), thread, now(), random));
     for (const { job, retriesLeft } of crashed) {
-      publishFailure(name, job, retriesLeft, new Error(THREAD_ENDED));
+      publishFailure(name(), job, retriesLeft, new Error(THREAD_ENDED));
     }
   }
 }

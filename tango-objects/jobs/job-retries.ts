@@ -28,6 +28,12 @@ export function isPermanent(error: unknown): boolean {
   return !(error instanceof TangoError) || PERMANENT_CODES.has(error.code);
 }
 
+/** Whether a change was rejected because of a value in it. A getter of the value may throw any error. */
+export function isValueError(error: unknown): boolean {
+  const code = codeOf(error);
+  return code === undefined || code === 'ERR_INVALID_ARGUMENT' || code === 'ERR_ENTRY_TOO_LARGE';
+}
+
 /**
  * Retries the change until it is in the log, because the job stays with this thread until then. Rejects on a
  * permanent error.

@@ -43,3 +43,19 @@ export interface WorkOptions {
    */
   readonly signal?: AbortSignal | undefined;
 }
+
+/** The state of one job, as {@link TangoJobs.get} returns it. */
+export interface JobStatus {
+  /** `'failed'` means failed permanently. Only a job with `keepMs` is ever `'done'`. */
+  readonly state: 'waiting' | 'running' | 'failed' | 'done';
+  /** The number of attempts that have started and count against `retries`. See {@link Job.attempt}. */
+  readonly attempt: number;
+  /** The time at which the job is or was due, comparable with `Date.now()`. */
+  readonly dueAt: number;
+  /** The latest value that the job passed to {@link Job.progress}, or undefined. */
+  readonly progress: unknown;
+  /** What the job's function returned, while `keepMs` retains it. Otherwise undefined. */
+  readonly result: unknown;
+  /** Why the last attempt failed, or undefined. See {@link JobInfo.error}. */
+  readonly error: string | undefined;
+}

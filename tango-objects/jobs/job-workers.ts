@@ -9,11 +9,10 @@ import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
 import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
 import type { JobsContext } from './jobs-context.ts';
-import type { Attempt, JobHandler, RunningJobs } from './running-jobs.ts';
+import type { Attempt, JobHandler } from './job-attempt.ts';
+import { TIMER_MS_MAX } from './job-deadline.ts';
+import type { RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
-
-/** The longest delay that setTimeout() supports. */
-export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export class JobWorkers<T> {
   readonly #context: JobsContext<T>;

@@ -1,17 +1,24 @@
 /** The job object that `work` passes to its function. */
 import { TangoError } from '../../common/tango-error.ts';
+import { timeSliced } from '../../runtime/log/time-slices.ts';
 import { mutableCopyOf } from '../base/stored-value.ts';
 import type { JobEntry } from './job-entry.ts';
+import { checkMs } from './job-options.ts';
+
+/** A call with which a job's function ends its attempt: finish(), retryIn() or fail(). */
+export type JobEnding = 'finish' | { readonly delayMs: number } | { readonly error: unknown };
 
 /**
- * Connects a Job to its attempt. If the signal was aborted because the job is lost, the finish calls throw
- * its reason. Otherwise they return false if the log no longer assigns the attempt to this thread.
+ * Connects a Job to its attempt. end() and endSync() throw if this thread knows that the attempt is over.
+ * Otherwise they return false if the log no longer assigns the attempt to this thread.
  */
 export interface JobControl {
   signal(): AbortSignal;
   isInBody(): boolean;
-  finish(): Promise<boolean>;
-  finishSync(): boolean;
+  end(ending: JobEnding): Promise<boolean>;
+  endSync(ending: JobEnding): boolean;
+  progress(value: unknown): Promise<boolean>;
+  progressSync(value: unknown): boolean;
 }
 
 /** One attempt at a job, as the function passed to {@link TangoJobs.work} receives it. */
@@ -42,6 +49,7 @@ export class Job<T = unknown> {
    *
    *  - `ERR_SESSION_EXPIRED`: the job was deleted, or other processes may consider this process dead,
    *    because it was frozen or cut off from its cluster for `sessionTimeoutMs`.
+   *  - `ERR_TIMEOUT`: the job's `timeoutMs` has passed.
    *  - `ERR_DROPPED`: the jobs object was dropped.
    *  - `ERR_CLOSED`: the log or the thread's pool was closed.
    *
@@ -56,16 +64,15 @@ export class Job<T = unknown> {
   /**
    * Finishes the job before its function returns. In a transaction, the job is finished if and only if the
    * transaction commits, so the transaction's changes take effect at most once. If the job's function throws
-   * afterwards, the error is recorded, but the job is not retried.
+   * afterwards, the error is recorded, but the job is not retried. With `keepMs`, the job's result is still
+   * the value that the function returns.
    *
-   * @throws `ERR_SESSION_EXPIRED`, or the reason of {@link signal}, if this thread has lost the job or has
-   *   already finished it. In a transaction the error is thrown synchronously, so the transaction fails and
-   *   has no effect.
+   * @throws `ERR_SESSION_EXPIRED`, or the reason of {@link signal}, if this thread has lost the job, or
+   *   the attempt has already ended or timed out. In a transaction the error is thrown synchronously, so the
+   *   transaction fails and has no effect.
    */
   finish(): Promise<void> {
-    // In a transaction, throw synchronously: its function would not notice a rejected promise.
-    if (this.#control.isInBody()) return Promise.resolve(this.finishSync());
-    return this.#finishAsync();
+    return this.#end(() => 'finish');
   }
 
   /**
@@ -88,12 +95,89 @@ export class Job<T = unknown> {
    * ```
    */
   finishSync(): void {
-    if (!this.#control.finishSync()) throw lostError(this.key);
+    this.#endSync('finish');
   }
 
-  async #finishAsync(): Promise<void> {
-    if (!(await this.#control.finish())) throw lostError(this.key);
+  /**
+   * Ends this attempt without counting it, and makes the job due again in `ms` milliseconds. What the job's
+   * function returns or throws afterwards is ignored. In a transaction, it behaves like {@link retryInSync}.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `ms` is not a number of at least 0.
+   * @throws The errors of {@link finish}, if the attempt is already over.
+   * @example
+   * ```js
+   * const mail = await tango.jobs('mail');
+   * await mail.add('hello', { key: 'a' });
+   * const stop = new AbortController();
+   * await mail.work((job) => job.retryIn(60_000).then(() => stop.abort()), { signal: stop.signal });
+   * console.log(mail.get('a').state, mail.get('a').attempt); // waiting 0
+   * ```
+   */
+  retryIn(ms: number): Promise<void> {
+    return this.#end(() => postponement(ms));
   }
+
+  /** Postpones the job as part of the enclosing transaction, or blocks outside one. See {@link retryIn}. */
+  retryInSync(ms: number): void {
+    this.#endSync(postponement(ms));
+  }
+
+  /**
+   * Fails the job permanently with `error`, whatever retries it has left. A repeating job still has its next
+   * run. What the job's function returns or throws afterwards is ignored. In a transaction, it behaves like
+   * {@link failSync}.
+   *
+   * @throws The errors of {@link finish}, if the attempt is already over.
+   */
+  fail(error: unknown): Promise<void> {
+    return this.#end(() => ({ error }));
+  }
+
+  /** Fails the job as part of the enclosing transaction, or blocks outside one. See {@link fail}. */
+  failSync(error: unknown): void {
+    this.#endSync({ error });
+  }
+
+  /**
+   * Reports the job's progress, which {@link TangoJobs.get} and the dashboard show. Each call is a change in
+   * the log. You need not await it.
+   *
+   * @param value Any encodable value, such as a percentage.
+   * @returns False if the value was not recorded, because the attempt is over or the log rejects changes.
+   * @throws `ERR_INVALID_ARGUMENT` or `ERR_ENTRY_TOO_LARGE` if the value cannot be stored.
+   */
+  progress(value: unknown): Promise<boolean> {
+    if (this.#control.isInBody()) return Promise.resolve(this.progressSync(value));
+    return timeSliced(this.#control.progress(value));
+  }
+
+  /**
+   * Reports the job's progress as part of the enclosing transaction, or blocks outside one. Use it in a
+   * function that never awaits. Returns false if the attempt is over. See {@link progress}.
+   */
+  progressSync(value: unknown): boolean {
+    return this.#control.progressSync(value);
+  }
+
+  /** `ending` may throw for an invalid argument. */
+  #end(ending: () => JobEnding): Promise<void> {
+    // In a transaction, throw synchronously: its function would not notice a rejected promise.
+    if (this.#control.isInBody()) return Promise.resolve(this.#endSync(ending()));
+    return timeSliced(this.#endAsync(ending));
+  }
+
+  #endSync(ending: JobEnding): void {
+    if (!this.#control.endSync(ending)) throw lostError(this.key);
+  }
+
+  async #endAsync(ending: () => JobEnding): Promise<void> {
+    if (!(await this.#control.end(ending()))) throw lostError(this.key);
+  }
+}
+
+function postponement(delayMs: number): JobEnding {
+  checkMs('ms', delayMs);
+  return { delayMs };
 }
 
 /** Returns the error for an attempt whose job no longer belongs to this thread. */

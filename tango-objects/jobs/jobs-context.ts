@@ -4,14 +4,16 @@ import type { Operation } from './job-operation.ts';
 import type { JobTable } from './job-table.ts';
 
 export interface JobsContext<T> {
-  readonly name: string;
+  name(): string;
   /** The incarnation of this thread. */
   readonly thread: number;
   readonly sessions: Sessions;
   table(): JobTable<T>;
   now(): number;
+  /** Returns a random number from 0 to 1. */
+  random(): number;
   /** Brings the view up to date. Throws if the view cannot be read. */
-  refresh(): void;
+  refresh(conflictKey?: string): void;
   isInBody(): boolean;
   change<R>(operation: Operation<T>): Promise<R>;
   changeSync<R>(operation: Operation<T>, durability?: 'later'): R;

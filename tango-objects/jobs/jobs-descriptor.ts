@@ -5,9 +5,6 @@ import { TangoJobs } from './tango-jobs.ts';
 
 export const jobsDescriptor = defineType<TangoJobs>({
   type: TangoJobs,
-  countElements: (jobs) => {
-    const { waiting, running, failed } = jobs.stats();
-    return waiting + running + failed;
-  },
+  countElements: (jobs) => jobs.totals().size,
   lines: jobLines,
 });

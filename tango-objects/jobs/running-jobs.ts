@@ -1,4 +1,4 @@
-/** Takes, runs and aborts this thread's attempts for one jobs object, and records their results. */
+/** Takes, tracks and aborts this thread's attempts for one jobs object. */
 import { TangoError } from '../../common/tango-error.ts';
 import {
   clearInterval,
@@ -6,55 +6,37 @@ import {
   setInterval,
   type Timer,
 } from '../../shared-memory/real-time.ts';
-import { contentOf } from '../base/stored-value.ts';
-import { Job, lostError } from './job.ts';
+import { lostError } from './job.ts';
+import { Attempt, type AttemptOwner, type JobHandler } from './job-attempt.ts';
 import type { JobEntry } from './job-entry.ts';
-import { errorText, isCausedBy, publishFailure, retriesLeftOf } from './job-failure.ts';
 import {
+  type ABANDON,
   COMPLETE,
   FLAG_THREADS,
-  LATE_ERROR,
   LEAVE,
-  type Operation,
-  REJECT,
+  type POSTPONE,
   RELEASE,
   type Run,
   TAKE,
   TAKE_ISOLATED,
   ThreadFlag,
 } from './job-operation.ts';
-import { codeOf, untilRecorded } from './job-retries.ts';
+import { codeOf } from './job-retries.ts';
 import { runOf } from './job-rules.ts';
 import type { JobsContext } from './jobs-context.ts';
 import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 
 /** How often the log is polled while jobs run. A wake-up for each append would slow down every writer. */
 const POLL_MS = 20;
-/**
- * A job's function typically reads `job.signal` twice: to test `aborted`, and to add a listener. Further
- * reads count as polling.
- */
-const SUBSCRIPTION_READS = 2;
-const LATE_PREFIX = 'after the job had finished: ';
 
-export type JobHandler<T> = (job: Job<T>) => unknown;
-
-/** One attempt of this thread at a job, from the take until its result is recorded. */
-export interface Attempt<T> {
-  readonly entry: JobEntry<T>;
-  readonly id: Run;
-  readonly slot: Slot;
-  readonly controller: AbortController;
-  /** In the state 'lost', the signal is aborted and the function's result is ignored. */
-  state: 'running' | 'finished' | 'lost';
-}
-
-export class RunningJobs<T> implements SlotOwner {
+export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {
   readonly #context: JobsContext<T>;
   /** The attempts that hold a slot. */
   readonly #attempts = new Set<Attempt<T>>();
   /** The attempts in the state 'running', by key. */
   readonly #running = new Map<string, Attempt<T>>();
+  /** By key, the attempt that finished last and whose function has not yet supplied the result to keep. */
+  readonly #finishers = new Map<string, Attempt<T>>();
   /** How many takes are in flight. */
   #taking = 0;
   #timer: Timer | undefined;
@@ -69,7 +51,7 @@ export class RunningJobs<T> implements SlotOwner {
   }
 
   get isBusy(): boolean {
-    return this.#taking > 0 || this.#attempts.size > 0;
+    return this.#taking > 0 || this.#attempts.size > 0 || this.#finishers.size > 0;
   }
 
   /** Throws ERR_CLOSED if this thread may run no more jobs. Also throws the errors of a read. */
@@ -104,8 +86,7 @@ export class RunningJobs<T> implements SlotOwner {
     }
     if (entry === undefined) return undefined;
     if (entry.isolation !== undefined) slot.extendHold(entry.isolation.sharedCrashes);
-    const controller = new AbortController();
-    const attempt: Attempt<T> = { entry, id: runOf(entry), slot, controller, state: 'running' };
+    const attempt = new Attempt(this.#context, this, entry, slot);
     // The key may have been deleted, added and taken again since the last check.
     const previous = this.#running.get(entry.key);
     this.#attempts.add(attempt);
@@ -126,25 +107,19 @@ export class RunningJobs<T> implements SlotOwner {
       if (flagging !== undefined) await flagging;
       // No await may separate this check from the call.
       if (!this.#check(attempt)) return;
-      if (stop.aborted) return await this.#record(attempt, RELEASE);
-      try {
-        await handler(this.#jobOf(attempt));
-      } catch (error) {
-        if (isCausedBy(stop, error)) return await this.#record(attempt, RELEASE);
-        return await this.#recordError(attempt, error);
-      }
-      await this.#record(attempt, COMPLETE);
+      await (stop.aborted ? attempt.release() : attempt.run(handler, stop));
     } finally {
       this.#remove(attempt);
     }
   }
 
-  /** Marks an attempt as finished. Called from apply(), but not for a speculative change. */
-  finished(id: Run): void {
+  /** Notifies an attempt that it has ended. Called from apply(), but not for a speculative change. */
+  ended(id: Run, code: typeof COMPLETE | typeof ABANDON | typeof POSTPONE): void {
     const attempt = this.#running.get(id[0]);
     if (attempt?.id.every((part, i) => part === id[i]) !== true) return;
-    attempt.state = 'finished';
     this.#running.delete(id[0]);
+    if (code === COMPLETE && attempt.entry.terms.keepMs !== undefined) this.#finishers.set(id[0], attempt);
+    attempt.ended(code);
   }
 
   /** Schedules a check of these jobs (by default all). Called from apply() when they may have been lost. */
@@ -215,30 +190,13 @@ export class RunningJobs<T> implements SlotOwner {
     }
   }
 
-  #jobOf(attempt: Attempt<T>): Job<T> {
-    const { isInBody, change, changeSync, now } = this.#context;
-    // Avoid reading `controller.signal` here. Node creates it lazily, which costs as much as a short job.
-    const { controller } = attempt;
-    const completion = (): Operation<T> => {
-      // The log alone cannot reject this: the thread may have retaken the job with the same attempt number.
-      if (attempt.state === 'lost') throw controller.signal.reason;
-      return [COMPLETE, ...attempt.id, now()];
-    };
-    let reads = 0;
-    return new Job(attempt.entry, {
-      signal: () => {
-        // Check the log only for a function that polls. A check at every read could abort the signal after
-        // the function has tested `aborted` and before it adds its listener, which would then never fire.
-        // Never check in a transaction, where the view has uncommitted changes.
-        const isPolled =
-          ++reads > SUBSCRIPTION_READS && performance.now() - this.#checkedMs > 2 * POLL_MS;
-        if (isPolled && !isInBody()) this.#check(attempt);
-        return controller.signal;
-      },
-      isInBody,
-      finish: () => change(completion()),
-      finishSync: () => changeSync(completion()),
-    });
+  checkIfStale(attempt: Attempt<T>): void {
+    if (performance.now() - this.#checkedMs > 2 * POLL_MS) this.#check(attempt);
+  }
+
+  claimResult(attempt: Attempt<T>): boolean {
+    const { key } = attempt.entry;
+    return this.#finishers.get(key) === attempt && this.#finishers.delete(key);
   }
 
   /** Aborts the attempt if this thread has lost it. Returns whether it is still running. */
@@ -294,38 +252,6 @@ export class RunningJobs<T> implements SlotOwner {
     attempt.slot.release();
     this.#attempts.delete(attempt);
     if (this.#running.get(key) === attempt) this.#running.delete(key);
-  }
-
-  async #record(attempt: Attempt<T>, code: typeof COMPLETE | typeof RELEASE): Promise<void> {
-    const { change, now } = this.#context;
-    if (attempt.state !== 'running') return;
-    await untilRecorded(() => change([code, ...attempt.id, now()]));
-  }
-
-  async #recordError(attempt: Attempt<T>, error: unknown): Promise<void> {
-    const { name, change, now } = this.#context;
-    const { entry, id } = attempt;
-    const text = errorText(error);
-    if (attempt.state === 'running') {
-      const wasRunning = await untilRecorded(() => change([REJECT, ...id, now(), text]));
-      if (wasRunning) return publishFailure(name, entry, retriesLeftOf(entry), error);
-    }
-    if (attempt.state !== 'finished' || isCausedBy(attempt.controller.signal, error)) return;
-    const record = (data: T): Promise<unknown> => {
-      const { key, attempt: number, dueAt } = entry;
-      return untilRecorded(() =>
-        change([LATE_ERROR, key, data, number, dueAt, LATE_PREFIX + text]),
-      );
-    };
-    try {
-      await record(contentOf(entry.data));
-    } catch (cause) {
-      if (codeOf(cause) !== 'ERR_ENTRY_TOO_LARGE') throw cause;
-      await record(undefined as T);
-    } finally {
-      // Published even if the log is closed: the job will not run again, so this is the error's only trace.
-      publishFailure(name, entry, 0, error);
-    }
   }
 }
 

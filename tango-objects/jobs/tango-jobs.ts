@@ -16,7 +16,7 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
-import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
+import { DUE_OPERATIONS, ELEMENT_COUNT, GROWTH_OF, NEXT_DEADLINE } from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import {
@@ -26,11 +26,18 @@ import {
   type SessionId,
 } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
+import type { UntilOptions } from '../../runtime/options/call-options.ts';
 import { forReader } from '../base/stored-value.ts';
 import type { Job } from './job.ts';
 import { jobsGrowth } from './job-growth.ts';
 import {
+  ABANDON,
   COMPLETE,
+  EXPIRE,
+  limitOperation,
+  POSTPONE,
+  RUN_NOW,
+  SET_PAUSED,
   DELETE,
   describeJobs,
   FLAG_THREADS,
@@ -43,33 +50,32 @@ import {
   TAKE,
   TAKE_ISOLATED,
 } from './job-operation.ts';
-import { checkJob, checkKey, type JobOptions } from './job-options.ts';
+import { checkJob, checkKey, checkLimit, type JobLimit, type JobOptions } from './job-options.ts';
 import {
   applyOperation,
   hasEffect,
   type JobResult,
   runOfOperation,
 } from './job-rules.ts';
+import { conflictKeyOfJob, conflictKeysOf, EXPIRY_CONFLICT_KEY, TAKE_CONFLICT_KEY } from './job-conflicts.ts';
+import { ResultWaiters } from './result-waiters.ts';
+import { JobSweeper } from './job-sweeper.ts';
 import { JobTable } from './job-table.ts';
 import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
-import type { JobInfo, JobStats, WorkOptions } from './job-types.ts';
+import type { JobInfo, JobStats, JobStatus, WorkOptions } from './job-types.ts';
 import type { JobsContext } from './jobs-context.ts';
 import { JobWorkers } from './job-workers.ts';
 import { RunningJobs } from './running-jobs.ts';
 import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 
-/** The conflict key of operations that name no job, such as a take. */
-const TAKE_CONFLICT_KEY = 'taking';
-/** The conflict key of a job, which never equals TAKE_CONFLICT_KEY. */
-const conflictKeyOfJob = (key: string): string => `job ${key}`;
 const CONCURRENCY_MAX = 10_000;
-const STATES = ['waiting', 'running', 'failed'] as const;
+const STATES = ['waiting', 'running', 'failed', 'done'] as const;
 
 /**
  * A job queue that any thread of any process can work on. Open it with `tango.jobs(name)`.
  *
  * A job runs at least once, and the changes in the transaction that finishes it take effect at most once. A
- * running job has no timeout and no lease to renew; {@link Job.signal} lists how a thread can lose it. If
+ * running job has no lease to renew; {@link Job.signal} lists how a thread can lose it. If
  * the job's function throws or its thread dies, the job is retried after a backoff. A job that has used up
  * its retries fails permanently. The last 1,000 such jobs are retained, except where a repetition or a
  * newer job takes over the key.
@@ -77,7 +83,7 @@ const STATES = ['waiting', 'running', 'failed'] as const;
  * Jobs run by priority, then by due time, which is measured with `Date.now()`. Jobs that are suspected of
  * crashing their thread are scheduled separately. Adding, taking and finishing a job cost O(log n). In a
  * transaction, `add` conflicts with nothing, `finish` and `delete` conflict with changes to the same job
- * and with the orderly stop of a thread, and `list` and `stats` conflict with every change.
+ * and with the orderly stop of a thread, and `runNow` and all reads conflict with every change.
  *
  * See docs/guides/jobs.md, and {@link TangoObject} for the errors that every object can throw.
  *
@@ -103,6 +109,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   readonly #context: JobsContext<T>;
   readonly #running: RunningJobs<T>;
   readonly #workers: JobWorkers<T>;
+  readonly #results: ResultWaiters<T>;
+  readonly #sweeper: JobSweeper<T>;
   #table = new JobTable<T>();
   /**
    * A generated key is `#keyPrefix` plus the counter `#generatedKeys`. The prefix contains the time and the
@@ -117,13 +125,14 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     this.#binding = binding;
     this.#sessions = binding.sessions;
     this.#context = {
-      name: this.name,
+      name: () => this.name,
       thread: binding.writer,
       // Undefined only in a read-only view, where work() rejects.
       sessions: binding.sessions!,
       table: () => this.#table,
       now: () => Date.now(),
-      refresh: () => this.ready(),
+      random: () => Math.random(),
+      refresh: (conflictKey) => this.ready(conflictKey),
       isInBody: () => binding.isInBody(),
       change: (operation) => this.#change(operation),
       changeSync: (operation, durability) =>
@@ -135,6 +144,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     };
     this.#running = new RunningJobs(this.#context);
     this.#workers = new JobWorkers(this.#context, this.#running);
+    this.#results = new ResultWaiters(this.#context);
+    this.#sweeper = new JobSweeper(this.#context, binding, this);
   }
 
   /**
@@ -150,7 +161,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    *    until the running job has finished or failed permanently. If an attempt fails or is interrupted, and
    *    the successor is already due or both jobs repeat, the successor replaces the retry. Another `add`
    *    replaces the successor, even while the job is waiting for a retry.
-   *  - Failed: a new job replaces the failed one, and does not inherit its options. Use this to rerun a job.
+   *  - Failed or done: a new job replaces the old job, and does not inherit its options.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or the data cannot be encoded.
    * @example
@@ -184,6 +195,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
    */
   delete(key: string): Promise<boolean> {
+    if (this.#binding.isInBody()) return Promise.resolve(this.deleteSync(key));
     checkKey(key);
     return this.change([DELETE, key], [conflictKeyOfJob(key)]);
   }
@@ -191,17 +203,127 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   /** Removes a job and returns true if it existed. Blocks outside a transaction. See {@link delete}. */
   deleteSync(key: string): boolean {
     checkKey(key);
+    // The result also depends on whether a finished job has expired.
+    if (this.#binding.isInBody()) this.ready(EXPIRY_CONFLICT_KEY);
     return this.changeSync([DELETE, key], [conflictKeyOfJob(key)]);
+  }
+
+  /**
+   * Makes a waiting or failed job due now. A repeating job retains its schedule. The job still waits for its
+   * group, for the queue's limits and for {@link resume}.
+   *
+   * @returns False if the key has no waiting or failed job.
+   * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
+   */
+  runNow(key: string): Promise<boolean> {
+    if (this.#binding.isInBody()) return Promise.resolve(this.runNowSync(key));
+    checkKey(key);
+    return this.change([RUN_NOW, key, Date.now()], [conflictKeyOfJob(key)]);
+  }
+
+  /** Makes a waiting or failed job due now. Blocks outside a transaction. See {@link runNow}. */
+  runNowSync(key: string): boolean {
+    checkKey(key);
+    // The result depends on takes, which do not name their job.
+    if (this.#binding.isInBody()) this.ready();
+    return this.changeSync([RUN_NOW, key, Date.now()], [conflictKeyOfJob(key)]);
+  }
+
+  /**
+   * Returns the state of the job with this key, or undefined if there is no such job. A finished job exists
+   * only while its `keepMs` retains it.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the key is not a string of 1 to 1,024 characters.
+   */
+  get(key: string): JobStatus | undefined {
+    checkKey(key);
+    this.ready();
+    const status = this.#table.status(key);
+    if (status === undefined) return undefined;
+    const { state, attempt, dueAt, progress, result, error } = status;
+    return { state, attempt, dueAt, progress, result, error };
+  }
+
+  /**
+   * Waits until the job with this key has finished, in any thread or process, and resolves to what its
+   * function returned. The job must have `keepMs`. The call keeps the thread alive, and continues to wait
+   * across retries. If `add` replaces the job or gives it a successor, the call waits for the newer job. For
+   * a repeating job, it waits for the end of the current or next run.
+   *
+   * @param options `signal` cancels the wait, but not the job.
+   * @throws An `Error` whose message is the job's {@link JobInfo.error}, if the job has failed permanently.
+   * @throws `ERR_INVALID_ARGUMENT` if the key has no job, the job is deleted, or the job has no `keepMs`.
+   * @throws `ERR_ABORTED` if the signal is aborted.
+   * @throws `ERR_UNSUPPORTED` in a transaction or a read-only view.
+   * @example
+   * ```js
+   * const squares = await tango.jobs('squares');
+   * const work = squares.work((job) => job.data ** 2);
+   * const key = await squares.add(7, { keepMs: 60_000 });
+   * console.log(await squares.result(key)); // 49
+   * await tango.close();
+   * await work;
+   * ```
+   */
+  result<R = unknown>(key: string, options: UntilOptions = {}): Promise<R> {
+    this.outsideBody('jobs are waited for');
+    return timeSliced(this.#result(key, options) as Promise<R>);
+  }
+
+  /**
+   * Replaces the limits of the whole queue, over all threads and processes. The limits are stored, and
+   * `limit({})` removes them. Running jobs continue.
+   *
+   * @throws `ERR_INVALID_ARGUMENT`, synchronously, if an option is invalid.
+   * @example
+   * ```js
+   * const mail = await tango.jobs('mail');
+   * await mail.limit({ concurrency: 5, max: 100, perMs: 60_000 });
+   * ```
+   */
+  limit(limit: JobLimit): Promise<void> {
+    return this.write(limitOperation(checkLimit(limit)), [TAKE_CONFLICT_KEY]);
+  }
+
+  /** Replaces the limits of the whole queue. Blocks outside a transaction. See {@link limit}. */
+  limitSync(limit: JobLimit): void {
+    this.writeSync(limitOperation(checkLimit(limit)), [TAKE_CONFLICT_KEY]);
+  }
+
+  /** Stops all threads from taking jobs until {@link resume}, even after a restart. Running jobs continue. */
+  pause(): Promise<void> {
+    return this.write([SET_PAUSED, true], [TAKE_CONFLICT_KEY]);
+  }
+
+  /** Pauses the queue. Blocks outside a transaction. See {@link pause}. */
+  pauseSync(): void {
+    this.writeSync([SET_PAUSED, true], [TAKE_CONFLICT_KEY]);
+  }
+
+  /** Ends a {@link pause}. It does not undo {@link drain}. */
+  resume(): Promise<void> {
+    return this.write([SET_PAUSED, false], [TAKE_CONFLICT_KEY]);
+  }
+
+  /** Ends a pause. Blocks outside a transaction. See {@link resume}. */
+  resumeSync(): void {
+    this.writeSync([SET_PAUSED, false], [TAKE_CONFLICT_KEY]);
+  }
+
+  /** True between {@link pause} and {@link resume}. */
+  get isPaused(): boolean {
+    this.ready();
+    return this.#table.isPaused;
   }
 
   /**
    * Returns the jobs that are in the given state. Waiting jobs are ordered by priority and then by due time,
    * except that jobs suspected of crashing their thread come first. Failed jobs are the last 1,000, oldest
-   * first.
+   * first. Jobs that are done are listed while `keepMs` retains them.
    *
-   * @throws `ERR_INVALID_ARGUMENT` if `state` is not one of the three states.
+   * @throws `ERR_INVALID_ARGUMENT` if `state` is not one of the four states.
    */
-  list(state: 'waiting' | 'running' | 'failed'): JobInfo<T>[] {
+  list(state: JobStatus['state']): JobInfo<T>[] {
     if (!STATES.includes(state)) throw invalid('state', state, STATES.join(' or '));
     this.ready();
     return Array.from(this.#table.list(state), ({ key, data, attempt, dueAt, error }) => {
@@ -270,6 +392,12 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return timeSliced(drainProcess(this.#context, options));
   }
 
+  /** @internal Returns the number of jobs in all states, and how many runs have ever finished and failed. */
+  totals(): { readonly size: number; readonly finished: number; readonly failed: number } {
+    this.ready();
+    return { size: this.#table.size, ...this.#table.totals };
+  }
+
   /** @internal Returns all jobs for an export. */
   saved(): Iterable<SavedJob<T>> {
     // A view that has failed, for example at an unknown operation, must not be exported.
@@ -328,25 +456,36 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   protected apply(operation: Operation<T>, { position }: ApplyContext): JobResult<T> {
     const result = applyOperation(this.#table, operation);
     if (position === SPECULATIVE_POSITION) return result;
-    switch (operation[0]) {
+    const [code, subject] = operation;
+    switch (code) {
       case COMPLETE:
-        if (result) this.#running.finished(runOfOperation(operation));
+      case ABANDON:
+      case POSTPONE:
+        if (result) this.#running.ended(runOfOperation(operation), code);
+        if (code === COMPLETE) this.#sweeper.watch();
         break;
       case DELETE:
-        this.#running.checkSoon([operation[1]]);
+        this.#running.checkSoon([subject]);
         break;
       case RECOVER:
         this.#running.checkSoon(operation[3]);
+        this.#results.check();
         break;
       case STOP_THREADS:
         this.#running.checkSoon();
         this.#sessions?.watch(this);
+        this.#results.check();
+        break;
+      case LEAVE:
+      case EXPIRE:
+        this.#results.check();
         break;
       case TAKE:
       case TAKE_ISOLATED:
       case FLAG_THREADS:
         this.#sessions?.watch(this);
     }
+    if (typeof subject === 'string') this.#results.check(subject);
     return result;
   }
 
@@ -358,6 +497,16 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   /** @internal */
   protected [ELEMENT_COUNT](): number {
     return this.#table.size;
+  }
+
+  /** @internal */
+  protected [NEXT_DEADLINE](): number {
+    return this.#table.firstExpiry();
+  }
+
+  /** @internal */
+  protected [DUE_OPERATIONS](now: number): [key: unknown, operation: Operation<T>][] {
+    return this.#table.firstExpiry() <= now ? [[EXPIRY_CONFLICT_KEY, [EXPIRE, now]]] : [];
   }
 
   protected freeze(): FrozenState {
@@ -374,6 +523,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
         this.#table = table;
         this.#sessions?.watch(this);
         this.#running.checkSoon();
+        this.#sweeper.watch();
+        this.#results.check();
       },
     };
   }
@@ -398,6 +549,16 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return operation[1];
   }
 
+  async #result(key: string, options: UntilOptions): Promise<unknown> {
+    checkKey(key);
+    checkKeys('result', options, ['signal']);
+    const signal = checkSignal(options.signal);
+    if (this.#sessions === undefined) throw readOnlyError(this.name);
+    // Another process may have added the job a moment ago.
+    await this.#binding.syncCluster?.();
+    return this.#results.wait(key, signal);
+  }
+
   async #work(run: (job: Job<T>) => unknown, options: WorkOptions): Promise<void> {
     checkFunction('run', run);
     checkKeys('work', options, ['concurrency', 'signal']);
@@ -416,13 +577,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) this.#sessions?.watch(this);
     return this.change<R>(operation, conflictKeysOf(operation), ANY_GENERATION);
   }
-}
-
-/** Returns the conflict keys of an operation. An empty list conflicts with the whole object. */
-function conflictKeysOf(operation: Operation<unknown>): string[] {
-  if (operation[0] === LEAVE) return [];
-  if (operation[0] === RECOVER) return [TAKE_CONFLICT_KEY, ...operation[3].map(conflictKeyOfJob)];
-  return [typeof operation[1] === 'string' ? conflictKeyOfJob(operation[1]) : TAKE_CONFLICT_KEY];
 }
 
 function readOnlyError(object: string): TangoError {

@@ -3,11 +3,12 @@ import { checkKeys } from '../../common/arguments.ts';
 import { typeNameOf } from '../../runtime/objects/base/object-type.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import type { TangoStats } from '../../runtime/stats/tango-stats.ts';
+import type { JobStats } from '../jobs/job-types.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkLabels, familyText, type Sample } from './metrics-text.ts';
 import { elementsOf, readIfAvailable } from './object-info.ts';
 
-/** The most objects in each of the metrics `jobs` and `object_elements`, to limit the number of series. */
+/** The most objects in each metric about jobs or elements, to limit the number of series. */
 const OBJECTS_MAX = 100;
 const JOB_STATES = ['waiting', 'running', 'failed'] as const;
 const RESERVED_LABELS = ['object', 'class', 'state'];
@@ -34,7 +35,12 @@ export function metricsText(
   const common = checkLabels(labels, RESERVED_LABELS);
   context.openState.check();
   const { memory, all, attached, disk, cluster, processes } = stats;
-  const { jobs, elements } = objectSamples(context);
+  const { queues, elements } = objectSamples(context);
+  const jobs = queues.flatMap(({ object, stats }) =>
+    JOB_STATES.map((state) => ({ labels: { object, state }, value: stats[state] })),
+  );
+  const perQueue = (read: (queue: Queue) => number): Sample[] =>
+    queues.map((queue) => ({ labels: { object: queue.object }, value: read(queue) }));
   const family = (suffix: string, help: string, values: number | readonly Sample[]): string => {
     const samples = typeof values === 'number' ? [{ labels: {}, value: values }] : values;
     const labelled = samples.map((one) => ({ ...one, labels: { ...common, ...one.labels } }));
@@ -57,12 +63,23 @@ export function metricsText(
     ),
     family('disk_behind', 'Log positions that are not yet on disk.', disk?.behind ?? 0),
     family('jobs', 'Jobs by their state.', jobs),
+    family('jobs_finished_total', 'Jobs that have finished.', perQueue(({ totals }) => totals.finished)),
+    family('jobs_failed_total', 'Jobs that have failed permanently.', perQueue(({ totals }) => totals.failed)),
+    family('jobs_oldest_due_seconds', 'Time since the oldest waiting job became due, in seconds.', perQueue(({ stats }) => stats.lateMs / 1000)),
     family('object_elements', 'Elements of the largest open objects.', elements),
   ].join('');
 }
 
-function objectSamples({ hosted }: HistoryContext): Record<'jobs' | 'elements', Sample[]> {
-  const queues: { readonly value: number; readonly samples: Sample[] }[] = [];
+/** What the metrics report about one job queue. `value` is its number of jobs. */
+interface Queue {
+  readonly object: string;
+  readonly value: number;
+  readonly stats: JobStats;
+  readonly totals: ReturnType<TangoJobs['totals']>;
+}
+
+function objectSamples({ hosted }: HistoryContext): { queues: Queue[]; elements: Sample[] } {
+  const queues: Queue[] = [];
   const elements: Sample[] = [];
   for (const { object: view, name: object, type } of hosted.byId.values()) {
     readIfAvailable(() => {
@@ -70,15 +87,10 @@ function objectSamples({ hosted }: HistoryContext): Record<'jobs' | 'elements', 
       if (value === undefined) return;
       elements.push({ labels: { object, class: typeNameOf(type) }, value });
       if (!(view instanceof TangoJobs)) return;
-      const stats = view.stats();
-      const samples = JOB_STATES.map((state) => ({
-        labels: { object, state },
-        value: stats[state],
-      }));
-      queues.push({ value: stats.waiting + stats.running + stats.failed, samples });
+      queues.push({ object, value, stats: view.stats(), totals: view.totals() });
     });
   }
-  return { jobs: largest(queues).flatMap(({ samples }) => samples), elements: largest(elements) };
+  return { queues: largest(queues), elements: largest(elements) };
 }
 
 /** Returns the OBJECTS_MAX items with the highest values. Sorts `items` in place. */

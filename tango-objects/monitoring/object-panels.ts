@@ -15,10 +15,9 @@ import type { LogClient } from '../../runtime/log/log-client.ts';
 import { dataBytesMax } from '../../runtime/objects/checkpoints/data-quota.ts';
 import { isSameProcess, processOf } from '../../shared-memory/process-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
-import type { JobInfo } from '../jobs/job-types.ts';
 import { entriesLink } from './entries-page.ts';
 import { formatText, formatTime, formatValue } from './format-text.ts';
-import { type JobsRow, MAP_TYPE_NAMES, type Survey } from './object-survey.ts';
+import { type JobSample, type JobsRow, MAP_TYPE_NAMES, type Survey } from './object-survey.ts';
 
 /** The most holders that are listed for one lock. */
 const HOLDERS_MAX = 8;
@@ -106,12 +105,13 @@ function jobsPanel({ jobs }: Survey, showsData: boolean): Html {
 <th>failed</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
 }
 
-function countsRow({ name, waiting, running, failed, lateMs }: JobsRow): Html {
+function countsRow({ name, isPaused, waiting, running, failed, lateMs }: JobsRow): Html {
+  const paused = isPaused ? html` <small class="busy">paused</small>` : '';
   const late =
     lateMs < LATE_MS
       ? ''
       : html` <small class="busy">oldest job was due ${formatAge(lateMs / 1000)}</small>`;
-  return html`<tr><td><bdi>${formatText(name)}</bdi>${late}</td><td>${formatInteger(waiting)}</td>
+  return html`<tr><td><bdi>${formatText(name)}</bdi>${paused}${late}</td><td>${formatInteger(waiting)}</td>
 <td>${formatInteger(running)}</td>
 <td class="${failed > 0 ? 'failed' : ''}">${formatInteger(failed)}</td></tr>`;
 }
@@ -120,11 +120,12 @@ function jobRows({ samples }: JobsRow): Html[] {
   return Object.entries(samples).flatMap(([state, jobs]) => jobs.map((job) => jobRow(state, job)));
 }
 
-function jobRow(state: string, { key, data, attempt, dueAt, error }: JobInfo<unknown>): Html {
+function jobRow(state: string, { key, data, attempt, dueAt, error, progress }: JobSample): Html {
+  const done = progress === undefined ? '' : html`, progress ${formatText(formatValue(progress))}`;
   const what = state === 'waiting' ? `due ${formatTime(dueAt)}` : state;
   const why = error === undefined ? '' : html`<div class="failed">${formatText(error)}</div>`;
   return html`<tr><td class="job" colspan="4"><bdi>${formatText(key)}</bdi>
-<small>${what}${attempt === 0 ? '' : `, attempt ${attempt}`}</small>
+<small>${what}${attempt === 0 ? '' : `, attempt ${attempt}`}${done}</small>
 <div><code>${formatText(formatValue(data))}</code></div>${why}</td></tr>`;
 }
 

@@ -52,8 +52,13 @@ export interface LockRow {
 
 export interface JobsRow extends JobStats {
   readonly name: string;
+  readonly isPaused: boolean;
   /** Sample jobs: the latest failed jobs, some running jobs, and the first waiting jobs. */
-  readonly samples: Readonly<Record<'failed' | 'running' | 'waiting', readonly JobInfo<unknown>[]>>;
+  readonly samples: Readonly<Record<'failed' | 'running' | 'waiting', readonly JobSample[]>>;
+}
+
+export interface JobSample extends JobInfo<unknown> {
+  readonly progress?: unknown;
 }
 
 /** The rows that fit in a panel. */
@@ -167,9 +172,11 @@ function jobsRow(jobs: unknown): JobsRow | undefined {
   const stats = jobs.stats();
   // saved() is lazy and yields the waiting jobs first, whereas list() would copy all of them.
   const waiting = firstOf(jobs.saved(), Math.min(JOBS_MAX, stats.waiting));
-  const running = firstOf(jobs.list('running'), JOBS_MAX);
+  const running = firstOf(jobs.list('running'), JOBS_MAX).map((job) => {
+    return { ...job, progress: jobs.get(job.key)?.progress };
+  });
   const failed = firstOf(jobs.list('failed').reverse(), JOBS_MAX);
-  return { name: jobs.name, ...stats, samples: { failed, running, waiting } };
+  return { name: jobs.name, isPaused: jobs.isPaused, ...stats, samples: { failed, running, waiting } };
 }
 
 /** Returns the first `limit` rows, sorted by name so that they do not jump around between refreshes. */

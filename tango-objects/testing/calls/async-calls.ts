@@ -229,11 +229,21 @@ async function jobCalls(tango: Tango): Promise<Record<string, Calls>> {
   };
   await jobs.work(take, end);
   return {
-    Job: { finish: () => job?.finish() },
+    Job: {
+      fail: () => job?.fail('no'),
+      finish: () => job?.finish(),
+      progress: () => job?.progress(1),
+      retryIn: () => job?.retryIn(1),
+    },
     TangoJobs: {
       add: () => jobs.add(1, { key: 'a' }),
       delete: () => jobs.delete('b'),
       drain: () => jobs.drain({ timeoutMs: 0 }),
+      limit: () => jobs.limit({}),
+      pause: () => jobs.pause(),
+      result: () => jobs.result('b'),
+      resume: () => jobs.resume(),
+      runNow: () => jobs.runNow('b'),
       work: () => jobs.work(() => {}, end),
     },
   };

@@ -80,13 +80,13 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     what: 'a dead thread retains its jobs',
     file: 'tango-objects/jobs/tango-jobs',
-    edits: [['[...workers, ...this.#table.flaggedThreads()]', '[]']],
+    edits: [['knownThreads(this.#table).map(firstSessionOf)', '[]']],
     seenBy: [JOBS, 'a killed thread'],
   },
   {
     what: 'a transaction commits although its job was lost',
     file: 'tango-objects/jobs/job',
-    edits: [['if (!this.#control.finishSync())', 'if (!this.#control.finishSync() && false)']],
+    edits: [['if (!this.#control.endSync(ending))', 'if (!this.#control.endSync(ending) && false)']],
     seenBy: [FAULTS, 'deletion in a transaction'],
   },
   {

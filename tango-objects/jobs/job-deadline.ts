@@ -1,0 +1,72 @@
+/** The time limit of one attempt. Only the thread that runs the attempt measures it. */
+import { TangoError } from '../../common/tango-error.ts';
+import {
+  clearTimeout,
+  performance,
+  setTimeout,
+  type Timer,
+} from '../../shared-memory/real-time.ts';
+
+/** The longest delay that setTimeout() supports. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
+
+export class Deadline {
+  /** The timeout error. Undefined until check() finds that the time has passed. */
+  error: TangoError | undefined;
+  readonly #key: string;
+  readonly #timeoutMs: number;
+  readonly #endMs: number;
+  readonly #controller: AbortController;
+  #timer: Timer | undefined;
+  /** Ends the current race(). Undefined before and after it. */
+  #endRace: (() => void) | undefined;
+
+  /** Starts the clock. `controller` is aborted when the time has passed. */
+  constructor(key: string, timeoutMs: number, controller: AbortController) {
+    this.#key = key;
+    this.#timeoutMs = timeoutMs;
+    this.#endMs = performance.now() + timeoutMs;
+    this.#controller = controller;
+  }
+
+  /** Calls `run`, which must not reject. Resolves to true when it ends, or to false once time is up. */
+  async race(run: () => Promise<unknown>): Promise<boolean> {
+    const hasEnded = await new Promise<boolean>((resolve) => {
+      this.#endRace = () => resolve(false);
+      this.#setTimer();
+      void run().then(() => resolve(true));
+    });
+    // A function that has blocked the thread for too long returns before the timer can fire.
+    this.check();
+    clearTimeout(this.#timer);
+    this.#endRace = undefined;
+    return hasEnded;
+  }
+
+  /** Whether the time has passed. Has no effects, so it is safe in a transaction. */
+  get hasPassed(): boolean {
+    if (this.error !== undefined) return true;
+    return this.#endRace !== undefined && performance.now() >= this.#endMs;
+  }
+
+  /** If the time has passed, sets `error`, aborts the signal and ends the race. */
+  check(): void {
+    if (this.error !== undefined || !this.hasPassed) return;
+    this.error = this.newError();
+    this.#controller.abort(this.error);
+    this.#endRace?.();
+  }
+
+  newError(): TangoError {
+    const values = `key=${JSON.stringify(this.#key)}, timeoutMs=${this.#timeoutMs}`;
+    return new TangoError('ERR_TIMEOUT', `the job has timed out: ${values}`, { key: this.#key });
+  }
+
+  /** A timer may fire slightly early, and cannot span more than TIMER_MS_MAX, so it is set repeatedly. */
+  #setTimer(): void {
+    const delayMs = Math.min(Math.max(1, this.#endMs - performance.now()), TIMER_MS_MAX);
+    const onTimer = (): void => (this.hasPassed ? this.check() : this.#setTimer());
+    // While the attempt is running, the poll timer of RunningJobs keeps the thread alive.
+    this.#timer = setTimeout(onTimer, delayMs).unref();
+  }
+}

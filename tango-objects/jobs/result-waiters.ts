@@ -1,0 +1,122 @@
+/**
+ * The calls of result() that wait in this thread. They are settled from apply(), so they cannot miss a
+ * result that expires or is replaced right away, and a change costs nothing for the calls of other keys.
+ */
+import { abortedError } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { unlessAborted } from '../../runtime/log/abort.ts';
+import type { Outcome } from './job-attempt.ts';
+import { isRepeating } from './job-terms.ts';
+import type { JobsContext } from './jobs-context.ts';
+
+interface Waiter {
+  readonly key: string;
+  /** For a repeating job, the number of the run to wait for. Undefined if the last run's result will do. */
+  run: number | undefined;
+  settle(outcome: Outcome): void;
+}
+
+export class ResultWaiters<T> {
+  readonly #context: JobsContext<T>;
+  readonly #waiters = new Map<string, Set<Waiter>>();
+  #isFollowing = false;
+
+  constructor(context: JobsContext<T>) {
+    this.#context = context;
+  }
+
+  /** Implements TangoJobs.result(). */
+  async wait(key: string, signal: AbortSignal | undefined): Promise<unknown> {
+    const { until } = this.#context;
+    const waiter: Waiter = { key, run: undefined, settle: () => {} };
+    const settled = new Promise<Outcome>((resolve) => {
+      waiter.settle = resolve;
+    });
+    try {
+      await until(() => this.#add(waiter), signal);
+      this.#follow();
+      if (signal?.aborted) throw abortedError(signal);
+      const outcome = await unlessAborted(settled, signal);
+      if ('error' in outcome && outcome.error instanceof TangoError) throw outcome.error;
+      // Waits until the outcome is as durable as the object requires.
+      await until(() => true, signal);
+      if ('error' in outcome) throw outcome.error;
+      return outcome.value;
+    } finally {
+      this.#remove(waiter);
+    }
+  }
+
+  /** Settles the calls whose jobs have ended. Call it after a change of this key or, by default, any key. */
+  check(key?: string): void {
+    if (this.#waiters.size === 0) return;
+    for (const one of key === undefined ? this.#waiters.keys() : [key]) {
+      for (const waiter of this.#waiters.get(one) ?? []) this.#settle(waiter, this.#outcomeOf(waiter));
+    }
+  }
+
+  #add(waiter: Waiter): true {
+    const { refresh, table, now } = this.#context;
+    const { key } = waiter;
+    refresh();
+    this.#waiters.set(key, (this.#waiters.get(key) ?? new Set()).add(waiter));
+    waiter.run = table().get(key)?.number;
+    void now;
+    this.#settle(waiter, this.#outcomeOf(waiter));
+    return true;
+  }
+
+  /** Returns undefined if the call has to wait. */
+  #outcomeOf({ key, run }: Waiter): Outcome | undefined {
+    const table = this.#context.table();
+    const [job, status] = [table.get(key), table.status(key)];
+    if (job === undefined || status === undefined) {
+      return { error: this.#noResult(key, 'there is no such job: it was never added, or was removed') };
+    }
+    const isOver = status.state === 'failed' || status.state === 'done';
+    if (!isOver && (job.next ?? job).terms.keepMs === undefined) {
+      return { error: this.#noResult(key, 'the job has no result to wait for; add it with keepMs') };
+    }
+    if (!isOver && !(isRepeating(job.terms) && job.number !== run)) return undefined;
+    if (status.state !== 'done' && status.error !== undefined) return { error: new Error(status.error) };
+    return status.isResultPending ? undefined : { value: status.result };
+  }
+
+  #noResult(key: string, why: string): TangoError {
+    const object = this.#context.name();
+    return new TangoError('ERR_INVALID_ARGUMENT', `${why}: key=${JSON.stringify(key)}`, { object, key });
+  }
+
+  /** Plays the log, and keeps the thread alive, for as long as any call waits. */
+  #follow(): void {
+    if (this.#isFollowing || this.#waiters.size === 0) return;
+    this.#isFollowing = true;
+    let hasEnded = false;
+    const isIdle = (): true | undefined => {
+      this.#context.refresh();
+      if (this.#waiters.size > 0) return undefined;
+      this.#isFollowing = false;
+      hasEnded = true;
+      return true;
+    };
+    this.#context.until(isIdle).catch((error: unknown) => {
+      // After the end, a new call may have started another loop.
+      if (hasEnded) return;
+      this.#isFollowing = false;
+      for (const waiters of this.#waiters.values()) {
+        for (const waiter of waiters) this.#settle(waiter, { error });
+      }
+    });
+  }
+
+  #settle(waiter: Waiter, outcome: Outcome | undefined): void {
+    if (outcome === undefined) return;
+    this.#remove(waiter);
+    waiter.settle(outcome);
+  }
+
+  #remove(waiter: Waiter): void {
+    const waiters = this.#waiters.get(waiter.key);
+    if (waiters?.delete(waiter) && waiters.size === 0) this.#waiters.delete(waiter.key);
+  }
+}
