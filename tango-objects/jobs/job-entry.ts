@@ -27,6 +27,18 @@ export interface JobSpec<T> {
   readonly data: Stored<T>;
   readonly terms: JobTerms;
   readonly dueAt: number;
+  /** The job number that is reserved for a successor in a group, which is its place in the group's order. */
+  readonly place?: number | undefined;
+}
+
+export type JobState = 'waiting' | 'running' | 'failed' | 'done';
+
+/** The result of a job with `keepMs`. */
+export interface KeptResult {
+  readonly result: Stored<unknown>;
+  readonly expiresAt: number;
+  /** Set from finish() until the function returns: the number of the finished job, and its thread. */
+  readonly pending: { readonly number: number; readonly thread: number } | undefined;
 }
 
 /** The state of a job that is suspected of crashing its thread, and therefore runs alone if possible. */
@@ -61,6 +73,22 @@ export interface JobEntry<T> extends JobSpec<T> {
   /** True if an attempt was released, so the run has begun even if `attempt` is 0. */
   readonly wasReleased: boolean;
   readonly isolation: Isolation | undefined;
+  /** What the latest attempt has reported. Jobs that do not use them lack this field and the next two. */
+  readonly progress?: Stored<unknown>;
+  /** The result of a finished job, or of the previous run of a repeating job. */
+  readonly kept?: KeptResult | undefined;
+  readonly isDone?: boolean;
+}
+
+export function stateOf({ worker, failure, isDone }: JobEntry<unknown>): JobState {
+  if (worker !== undefined) return 'running';
+  if (failure !== undefined) return 'failed';
+  return isDone ? 'done' : 'waiting';
+}
+
+/** Returns true if an attempt of the job's current run has started. */
+export function hasBegun({ attempt, wasReleased }: JobEntry<unknown>): boolean {
+  return attempt > 0 || wasReleased;
 }
 
 /** Returns the entry of a job that has never been taken. */
@@ -94,6 +122,17 @@ const TERMS_MAX = 4096;
 const NUMBER_MAX = 2 ** 53 / TERMS_MAX;
 /** The `version` of a row whose value is a JobEntry object. */
 const UNPACKED = -1;
+
+/** The value of a packed job in a group. There may be many groups, so the indexed terms omit the group. */
+class GroupedData {
+  readonly data: unknown;
+  readonly group: string;
+
+  constructor(data: unknown, group: string) {
+    this.data = data;
+    this.group = group;
+  }
+}
 
 /**
  * Jobs by key. There may be millions of jobs that have never been taken, so they are not stored as JobEntry
@@ -140,10 +179,14 @@ export class JobEntries<T> {
       job.attempt === 0 &&
       !job.wasReleased &&
       Object.is(job.plannedAt, job.dueAt) &&
-      (job.worker ?? job.next ?? job.error ?? job.failure ?? job.isolation) === undefined;
-    const index = isNew && job.number < NUMBER_MAX ? this.#indexOf(job.terms) : undefined;
+      (job.worker ?? job.next ?? job.error ?? job.failure ?? job.isolation ?? job.kept) === undefined &&
+      job.progress === undefined;
+    const { group } = job.terms;
+    const terms = group === undefined ? job.terms : { ...job.terms, group: undefined };
+    const index = isNew && job.number < NUMBER_MAX ? this.#indexOf(terms) : undefined;
+    const value = group === undefined ? job.data : new GroupedData(job.data, group);
     if (index === undefined) this.#rows.set(job.key, job, UNPACKED);
-    else this.#rows.set(job.key, job.data, job.number * TERMS_MAX + index, job.dueAt);
+    else this.#rows.set(job.key, value, job.number * TERMS_MAX + index, job.dueAt);
   }
 
   delete(key: string): void {
@@ -161,7 +204,11 @@ export class JobEntries<T> {
   #entryOf(key: string, value: unknown, version: number, dueAt: number): JobEntry<T> {
     if (version === UNPACKED) return value as JobEntry<T>;
     const terms = this.#terms[version % TERMS_MAX];
-    return newJob(key, Math.floor(version / TERMS_MAX), { data: value as Stored<T>, terms, dueAt });
+    const spec =
+      value instanceof GroupedData
+        ? { data: value.data, terms: { ...terms, group: value.group }, dueAt }
+        : { data: value, terms, dueAt };
+    return newJob(key, Math.floor(version / TERMS_MAX), spec as JobSpec<T>);
   }
 
   /** Returns the index of these terms, adding them if they are new, or undefined if they get no index. */

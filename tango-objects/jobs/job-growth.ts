@@ -1,4 +1,7 @@
-/** How the operations of a TangoJobs change the size of its state. Only an add can hit the data limit. */
+/**
+ * How the operations of a TangoJobs change the size of its state. Only an add and a progress report can hit
+ * the data limit: a job must always be able to end.
+ */
 import {
   ALWAYS_ALLOWED,
   elementSize,
@@ -11,12 +14,15 @@ import {
   COMPLETE,
   checkOperation,
   DELETE,
+  EXPIRE,
+  PROGRESS,
   type Operation,
   SUBMIT,
   type Submit,
 } from './job-operation.ts';
+import { entryAfter, expiredJobs } from './job-results.ts';
 import { runOfOperation } from './job-rules.ts';
-import { followingJob, submittedJob, withSuccessor } from './job-schedule.ts';
+import { submittedJob, withSuccessor } from './job-schedule.ts';
 import { encodeJob } from './job-state.ts';
 import type { JobTable } from './job-table.ts';
 
@@ -41,10 +47,21 @@ export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): numb
     case COMPLETE: {
       const job = table.runningJob(runOfOperation(operation));
       if (job === undefined) return ALWAYS_ALLOWED;
-      // A successor or the next repetition takes the job's place.
-      const next = followingJob(job, /* now */ operation[5]);
-      const remaining = next === undefined ? 0 : jobSize(newJob(job.key, job.number, next));
+      const after = entryAfter(job, operation, (key, spec) => newJob(key, job.number, spec));
+      const remaining = after === undefined ? 0 : jobSize(after);
       return Math.min(remaining - jobSize(job), ALWAYS_ALLOWED);
+    }
+    case PROGRESS: {
+      const job = table.runningJob(runOfOperation(operation));
+      if (job === undefined) return ALWAYS_ALLOWED;
+      return overwriteGrowth(contentOf(job.progress), operation[5]);
+    }
+    case EXPIRE: {
+      let freed = 0;
+      for (const job of expiredJobs(table, operation[1])) {
+        freed += jobSize(job) - (job.isDone ? 0 : jobSize({ ...job, kept: undefined }));
+      }
+      return Math.min(-freed, ALWAYS_ALLOWED);
     }
     default:
       return ALWAYS_ALLOWED;
@@ -56,6 +73,9 @@ function submitGrowth<T>(table: JobTable<T>, operation: Submit<T>): number {
   const job = table.get(key);
   if (job === undefined)
     return jobSize(newJob(key, table.size, submittedJob(operation, undefined)));
+  if (job.isDone) {
+    return jobSize(newJob(key, job.number, submittedJob(operation, undefined))) - jobSize(job);
+  }
   // If the job is running and has no successor yet, the new job is stored beside it as its successor.
   if (job.worker !== undefined && job.next === undefined) {
     return jobSize(withSuccessor(job, submittedJob(operation, job))) - jobSize(job);

@@ -5,6 +5,11 @@
  *     {"key":"order 7","data":{…},"dueAt":1767225600000,"retries":3}
  *     {"key":"order 8","data":{…},"dueAt":1767225600000,"attempt":11,"failed":true}
  *     {"key":"report","data":{…},"dueAt":1767225600000,"attempt":1,"next":{"data":{…},"dueAt":1767312000000}}
+ *
+ * Two other kinds of line have no `key`: the state of the queue, and the place of a successor in its group.
+ *
+ *     {"queue":{"paused":true,"concurrency":4,"finished":120}}
+ *     {"successor":"report"}
  */
 
 import {
@@ -15,9 +20,9 @@ import {
   timeOf,
   type ViewLines,
 } from '../export/class-lines.ts';
-import { checkJob, checkKey, FIELD_NAMES } from './job-options.ts';
-import { blankTerms } from './job-terms.ts';
-import type { SavedJob, SavedSpec } from './saved-jobs.ts';
+import { checkJob, checkKey, checkLimit, FIELD_NAMES, type JobLimit } from './job-options.ts';
+import { blankTerms, repeats } from './job-terms.ts';
+import type { SavedEntry, SavedJob, SavedQueue, SavedSpec } from './saved-jobs.ts';
 import type { TangoJobs } from './tango-jobs.ts';
 
 /** The optional fields of a line that record the job's progress, as opposed to its options. */
@@ -29,34 +34,77 @@ const PROGRESS_FIELDS = [
   'failed',
   'isolated',
   'next',
+  'progress',
+  'done',
+  'result',
+  'expiresAt',
 ];
 
 export const jobLines: ViewLines<TangoJobs> = {
-  timeFields: ['dueAt', 'plannedAt'],
+  timeFields: ['dueAt', 'plannedAt', 'expiresAt'],
   *lines(jobs) {
-    for (const job of jobs.saved()) yield fieldsOf(job);
+    for (const job of jobs.saved()) yield lineOf(job);
   },
   createImporter: (jobs) => ({
     importLine(fields) {
-      if (!jobs.put(jobOf(fields))) throw new LineError('a job with this key already exists');
+      const saved = savedOf(fields);
+      if (jobs.put(saved)) return;
+      throw new LineError(
+        'key' in saved ? 'a job with this key already exists' : 'no earlier job with this key has "next"',
+      );
     },
   }),
 };
 
-function fieldsOf(job: SavedJob<unknown>): Fields {
+function lineOf(saved: SavedJob<unknown>): Fields {
+  if ('key' in saved) return fieldsOf(saved);
+  if ('successor' in saved) return saved;
+  const { isPaused: paused, limit, finished, failed, starts } = saved.queue;
+  const fields = { paused, ...limit, finished, failed, starts: starts.length > 0 ? starts : undefined };
+  return { queue: withoutDefaults(fields, { paused: false, finished: 0, failed: 0 }) };
+}
+
+function savedOf(fields: Fields): SavedJob<unknown> {
+  if (fields.queue !== undefined) {
+    checkFields(fields, ['queue']);
+    return { queue: queueOf(fields.queue) };
+  }
+  const { successor } = fields;
+  if (successor === undefined) return jobOf(fields);
+  checkFields(fields, ['successor']);
+  checkKey(successor);
+  return { successor };
+}
+
+function queueOf(queue: unknown): SavedQueue {
+  if (typeof queue !== 'object' || queue === null) throw new LineError('"queue" must be an object');
+  const fields = queue as Fields;
+  checkFields(fields, [], ['paused', 'concurrency', 'max', 'perMs', 'finished', 'failed', 'starts']);
+  const { concurrency, max, perMs, starts = [] } = fields;
+  const limit = checkLimit({ concurrency, max, perMs } as JobLimit);
+  if (!Array.isArray(starts) || !starts.every(Number.isFinite)) {
+    throw new LineError('"starts" must be a list of times in milliseconds since 1970');
+  }
+  const [finished, failed] = [countOf(fields, 'finished', 0), countOf(fields, 'failed', 0)];
+  return { isPaused: flagOf(fields, 'paused'), limit, finished, failed, starts };
+}
+
+function fieldsOf(job: SavedEntry<unknown>): Fields {
   const { key, dueAt, plannedAt, attempt, error, isFailed: failed, isIsolated: isolated } = job;
-  // `wasReleased` matters only when a schedule changes, so it is exported only for repeating jobs.
-  const interrupted = job.wasReleased && job.terms.everyMs !== undefined;
+  // `wasReleased` matters only in a group and when a schedule changes, so other jobs omit it.
+  const interrupted = job.wasReleased && (repeats(job.terms) || job.terms.group !== undefined);
   const next = job.next && specFields(job.next);
   const progress = { plannedAt, attempt, error, interrupted, failed, isolated, next };
+  const outcome = { progress: job.progress, done: job.isDone, ...job.kept };
   const defaults = {
     plannedAt: dueAt,
     attempt: 0,
     interrupted: false,
     failed: false,
     isolated: false,
+    done: false,
   };
-  return { key, ...specFields(job), ...withoutDefaults(progress, defaults) };
+  return { key, ...specFields(job), ...withoutDefaults({ ...progress, ...outcome }, defaults) };
 }
 
 /** Omits `isImmediate`, so an imported job is due only once its `dueAt` has passed. */
@@ -70,7 +118,7 @@ function withoutDefaults(fields: Fields, defaults: Fields): Fields {
   return Object.fromEntries(entries.filter(([name, value]) => value !== defaults[name]));
 }
 
-function jobOf(fields: Fields): SavedJob<unknown> {
+function jobOf(fields: Fields): SavedEntry<unknown> {
   checkFields(fields, ['key', 'data', 'dueAt'], [...FIELD_NAMES, ...PROGRESS_FIELDS]);
   const { key, error } = fields;
   checkKey(key);
@@ -79,8 +127,17 @@ function jobOf(fields: Fields): SavedJob<unknown> {
   const isFailed = flagOf(fields, 'failed');
   const next = fields.next === undefined ? undefined : successorOf(key, fields.next);
   if (isFailed && next !== undefined) throw new LineError('a failed job must not have "next"');
+  const isDone = flagOf(fields, 'done');
+  if (isDone && (isFailed || next !== undefined)) {
+    throw new LineError('a job that is done must not have "failed" or "next"');
+  }
+  const { progress, result } = fields;
+  const isKept = isDone || result !== undefined || fields.expiresAt !== undefined;
   return {
     ...spec,
+    isDone,
+    progress,
+    kept: isKept ? { result, expiresAt: timeOf(fields, 'expiresAt') } : undefined,
     key,
     plannedAt: timeOf(fields, 'plannedAt', spec.dueAt),
     attempt: countOf(fields, 'attempt', 0),

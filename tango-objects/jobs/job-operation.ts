@@ -100,7 +100,7 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [LIMIT]: 4,
   [SET_PAUSED]: 2,
   [EXPIRE]: 2,
-  [SET_RESULT]: 4,
+  [SET_RESULT]: 6,
 };
 
 const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
@@ -196,7 +196,7 @@ export type Operation<T> =
   | readonly [typeof ABANDON, ...run: Run, now: number, error: string, nextAt?: number | undefined]
   | readonly [typeof POSTPONE, ...run: Run, now: number, delayMs: number]
   | readonly [typeof PROGRESS, ...run: Run, progress: unknown]
-  | readonly [typeof SET_RESULT, key: string, thread: number, result: unknown]
+  | readonly [typeof SET_RESULT, ...run: Run, result: unknown]
   | readonly [typeof RUN_NOW, key: string, now: number]
   | readonly [
       typeof LIMIT,
@@ -293,7 +293,7 @@ export function describeJobs(change: unknown): JobChange {
     case PROGRESS:
       return { progress: change[1], value: change[5] };
     case SET_RESULT:
-      return { result: change[1], value: change[3] };
+      return { result: change[1], value: change[5] };
     case RUN_NOW:
       return { runNow: change[1] };
     case LIMIT:

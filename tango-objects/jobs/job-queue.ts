@@ -2,7 +2,14 @@
  * A priority queue of the keys of waiting jobs, ordered by priority (highest first), due time and job
  * number. It is a sorted list that is split into pages, so an insertion moves only one page's elements.
  */
-import type { JobEntry } from './job-entry.ts';
+
+/** What a queue reads of a job. */
+export interface Queued {
+  readonly key: string;
+  readonly number: number;
+  readonly dueAt: number;
+  readonly terms: { readonly priority: number };
+}
 
 const PAGE_JOBS_MAX = 256;
 
@@ -50,7 +57,7 @@ export class JobQueue {
     return undefined;
   }
 
-  add(job: JobEntry<unknown>): void {
+  add(job: Queued): void {
     const pages = this.#pages;
     const { priority } = job.terms;
     this.size++;
@@ -69,7 +76,7 @@ export class JobQueue {
   }
 
   /** Removes a job, which must be in the queue. Merges its page into the previous page if both are small. */
-  delete(job: JobEntry<unknown>): void {
+  delete(job: Queued): void {
     const pages = this.#pages;
     this.size--;
     const at = pages[0].keys[0] === job.key ? 0 : this.#pageOf(job);
@@ -86,12 +93,12 @@ export class JobQueue {
   }
 
   /** Returns the index of the last page that starts at or before the job, or -1 if there is no such page. */
-  #pageOf(job: JobEntry<unknown>): number {
+  #pageOf(job: Queued): number {
     return countWhile(this.#pages.length, (i) => this.#isAtOrBefore(this.#pages[i], 0, job)) - 1;
   }
 
   /** Returns true if the row sorts before the job or is the job's own row. */
-  #isAtOrBefore({ priority, keys, times }: Page, row: number, job: JobEntry<unknown>): boolean {
+  #isAtOrBefore({ priority, keys, times }: Page, row: number, job: Queued): boolean {
     const order = job.terms.priority - priority || times[row] - job.dueAt;
     return (order || this.#numberOf(keys[row]) - job.number) <= 0;
   }

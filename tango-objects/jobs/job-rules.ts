@@ -1,7 +1,7 @@
 /**
  * What each operation does to a JobTable. The result depends on the log alone:
  *
- *   submit ──▶ waiting ──take──▶ running ──complete──▶ gone, or waiting for its next repetition
+ *   submit ──▶ waiting ──take──▶ running ──complete──▶ gone, done, or waiting for its next repetition
  *               ▲   ▲             │   │
  *               │   └───release───┘   │ reject, or its thread crashes
  *               └───── backoff ───────┴──▶ failed, once its retries are used up
@@ -9,9 +9,10 @@
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { toStored } from '../base/stored-value.ts';
 import { applyFormat1 } from './format-1-rules.ts';
-import { type JobEntry, NEW_ISOLATION } from './job-entry.ts';
+import { hasBegun, type JobEntry, type JobSpec, NEW_ISOLATION } from './job-entry.ts';
 import { retriesLeftOf } from './job-failure.ts';
 import {
+  ABANDON, type Complete, type Decisions, EXPIRE, LIMIT, POSTPONE, PROGRESS, type Recover, RUN_NOW, SET_PAUSED, SET_RESULT,
   COMPLETE,
   checkOperation,
   DELETE,
@@ -33,8 +34,11 @@ import {
   ThreadFlag,
   UNFLAG_THREADS,
 } from './job-operation.ts';
+import type { JobLimit } from './job-options.ts';
+import { awaitingJob, entryAfter, expire, settleAll, settled } from './job-results.ts';
 import {
   backoffOf,
+  dueNow,
   followingJob,
   mergeSuccessor,
   replaceWaitingJob,
@@ -42,12 +46,17 @@ import {
   withSuccessor,
 } from './job-schedule.ts';
 import type { JobTable } from './job-table.ts';
-import { blankTerms } from './job-terms.ts';
+import { blankTerms, repeats } from './job-terms.ts';
+import { isSameLimit, withLimit, withStart } from './queue-state.ts';
 
 /** The stored error of an attempt that crashed. crash() also uses it to recognize a second crash in a row. */
 export const THREAD_ENDED = 'the thread that ran it has ended';
 /** An isolated job that had to start beside other jobs fails permanently after this many shared crashes. */
 const SHARED_CRASHES_MAX = 5;
+
+type OperationOf<T, Code> = Extract<Operation<T>, { readonly 0: Code }>;
+/** The operations that apply to a running attempt. */
+type AttemptCode = typeof COMPLETE | typeof REJECT | typeof RELEASE | typeof ABANDON | typeof POSTPONE | typeof PROGRESS;
 
 /** An attempt that ended because its thread crashed. */
 export interface CrashedAttempt<T> {
@@ -56,8 +65,8 @@ export interface CrashedAttempt<T> {
 }
 
 /**
- * A take returns the job, or undefined. COMPLETE, REJECT and RELEASE return whether the attempt was still
- * running, DELETE whether the job existed, and RECOVER the crashed attempts.
+ * A take returns the job, or undefined. An AttemptCode returns whether the attempt was still running, DELETE,
+ * RUN_NOW and SET_RESULT whether they found their job, and RECOVER the crashed attempts.
  */
 export type JobResult<T> = JobEntry<T> | CrashedAttempt<T>[] | boolean | undefined;
 
@@ -70,19 +79,33 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
       return take(table, operation);
     case COMPLETE:
     case REJECT:
-    case RELEASE: {
+    case RELEASE:
+    case ABANDON:
+    case POSTPONE:
+    case PROGRESS: {
       const job = table.runningJob(runOfOperation(operation));
-      if (job === undefined) return false;
-      if (operation[0] === REJECT) {
-        fail(table, { ...job, error: operation[6], isolation: undefined }, operation[5]);
-      } else if (operation[0] === RELEASE) release(table, job, operation[5]);
-      else complete(table, job, operation[5]);
-      return true;
+      if (job !== undefined) applyToAttempt(table, job, operation);
+      return job !== undefined;
     }
+    case SET_RESULT: {
+      const job = awaitingJob(table, runOfOperation(operation));
+      if (job !== undefined) table.set(settled(job, operation[5]));
+      return job !== undefined;
+    }
+    case RUN_NOW:
+      return runNow(table, operation[1], operation[2]);
+    case LIMIT:
+      table.queue = withLimit(table.queue, limitOf(operation));
+      return undefined;
+    case SET_PAUSED:
+      table.queue = { ...table.queue, isPaused: operation[1] };
+      return undefined;
+    case EXPIRE:
+      return void expire(table, operation[1]);
     case DELETE:
       return table.delete(operation[1]);
     case RECOVER:
-      return recover(table, operation[1], operation[2], operation[3]);
+      return recover(table, operation);
     case SUBMIT:
       return void submit(table, operation);
     case LATE_ERROR:
@@ -113,7 +136,19 @@ export function hasEffect<T>(table: JobTable<T>, operation: Operation<T>): boole
     case COMPLETE:
     case REJECT:
     case RELEASE:
+    case ABANDON:
+    case POSTPONE:
+    case PROGRESS:
       return table.runningJob(runOfOperation(operation)) !== undefined;
+    case SET_RESULT:
+      return awaitingJob(table, runOfOperation(operation)) !== undefined;
+    case LIMIT:
+      return !isSameLimit(table.limit, limitOf(operation));
+    case SET_PAUSED:
+      return table.isPaused !== operation[1];
+    case EXPIRE:
+      return table.firstExpiry() <= operation[1];
+    case RUN_NOW:
     case DELETE:
       return table.has(operation[1]);
     default:
@@ -131,20 +166,52 @@ export function runOfOperation(operation: readonly [number, ...Run, ...unknown[]
   return [operation[1], operation[2], operation[3], operation[4]];
 }
 
+function limitOf(operation: OperationOf<unknown, typeof LIMIT>): JobLimit {
+  return { concurrency: operation[1], max: operation[2], perMs: operation[3] };
+}
+
 function submit<T>(table: JobTable<T>, operation: Submit<T>): void {
   const [, key, , now] = operation;
   const found = table.get(key);
-  const job = found?.failure === undefined ? found : undefined;
+  const job = found?.failure === undefined && !found?.isDone ? found : undefined;
   const added = submittedJob(operation, job);
   if (job === undefined) table.set(table.create(key, added));
-  else if (job.worker !== undefined) table.set(withSuccessor(job, added));
-  else if (job.next !== undefined) table.set(mergeSuccessor(withSuccessor(job, added), now));
-  else table.set(replaceWaitingJob(job, added, now, job.attempt > 0 || job.wasReleased));
+  else if (job.worker !== undefined) table.set(withSuccessor(job, withPlace(table, job, added)));
+  else if (job.next !== undefined) requeue(table, withSuccessor(job, withPlace(table, job, added)), now);
+  else setWaiting(table, job, replaceWaitingJob(job, added, now, hasBegun(job)));
+}
+
+/** Reserves a place in its group for a successor of `job`, or passes on the replaced successor's place. */
+function withPlace<T>(table: JobTable<T>, { next }: JobEntry<T>, added: JobSpec<T>): JobSpec<T> {
+  if (added.terms.group === undefined || repeats(added.terms)) return added;
+  const place = next?.terms.group === added.terms.group ? next.place : undefined;
+  return { ...added, place: place ?? table.newNumber() };
+}
+
+/**
+ * Stores a waiting job whose terms may have been replaced. A job that enters the order of a group goes to the
+ * end, with no attempts, so that it overtakes no job.
+ */
+function setWaiting<T>(table: JobTable<T>, before: JobEntry<T>, job: JobEntry<T>): void {
+  const { group } = job.terms;
+  const stays = group === before.terms.group && repeats(job.terms) === repeats(before.terms);
+  if (group === undefined || stays) return table.set(job);
+  const number = before.next?.place ?? table.newNumber();
+  table.set({ ...job, number, attempt: 0, wasReleased: false });
+}
+
+/** Returns false if the key has no waiting or failed job. A failed job starts afresh, with all its retries. */
+function runNow<T>(table: JobTable<T>, key: string, now: number): boolean {
+  const job = table.get(key);
+  if (job === undefined || job.worker !== undefined || job.isDone) return false;
+  if (job.failure === undefined) table.set(dueNow(job, now, hasBegun(job)));
+  else table.set(table.create(key, { data: job.data, terms: job.terms, dueAt: now }));
+  return true;
 }
 
 function take<T>(
   table: JobTable<T>,
-  operation: Extract<Operation<T>, { readonly 0: typeof TAKE | typeof TAKE_ISOLATED }>,
+  operation: OperationOf<T, typeof TAKE | typeof TAKE_ISOLATED>,
 ): JobEntry<T> | undefined {
   const worker = operation[1];
   const key = table.next(worker, operation[2], operation[0] === TAKE_ISOLATED);
@@ -159,33 +226,65 @@ function take<T>(
     if (!hasJoined && !table.runsIsolated(thread)) table.clearFlags(thread, ThreadFlag.CONCURRENT);
   }
   const taken = { ...job, worker, attempt: job.attempt + 1, isolation };
+  if (taken.progress !== undefined) taken.progress = undefined;
   table.set(taken);
+  table.queue = withStart(table.queue, operation[2]);
   return taken;
 }
 
-function complete<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
-  const next = followingJob(job, now);
-  if (next === undefined) table.delete(job.key);
-  else table.set(table.create(job.key, next));
+function applyToAttempt<T>(
+  table: JobTable<T>,
+  job: JobEntry<T>,
+  operation: OperationOf<T, AttemptCode>,
+): void {
+  switch (operation[0]) {
+    case COMPLETE:
+      return complete(table, job, operation);
+    case REJECT: {
+      const [, , , , , now, error, ...decisions] = operation;
+      return fail(table, { ...job, error, isolation: undefined }, now, decisions);
+    }
+    case ABANDON: {
+      const [, , , , , now, error, nextAt] = operation;
+      return failPermanently(table, { ...job, error, isolation: undefined }, now, nextAt);
+    }
+    case POSTPONE: {
+      const [, , , , , now, delayMs] = operation;
+      const terms = { ...job.terms, isImmediate: false };
+      return release(table, { ...job, terms, dueAt: now + delayMs, isolation: undefined }, now);
+    }
+    case PROGRESS:
+      return table.set({ ...job, progress: toStored(operation[5]) });
+    case RELEASE:
+      return release(table, job, operation[5]);
+  }
+}
+
+function complete<T>(table: JobTable<T>, job: JobEntry<T>, operation: Complete): void {
+  const after = entryAfter(job, operation, (key, spec) => table.create(key, spec));
+  if (after === undefined) table.delete(job.key);
+  else table.set(after);
+  table.queue = { ...table.queue, finished: table.queue.finished + 1 };
 }
 
 /** Schedules a retry, or fails the job permanently. `job` already contains the attempt's error. */
-function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
-  if (job.attempt > job.terms.retries) failPermanently(table, job, now);
-  else requeue(table, { ...job, dueAt: now + backoffOf(job) }, now);
+function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number, [nextAt, random]: Decisions): void {
+  if (job.attempt > job.terms.retries) failPermanently(table, job, now, nextAt);
+  else requeue(table, { ...job, dueAt: now + backoffOf(job, random) }, now);
 }
 
 /**
  * Marks a job as failed. A key has only one job, so if a successor or repetition follows, it replaces the
  * failed job and inherits its error. If the following job repeats, it inherits the isolation too.
  */
-function failPermanently<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
-  const next = followingJob(job, now);
+function failPermanently<T>(table: JobTable<T>, job: JobEntry<T>, now: number, nextAt: number | undefined): void {
+  table.queue = { ...table.queue, failed: table.queue.failed + 1 };
+  const next = followingJob(job, now, nextAt);
   if (next === undefined) {
     table.setFailed({ ...job, isolation: undefined });
     return table.limitFailed();
   }
-  const isolation = next.terms.everyMs === undefined ? undefined : job.isolation;
+  const isolation = repeats(next.terms) ? job.isolation : undefined;
   table.set({ ...table.create(job.key, next), error: job.error, isolation });
 }
 
@@ -195,11 +294,12 @@ function release<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
 }
 
 function requeue<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
-  table.set(mergeSuccessor({ ...job, worker: undefined }, now));
+  setWaiting(table, job, mergeSuccessor({ ...job, worker: undefined }, now));
 }
 
 function releaseAll<T>(table: JobTable<T>, thread: number, now: number): void {
   for (const key of table.keysOf(thread)) release(table, table.get(key)!, now);
+  settleAll(table, thread);
 }
 
 /**
@@ -213,12 +313,9 @@ function stop<T>(table: JobTable<T>, threads: readonly number[], now: number): v
 }
 
 /** Handles the jobs of a thread that exited without closing the log. `keys` is some or all of its jobs. */
-function recover<T>(
-  table: JobTable<T>,
-  thread: number,
-  now: number,
-  keys: readonly string[],
-): CrashedAttempt<T>[] {
+function recover<T>(table: JobTable<T>, operation: Recover): CrashedAttempt<T>[] {
+  const [, thread, now, keys, decisions] = operation;
+  settleAll(table, thread);
   const { length } = table.keysOf(thread);
   // Record the shared crash as a flag, because a later RECOVER may find only one of the jobs left.
   if (length > 1) table.addFlag([thread], ThreadFlag.CONCURRENT);
@@ -226,11 +323,11 @@ function recover<T>(
   const wasOrderly =
     table.hasFlag(thread, ThreadFlag.TERMINATING) || table.hasFlag(thread, ThreadFlag.MIGRATING);
   const crashed: CrashedAttempt<T>[] = [];
-  for (const key of keys) {
+  for (const [i, key] of keys.entries()) {
     const job = table.get(key);
     if (job?.worker === undefined || incarnationOf(job.worker) !== thread) continue;
     if (wasOrderly) release(table, job, now);
-    else crashed.push({ job, retriesLeft: crash(table, job, now, wasAlone) });
+    else crashed.push({ job, retriesLeft: crash(table, job, now, wasAlone, decisions?.[i] ?? []) });
   }
   if (table.keysOf(thread).length === 0) table.clearFlags(thread);
   return crashed;
@@ -248,18 +345,18 @@ function recover<T>(
  * jobs for longer after each shared crash (Slot.extendHold), until it crashes alone. If it finds no idle
  * thread, it fails after SHARED_CRASHES_MAX shared crashes.
  */
-function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: boolean): number {
+function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: boolean, decisions: Decisions): number {
   const retriesLeft = retriesLeftOf(job);
   const isFirst = job.isolation === undefined && job.error !== THREAD_ENDED;
   const crashed = { ...job, error: THREAD_ENDED };
   if (wasAlone || (isFirst && retriesLeft > 0)) {
     const isolation = isFirst ? undefined : (job.isolation ?? NEW_ISOLATION);
-    fail(table, { ...crashed, isolation }, now);
+    fail(table, { ...crashed, isolation }, now, decisions);
     return retriesLeft;
   }
   const sharedCrashes = job.isolation === undefined ? 0 : job.isolation.sharedCrashes + 1;
   if (job.isolation?.hasJoined && sharedCrashes >= SHARED_CRASHES_MAX) {
-    failPermanently(table, crashed, now);
+    failPermanently(table, crashed, now, /* nextAt */ decisions[0]);
     return 0;
   }
   release(table, { ...crashed, isolation: { sharedCrashes, hasJoined: false } }, now);
@@ -273,7 +370,7 @@ function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: b
 function recordLateError<T>(table: JobTable<T>, operation: LateError<T>): void {
   const [, key, data, attempt, dueAt, error] = operation;
   const current = table.get(key);
-  if (current !== undefined) return table.set({ ...current, error });
+  if (current !== undefined) return table.set({ ...settled(current), error });
   const terms = blankTerms();
   table.setFailed({ ...table.create(key, { data: toStored(data), terms, dueAt }), attempt, error });
   table.limitFailed();

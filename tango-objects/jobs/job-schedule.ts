@@ -1,11 +1,12 @@
 /** Pure functions that compute when a job is due: after `add`, a failed attempt, or a repeating job's run. */
 import { toStored } from '../base/stored-value.ts';
+import { DEFAULT_TIME_ZONE } from './job-cron.ts';
 import type { JobEntry, JobSpec } from './job-entry.ts';
 import { SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
 import { SUBMIT_FIELDS } from './job-options.ts';
-import { blankTerms, type JobTerms, readFields } from './job-terms.ts';
+import { blankTerms, type JobTerms, readFields, repeats } from './job-terms.ts';
 
-/** The limit up to which the backoff doubles. A `backoffMs` above the limit is used unchanged. */
+/** The default of `backoffMsMax`. A `backoffMs` above it is used unchanged. */
 const BACKOFF_MS_MAX = 3_600_000;
 /** Keeps the factor finite: 2 ** 1024 times a backoff of 0 is NaN. */
 const DOUBLINGS_MAX = 40;
@@ -27,7 +28,7 @@ export function submittedJob<T>(
     delayMs = given ?? (before?.everyMs === everyMs ? before.delayMs : undefined) ?? everyMs;
   }
   terms.delayMs = delayMs;
-  terms.isImmediate = everyMs === undefined && !given;
+  terms.isImmediate = !repeats(terms) && !given;
   return { data: toStored(data), dueAt, terms };
 }
 
@@ -39,7 +40,7 @@ export function withSuccessor<T>(job: JobEntry<T>, added: JobSpec<T>): JobEntry<
   const before = job.next;
   let { dueAt } = added;
   if (before !== undefined) {
-    if (added.terms.everyMs === undefined) dueAt = Math.min(before.dueAt, dueAt);
+    if (!repeats(added.terms)) dueAt = Math.min(before.dueAt, dueAt);
     else if (isSameSchedule(before.terms, added.terms)) dueAt = before.dueAt;
   }
   return { ...job, next: { ...added, dueAt } };
@@ -53,7 +54,7 @@ export function withSuccessor<T>(job: JobEntry<T>, added: JobSpec<T>): JobEntry<
 export function mergeSuccessor<T>(job: JobEntry<T>, now: number): JobEntry<T> {
   const { next } = job;
   if (next === undefined) return job;
-  const bothRepeat = job.terms.everyMs !== undefined && next.terms.everyMs !== undefined;
+  const bothRepeat = repeats(job.terms) && repeats(next.terms);
   if (!bothRepeat && next.dueAt > now) return job;
   return replaceWaitingJob({ ...job, next: undefined }, next, now, true);
 }
@@ -74,6 +75,12 @@ export function replaceWaitingJob<T>(
   const replacedAt = (due: number, plannedAt = due): JobEntry<T> => {
     return { ...job, data, terms, dueAt: due, plannedAt };
   };
+  if (terms.cron !== undefined) {
+    // `dueAt` comes from the adding thread's clock, and may be an occurrence that has already run.
+    if (isSameSchedule(job.terms, terms)) return replacedAt(job.dueAt, job.plannedAt);
+    const isPending = (hasBegun || job.dueAt <= now) && job.dueAt < dueAt;
+    return isPending ? replacedAt(job.dueAt, Math.min(job.plannedAt, now)) : replacedAt(dueAt);
+  }
   if (everyMs === undefined)
     return replacedAt(Math.min(job.dueAt, dueAt), Math.min(job.plannedAt, dueAt));
   if (isSameSchedule(job.terms, terms)) {
@@ -91,25 +98,45 @@ export function replaceWaitingJob<T>(
 
 /**
  * Returns what follows a finished or permanently failed job: its successor, its next repetition, or
- * undefined.
+ * undefined. `nextAt` is the logged next occurrence of a cron job.
  */
-export function followingJob<T>(job: JobEntry<T>, now: number): JobSpec<T> | undefined {
+export function followingJob<T>(job: JobEntry<T>, now: number, nextAt: number | undefined): JobSpec<T> | undefined {
   const { next, plannedAt } = job;
   const { everyMs } = job.terms;
-  if (everyMs === undefined) return next;
+  if (!repeats(job.terms)) return next;
   if (next !== undefined && !isSameSchedule(job.terms, next.terms)) return next;
   const { data, terms } = next ?? job;
+  if (everyMs === undefined) return nextAt === undefined ? next : { data, terms, dueAt: nextAt };
   const missed = Math.floor(Math.max(0, now - plannedAt) / everyMs);
   return { data, terms, dueAt: plannedAt + (missed + 1) * everyMs };
 }
 
-/** Returns the delay before the job's next retry, in milliseconds. */
-export function backoffOf({ attempt, terms: { backoffMs } }: JobEntry<unknown>): number {
-  const doubled = backoffMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX);
-  return Math.min(doubled, Math.max(backoffMs, BACKOFF_MS_MAX));
+/**
+ * Returns a waiting job that is due at `now`. If a repeating job's run has not begun, this run is an extra
+ * run: `plannedAt` is moved back so that the planned run follows it.
+ */
+export function dueNow<T>(job: JobEntry<T>, now: number, hasBegun: boolean): JobEntry<T> {
+  if (job.dueAt <= now) return job;
+  const { everyMs } = job.terms;
+  const extraAt = everyMs === undefined ? now : job.dueAt - everyMs;
+  // If `dueAt` differs from `plannedAt`, the job has been moved already.
+  const isPlanned = !hasBegun && job.dueAt === job.plannedAt;
+  return { ...job, dueAt: now, plannedAt: isPlanned ? extraAt : job.plannedAt };
 }
 
-/** Compares the interval and the delay. A job from format 1 has no stored delay, so any delay matches. */
+/** Returns the delay before the job's next retry, in milliseconds. `random` is logged, from 0 to 1. */
+export function backoffOf({ attempt, terms }: JobEntry<unknown>, random = 0): number {
+  const { backoffMs, backoffMsMax = Math.max(backoffMs, BACKOFF_MS_MAX), jitter } = terms;
+  const delay = Math.min(backoffMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX), backoffMsMax);
+  return jitter === undefined ? delay : delay - Math.floor(delay * jitter * random);
+}
+
+/**
+ * Compares the cron schedule, or the interval and the delay. A job from format 1 has no stored delay, so any
+ * delay matches.
+ */
 function isSameSchedule(before: JobTerms, added: JobTerms): boolean {
+  if (before.cron !== added.cron) return false;
+  if ((before.timeZone ?? DEFAULT_TIME_ZONE) !== (added.timeZone ?? DEFAULT_TIME_ZONE)) return false;
   return before.everyMs === added.everyMs && (before.delayMs ?? added.delayMs) === added.delayMs;
 }

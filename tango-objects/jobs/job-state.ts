@@ -5,8 +5,11 @@
  *
  *   counters   [added, failures, ...the first and last thread of each paused range]
  *   flags?     { flags: [thread, its ThreadFlag bits, thread, its bits, …] }
+ *   queue?     { queue: [finished, failed, isPaused, concurrency, max, perMs] }
+ *   starts?    { starts: [time, …] }, repeated if there are many
  *   job        [key, number, attempt, worker, error, failure, own, next, ...marks]
- *     marks    wasReleased?, sharedCrashes?, hasJoined?
+ *     marks    wasReleased?, sharedCrashes?, hasJoined?, extras?
+ *     extras   [progress, next.place, isDone?, expiresAt?, result?, pending.number?, pending.thread?]
  *     own      [data, dueAt, priority, retries, backoffMs, everyMs, plannedAt, delayMs?]
  *     next     [data, dueAt, priority, retries, backoffMs, everyMs, delayMs?], or undefined
  *
@@ -18,6 +21,7 @@ import { type JobEntry, type JobSpec, newJob } from './job-entry.ts';
 import { checkFlags, unknownData } from './job-operation.ts';
 import { FIELD_NAMES } from './job-options.ts';
 import { appendFields, blankTerms, readFields } from './job-terms.ts';
+import { isUsed, newQueueState, type QueueState, recentStarts } from './queue-state.ts';
 
 export interface Counters {
   readonly added: number;
@@ -28,10 +32,16 @@ export interface Counters {
 export type DecodedState<T> =
   | Counters
   | { readonly flags: ReadonlyMap<number, number> }
+  | { readonly queue: QueueState }
+  | { readonly starts: readonly number[] }
   | { readonly job: JobEntry<T> };
 
-/** The length of a `job` element with all three marks. */
-export const JOB_LENGTH_MAX = 11;
+/** The length of a `job` element with all four marks. */
+export const JOB_LENGTH_MAX = 12;
+export const EXTRAS_LENGTH_MAX = 7;
+export const QUEUE_LENGTH = 6;
+/** The maximum number of times in a `starts` element. */
+const STARTS_MAX = 256;
 /** How many elements `own` and `next` have in common at their start. */
 export const COMMON_LENGTH = 6;
 /** The index of the first job field in `own` and `next`. */
@@ -39,14 +49,24 @@ const FIELDS_START = 2;
 /** The fields that `own` and `next` always contain, and the optional fields at the end of these lists. */
 const COMMON_FIELDS = FIELD_NAMES.slice(0, COMMON_LENGTH - FIELDS_START);
 const OPTIONAL_FIELDS = FIELD_NAMES.slice(COMMON_FIELDS.length);
+/** The valid combinations of marks. */
+const MARK_TYPES = [
+  '',
+  'boolean',
+  'boolean,number,boolean',
+  'boolean,number,boolean,object',
+  'boolean,undefined,undefined,object',
+];
 
 export function* encodeStates<T>(
   { added, failures, paused }: Counters,
   flags: ReadonlyMap<number, number>,
+  queue: QueueState,
   jobs: Iterable<JobEntry<T>>,
 ): Iterable<unknown> {
   yield [added, failures, ...[...paused].flat()];
   if (flags.size > 0) yield { flags: [...flags].flat() };
+  if (isUsed(queue)) yield* encodeQueue(queue);
   for (const job of jobs) yield encodeJob(job);
 }
 
@@ -54,18 +74,46 @@ export function encodeJob<T>(job: JobEntry<T>): unknown[] {
   const { key, number, attempt, worker, next, error, failure, wasReleased, isolation } = job;
   const own = encodeSpec(job, job.plannedAt);
   const state = [key, number, attempt, worker, error, failure, own, next && encodeSpec(next)];
+  const extras = encodeExtras(job);
+  if (extras !== undefined) {
+    return [...state, wasReleased, isolation?.sharedCrashes, isolation?.hasJoined, extras];
+  }
   if (isolation === undefined) return wasReleased ? [...state, true] : state;
   return [...state, wasReleased, isolation.sharedCrashes, isolation.hasJoined];
 }
 
 /** Throws ERR_UNSUPPORTED for an element that this version does not know. */
 export function decodeState<T>(state: unknown): DecodedState<T> {
-  if (!Array.isArray(state)) return { flags: decodeFlags(state) };
+  if (!Array.isArray(state)) return decodeNamed(state);
   if (typeof state[0] === 'string') return { job: decodeJob<T>(state) };
   const [added, failures, ...paused] = state;
   if (typeof added !== 'number') throw unknownData('state', `element=[${typeof added}]`);
   if (typeof failures !== 'number') throw unknownData('state', `counter=${typeof failures}`);
   return { added, failures, paused: decodePairs(paused) };
+}
+
+function* encodeQueue(queue: QueueState): Iterable<unknown> {
+  const { finished, failed, isPaused, limit } = queue;
+  yield { queue: [finished, failed, isPaused, limit.concurrency, limit.max, limit.perMs] };
+  const starts = recentStarts(queue);
+  for (let i = 0; i < starts.length; i += STARTS_MAX) yield { starts: starts.slice(i, i + STARTS_MAX) };
+}
+
+function encodeExtras<T>({ progress, next, isDone, kept }: JobEntry<T>): unknown[] | undefined {
+  if (progress === undefined && (next?.place ?? kept) === undefined) return undefined;
+  const extras = [contentOf(progress), next?.place];
+  if (kept !== undefined) extras.push(isDone === true, kept.expiresAt, contentOf(kept.result));
+  if (kept?.pending !== undefined) extras.push(kept.pending.number, kept.pending.thread);
+  return extras;
+}
+
+function withExtras<T>(job: JobEntry<T>, extras: readonly unknown[]): JobEntry<T> {
+  checkList('extras', extras, EXTRAS_LENGTH_MAX);
+  const [progress, place, isDone, expiresAt, result, number, thread] = extras as never[];
+  const next = job.next && { ...job.next, place };
+  const pending = number === undefined ? undefined : { number, thread };
+  const kept = expiresAt === undefined ? undefined : { result: toStored(result), expiresAt, pending };
+  return { ...job, next, progress: toStored(progress), isDone, kept };
 }
 
 /** Encodes `own` if `plannedAt` is given, and otherwise `next`. */
@@ -82,12 +130,12 @@ function encodeSpec<T>({ data, terms, dueAt }: JobSpec<T>, plannedAt?: number): 
 function decodeJob<T>(state: readonly unknown[]): JobEntry<T> {
   checkList('job', state, JOB_LENGTH_MAX);
   const [key, number, attempt, worker, error, failure, own, next, ...marks] = state as never[];
-  const [wasReleased = false, sharedCrashes, hasJoined] = marks;
+  const [wasReleased = false, sharedCrashes, hasJoined, extras] = marks;
   const types = marks.map((mark) => typeof mark).join();
-  if (!['', 'boolean', 'boolean,number,boolean'].includes(types)) {
+  if (!MARK_TYPES.includes(types)) {
     throw unknownData('state', `marks=${types}`);
   }
-  return {
+  const job: JobEntry<T> = {
     ...newJob(key, number, decodeSpec<T>(own, COMMON_LENGTH + 1)),
     plannedAt: own[COMMON_LENGTH],
     attempt,
@@ -98,6 +146,7 @@ function decodeJob<T>(state: readonly unknown[]): JobEntry<T> {
     wasReleased,
     isolation: sharedCrashes === undefined ? undefined : { sharedCrashes, hasJoined },
   };
+  return extras === undefined ? job : withExtras(job, extras);
 }
 
 /** @param delayIndex The index of `delayMs`, which is the first optional field. */
@@ -112,12 +161,23 @@ function decodeSpec<T>(list: readonly unknown[], delayIndex: number): JobSpec<T>
   return { data: toStored(data), dueAt, terms };
 }
 
-function decodeFlags(state: unknown): Map<number, number> {
-  const fields = typeof state === 'object' && state !== null ? Object.keys(state).join() : '';
-  if (fields !== 'flags') throw unknownData('state', `element=${fields || typeof state}`);
-  const flags = decodePairs((state as { flags: unknown }).flags);
-  for (const bits of flags.values()) checkFlags('state', bits);
-  return flags;
+/** Decodes an element that is an object with one property. */
+function decodeNamed<T>(state: unknown): DecodedState<T> {
+  const name = typeof state === 'object' && state !== null ? Object.keys(state).join() : '';
+  if (!['flags', 'queue', 'starts'].includes(name)) {
+    throw unknownData('state', `element=${name || typeof state}`);
+  }
+  const list = (state as Record<string, never[]>)[name];
+  if (name === 'flags') {
+    const flags = decodePairs(list);
+    for (const bits of flags.values()) checkFlags('state', bits);
+    return { flags };
+  }
+  checkList(name, list, name === 'queue' ? QUEUE_LENGTH : STARTS_MAX);
+  if (name === 'starts') return { starts: list };
+  const [finished, failed, isPaused, concurrency, max, perMs] = list;
+  const limit = { concurrency, max, perMs };
+  return { queue: { ...newQueueState(), finished, failed, isPaused, limit } };
 }
 
 function decodePairs(list: unknown): Map<number, number> {

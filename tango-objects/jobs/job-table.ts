@@ -8,12 +8,16 @@
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
+import { forReader } from '../base/stored-value.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
-import { JobEntries, type JobEntry, type JobSpec, newJob } from './job-entry.ts';
+import { JobEntries, type JobEntry, type JobSpec, type JobState, type KeptResult, newJob, stateOf } from './job-entry.ts';
 import { type Run, ThreadFlag } from './job-operation.ts';
-import { JobQueue } from './job-queue.ts';
+import type { JobLimit } from './job-options.ts';
+import { JobQueue, type Queued } from './job-queue.ts';
 import { decodeState, encodeStates } from './job-state.ts';
+import { type JobTotals, newQueueState, opensAt } from './queue-state.ts';
+import { WaitingJobs } from './waiting-jobs.ts';
 
 /** How many failed jobs are retained. */
 const FAILED_MAX = 1000;
@@ -25,14 +29,28 @@ const PAUSES_MAX = 256;
  */
 const FLAGGED_MAX = 4096;
 
-export type JobState = 'waiting' | 'running' | 'failed';
+/** A job as a reader sees it. */
+export interface JobTableStatus {
+  readonly state: JobState;
+  readonly attempt: number;
+  readonly dueAt: number;
+  readonly progress: unknown;
+  readonly result: unknown;
+  readonly error: string | undefined;
+  /** True if the job was finished early, and its function has not returned yet. */
+  readonly isResultPending: boolean;
+}
 
 export class JobTable<T> {
+  queue = newQueueState();
   readonly #jobs = new JobEntries<T>();
-  /** A waiting job is in one of three queues: see #queueOf(). */
-  readonly #scheduled = this.#newQueue();
-  readonly #immediate = this.#newQueue();
-  readonly #isolated = this.#newQueue();
+  readonly #waiting = new WaitingJobs(this.#jobs);
+  /** The keys of the jobs that hold a result, by its expiry time. */
+  readonly #kept = new JobQueue((key) => this.#jobs.numberOf(key));
+  /** The thread of each job whose result is pending. */
+  readonly #pending = new Map<string, number>();
+  #doneCount = 0;
+  #runningCount = 0;
   /** The keys of running jobs, by worker. */
   readonly #running = new Map<SessionId, Set<string>>();
   /** The thread of each isolated job that is running. */
@@ -54,15 +72,44 @@ export class JobTable<T> {
   }
 
   get waiting(): number {
-    return this.#scheduled.size + this.#immediate.size + this.#isolated.size;
+    return this.#waiting.size;
   }
 
   get running(): number {
-    return [...this.#running.values()].reduce((sum, { size }) => sum + size, 0);
+    return this.#runningCount;
   }
 
   get failed(): number {
     return this.#failed.size;
+  }
+
+  get done(): number {
+    return this.#doneCount;
+  }
+
+  get hasGroups(): boolean {
+    return this.#waiting.hasGroups;
+  }
+
+  get limit(): JobLimit {
+    return this.queue.limit;
+  }
+
+  get isPaused(): boolean {
+    return this.queue.isPaused;
+  }
+
+  get totals(): JobTotals {
+    return { finished: this.queue.finished, failed: this.queue.failed };
+  }
+
+  status(key: string): JobTableStatus | undefined {
+    const job = this.get(key);
+    if (job === undefined) return undefined;
+    const { attempt, dueAt, error, kept } = job;
+    const [progress, result] = [forReader(job.progress), forReader(kept?.result)];
+    const isResultPending = kept?.pending !== undefined;
+    return { state: stateOf(job), attempt, dueAt, progress, result, error, isResultPending };
   }
 
   get(key: string): JobEntry<T> | undefined {
@@ -75,9 +122,9 @@ export class JobTable<T> {
 
   /** Lists the jobs in a state. Waiting jobs are in queue order (see JobQueue), with isolated jobs first. */
   *list(state: JobState): Iterable<JobEntry<T>> {
-    if (state === 'waiting') {
-      yield* this.#entries(this.#isolated.keys());
-      yield* merge(this.#entries(this.#immediate.keys()), this.#entries(this.#scheduled.keys()));
+    if (state === 'waiting') yield* this.#waiting.list();
+    else if (state === 'done') {
+      for (const job of this.withResults()) if (job.isDone) yield job;
     } else if (state === 'running') {
       for (const worker of this.workers()) {
         yield* this.#entries([...this.#running.get(worker)!].sort());
@@ -87,8 +134,17 @@ export class JobTable<T> {
 
   /** Returns the earliest `dueAt` of a waiting job, or Infinity if no job is waiting. */
   firstDue(): number {
-    const queues = [this.#scheduled, this.#immediate, this.#isolated];
-    return Math.min(...queues.map((queue) => queue.firstDue()));
+    return this.#waiting.firstDue();
+  }
+
+  /** Returns the earliest time at which a result expires, or Infinity if there is no result. */
+  firstExpiry(): number {
+    return this.#kept.firstDue();
+  }
+
+  /** Lists the jobs that hold a result, by its expiry time. */
+  withResults(): Iterable<JobEntry<T>> {
+    return this.#entries(this.#kept.keys());
   }
 
   /**
@@ -97,18 +153,14 @@ export class JobTable<T> {
    */
   dueAt(thread: number, isIsolated: boolean): number {
     if (!this.#mayTake(thread, isIsolated)) return Number.POSITIVE_INFINITY;
-    if (isIsolated) return this.#isolated.firstDue();
-    return this.#immediate.size > 0 ? Number.NEGATIVE_INFINITY : this.#scheduled.firstDue();
+    return Math.max(opensAt(this.queue, this.running), this.#waiting.dueAt(isIsolated));
   }
 
   /** Returns the key of the isolated or ordinary job that the worker would take now. */
   next(worker: SessionId, now: number, isIsolated: boolean): string | undefined {
     if (!this.#mayTake(incarnationOf(worker), isIsolated)) return undefined;
-    if (isIsolated) return this.#isolated.next(now);
-    const immediate = this.#immediate.next(Number.POSITIVE_INFINITY);
-    const scheduled = this.#scheduled.next(now);
-    if (immediate === undefined || scheduled === undefined) return immediate ?? scheduled;
-    return precedes(this.get(immediate)!, this.get(scheduled)!) ? immediate : scheduled;
+    if (now < opensAt(this.queue, this.running)) return undefined;
+    return this.#waiting.next(now, isIsolated);
   }
 
   /** Returns the job if this attempt is still running. */
@@ -146,8 +198,14 @@ export class JobTable<T> {
     this.#paused = new Map([...others, [first, last] as const].slice(-PAUSES_MAX));
   }
 
+  /** The threads that have flags or owe a result. The exit of such a thread has to be recorded. */
   flaggedThreads(): Iterable<number> {
-    return this.#flags.keys();
+    return new Set([...this.#flags.keys(), ...this.#pending.values()]).values();
+  }
+
+  /** The keys of the jobs whose results the thread owes. */
+  pendingKeysOf(thread: number): string[] {
+    return [...this.#pending].filter(([, owner]) => owner === thread).map(([key]) => key);
   }
 
   hasFlag(thread: number, flag: ThreadFlag): boolean {
@@ -170,9 +228,14 @@ export class JobTable<T> {
     this.#flags = flags;
   }
 
-  /** Allocates the next sequence number and returns a new job. Call set() to put the job in the table. */
+  /** Allocates the next sequence number. */
+  newNumber(): number {
+    return ++this.#added;
+  }
+
+  /** Returns a new job, with its reserved number or a new number. Call set() to put the job in the table. */
   create(key: string, spec: JobSpec<T>): JobEntry<T> {
-    return newJob(key, ++this.#added, spec);
+    return newJob(key, spec.place ?? this.newNumber(), spec);
   }
 
   /** Adds the job, or replaces the job with its key. */
@@ -210,6 +273,7 @@ export class JobTable<T> {
     const failures = this.#failures;
     const paused = this.#paused;
     const flags = this.#flags;
+    const { queue } = this;
     return nestable(() => {
       this.#undoLog = undefined;
       while (replaced.length > length) {
@@ -221,13 +285,14 @@ export class JobTable<T> {
       this.#failures = failures;
       this.#paused = paused;
       this.#flags = flags;
+      this.queue = queue;
     });
   }
 
   /** The elements of a checkpoint of the current state. Later changes do not affect them. */
   states(): Iterable<unknown> {
     const counters = { added: this.#added, failures: this.#failures, paused: this.#paused };
-    return encodeStates(counters, this.#flags, this.#jobs.frozen());
+    return encodeStates(counters, this.#flags, this.queue, this.#jobs.frozen());
   }
 
   /** Restores one element of states(). Throws ERR_UNSUPPORTED for an unknown element. */
@@ -235,24 +300,14 @@ export class JobTable<T> {
     const state = decodeState<T>(element);
     if ('job' in state) this.set(state.job);
     else if ('flags' in state) this.#flags = state.flags;
-    else {
+    else if ('queue' in state) this.queue = state.queue;
+    else if ('starts' in state) {
+      this.queue = { ...this.queue, startCount: this.queue.starts.push(...state.starts) };
+    } else {
       this.#added = state.added;
       this.#failures = state.failures;
       this.#paused = state.paused;
     }
-  }
-
-  #newQueue(): JobQueue {
-    return new JobQueue((key) => this.#jobs.numberOf(key));
-  }
-
-  /**
-   * Returns the queue of a waiting job. A job that was added without a delay waits for its first attempt in
-   * `#immediate`, where it is always due, so a clock that is set back cannot stall it.
-   */
-  #queueOf({ isolation, attempt, terms }: JobEntry<T>): JobQueue {
-    if (isolation !== undefined) return this.#isolated;
-    return attempt === 0 && terms.isImmediate ? this.#immediate : this.#scheduled;
   }
 
   /**
@@ -261,7 +316,7 @@ export class JobTable<T> {
    */
   #mayTake(thread: number, isIsolated: boolean): boolean {
     if (isIsolated) {
-      if (this.#isolated.size === 0) return false;
+      if (!this.#waiting.hasIsolated) return false;
       for (const other of this.#runningIsolated.values()) {
         if (other !== thread && isSameProcess(thread, other)) return false;
       }
@@ -279,42 +334,44 @@ export class JobTable<T> {
    * must leave its queue BEFORE its entry changes.
    */
   #replace(key: string, before: JobEntry<T> | undefined, job: JobEntry<T> | undefined): void {
-    const running = this.#running;
     this.#undoLog?.push({ key, before });
-    if (before?.worker !== undefined) {
-      const keys = running.get(before.worker)!;
-      keys.delete(key);
-      if (keys.size === 0) running.delete(before.worker);
-      if (before.isolation !== undefined) this.#runningIsolated.delete(key);
-    } else if (before?.failure !== undefined) this.#failed.delete(before.failure);
-    else if (before !== undefined) this.#queueOf(before).delete(before);
+    if (before !== undefined) this.#unindex(before);
     if (job === undefined) return this.#jobs.delete(key);
     this.#jobs.set(job);
-    const { worker, failure } = job;
+    this.#index(job);
+  }
+
+  #unindex(job: JobEntry<T>): void {
+    const { key, worker, failure, kept } = job;
     if (worker !== undefined) {
-      running.set(worker, (running.get(worker) ?? new Set<string>()).add(key));
+      const keys = this.#running.get(worker)!;
+      keys.delete(key);
+      if (keys.size === 0) this.#running.delete(worker);
+      if (job.isolation !== undefined) this.#runningIsolated.delete(key);
+      this.#runningCount--;
+    } else if (failure !== undefined) this.#failed.delete(failure);
+    else if (job.isDone) this.#doneCount--;
+    this.#waiting.delete(job);
+    if (kept === undefined) return;
+    this.#kept.delete(expiryOf(job, kept));
+    this.#pending.delete(key);
+  }
+
+  #index(job: JobEntry<T>): void {
+    const { key, worker, failure, kept } = job;
+    if (worker !== undefined) {
+      this.#running.set(worker, (this.#running.get(worker) ?? new Set<string>()).add(key));
       if (job.isolation !== undefined) this.#runningIsolated.set(key, incarnationOf(worker));
+      this.#runningCount++;
     } else if (failure !== undefined) this.#failed.set(failure, key, 0);
-    else this.#queueOf(job).add(job);
+    else if (job.isDone) this.#doneCount++;
+    this.#waiting.add(job);
+    if (kept === undefined) return;
+    this.#kept.add(expiryOf(job, kept));
+    if (kept.pending !== undefined) this.#pending.set(key, kept.pending.thread);
   }
 }
 
-/** Returns true if `job` sorts before `other` in a JobQueue. */
-function precedes<T>(job: JobEntry<T>, other: JobEntry<T>): boolean {
-  const order = other.terms.priority - job.terms.priority || job.dueAt - other.dueAt;
-  return (order || job.number - other.number) < 0;
-}
-
-/** Merges two sorted sequences lazily. */
-function* merge<T>(
-  jobs: Iterable<JobEntry<T>>,
-  others: Generator<JobEntry<T>, undefined>,
-): Iterable<JobEntry<T>> {
-  let other = others.next().value;
-  for (const job of jobs) {
-    for (; other !== undefined && precedes(other, job); other = others.next().value) yield other;
-    yield job;
-  }
-  if (other !== undefined) yield other;
-  yield* others;
+function expiryOf({ key, number }: JobEntry<unknown>, { expiresAt }: KeptResult): Queued {
+  return { key, number, dueAt: expiresAt, terms: { priority: 0 } };
 }
