@@ -366,46 +366,59 @@ testRedis('BullMQ: imports every queue with its jobs in order', async (socket, e
   exported(['from-redis.mjs', socket, 'mial', 'empty'], leftOut);
 });
 
+testRedis('BullMQ: imports schedules, limits and a pause', async (socket, execute) => {
+  execute(`const [night, template] = [{ pattern: '0 3 * * *', tz: 'Asia/Tokyo' }, { data: 'tidy' }];
+    await mail.upsertJobScheduler('nightly', night, { ...template, opts: { attempts: 3, priority: 2 } });
+    await mail.upsertJobScheduler('poll', { every: 60_000, startDate: 4e12 });
+    await mail.setGlobalConcurrency(2);
+    await mail.setGlobalRateLimit(10, 1000);
+    await mail.pause()`);
+  const lines = exported(['from-redis.mjs', socket]);
+  assert.match(lines, '"queue":{"paused":true,"concurrency":2,"max":10,"perMs":1000}');
+  assert.match(lines, /"key":"poll".*"dueAt":4000000000000,"everyMs":60000/);
+  await using tango = await imported(lines);
+  const mail = await tango.jobs('mail');
+  const { dueAt } = mail.get('nightly')!;
+  assert.equal([mail.stats().waiting, mail.isPaused, new Date(dueAt).getUTCHours()], [2, true, 18]);
+  await Promise.all([mail.resume(), mail.runNow('nightly')]);
+  const stop = new AbortController();
+  await mail.work(({ data }) => stop.abort(data), { signal: stop.signal });
+  assert.equal([stop.signal.reason, new Date(mail.get('nightly')!.dueAt).getUTCHours()], ['tidy', 18]);
+});
+
 testRedis('BullMQ: lists unsupported job features', async (socket, execute) => {
   execute(`const add = (jobId, options) => mail.add('a', 0, { jobId, attempts: 3, ...options });
     await add('fixed', { backoff: 500 });
-    await add('once', { backoff: 500, attempts: 2 });
     await add('long', { backoff: { type: 'exponential', delay: 7_200_000 } });
     await add('custom', { backoff: { type: 'mine' } });
     await add('jitter', { backoff: { type: 'exponential', delay: 5, jitter: 0.5 } });
     await add('endless', { attempts: 1e9 });
     await add('stack', { lifo: true });
     await (await add('logged', { deduplication: { id: 'same' } })).log('a line');
-    await mail.upsertJobScheduler('nightly', { every: 1e8 });
+    await mail.upsertJobScheduler('nightly', { every: 1e8, limit: 3 });
     const children = [{ name: 'a', queueName: 'mail', opts: { jobId: 'child' } }];
     const parent = { name: 'a', queueName: 'mail', opts: { jobId: 'parent' }, children };
     await new FlowProducer({ connection }).add(parent);
-    await mail.setGlobalConcurrency(2);
-    await mail.pause();
     const priorities = Array.from({ length: 1001 }, (_, i) => ({ name: 'a', opts: { priority: i + 1 } }));
     await new Queue('ranked', { connection }).addBulk(priorities)`);
   const lines = exported(
     ['from-redis.mjs', socket],
     [
-      /job fixed of mail: its fixed backoff/,
-      /job long of mail: its exponential backoff/,
       /job custom of mail: its mine backoff/,
-      /job jitter of mail: its exponential backoff/,
       /job endless of mail: its attempts/,
       /job stack of mail: lifo/,
-      /job repeat:nightly:\d+ of mail: all of it/,
+      /scheduler nightly of mail: all of it/,
       /job parent of mail: all of it/,
       /job child of mail: the link/,
       /job 1001 of ranked: its priority 1001/,
-      /setting paused=1/,
-      /setting concurrency=2/,
       /key bull:mail:logged:logs/,
       /key bull:mail:de:same/,
-      /key bull:mail:repeat/,
       /key bull:mail:parent:dependencies/,
     ],
   );
   assert.match(lines, /"key":"long","data".*"backoffMs":7200000/);
+  assert.match(lines, /"key":"fixed","data".*"backoffMs":500,"backoffMsMax":500/);
+  assert.match(lines, /"key":"jitter","data".*"jitter":0.5/);
   await using tango = await imported(lines);
   assert.is((await tango.jobs('mail')).stats().waiting, 9);
   assert.is((await tango.jobs('ranked')).stats().waiting, 1001);

@@ -45,8 +45,6 @@ export type Outcome = { readonly value: unknown } | { readonly error: unknown };
 export interface AttemptOwner<T> {
   /** Aborts the attempt if it is lost. Does nothing if the log was checked recently. */
   checkIfStale(attempt: Attempt<T>): void;
-  /** Returns false if a later job with the same key has finished in this thread. True at most once. */
-  claimResult(attempt: Attempt<T>): boolean;
 }
 
 export class Attempt<T> implements JobControl {
@@ -188,7 +186,6 @@ export class Attempt<T> implements JobControl {
     if (this.state === 'running') await (isStopped ? this.release() : this.#reject(error));
     if (this.state !== 'finished') return;
     if (isStopped || isCausedBy(this.controller.signal, error)) return this.#recordValue(undefined);
-    this.#owner.claimResult(this);
     await this.#recordLateError(error);
   }
 
@@ -197,13 +194,9 @@ export class Attempt<T> implements JobControl {
     const { entry } = this;
     const isKept = entry.terms.keepMs !== undefined;
     try {
-      if (this.state === 'running') {
-        const isDone = await this.#write((now) => completeOperation(entry, now, value));
-        // The write has no effect if a transaction that the function has not awaited has finished the job.
-        if (isDone) return void this.#owner.claimResult(this);
-      }
-      if (!this.#owner.claimResult(this)) return;
-      await this.#write(() => [SET_RESULT, entry.key, this.#context.thread, value]);
+      // This write has no effect if a transaction that the function has not awaited finishes the job first.
+      if (this.state === 'running' && (await this.#write((now) => completeOperation(entry, now, value)))) return;
+      if (isKept && this.state === 'finished') await this.#write(() => [SET_RESULT, ...this.id, value]);
     } catch (cause) {
       if (!isKept || !isValueError(cause)) throw cause;
       const error = new Error("the job's result cannot be stored", { cause });

@@ -6,12 +6,14 @@ import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { unlessAborted } from '../../runtime/log/abort.ts';
 import type { Outcome } from './job-attempt.ts';
-import { isRepeating } from './job-terms.ts';
+import { forReader } from '../base/stored-value.ts';
+import { hasBegun } from './job-entry.ts';
+import { repeats } from './job-terms.ts';
 import type { JobsContext } from './jobs-context.ts';
 
 interface Waiter {
   readonly key: string;
-  /** For a repeating job, the number of the run to wait for. Undefined if the last run's result will do. */
+  /** The job's number when the call began. Each run of a repeating job has a new number. */
   run: number | undefined;
   settle(outcome: Outcome): void;
 }
@@ -56,30 +58,34 @@ export class ResultWaiters<T> {
   }
 
   #add(waiter: Waiter): true {
-    const { refresh, table, now } = this.#context;
+    const { refresh, table } = this.#context;
     const { key } = waiter;
     refresh();
     this.#waiters.set(key, (this.#waiters.get(key) ?? new Set()).add(waiter));
     waiter.run = table().get(key)?.number;
-    void now;
     this.#settle(waiter, this.#outcomeOf(waiter));
     return true;
   }
 
   /** Returns undefined if the call has to wait. */
   #outcomeOf({ key, run }: Waiter): Outcome | undefined {
-    const table = this.#context.table();
-    const [job, status] = [table.get(key), table.status(key)];
-    if (job === undefined || status === undefined) {
+    const job = this.#context.table().get(key);
+    if (job === undefined) {
       return { error: this.#noResult(key, 'there is no such job: it was never added, or was removed') };
     }
-    const isOver = status.state === 'failed' || status.state === 'done';
-    if (!isOver && (job.next ?? job).terms.keepMs === undefined) {
-      return { error: this.#noResult(key, 'the job has no result to wait for; add it with keepMs') };
+    const isOver = job.failure !== undefined || job.isDone === true;
+    if (!isOver) {
+      if ((job.next ?? job).terms.keepMs === undefined) {
+        return { error: this.#noResult(key, 'the job has no result to wait for; add it with keepMs') };
+      }
+      const isActive = hasBegun(job) || job.dueAt <= this.#context.now();
+      if (!repeats(job.terms) || (isActive && job.number === run)) return undefined;
     }
-    if (!isOver && !(isRepeating(job.terms) && job.number !== run)) return undefined;
-    if (status.state !== 'done' && status.error !== undefined) return { error: new Error(status.error) };
-    return status.isResultPending ? undefined : { value: status.result };
+    // Until its next run begins, a repeating job carries the error of a run that has failed permanently.
+    if (job.error !== undefined && (isOver || !hasBegun(job))) return { error: new Error(job.error) };
+    if (isOver && job.kept === undefined) return { error: new Error('the job has failed') };
+    if (job.kept === undefined || job.kept.pending !== undefined) return undefined;
+    return { value: forReader(job.kept.result) };
   }
 
   #noResult(key: string, why: string): TangoError {

@@ -11,7 +11,7 @@ import { Attempt, type AttemptOwner, type JobHandler } from './job-attempt.ts';
 import type { JobEntry } from './job-entry.ts';
 import {
   type ABANDON,
-  COMPLETE,
+  type COMPLETE,
   FLAG_THREADS,
   LEAVE,
   type POSTPONE,
@@ -35,8 +35,6 @@ export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {
   readonly #attempts = new Set<Attempt<T>>();
   /** The attempts in the state 'running', by key. */
   readonly #running = new Map<string, Attempt<T>>();
-  /** By key, the attempt that finished last and whose function has not yet supplied the result to keep. */
-  readonly #finishers = new Map<string, Attempt<T>>();
   /** How many takes are in flight. */
   #taking = 0;
   #timer: Timer | undefined;
@@ -51,7 +49,7 @@ export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {
   }
 
   get isBusy(): boolean {
-    return this.#taking > 0 || this.#attempts.size > 0 || this.#finishers.size > 0;
+    return this.#taking > 0 || this.#attempts.size > 0;
   }
 
   /** Throws ERR_CLOSED if this thread may run no more jobs. Also throws the errors of a read. */
@@ -118,7 +116,6 @@ export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {
     const attempt = this.#running.get(id[0]);
     if (attempt?.id.every((part, i) => part === id[i]) !== true) return;
     this.#running.delete(id[0]);
-    if (code === COMPLETE && attempt.entry.terms.keepMs !== undefined) this.#finishers.set(id[0], attempt);
     attempt.ended(code);
   }
 
@@ -192,11 +189,6 @@ export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {
 
   checkIfStale(attempt: Attempt<T>): void {
     if (performance.now() - this.#checkedMs > 2 * POLL_MS) this.#check(attempt);
-  }
-
-  claimResult(attempt: Attempt<T>): boolean {
-    const { key } = attempt.entry;
-    return this.#finishers.get(key) === attempt && this.#finishers.delete(key);
   }
 
   /** Aborts the attempt if this thread has lost it. Returns whether it is still running. */

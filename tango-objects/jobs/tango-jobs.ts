@@ -156,7 +156,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    *
    *  - Waiting: its data and options are replaced, and its attempt count is retained. If the new job does
    *    not repeat, the earlier of the two due times applies. A repeating job retains its next run unless
-   *    `everyMs` or `delayMs` has changed. A run that has begun is never skipped.
+   *    `cron`, `timeZone`, `everyMs` or `delayMs` has changed. A run that has begun is never skipped, nor is
+   *    an overdue run unless `everyMs` has changed.
    *  - Running: the new job becomes its successor, which {@link list} does not show. The successor waits
    *    until the running job has finished or failed permanently. If an attempt fails or is interrupted, and
    *    the successor is already due or both jobs repeat, the successor replaces the retry. Another `add`
@@ -209,8 +210,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * Makes a waiting or failed job due now. A repeating job retains its schedule. The job still waits for its
-   * group, for the queue's limits and for {@link resume}.
+   * Makes a waiting or failed job due now. A repeating job retains its schedule, and a failed job gets all
+   * its retries again. The job still waits for its group, for the queue's limits and for {@link resume}.
    *
    * @returns False if the key has no waiting or failed job.
    * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
@@ -248,10 +249,12 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * Waits until the job with this key has finished, in any thread or process, and resolves to what its
    * function returned. The job must have `keepMs`. The call keeps the thread alive, and continues to wait
    * across retries. If `add` replaces the job or gives it a successor, the call waits for the newer job. For
-   * a repeating job, it waits for the end of the current or next run.
+   * a repeating job, it waits for a run that is due or has begun; between runs, it reports the last run if
+   * its outcome is retained, and otherwise waits for the next run.
    *
    * @param options `signal` cancels the wait, but not the job.
-   * @throws An `Error` whose message is the job's {@link JobInfo.error}, if the job has failed permanently.
+   * @throws An `Error` whose message is the job's {@link JobInfo.error}, if the job has failed permanently
+   *   or has thrown after `finish()`.
    * @throws `ERR_INVALID_ARGUMENT` if the key has no job, the job is deleted, or the job has no `keepMs`.
    * @throws `ERR_ABORTED` if the signal is aborted.
    * @throws `ERR_UNSUPPORTED` in a transaction or a read-only view.
@@ -325,10 +328,15 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    */
   list(state: JobStatus['state']): JobInfo<T>[] {
     if (!STATES.includes(state)) throw invalid('state', state, STATES.join(' or '));
+    return Array.from(this.iterate(state));
+  }
+
+  /** @internal Like list(), but lazy. Stop iterating before the next call on this log. */
+  *iterate(state: JobStatus['state']): Iterable<JobInfo<T>> {
     this.ready();
-    return Array.from(this.#table.list(state), ({ key, data, attempt, dueAt, error }) => {
-      return { key, data: forReader(data), attempt, dueAt, error };
-    });
+    for (const { key, data, attempt, dueAt, error } of this.#table.list(state)) {
+      yield { key, data: forReader(data), attempt, dueAt, error };
+    }
   }
 
   /** Returns the number of jobs in each state, and how far the workers are behind. */

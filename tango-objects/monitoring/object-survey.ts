@@ -170,8 +170,7 @@ function lockRows(table: unknown): LockRow[] {
 function jobsRow(jobs: unknown): JobsRow | undefined {
   if (!(jobs instanceof TangoJobs)) return undefined;
   const stats = jobs.stats();
-  // saved() is lazy and yields the waiting jobs first, whereas list() would copy all of them.
-  const waiting = firstOf(jobs.saved(), Math.min(JOBS_MAX, stats.waiting));
+  const waiting = firstOf(jobs.iterate('waiting'), JOBS_MAX);
   const running = firstOf(jobs.list('running'), JOBS_MAX).map((job) => {
     return { ...job, progress: jobs.get(job.key)?.progress };
   });

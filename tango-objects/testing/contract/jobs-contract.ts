@@ -1,4 +1,4 @@
-/** The contract of a job queue without workers. Workers are tested in places.test.ts. */
+/** The contract of a job queue without workers. Workers are tested in places.test.ts and job-places.test.ts. */
 import fc from 'fast-check';
 import type { JobOptions } from '../../jobs/job-options.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
@@ -6,6 +6,7 @@ import { call, type ObjectContract } from './object-contract.ts';
 
 class JobsModel {
   data: Record<string, unknown> = {};
+  isPaused = false;
 
   add(data: unknown, { key = '' }: JobOptions): string {
     this.data[key] = data;
@@ -16,6 +17,24 @@ class JobsModel {
     const wasThere = key in this.data;
     delete this.data[key];
     return wasThere;
+  }
+
+  runNow(key: string): boolean {
+    return key in this.data;
+  }
+
+  pause(): void {
+    this.isPaused = true;
+  }
+
+  resume(): void {
+    this.isPaused = false;
+  }
+
+  limit(): void {}
+
+  stateOf(key: string): string | undefined {
+    return key in this.data ? 'waiting' : undefined;
   }
 
   held(): unknown[] {
@@ -47,13 +66,21 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
   name: 'jobs',
   type: TangoJobs,
   model: JobsModel,
-  observe: (jobs) => (jobs instanceof TangoJobs ? heldBy(jobs) : jobs.held()),
+  observe: (jobs) => [jobs.isPaused, jobs instanceof TangoJobs ? heldBy(jobs) : jobs.held()],
   calls: fc.oneof(
     {
       weight: 3,
       arbitrary: call('add', value, fc.record({ key, priority, delayMs: ms, everyMs: ms })),
     },
     { weight: 2, arbitrary: call('delete', key) },
+    call('add', value, fc.record({ key, group: key, keepMs: ms, timeoutMs: ms, backoffMsMax: ms })),
+    call('add', value, fc.record({ key, cron: fc.constantFrom('0 3 * * *', '@hourly') })),
+    call('runNow', key),
+    call('pause'),
+    call('resume'),
+    call('limit', fc.constantFrom({}, { concurrency: 2 }, { max: 3, perMs: 1000 })),
+    call('isPaused'),
+    call('stateOf', key),
     call('held'),
     call('counted'),
     call('addAndDelete', value, key),
@@ -61,12 +88,13 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
   composed: (jobs) => ({
     counted: () => jobs.stats().waiting,
     held: () => heldBy(jobs),
+    stateOf: (one: string) => jobs.get(one)?.state,
     addAndDelete: (data: unknown, one: string) => {
       jobs.addSync(data, { key: one });
       return jobs.deleteSync(one);
     },
   }),
-  sets: ([method]) => method === 'add',
+  sets: ([method], result) => ['add', 'pause', 'resume', 'limit'].includes(method) || (method === 'runNow' && result === true),
   conflicts: [
     {
       given: [['add', 1, { key: 'a' }]],
@@ -81,6 +109,10 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
         [['delete', 'a'], 'x.x'],
         [['delete', 'b'], '.x.'],
         [['addAndDelete', 3, 'a'], 'x.x'],
+        [['runNow', 'a'], 'xxx'],
+        [['pause'], '...'],
+        [['limit', { concurrency: 1 }], '...'],
+        [['stateOf', 'a'], 'xxx'],
         [['held'], 'xxx'],
         [['counted'], 'xxx'],
       ],

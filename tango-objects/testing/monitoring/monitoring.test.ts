@@ -162,6 +162,8 @@ testAllBackends(
       'jobs{object="mail",state="waiting"} 1',
       'jobs{object="mail",state="running"} 0',
       'jobs{object="mail",state="failed"} 1',
+      'jobs_failed_total{object="mail"} 1',
+      'jobs_finished_total{object="mail"} 0',
       String.raw`object_elements{object="a\"\\\n",class="map"} 1`,
     ]) {
       assert.ok(lines.includes(`tangolog_${line}`), line);
@@ -425,6 +427,23 @@ cases('the dashboard shows data only at its secret URL, and escapes markup', asy
     assert.not.match((await fetched(`${url}${path}`)).text, new RegExp(`private|<img|${secret}`));
   }
   assert.not.match(`${inspect(dashboard)}${JSON.stringify(dashboard)}`, secret);
+});
+
+cases('the dashboard shows a pause, and the progress of a job at its secret URL', async () => {
+  const tango = await logs.open();
+  const jobs = await tango.jobs('jobs');
+  await jobs.add(0);
+  const stop = new AbortController();
+  const { url, dataUrl } = await tango.dashboard();
+  let page = '';
+  await jobs.work(async (job) => {
+    stop.abort();
+    await Promise.all([job.progress(`private ${MARKUP}`), jobs.pause()]);
+    await waitUntilShown(dataUrl, /jobs paused .*running, attempt 1, progress .?.*private/);
+    page = (await fetched(url)).text + (await fetched(dataUrl)).text.replace(/private/g, '');
+  }, { signal: stop.signal });
+  assert.match(page, 'paused');
+  assert.not.match(page, /private|<img/);
 });
 
 cases('the dashboard paginates the entries of a map, and searches keys', async () => {

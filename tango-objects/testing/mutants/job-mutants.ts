@@ -5,6 +5,7 @@ const TABLE = 'tango-objects/jobs/job-table';
 const RULES = 'tango-objects/jobs/job-rules';
 const RUNNING = 'tango-objects/jobs/running-jobs';
 const JOBS = 'tango-objects/testing/jobs/jobs';
+const OUTCOMES = 'tango-objects/testing/jobs/job-outcomes';
 const FAULTS = 'tango-objects/testing/jobs/jobs-faults';
 const SHUTDOWN = 'tango-objects/testing/jobs/jobs-shutdown';
 
@@ -88,6 +89,18 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     file: 'tango-objects/jobs/job',
     edits: [['if (!this.#control.endSync(ending))', 'if (!this.#control.endSync(ending) && false)']],
     seenBy: [FAULTS, 'deletion in a transaction'],
+  },
+  {
+    what: 'a function that blocks beyond its timeout can still finish its job',
+    file: 'tango-objects/jobs/job-attempt',
+    edits: [[' && this.#deadline?.hasPassed !== true', '']],
+    seenBy: [OUTCOMES, 'blocks its thread beyond the timeout'],
+  },
+  {
+    what: 'a postponed attempt can finish the next attempt of its thread',
+    file: 'tango-objects/jobs/job-attempt',
+    edits: [["'finished' : 'ended'", "'finished' : 'running'"]],
+    seenBy: [OUTCOMES, 'the postponed attempt cannot end'],
   },
   {
     what: 'a job starts although it was deleted after being taken',
