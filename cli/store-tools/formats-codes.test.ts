@@ -16,7 +16,12 @@ import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { BYTE_CLASSES, SHORT_ARRAY } from '../../runtime/objects/values/value-format.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { ThreadFlag } from '../../tango-objects/jobs/job-operation.ts';
-import { COMMON_LENGTH, JOB_LENGTH_MAX } from '../../tango-objects/jobs/job-state.ts';
+import {
+  COMMON_LENGTH,
+  EXTRAS_LENGTH_MAX,
+  JOB_LENGTH_MAX,
+  QUEUE_LENGTH,
+} from '../../tango-objects/jobs/job-state.ts';
 import { SAVED_LEDGER_LENGTH } from '../../tango-objects/ledgers/tango-ledgers.ts';
 import { RELEASED_FIELDS, SAVED_REQUEST_LENGTH } from '../../tango-objects/lock/lock-queues.ts';
 import { RANGE_FIELDS } from '../../tango-objects/map/map-operation.ts';
@@ -114,7 +119,7 @@ function otherRows(): string[] {
     'map state length': [MAP_ENTRY_LENGTH],
     'log-map state length': [LOG_MAP_ENTRY_LENGTH],
     'ledgers state length': [SAVED_LEDGER_LENGTH],
-    'jobs state lengths': [JOB_LENGTH_MAX, COMMON_LENGTH],
+    'jobs state lengths': [JOB_LENGTH_MAX, COMMON_LENGTH, EXTRAS_LENGTH_MAX, QUEUE_LENGTH],
     'jobs thread flags': Object.values(ThreadFlag),
     'locks state length': [SAVED_REQUEST_LENGTH],
     'locks state fields': RELEASED_FIELDS,

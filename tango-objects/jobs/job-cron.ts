@@ -3,8 +3,8 @@
  * times to instants, so that a change of a zone's offset neither skips nor doubles a run. Only writing
  * threads call these functions: apply() must not depend on a library version or the time zone database.
  */
-import { createRequire } from 'node:module';
 import type * as Croner from 'croner';
+import { requirePackage } from '../../actors/start-thread.ts';
 import { invalid } from '../../common/arguments.ts';
 
 export const DEFAULT_TIME_ZONE = 'UTC';
@@ -29,7 +29,11 @@ const formats = new Map<string, Intl.DateTimeFormat>();
 /** Throws ERR_INVALID_ARGUMENT unless `value` is a cron expression that matches some date. */
 export function checkCron(name: string, value: unknown): void {
   const expected = "a cron expression with 5 or 6 fields, such as '0 3 * * *'";
-  if (typeof value !== 'string' || value.length > EXPRESSION_LENGTH_MAX || !EXPRESSION.test(value)) {
+  if (
+    typeof value !== 'string' ||
+    value.length > EXPRESSION_LENGTH_MAX ||
+    !EXPRESSION.test(value)
+  ) {
     throw invalid(name, value, expected);
   }
   // Load the package outside the `try`, so that a broken installation is not reported as a bad expression.
@@ -40,7 +44,8 @@ export function checkCron(name: string, value: unknown): void {
   } catch (error) {
     throw invalid(name, value, `${expected} (${(error as Error).message})`);
   }
-  if (!Number.isFinite(first)) throw invalid(name, value, 'a cron expression that matches some date');
+  if (!Number.isFinite(first))
+    throw invalid(name, value, 'a cron expression that matches some date');
 }
 
 /** Throws ERR_INVALID_ARGUMENT unless `value` names a time zone. */
@@ -57,7 +62,8 @@ export function nextOccurrence(cron: string, timeZone: string | undefined, after
   for (let from = Math.floor(after / SECOND_MS) * SECOND_MS; ; ) {
     const time = nextNearby(pattern, timeZone ?? DEFAULT_TIME_ZONE, from);
     if (time <= from + DAY_MS) return time;
-    if (!Number.isFinite(time)) throw invalid('cron', cron, 'an expression that matches a future date');
+    if (!Number.isFinite(time))
+      throw invalid('cron', cron, 'an expression that matches a future date');
     // The offset may differ by then, so search again from shortly before the estimate.
     from = Math.max(from + DAY_MS, time - 2 * DAY_MS);
   }
@@ -127,7 +133,7 @@ function patternOf(expression: string): Pattern {
 
 /** Loads the package on first use, so that threads without cron jobs do not pay for it. */
 function croner(): typeof Croner {
-  return createRequire(import.meta.url)('croner');
+  return requirePackage('croner') as typeof Croner;
 }
 
 function cached<Value>(cache: Map<string, Value>, key: string, create: () => Value): Value {

@@ -18,7 +18,11 @@ import { runOf } from './job-rules.ts';
 import type { JobTable } from './job-table.ts';
 
 /** Finishes a job. The result is logged only if the job has `keepMs`. */
-export function completeOperation<T>(job: JobEntry<T>, now: number, result?: unknown): Operation<T> {
+export function completeOperation<T>(
+  job: JobEntry<T>,
+  now: number,
+  result?: unknown,
+): Operation<T> {
   const kept = job.terms.keepMs === undefined ? undefined : result;
   return trimmed([COMPLETE, ...runOf(job), now, nextAtOf(job, now), kept]);
 }
@@ -71,7 +75,7 @@ function nextAtOf({ terms, plannedAt }: JobEntry<unknown>, now: number): number 
 }
 
 /** Removes undefined elements from the end, so that unused options take no space in the log. */
-function trimmed<List extends readonly unknown[]>(list: [...List]): List {
+function trimmed<const List extends unknown[]>(list: List): List {
   while (list.length > 0 && list.at(-1) === undefined) list.pop();
   return list;
 }

@@ -179,7 +179,8 @@ export class JobEntries<T> {
       job.attempt === 0 &&
       !job.wasReleased &&
       Object.is(job.plannedAt, job.dueAt) &&
-      (job.worker ?? job.next ?? job.error ?? job.failure ?? job.isolation ?? job.kept) === undefined &&
+      (job.worker ?? job.next ?? job.error ?? job.failure ?? job.isolation ?? job.kept) ===
+        undefined &&
       job.progress === undefined;
     const { group } = job.terms;
     const terms = group === undefined ? job.terms : { ...job.terms, group: undefined };

@@ -15,8 +15,8 @@ import {
   checkOperation,
   DELETE,
   EXPIRE,
-  PROGRESS,
   type Operation,
+  PROGRESS,
   SUBMIT,
   type Submit,
 } from './job-operation.ts';

@@ -50,7 +50,9 @@ export const jobLines: ViewLines<TangoJobs> = {
       const saved = savedOf(fields);
       if (jobs.put(saved)) return;
       throw new LineError(
-        'key' in saved ? 'a job with this key already exists' : 'no earlier job with this key has "next"',
+        'key' in saved
+          ? 'a job with this key already exists'
+          : 'no earlier job with this key has "next"',
       );
     },
   }),
@@ -60,7 +62,13 @@ function lineOf(saved: SavedJob<unknown>): Fields {
   if ('key' in saved) return fieldsOf(saved);
   if ('successor' in saved) return saved;
   const { isPaused: paused, limit, finished, failed, starts } = saved.queue;
-  const fields = { paused, ...limit, finished, failed, starts: starts.length > 0 ? starts : undefined };
+  const fields = {
+    paused,
+    ...limit,
+    finished,
+    failed,
+    starts: starts.length > 0 ? starts : undefined,
+  };
   return { queue: withoutDefaults(fields, { paused: false, finished: 0, failed: 0 }) };
 }
 
@@ -79,7 +87,11 @@ function savedOf(fields: Fields): SavedJob<unknown> {
 function queueOf(queue: unknown): SavedQueue {
   if (typeof queue !== 'object' || queue === null) throw new LineError('"queue" must be an object');
   const fields = queue as Fields;
-  checkFields(fields, [], ['paused', 'concurrency', 'max', 'perMs', 'finished', 'failed', 'starts']);
+  checkFields(
+    fields,
+    [],
+    ['paused', 'concurrency', 'max', 'perMs', 'finished', 'failed', 'starts'],
+  );
   const { concurrency, max, perMs, starts = [] } = fields;
   const limit = checkLimit({ concurrency, max, perMs } as JobLimit);
   if (!Array.isArray(starts) || !starts.every(Number.isFinite)) {

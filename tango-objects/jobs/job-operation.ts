@@ -287,7 +287,9 @@ export function describeJobs(change: unknown): JobChange {
     case FINISH:
       return { finish: change[1] };
     case COMPLETE:
-      return change[7] === undefined ? { finish: change[1] } : { finish: change[1], value: change[7] };
+      return change[7] === undefined
+        ? { finish: change[1] }
+        : { finish: change[1], value: change[7] };
     case POSTPONE:
       return { postpone: change[1], delayMs: change[6] };
     case PROGRESS:

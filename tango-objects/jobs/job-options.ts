@@ -204,7 +204,8 @@ export function checkJob(options: JobOptions): CheckedOptions {
     for (const name of ['everyMs', 'delayMs'] as const) {
       if (checked[name] !== undefined) throw invalid(name, checked[name], 'omitted if cron is set');
     }
-  } else if (timeZone !== undefined) throw invalid('timeZone', timeZone, 'omitted unless cron is set');
+  } else if (timeZone !== undefined)
+    throw invalid('timeZone', timeZone, 'omitted unless cron is set');
   return checked as CheckedOptions;
 }
 
@@ -212,7 +213,8 @@ export function checkJob(options: JobOptions): CheckedOptions {
 export function checkLimit(limit: JobLimit): JobLimit {
   checkKeys('limit', limit, ['concurrency', 'max', 'perMs']);
   const { concurrency, max, perMs } = limit;
-  if (concurrency !== undefined) checkInteger('concurrency', concurrency, 1, Number.MAX_SAFE_INTEGER);
+  if (concurrency !== undefined)
+    checkInteger('concurrency', concurrency, 1, Number.MAX_SAFE_INTEGER);
   if (max !== undefined || perMs !== undefined) {
     checkInteger('max', max, 1, RATE_MAX);
     checkMs('perMs', perMs, 1);

@@ -12,20 +12,30 @@ import { applyFormat1 } from './format-1-rules.ts';
 import { hasBegun, type JobEntry, type JobSpec, NEW_ISOLATION } from './job-entry.ts';
 import { retriesLeftOf } from './job-failure.ts';
 import {
-  ABANDON, type Complete, type Decisions, EXPIRE, LIMIT, POSTPONE, PROGRESS, type Recover, RUN_NOW, SET_PAUSED, SET_RESULT,
+  ABANDON,
   COMPLETE,
+  type Complete,
   checkOperation,
   DELETE,
+  type Decisions,
+  EXPIRE,
   FLAG_THREADS,
   LATE_ERROR,
   type LateError,
   LEAVE,
+  LIMIT,
   type Operation,
   PAUSE,
+  POSTPONE,
+  PROGRESS,
   RECOVER,
   REJECT,
   RELEASE,
+  type Recover,
+  RUN_NOW,
   type Run,
+  SET_PAUSED,
+  SET_RESULT,
   STOP_THREADS,
   SUBMIT,
   type Submit,
@@ -56,7 +66,13 @@ const SHARED_CRASHES_MAX = 5;
 
 type OperationOf<T, Code> = Extract<Operation<T>, { readonly 0: Code }>;
 /** The operations that apply to a running attempt. */
-type AttemptCode = typeof COMPLETE | typeof REJECT | typeof RELEASE | typeof ABANDON | typeof POSTPONE | typeof PROGRESS;
+type AttemptCode =
+  | typeof COMPLETE
+  | typeof REJECT
+  | typeof RELEASE
+  | typeof ABANDON
+  | typeof POSTPONE
+  | typeof PROGRESS;
 
 /** An attempt that ended because its thread crashed. */
 export interface CrashedAttempt<T> {
@@ -177,7 +193,8 @@ function submit<T>(table: JobTable<T>, operation: Submit<T>): void {
   const added = submittedJob(operation, job);
   if (job === undefined) table.set(table.create(key, added));
   else if (job.worker !== undefined) table.set(withSuccessor(job, withPlace(table, job, added)));
-  else if (job.next !== undefined) requeue(table, withSuccessor(job, withPlace(table, job, added)), now);
+  else if (job.next !== undefined)
+    requeue(table, withSuccessor(job, withPlace(table, job, added)), now);
   else setWaiting(table, job, replaceWaitingJob(job, added, now, hasBegun(job)));
 }
 
@@ -268,7 +285,12 @@ function complete<T>(table: JobTable<T>, job: JobEntry<T>, operation: Complete):
 }
 
 /** Schedules a retry, or fails the job permanently. `job` already contains the attempt's error. */
-function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number, [nextAt, random]: Decisions): void {
+function fail<T>(
+  table: JobTable<T>,
+  job: JobEntry<T>,
+  now: number,
+  [nextAt, random]: Decisions,
+): void {
   if (job.attempt > job.terms.retries) failPermanently(table, job, now, nextAt);
   else requeue(table, { ...job, dueAt: now + backoffOf(job, random) }, now);
 }
@@ -277,7 +299,12 @@ function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number, [nextAt, ran
  * Marks a job as failed. A key has only one job, so if a successor or repetition follows, it replaces the
  * failed job and inherits its error. If the following job repeats, it inherits the isolation too.
  */
-function failPermanently<T>(table: JobTable<T>, job: JobEntry<T>, now: number, nextAt: number | undefined): void {
+function failPermanently<T>(
+  table: JobTable<T>,
+  job: JobEntry<T>,
+  now: number,
+  nextAt: number | undefined,
+): void {
   table.queue = { ...table.queue, failed: table.queue.failed + 1 };
   const next = followingJob(job, now, nextAt);
   if (next === undefined) {
@@ -345,7 +372,13 @@ function recover<T>(table: JobTable<T>, operation: Recover): CrashedAttempt<T>[]
  * jobs for longer after each shared crash (Slot.extendHold), until it crashes alone. If it finds no idle
  * thread, it fails after SHARED_CRASHES_MAX shared crashes.
  */
-function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: boolean, decisions: Decisions): number {
+function crash<T>(
+  table: JobTable<T>,
+  job: JobEntry<T>,
+  now: number,
+  wasAlone: boolean,
+  decisions: Decisions,
+): number {
   const retriesLeft = retriesLeftOf(job);
   const isFirst = job.isolation === undefined && job.error !== THREAD_ENDED;
   const crashed = { ...job, error: THREAD_ENDED };

@@ -100,7 +100,11 @@ export function replaceWaitingJob<T>(
  * Returns what follows a finished or permanently failed job: its successor, its next repetition, or
  * undefined. `nextAt` is the logged next occurrence of a cron job.
  */
-export function followingJob<T>(job: JobEntry<T>, now: number, nextAt: number | undefined): JobSpec<T> | undefined {
+export function followingJob<T>(
+  job: JobEntry<T>,
+  now: number,
+  nextAt: number | undefined,
+): JobSpec<T> | undefined {
   const { next, plannedAt } = job;
   const { everyMs } = job.terms;
   if (!repeats(job.terms)) return next;
@@ -137,6 +141,7 @@ export function backoffOf({ attempt, terms }: JobEntry<unknown>, random = 0): nu
  */
 function isSameSchedule(before: JobTerms, added: JobTerms): boolean {
   if (before.cron !== added.cron) return false;
-  if ((before.timeZone ?? DEFAULT_TIME_ZONE) !== (added.timeZone ?? DEFAULT_TIME_ZONE)) return false;
+  if ((before.timeZone ?? DEFAULT_TIME_ZONE) !== (added.timeZone ?? DEFAULT_TIME_ZONE))
+    return false;
   return before.everyMs === added.everyMs && (before.delayMs ?? added.delayMs) === added.delayMs;
 }

@@ -96,7 +96,8 @@ function* encodeQueue(queue: QueueState): Iterable<unknown> {
   const { finished, failed, isPaused, limit } = queue;
   yield { queue: [finished, failed, isPaused, limit.concurrency, limit.max, limit.perMs] };
   const starts = recentStarts(queue);
-  for (let i = 0; i < starts.length; i += STARTS_MAX) yield { starts: starts.slice(i, i + STARTS_MAX) };
+  for (let i = 0; i < starts.length; i += STARTS_MAX)
+    yield { starts: starts.slice(i, i + STARTS_MAX) };
 }
 
 function encodeExtras<T>({ progress, next, isDone, kept }: JobEntry<T>): unknown[] | undefined {
@@ -112,7 +113,8 @@ function withExtras<T>(job: JobEntry<T>, extras: readonly unknown[]): JobEntry<T
   const [progress, place, isDone, expiresAt, result, number, thread] = extras as never[];
   const next = job.next && { ...job.next, place };
   const pending = number === undefined ? undefined : { number, thread };
-  const kept = expiresAt === undefined ? undefined : { result: toStored(result), expiresAt, pending };
+  const kept =
+    expiresAt === undefined ? undefined : { result: toStored(result), expiresAt, pending };
   return { ...job, next, progress: toStored(progress), isDone, kept };
 }
 

@@ -11,7 +11,15 @@ import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { forReader } from '../base/stored-value.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
-import { JobEntries, type JobEntry, type JobSpec, type JobState, type KeptResult, newJob, stateOf } from './job-entry.ts';
+import {
+  JobEntries,
+  type JobEntry,
+  type JobSpec,
+  type JobState,
+  type KeptResult,
+  newJob,
+  stateOf,
+} from './job-entry.ts';
 import { type Run, ThreadFlag } from './job-operation.ts';
 import type { JobLimit } from './job-options.ts';
 import { JobQueue, type Queued } from './job-queue.ts';

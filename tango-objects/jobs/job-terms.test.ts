@@ -26,6 +26,16 @@ const SAMPLES: Readonly<Record<FieldName, readonly [JobOptions, JobOptions]>> = 
     { everyMs: 5, delayMs: 1 },
     { everyMs: 5, delayMs: 2 },
   ],
+  group: [{ group: 'a' }, { group: 'b' }],
+  keepMs: [{ keepMs: 1 }, { keepMs: 2 }],
+  timeoutMs: [{ timeoutMs: 1 }, { timeoutMs: 2 }],
+  backoffMsMax: [{ backoffMsMax: 1 }, { backoffMsMax: 2 }],
+  jitter: [{ jitter: 0.5 }, { jitter: 1 }],
+  cron: [{ cron: '@daily' }, { cron: '@hourly' }],
+  timeZone: [
+    { cron: '@daily', timeZone: 'Asia/Tokyo' },
+    { cron: '@daily', timeZone: 'Europe/Berlin' },
+  ],
 };
 const NOW = 100;
 

@@ -2,11 +2,11 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { JobTable } from './job-table.ts';
 import { blankTerms } from './job-terms.ts';
-import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
+import { putJob, type SavedEntry, savedJobs } from './saved-jobs.ts';
 
 const saved = suite('saved jobs');
 
-function failedJob(index: number): SavedJob<number> {
+function failedJob(index: number): SavedEntry<number> {
   return {
     key: `${index}`,
     data: index,
@@ -18,12 +18,15 @@ function failedJob(index: number): SavedJob<number> {
     wasReleased: false,
     isFailed: true,
     isIsolated: false,
+    isDone: false,
     next: undefined,
+    progress: undefined,
+    kept: undefined,
   };
 }
 
 function countAndOldest(table: JobTable<number>): [number, string] {
-  const jobs = [...savedJobs(table)];
+  const jobs = [...savedJobs(table)].filter((job) => 'key' in job);
   return [jobs.length, jobs[0].key];
 }
 

@@ -93,18 +93,26 @@ jobs operation 4: 4
 jobs operation 5: 2
 jobs operation 6: 4
 jobs operation 7: 3
-jobs operation 8: 9
+jobs operation 8: 16
 jobs operation 9: 4
-jobs operation 10: 6
-jobs operation 11: 7
+jobs operation 10: 9
+jobs operation 11: 9
 jobs operation 12: 6
 jobs operation 13: 6
 jobs operation 14: 3
 jobs operation 15: 3
 jobs operation 16: 3
-jobs operation 17: 4
+jobs operation 17: 5
 jobs operation 18: 3
-jobs state lengths: 11 6
+jobs operation 19: 8
+jobs operation 20: 7
+jobs operation 21: 6
+jobs operation 22: 3
+jobs operation 23: 4
+jobs operation 24: 2
+jobs operation 25: 2
+jobs operation 26: 6
+jobs state lengths: 12 6 7 6
 jobs thread flags: 1 2 4 8 16
 locks operation 0: 5
 locks operation 1: 5

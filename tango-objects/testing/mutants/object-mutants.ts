@@ -1,6 +1,7 @@
 /** Mutants of objects, history and values stored in the log, each with the test that must catch it. */
 import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 import { JOB_MUTANTS } from './job-mutants.ts';
+import { JOB_STATE_MUTANTS } from './job-state-mutants.ts';
 import { MAP_MUTANTS } from './map-mutants.ts';
 
 const COMMITS = 'tango-objects/testing/transactions/commit-rules';
@@ -30,6 +31,7 @@ const PLACED = 'tango-objects/map/location-entries';
 export const OBJECT_MUTANTS: readonly Mutant[] = [
   ...MAP_MUTANTS,
   ...JOB_MUTANTS,
+  ...JOB_STATE_MUTANTS,
   {
     what: 'a large record takes effect although its parts are below a checkpoint limit',
     file: LARGE,
