@@ -87,6 +87,7 @@ cron('finds distant occurrences, seconds and the default zone', () => {
     new Date(nextOccurrence(expression, zone, Date.parse(from))).toISOString();
   assert.is(next('30 2 31 3 *', 'Europe/Berlin', '2023-06-01'), '2024-03-31T01:30:00.000Z');
   assert.is(next('0 0 29 2 *', 'Asia/Kathmandu', '2024-03-01'), '2028-02-28T18:15:00.000Z');
+  assert.is(next('5/15 * * * *', undefined, '2024-01-01T00:05Z'), '2024-01-01T00:20:00.000Z');
   assert.is(next('0 0 1 * *', undefined, '2025-02-01'), '2025-03-01T00:00:00.000Z');
   assert.is(next('0 3 * * MON', undefined, '2024-01-01T03:00Z'), '2024-01-08T03:00:00.000Z');
   assert.is(

@@ -121,10 +121,11 @@ function formatOf(timeZone: string): Intl.DateTimeFormat {
 function patternOf(expression: string): Pattern {
   return cached(patterns, expression, () => {
     const { Cron, CronPattern } = croner();
-    // Without a callback, a Cron starts no timer.
-    const cron = new Cron(expression.trim(), { utcOffset: 0 });
+    // Without a callback, a Cron starts no timer. `sloppyRanges` accepts the common form '5/15'.
+    const options = { utcOffset: 0, sloppyRanges: true };
+    const cron = new Cron(expression.trim(), options);
     return {
-      matchesEveryHour: new CronPattern(expression.trim()).hour.every(Boolean),
+      matchesEveryHour: new CronPattern(expression.trim(), undefined, options).hour.every(Boolean),
       next: (time, offset) =>
         (cron.nextRun(new Date(time + offset))?.getTime() ?? Number.POSITIVE_INFINITY) - offset,
     };

@@ -652,6 +652,7 @@ table('apply and change feeds reject an unknown operation', () => {
 table('rejects an unknown element of a checkpoint', () => {
   const own = [1, 0, 0, 0, 0, undefined, 0];
   const job = ['a', 1, 0, undefined, undefined, undefined];
+  const fields = [0, 'group', 1, 1, 1, 1, '@daily', 'UTC'];
   const unknown = [
     null,
     [true],
@@ -659,8 +660,10 @@ table('rejects an unknown element of a checkpoint', () => {
     { limits: [] },
     { flags: [1, 1], limits: [] },
     { flags: [1, 32] },
-    [...job, [...own, 0, 'group']],
-    [...job, own, [...own, 'group']],
+    [...job, [...own, ...fields, 'unknown']],
+    [...job, own, [...own.slice(0, -1), ...fields, 'unknown']],
+    [...job, own, undefined, true, 0, false, Array(8).fill(0)],
+    { queue: Array(7).fill(0) },
     [...job, own, undefined, 'paused'],
     [...job, own, undefined, true, 'group'],
   ];
