@@ -383,7 +383,10 @@ testRedis('BullMQ: imports schedules, limits and a pause', async (socket, execut
   await Promise.all([mail.resume(), mail.runNow('nightly')]);
   const stop = new AbortController();
   await mail.work(({ data }) => stop.abort(data), { signal: stop.signal });
-  assert.equal([stop.signal.reason, new Date(mail.get('nightly')!.dueAt).getUTCHours()], ['tidy', 18]);
+  assert.equal(
+    [stop.signal.reason, new Date(mail.get('nightly')!.dueAt).getUTCHours()],
+    ['tidy', 18],
+  );
 });
 
 testRedis('BullMQ: lists unsupported job features', async (socket, execute) => {

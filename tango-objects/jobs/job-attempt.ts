@@ -2,9 +2,10 @@
  * One attempt of this thread at a job: calls the job's function, carries out its calls on the Job, and
  * records its outcome. running-jobs.ts tracks the attempts and notices when they are lost.
  */
+import { queueMicrotask } from '../../shared-memory/real-time.ts';
 import { contentOf } from '../base/stored-value.ts';
 import { Job, type JobControl, type JobEnding, lostError } from './job.ts';
-import { Deadline } from './job-deadline.ts';
+import { type Clock, Deadline } from './job-deadline.ts';
 import {
   abandonOperation,
   completeOperation,
@@ -43,6 +44,7 @@ export type Outcome = { readonly value: unknown } | { readonly error: unknown };
 
 /** The RunningJobs of an attempt. */
 export interface AttemptOwner<T> {
+  readonly clock: Clock;
   /** Aborts the attempt if it is lost. Does nothing if the log was checked recently. */
   checkIfStale(attempt: Attempt<T>): void;
 }
@@ -79,7 +81,7 @@ export class Attempt<T> implements JobControl {
   async run(handler: JobHandler<T>, stop: AbortSignal): Promise<void> {
     const { key, terms } = this.entry;
     if (terms.timeoutMs === undefined) return this.#record(await this.#call(handler), stop);
-    const deadline = new Deadline(key, terms.timeoutMs, this.controller);
+    const deadline = new Deadline(key, terms.timeoutMs, this.controller, this.#owner.clock);
     this.#deadline = deadline;
     let outcome!: Promise<Outcome>;
     const hasEnded = await deadline.race(() => (outcome = this.#call(handler)));
@@ -195,8 +197,13 @@ export class Attempt<T> implements JobControl {
     const isKept = entry.terms.keepMs !== undefined;
     try {
       // This write has no effect if a transaction that the function has not awaited finishes the job first.
-      if (this.state === 'running' && (await this.#write((now) => completeOperation(entry, now, value)))) return;
-      if (isKept && this.state === 'finished') await this.#write(() => [SET_RESULT, ...this.id, value]);
+      if (
+        this.state === 'running' &&
+        (await this.#write((now) => completeOperation(entry, now, value)))
+      )
+        return;
+      if (isKept && this.state === 'finished')
+        await this.#write(() => [SET_RESULT, ...this.id, value]);
     } catch (cause) {
       if (!isKept || !isValueError(cause)) throw cause;
       const error = new Error("the job's result cannot be stored", { cause });

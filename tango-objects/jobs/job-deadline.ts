@@ -1,14 +1,15 @@
 /** The time limit of one attempt. Only the thread that runs the attempt measures it. */
 import { TangoError } from '../../common/tango-error.ts';
-import {
-  clearTimeout,
-  performance,
-  setTimeout,
-  type Timer,
-} from '../../shared-memory/real-time.ts';
 
 /** The longest delay that setTimeout() supports. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
+
+export interface Clock {
+  /** Returns a monotonic time in milliseconds. */
+  now(): number;
+  /** Calls `wake` after `ms`, without keeping the thread alive. Returns a function that cancels the call. */
+  wakeAfter(ms: number, wake: () => void): () => void;
+}
 
 export class Deadline {
   /** The timeout error. Undefined until check() finds that the time has passed. */
@@ -17,15 +18,17 @@ export class Deadline {
   readonly #timeoutMs: number;
   readonly #endMs: number;
   readonly #controller: AbortController;
-  #timer: Timer | undefined;
+  readonly #clock: Clock;
+  #cancelTimer: (() => void) | undefined;
   /** Ends the current race(). Undefined before and after it. */
   #endRace: (() => void) | undefined;
 
   /** Starts the clock. `controller` is aborted when the time has passed. */
-  constructor(key: string, timeoutMs: number, controller: AbortController) {
+  constructor(key: string, timeoutMs: number, controller: AbortController, clock: Clock) {
+    this.#clock = clock;
     this.#key = key;
     this.#timeoutMs = timeoutMs;
-    this.#endMs = performance.now() + timeoutMs;
+    this.#endMs = this.#clock.now() + timeoutMs;
     this.#controller = controller;
   }
 
@@ -38,7 +41,7 @@ export class Deadline {
     });
     // A function that has blocked the thread for too long returns before the timer can fire.
     this.check();
-    clearTimeout(this.#timer);
+    this.#cancelTimer?.();
     this.#endRace = undefined;
     return hasEnded;
   }
@@ -46,7 +49,7 @@ export class Deadline {
   /** Whether the time has passed. Has no effects, so it is safe in a transaction. */
   get hasPassed(): boolean {
     if (this.error !== undefined) return true;
-    return this.#endRace !== undefined && performance.now() >= this.#endMs;
+    return this.#endRace !== undefined && this.#clock.now() >= this.#endMs;
   }
 
   /** If the time has passed, sets `error`, aborts the signal and ends the race. */
@@ -64,9 +67,9 @@ export class Deadline {
 
   /** A timer may fire slightly early, and cannot span more than TIMER_MS_MAX, so it is set repeatedly. */
   #setTimer(): void {
-    const delayMs = Math.min(Math.max(1, this.#endMs - performance.now()), TIMER_MS_MAX);
+    const delayMs = Math.min(Math.max(1, this.#endMs - this.#clock.now()), TIMER_MS_MAX);
     const onTimer = (): void => (this.hasPassed ? this.check() : this.#setTimer());
     // While the attempt is running, the poll timer of RunningJobs keeps the thread alive.
-    this.#timer = setTimeout(onTimer, delayMs).unref();
+    this.#cancelTimer = this.#clock.wakeAfter(delayMs, onTimer);
   }
 }

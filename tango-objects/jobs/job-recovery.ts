@@ -3,13 +3,13 @@ import { checkKeys } from '../../common/arguments.ts';
 import { wakeAfter } from '../../runtime/log/abort.ts';
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
+import { TIMER_MS_MAX } from './job-deadline.ts';
+import { recoverOperation } from './job-endings.ts';
 import { publishFailure } from './job-failure.ts';
 import { FLAG_THREADS, PAUSE, ThreadFlag } from './job-operation.ts';
 import { checkMs } from './job-options.ts';
 import { type CrashedAttempt, THREAD_ENDED } from './job-rules.ts';
 import type { JobTable } from './job-table.ts';
-import { TIMER_MS_MAX } from './job-deadline.ts';
-import { recoverOperation } from './job-endings.ts';
 import type { JobsContext } from './jobs-context.ts';
 
 /** Returns the threads that have jobs or flags in the table. */
@@ -32,7 +32,9 @@ export async function recoverThread<T>(context: JobsContext<T>, thread: number):
     await change([FLAG_THREADS, sharing, ThreadFlag.CONCURRENT]);
   }
   while (knownThreads(table()).includes(thread)) {
-    const crashed = await change<CrashedAttempt<T>[]>(recoverOperation(table(), thread, now(), random));
+    const crashed = await change<CrashedAttempt<T>[]>(
+      recoverOperation(table(), thread, now(), random),
+    );
     for (const { job, retriesLeft } of crashed) {
       publishFailure(name(), job, retriesLeft, new Error(THREAD_ENDED));
     }

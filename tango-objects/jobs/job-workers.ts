@@ -7,10 +7,10 @@ import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
-import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
-import type { JobsContext } from './jobs-context.ts';
 import type { Attempt, JobHandler } from './job-attempt.ts';
 import { TIMER_MS_MAX } from './job-deadline.ts';
+import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
+import type { JobsContext } from './jobs-context.ts';
 import type { RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
 

@@ -5,8 +5,8 @@
 import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { unlessAborted } from '../../runtime/log/abort.ts';
-import type { Outcome } from './job-attempt.ts';
 import { forReader } from '../base/stored-value.ts';
+import type { Outcome } from './job-attempt.ts';
 import { hasBegun } from './job-entry.ts';
 import { repeats } from './job-terms.ts';
 import type { JobsContext } from './jobs-context.ts';
@@ -53,7 +53,8 @@ export class ResultWaiters<T> {
   check(key?: string): void {
     if (this.#waiters.size === 0) return;
     for (const one of key === undefined ? this.#waiters.keys() : [key]) {
-      for (const waiter of this.#waiters.get(one) ?? []) this.#settle(waiter, this.#outcomeOf(waiter));
+      for (const waiter of this.#waiters.get(one) ?? [])
+        this.#settle(waiter, this.#outcomeOf(waiter));
     }
   }
 
@@ -71,18 +72,23 @@ export class ResultWaiters<T> {
   #outcomeOf({ key, run }: Waiter): Outcome | undefined {
     const job = this.#context.table().get(key);
     if (job === undefined) {
-      return { error: this.#noResult(key, 'there is no such job: it was never added, or was removed') };
+      return {
+        error: this.#noResult(key, 'there is no such job: it was never added, or was removed'),
+      };
     }
     const isOver = job.failure !== undefined || job.isDone === true;
     if (!isOver) {
       if ((job.next ?? job).terms.keepMs === undefined) {
-        return { error: this.#noResult(key, 'the job has no result to wait for; add it with keepMs') };
+        return {
+          error: this.#noResult(key, 'the job has no result to wait for; add it with keepMs'),
+        };
       }
       const isActive = hasBegun(job) || job.dueAt <= this.#context.now();
       if (!repeats(job.terms) || (isActive && job.number === run)) return undefined;
     }
     // Until its next run begins, a repeating job carries the error of a run that has failed permanently.
-    if (job.error !== undefined && (isOver || !hasBegun(job))) return { error: new Error(job.error) };
+    if (job.error !== undefined && (isOver || !hasBegun(job)))
+      return { error: new Error(job.error) };
     if (isOver && job.kept === undefined) return { error: new Error('the job has failed') };
     if (job.kept === undefined || job.kept.pending !== undefined) return undefined;
     return { value: forReader(job.kept.result) };
@@ -90,7 +96,10 @@ export class ResultWaiters<T> {
 
   #noResult(key: string, why: string): TangoError {
     const object = this.#context.name();
-    return new TangoError('ERR_INVALID_ARGUMENT', `${why}: key=${JSON.stringify(key)}`, { object, key });
+    return new TangoError('ERR_INVALID_ARGUMENT', `${why}: key=${JSON.stringify(key)}`, {
+      object,
+      key,
+    });
   }
 
   /** Plays the log, and keeps the thread alive, for as long as any call waits. */

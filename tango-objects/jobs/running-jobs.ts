@@ -1,5 +1,6 @@
 /** Takes, tracks and aborts this thread's attempts for one jobs object. */
 import { TangoError } from '../../common/tango-error.ts';
+import { wakeAfter } from '../../runtime/log/abort.ts';
 import {
   clearInterval,
   performance,
@@ -30,6 +31,7 @@ import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 const POLL_MS = 20;
 
 export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {
+  readonly clock = { now: (): number => performance.now(), wakeAfter };
   readonly #context: JobsContext<T>;
   /** The attempts that hold a slot. */
   readonly #attempts = new Set<Attempt<T>>();

@@ -16,7 +16,12 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
-import { DUE_OPERATIONS, ELEMENT_COUNT, GROWTH_OF, NEXT_DEADLINE } from '../../runtime/objects/base/state-growth.ts';
+import {
+  DUE_OPERATIONS,
+  ELEMENT_COUNT,
+  GROWTH_OF,
+  NEXT_DEADLINE,
+} from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import {
@@ -29,21 +34,27 @@ import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/ses
 import type { UntilOptions } from '../../runtime/options/call-options.ts';
 import { forReader } from '../base/stored-value.ts';
 import type { Job } from './job.ts';
+import {
+  conflictKeyOfJob,
+  conflictKeysOf,
+  EXPIRY_CONFLICT_KEY,
+  TAKE_CONFLICT_KEY,
+} from './job-conflicts.ts';
 import { jobsGrowth } from './job-growth.ts';
 import {
   ABANDON,
   COMPLETE,
-  EXPIRE,
-  limitOperation,
-  POSTPONE,
-  RUN_NOW,
-  SET_PAUSED,
   DELETE,
   describeJobs,
+  EXPIRE,
   FLAG_THREADS,
   LEAVE,
+  limitOperation,
   type Operation,
+  POSTPONE,
   RECOVER,
+  RUN_NOW,
+  SET_PAUSED,
   STOP_THREADS,
   type Submit,
   submitOperation,
@@ -51,20 +62,14 @@ import {
   TAKE_ISOLATED,
 } from './job-operation.ts';
 import { checkJob, checkKey, checkLimit, type JobLimit, type JobOptions } from './job-options.ts';
-import {
-  applyOperation,
-  hasEffect,
-  type JobResult,
-  runOfOperation,
-} from './job-rules.ts';
-import { conflictKeyOfJob, conflictKeysOf, EXPIRY_CONFLICT_KEY, TAKE_CONFLICT_KEY } from './job-conflicts.ts';
-import { ResultWaiters } from './result-waiters.ts';
+import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
+import { applyOperation, hasEffect, type JobResult, runOfOperation } from './job-rules.ts';
 import { JobSweeper } from './job-sweeper.ts';
 import { JobTable } from './job-table.ts';
-import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
 import type { JobInfo, JobStats, JobStatus, WorkOptions } from './job-types.ts';
-import type { JobsContext } from './jobs-context.ts';
 import { JobWorkers } from './job-workers.ts';
+import type { JobsContext } from './jobs-context.ts';
+import { ResultWaiters } from './result-waiters.ts';
 import { RunningJobs } from './running-jobs.ts';
 import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 

@@ -63,9 +63,21 @@ export function metricsText(
     ),
     family('disk_behind', 'Log positions that are not yet on disk.', disk?.behind ?? 0),
     family('jobs', 'Jobs by their state.', jobs),
-    family('jobs_finished_total', 'Jobs that have finished.', perQueue(({ totals }) => totals.finished)),
-    family('jobs_failed_total', 'Jobs that have failed permanently.', perQueue(({ totals }) => totals.failed)),
-    family('jobs_oldest_due_seconds', 'Time since the oldest waiting job became due, in seconds.', perQueue(({ stats }) => stats.lateMs / 1000)),
+    family(
+      'jobs_finished_total',
+      'Jobs that have finished.',
+      perQueue(({ totals }) => totals.finished),
+    ),
+    family(
+      'jobs_failed_total',
+      'Jobs that have failed permanently.',
+      perQueue(({ totals }) => totals.failed),
+    ),
+    family(
+      'jobs_oldest_due_seconds',
+      'Time since the oldest waiting job became due, in seconds.',
+      perQueue(({ stats }) => stats.lateMs / 1000),
+    ),
     family('object_elements', 'Elements of the largest open objects.', elements),
   ].join('');
 }

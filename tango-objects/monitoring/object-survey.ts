@@ -175,7 +175,12 @@ function jobsRow(jobs: unknown): JobsRow | undefined {
     return { ...job, progress: jobs.get(job.key)?.progress };
   });
   const failed = firstOf(jobs.list('failed').reverse(), JOBS_MAX);
-  return { name: jobs.name, isPaused: jobs.isPaused, ...stats, samples: { failed, running, waiting } };
+  return {
+    name: jobs.name,
+    isPaused: jobs.isPaused,
+    ...stats,
+    samples: { failed, running, waiting },
+  };
 }
 
 /** Returns the first `limit` rows, sorted by name so that they do not jump around between refreshes. */

@@ -1,4 +1,4 @@
-/** A worker for job-places.test.ts. It starts two jobs, finishes one of them early, and waits to be killed. */
+/** A worker for job-places.test.ts. It starts two jobs, finishes one early, and waits to be killed. */
 import { workerData } from 'node:worker_threads';
 import { attach } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';

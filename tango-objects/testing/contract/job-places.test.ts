@@ -22,7 +22,12 @@ const GROUPED = ['killed', 'postponed', 'hangs', 'fails', 'last'];
 const WORKER = new URL(`./job-places-worker${extname(import.meta.url)}`, import.meta.url);
 
 const all = withCaseFilter(suite('job places'));
-const logs = new OpenedLogs({ logBytes: 2 ** 26, actorThreads: 1, compaction: false, link: 'direct' });
+const logs = new OpenedLogs({
+  logBytes: 2 ** 26,
+  actorThreads: 1,
+  compaction: false,
+  link: 'direct',
+});
 const places = new LogLocations();
 
 all.after.each(() => logs.close());
@@ -34,12 +39,19 @@ for (const place of LOCATIONS) {
     const options = await places.newLog(place);
     const tango = await logs.openWithThreads(options);
     const hasOneOwner = options.etcd === undefined && options.processes !== true;
-    const other = hasOneOwner ? logs.add(await attach(tango.handle)) : await logs.openWithThreads(options);
+    const other = hasOneOwner
+      ? logs.add(await attach(tango.handle))
+      : await logs.openWithThreads(options);
     const [jobs, otherJobs] = [await tango.jobs('jobs'), await other.jobs('jobs')];
     const from = await tango.sync();
     await jobs.add(0, { key: 'early', ...KEPT });
     for (const key of GROUPED) {
-      await jobs.add(0, { key, group: 'g', ...KEPT, ...(key === 'hangs' && { timeoutMs: 5, retries: 1 }) });
+      await jobs.add(0, {
+        key,
+        group: 'g',
+        ...KEPT,
+        ...(key === 'hangs' && { timeoutMs: 5, retries: 1 }),
+      });
     }
     await jobs.add(0, { key: 'nightly', cron: '0 3 29 2 *', timeZone: 'Europe/Berlin', ...KEPT });
     const { dueAt } = jobs.get('nightly')!;
@@ -50,7 +62,8 @@ for (const place of LOCATIONS) {
     const worker = new Worker(WORKER, { workerData: tango.handle });
     let position: number;
     try {
-      const hasBegun = () => jobs.get('early')?.state === 'done' && jobs.get('killed')?.progress === 'begun';
+      const hasBegun = () =>
+        jobs.get('early')?.state === 'done' && jobs.get('killed')?.progress === 'begun';
       await until('both jobs have begun', hasBegun);
       await jobs.limit({ concurrency: 1, max: 3, perMs: 20 });
       position = await tango.sync();
@@ -69,9 +82,13 @@ for (const place of LOCATIONS) {
       return job.attempt;
     };
     const works = [jobs, otherJobs].map((one) => one.work(run, { concurrency: 2 }));
-    const [early, killed, postponed, hangs, ...rest] = await within(WAIT_MS_MAX, 'the results', results);
+    const [early, killed, postponed, hangs, ...rest] = await within(
+      WAIT_MS_MAX,
+      'the results',
+      results,
+    );
     assert.equal([early, killed, postponed, ...rest], [undefined, 2, 1, 'for good', 1]);
-    assert.match(hangs, 'the job has timed out');
+    assert.match(String(hangs), 'the job has timed out');
     assert.equal(order, ['killed', 'postponed', 'postponed', 'hangs', 'hangs', 'fails', 'last']);
     await otherJobs.runNow('nightly');
     assert.is(await within(WAIT_MS_MAX, 'the nightly job', jobs.result('nightly')), 1);
@@ -80,7 +97,9 @@ for (const place of LOCATIONS) {
     await other.sync();
     const past = await (await other.at(position)).object(TangoJobs, 'jobs');
     assert.equal([past.get('killed')?.progress, past.isPaused], ['begun', false]);
-    const kinds = (await feedOf(other, 'jobs', from)).map((change) => Object.keys(change as object)[0]);
+    const kinds = (await feedOf(other, 'jobs', from)).map(
+      (change) => Object.keys(change as object)[0],
+    );
     for (const kind of ['progress', 'limit', 'postpone', 'fail', 'runNow', 'paused']) {
       assert.ok(kinds.includes(kind), kind);
     }
@@ -90,7 +109,10 @@ for (const place of LOCATIONS) {
 
     const reopened = await (await logs.openWithThreads(options)).jobs('jobs');
     assert.equal([reopened.isPaused, reopened.get('nightly')?.dueAt], [true, dueAt]);
-    assert.equal([await reopened.result('killed'), reopened.totals()], [2, { size: 7, finished: 5, failed: 2 }]);
+    assert.equal(
+      [await reopened.result('killed'), reopened.totals()],
+      [2, { size: 7, finished: 5, failed: 2 }],
+    );
   });
 }
 

@@ -1,4 +1,4 @@
-/** The contract of a job queue without workers. Workers are tested in places.test.ts and job-places.test.ts. */
+/** The contract of a job queue without workers. places.test.ts and job-places.test.ts add workers. */
 import fc from 'fast-check';
 import type { JobOptions } from '../../jobs/job-options.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
@@ -94,7 +94,9 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
       return jobs.deleteSync(one);
     },
   }),
-  sets: ([method], result) => ['add', 'pause', 'resume', 'limit'].includes(method) || (method === 'runNow' && result === true),
+  sets: ([method], result) =>
+    ['add', 'pause', 'resume', 'limit'].includes(method) ||
+    (method === 'runNow' && result === true),
   conflicts: [
     {
       given: [['add', 1, { key: 'a' }]],

@@ -25,13 +25,14 @@ test.after.each(async () => {
 async function setUp(run?: (job: Job) => unknown, concurrency = 1) {
   const tango = await logs.open();
   const jobs = await tango.jobs('jobs');
-  const work = (handler: (job: Job) => unknown): void => void works.push(jobs.work(handler, { concurrency }));
+  const work = (handler: (job: Job) => unknown): void =>
+    void works.push(jobs.work(handler, { concurrency }));
   if (run !== undefined) work(run);
   const result = (key = 'a'): Promise<unknown> => within(TIMEOUT_MS, 'a result', jobs.result(key));
   return { tango, jobs, work, result };
 }
 
-/** Resolves to the code or, if it has no code, the message of the error that `call` throws or rejects with. */
+/** Resolves to the code of the error from `call` or, if the error has no code, to its message. */
 async function errorOf(call: () => unknown): Promise<string> {
   try {
     await call();
@@ -55,8 +56,14 @@ test('result() waits across retries, and get() reports each state', async () => 
     return new Map([[1, 2]]);
   });
   assert.equal(await result(), new Map([[1, 2]]));
-  assert.equal(seen, [['running', { step: 1 }], ['running', { step: 2 }]]);
-  assert.equal([jobs.get('a')?.state, jobs.list('done').length, jobs.get('b')], ['done', 1, undefined]);
+  assert.equal(seen, [
+    ['running', { step: 1 }],
+    ['running', { step: 2 }],
+  ]);
+  assert.equal(
+    [jobs.get('a')?.state, jobs.list('done').length, jobs.get('b')],
+    ['done', 1, undefined],
+  );
   assert.match(tango.metrics(), 'tangolog_jobs_finished_total{object="jobs"} 1\n');
   assert.match(tango.metrics(), 'tangolog_jobs_oldest_due_seconds{object="jobs"} 0\n');
 });
@@ -64,7 +71,8 @@ test('result() waits across retries, and get() reports each state', async () => 
 test('result() rejects if there is nothing to wait for, or if the wait is ended', async () => {
   const { tango, jobs, result } = await setUp();
   await jobs.add(0, { key: 'plain' });
-  for (const key of ['plain', 'unknown', '']) assert.is(await errorOf(() => result(key)), 'ERR_INVALID_ARGUMENT');
+  for (const key of ['plain', 'unknown', ''])
+    assert.is(await errorOf(() => result(key)), 'ERR_INVALID_ARGUMENT');
   const stop = new AbortController();
   const ends: [string, () => unknown][] = [
     ['ERR_ABORTED', () => stop.abort()],
@@ -75,7 +83,9 @@ test('result() rejects if there is nothing to wait for, or if the wait is ended'
   assert.is(await errorOf(() => tango.transact(() => void jobs.result('a'))), 'ERR_UNSUPPORTED');
   for (const [code, end] of ends) {
     await jobs.add(0, KEPT);
-    const error = errorOf(() => jobs.result('a', code === 'ERR_ABORTED' ? { signal: stop.signal } : {}));
+    const error = errorOf(() =>
+      jobs.result('a', code === 'ERR_ABORTED' ? { signal: stop.signal } : {}),
+    );
     await tango.checkpoint();
     await end();
     assert.is(await within(TIMEOUT_MS, code, error), code);
@@ -137,7 +147,10 @@ test('a timeout fails the attempt, frees the slot and rejects a later finish', a
   });
   await jobs.add('hangs', { ...KEPT, timeoutMs: 5, retries: 1, backoffMs: 0 });
   assert.match(await errorOf(result), 'the job has timed out');
-  assert.equal(attempts.map(({ signal }) => signal.reason.code), ['ERR_TIMEOUT', 'ERR_TIMEOUT']);
+  assert.equal(
+    attempts.map(({ signal }) => signal.reason.code),
+    ['ERR_TIMEOUT', 'ERR_TIMEOUT'],
+  );
   assert.is(await errorOf(() => tango.transact(() => attempts[1].finishSync())), 'ERR_TIMEOUT');
   assert.is(await attempts[1].progress(1), false);
   await jobs.add('returns', { ...KEPT, timeoutMs: 2 ** 40 });
@@ -176,7 +189,12 @@ test('retryIn() uses no attempt, and the postponed attempt cannot end the next a
     return [job.attempt, ...(await Promise.all(calls.map(errorOf)))];
   }, 2);
   await jobs.add(0, { ...KEPT, retries: 0 });
-  assert.equal(await result(), [1, 'ERR_SESSION_EXPIRED', 'ERR_INVALID_ARGUMENT', 'ERR_INVALID_ARGUMENT']);
+  assert.equal(await result(), [
+    1,
+    'ERR_SESSION_EXPIRED',
+    'ERR_INVALID_ARGUMENT',
+    'ERR_INVALID_ARGUMENT',
+  ]);
 });
 
 test('fail() skips the retries and is published once, and runNow() reruns the job', async () => {
@@ -190,7 +208,10 @@ test('fail() skips the retries and is published once, and runNow() reruns the jo
   });
   await jobs.add(0, KEPT);
   assert.is(await errorOf(result), 'Error: for good');
-  assert.equal([await jobs.runNow('a'), await result(), await jobs.runNow('a')], [true, 'rerun', false]);
+  assert.equal(
+    [await jobs.runNow('a'), await result(), await jobs.runNow('a')],
+    [true, 'rerun', false],
+  );
   unsubscribe('tangolog:job-failed', collect);
   assert.equal(events, [{ object: 'jobs', key: 'a', attempt: 1, retriesLeft: 0, error }]);
 });
@@ -200,7 +221,11 @@ test('a transaction that is rolled back leaves the attempt and the queue unchang
   await jobs.add(0, KEPT);
   work(async (job) => {
     const seen: unknown[] = [];
-    for (const end of [() => job.failSync('no'), () => job.retryInSync(1), () => job.finishSync()]) {
+    for (const end of [
+      () => job.failSync('no'),
+      () => job.retryInSync(1),
+      () => job.finishSync(),
+    ]) {
       const rollBack = (): void => {
         job.progressSync(1);
         jobs.pauseSync();

@@ -294,7 +294,7 @@ test('rejects invalid arguments before appending anything', async () => {
     () => jobs.add(1, { delay: 5 } as never),
     () => jobs.add(() => {}),
     () => jobs.delete(7 as never),
-    () => jobs.list('done' as never),
+    () => jobs.list('finished' as never),
     () => jobs.work('f' as never),
     () => jobs.work(() => {}, { concurrency: 0 }),
     () => jobs.drain({ timeoutMs: -1 }),

@@ -436,12 +436,15 @@ cases('the dashboard shows a pause, and the progress of a job at its secret URL'
   const stop = new AbortController();
   const { url, dataUrl } = await tango.dashboard();
   let page = '';
-  await jobs.work(async (job) => {
-    stop.abort();
-    await Promise.all([job.progress(`private ${MARKUP}`), jobs.pause()]);
-    await waitUntilShown(dataUrl, /jobs paused .*running, attempt 1, progress .?.*private/);
-    page = (await fetched(url)).text + (await fetched(dataUrl)).text.replace(/private/g, '');
-  }, { signal: stop.signal });
+  await jobs.work(
+    async (job) => {
+      stop.abort();
+      await Promise.all([job.progress(`private ${MARKUP}`), jobs.pause()]);
+      await waitUntilShown(dataUrl, /jobs paused .*running, attempt 1, progress .?.*private/);
+      page = (await fetched(url)).text + (await fetched(dataUrl)).text.replace(/private/g, '');
+    },
+    { signal: stop.signal },
+  );
   assert.match(page, 'paused');
   assert.not.match(page, /private|<img/);
 });

@@ -87,7 +87,9 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     what: 'a transaction commits although its job was lost',
     file: 'tango-objects/jobs/job',
-    edits: [['if (!this.#control.endSync(ending))', 'if (!this.#control.endSync(ending) && false)']],
+    edits: [
+      ['if (!this.#control.endSync(ending))', 'if (!this.#control.endSync(ending) && false)'],
+    ],
     seenBy: [FAULTS, 'deletion in a transaction'],
   },
   {
