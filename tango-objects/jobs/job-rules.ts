@@ -217,7 +217,7 @@ function setWaiting<T>(table: JobTable<T>, before: JobEntry<T>, job: JobEntry<T>
   table.set({ ...job, number, attempt: 0, wasReleased: false });
 }
 
-/** Returns false if the key has no waiting or failed job. A failed job starts afresh, with all its retries. */
+/** Returns false if the key has no waiting or failed job. A failed job gets all its retries again. */
 function runNow<T>(table: JobTable<T>, key: string, now: number): boolean {
   const job = table.get(key);
   if (job === undefined || job.worker !== undefined || job.isDone) return false;
