@@ -36,7 +36,7 @@ const DECISION =
   'format (docs/reference/format.md#changing-the-format). Removed rows must stay readable.';
 const CODES = Array.from({ length: 128 }, (_, code) => code);
 /** Operations are probed up to this length. */
-const LENGTH_MAX = 16;
+const LENGTH_MAX = 24;
 
 const codes = suite('formats and their codes');
 

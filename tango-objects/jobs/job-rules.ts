@@ -190,12 +190,14 @@ function submit<T>(table: JobTable<T>, operation: Submit<T>): void {
   const [, key, , now] = operation;
   const found = table.get(key);
   const job = found?.failure === undefined && !found?.isDone ? found : undefined;
-  const added = submittedJob(operation, job);
-  if (job === undefined) table.set(table.create(key, added));
-  else if (job.worker !== undefined) table.set(withSuccessor(job, withPlace(table, job, added)));
-  else if (job.next !== undefined)
-    requeue(table, withSuccessor(job, withPlace(table, job, added)), now);
-  else setWaiting(table, job, replaceWaitingJob(job, added, now, hasBegun(job)));
+  const spec = submittedJob(operation, job);
+  if (job === undefined) return table.set(table.create(key, spec));
+  if (job.worker === undefined && job.next === undefined) {
+    return setWaiting(table, job, replaceWaitingJob(job, spec, now, hasBegun(job)));
+  }
+  const added = withPlace(table, job, spec);
+  if (job.worker !== undefined) table.set(withSuccessor(job, added));
+  else requeue(table, withSuccessor(job, added), now);
 }
 
 /** Reserves a place in its group for a successor of `job`, or passes on the replaced successor's place. */
