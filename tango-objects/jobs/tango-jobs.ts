@@ -298,6 +298,13 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     this.writeSync(limitOperation(checkLimit(limit)), [TAKE_CONFLICT_KEY]);
   }
 
+  /** The limits that {@link limit} has set. A field is undefined if there is no such limit. */
+  get limits(): JobLimit {
+    this.ready();
+    const { concurrency, max, perMs } = this.#table.limit;
+    return { concurrency, max, perMs };
+  }
+
   /** Stops all threads from taking jobs until {@link resume}, even after a restart. Running jobs continue. */
   pause(): Promise<void> {
     return this.write([SET_PAUSED, true], [TAKE_CONFLICT_KEY]);

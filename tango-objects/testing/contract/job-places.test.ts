@@ -109,6 +109,7 @@ for (const place of LOCATIONS) {
 
     const reopened = await (await logs.openWithThreads(options)).jobs('jobs');
     assert.equal([reopened.isPaused, reopened.get('nightly')?.dueAt], [true, dueAt]);
+    assert.equal(reopened.limits, { concurrency: 1, max: 3, perMs: 20 });
     assert.equal(
       [await reopened.result('killed'), reopened.totals()],
       [2, { size: 7, finished: 5, failed: 2 }],

@@ -1,12 +1,13 @@
 /** The contract of a job queue without workers. places.test.ts and job-places.test.ts add workers. */
 import fc from 'fast-check';
-import type { JobOptions } from '../../jobs/job-options.ts';
+import type { JobLimit, JobOptions } from '../../jobs/job-options.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
 class JobsModel {
   data: Record<string, unknown> = {};
   isPaused = false;
+  limits: JobLimit = { concurrency: undefined, max: undefined, perMs: undefined };
 
   add(data: unknown, { key = '' }: JobOptions): string {
     this.data[key] = data;
@@ -31,7 +32,9 @@ class JobsModel {
     this.isPaused = false;
   }
 
-  limit(): void {}
+  limit({ concurrency, max, perMs }: JobLimit): void {
+    this.limits = { concurrency, max, perMs };
+  }
 
   stateOf(key: string): string | undefined {
     return key in this.data ? 'waiting' : undefined;
@@ -66,7 +69,11 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
   name: 'jobs',
   type: TangoJobs,
   model: JobsModel,
-  observe: (jobs) => [jobs.isPaused, jobs instanceof TangoJobs ? heldBy(jobs) : jobs.held()],
+  observe: (jobs) => [
+    jobs.isPaused,
+    jobs.limits,
+    jobs instanceof TangoJobs ? heldBy(jobs) : jobs.held(),
+  ],
   calls: fc.oneof(
     {
       weight: 3,
@@ -94,9 +101,7 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
       return jobs.deleteSync(one);
     },
   }),
-  sets: ([method], result) =>
-    ['add', 'pause', 'resume', 'limit'].includes(method) ||
-    (method === 'runNow' && result === true),
+  sets: ([method], result) => method === 'add' || (method === 'runNow' && result === true),
   conflicts: [
     {
       given: [['add', 1, { key: 'a' }]],
