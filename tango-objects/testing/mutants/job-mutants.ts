@@ -31,7 +31,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     what: 'a job added under the key of a running job is lost',
     file: RULES,
-    edits: [['table.set(withSuccessor(job, withPlace(table, job, added)));', ';']],
+    edits: [['table.set(withSuccessor(job, added));', ';']],
     seenBy: [RULES, 'a job that is added while its key is running waits for that run to end'],
   },
   {
