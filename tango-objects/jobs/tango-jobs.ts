@@ -11,13 +11,17 @@ import {
   invalid,
 } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
-import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
+import {
+  DUE_OPERATIONS,
+  ELEMENT_COUNT,
+  GROWTH_OF,
+  NEXT_DEADLINE,
+} from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import {
@@ -27,98 +31,56 @@ import {
   type SessionId,
 } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
-import { isSameProcess } from '../../shared-memory/process-table.ts';
+import type { UntilOptions } from '../../runtime/options/call-options.ts';
 import { forReader } from '../base/stored-value.ts';
 import type { Job } from './job.ts';
-import { publishFailure } from './job-failure.ts';
+import {
+  conflictKeyOfJob,
+  conflictKeysOf,
+  EXPIRY_CONFLICT_KEY,
+  TAKE_CONFLICT_KEY,
+} from './job-conflicts.ts';
 import { jobsGrowth } from './job-growth.ts';
 import {
+  ABANDON,
   COMPLETE,
   DELETE,
   describeJobs,
+  EXPIRE,
   FLAG_THREADS,
   LEAVE,
+  limitOperation,
   type Operation,
-  PAUSE,
+  POSTPONE,
   RECOVER,
-  RECOVER_BATCH_SIZE,
+  RUN_NOW,
+  SET_PAUSED,
   STOP_THREADS,
   type Submit,
   submitOperation,
   TAKE,
   TAKE_ISOLATED,
-  ThreadFlag,
 } from './job-operation.ts';
-import { checkJob, checkKey, checkMs, type JobOptions } from './job-options.ts';
-import {
-  applyOperation,
-  type CrashedAttempt,
-  hasEffect,
-  type JobResult,
-  runOfOperation,
-  THREAD_ENDED,
-} from './job-rules.ts';
+import { checkJob, checkKey, checkLimit, type JobLimit, type JobOptions } from './job-options.ts';
+import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
+import { applyOperation, hasEffect, type JobResult, runOfOperation } from './job-rules.ts';
+import { JobSweeper } from './job-sweeper.ts';
 import { JobTable } from './job-table.ts';
-import { JobWorkers, TIMER_MS_MAX } from './job-workers.ts';
+import type { JobInfo, JobStats, JobStatus, WorkOptions } from './job-types.ts';
+import { JobWorkers } from './job-workers.ts';
+import type { JobsContext } from './jobs-context.ts';
+import { ResultWaiters } from './result-waiters.ts';
 import { RunningJobs } from './running-jobs.ts';
 import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 
-/** The conflict key of operations that name no job, such as a take. */
-const TAKE_CONFLICT_KEY = 'taking';
-/** The conflict key of a job, which never equals TAKE_CONFLICT_KEY. */
-const conflictKeyOfJob = (key: string): string => `job ${key}`;
 const CONCURRENCY_MAX = 10_000;
-const STATES = ['waiting', 'running', 'failed'] as const;
-
-/** A job, as {@link TangoJobs.list} returns it. */
-export interface JobInfo<T> {
-  /** The job's key. */
-  readonly key: string;
-  /** The data that was passed to `add`. */
-  readonly data: T;
-  /** The number of attempts that have started and count against `retries`. See {@link Job.attempt}. */
-  readonly attempt: number;
-  /** The time at which the job is or was due, comparable with `Date.now()`. */
-  readonly dueAt: number;
-  /**
-   * Why the last attempt failed: the error and its causes, in at most 4,000 characters. Undefined if there
-   * is no error. A job that follows a permanently failed run under the same key, such as the next run of a
-   * repeating job, inherits the error.
-   */
-  readonly error: string | undefined;
-}
-
-/** The result of {@link TangoJobs.stats}. */
-export interface JobStats {
-  /** The number of waiting jobs, including jobs that are not due yet. */
-  readonly waiting: number;
-  /** The number of running jobs, in all threads and processes. */
-  readonly running: number;
-  /** The number of permanently failed jobs that are retained, at most 1,000. */
-  readonly failed: number;
-  /** The time since the earliest due time of any waiting job, in milliseconds, or 0 if no job is due. */
-  readonly lateMs: number;
-}
-
-/** The options of {@link TangoJobs.work}. */
-export interface WorkOptions {
-  /**
-   * The number of jobs that this call runs at once, from 1 to 10,000.
-   * @default `1`
-   */
-  readonly concurrency?: number | undefined;
-  /**
-   * Aborting this signal stops the call from taking more jobs. Running jobs continue. If a job's function
-   * throws the signal's reason, or an error caused by it, the job is requeued and the attempt is not counted.
-   */
-  readonly signal?: AbortSignal | undefined;
-}
+const STATES = ['waiting', 'running', 'failed', 'done'] as const;
 
 /**
  * A job queue that any thread of any process can work on. Open it with `tango.jobs(name)`.
  *
  * A job runs at least once, and the changes in the transaction that finishes it take effect at most once. A
- * running job has no timeout and no lease to renew; {@link Job.signal} lists how a thread can lose it. If
+ * running job has no lease to renew; {@link Job.signal} lists how a thread can lose it. If
  * the job's function throws or its thread dies, the job is retried after a backoff. A job that has used up
  * its retries fails permanently. The last 1,000 such jobs are retained, except where a repetition or a
  * newer job takes over the key.
@@ -126,7 +88,7 @@ export interface WorkOptions {
  * Jobs run by priority, then by due time, which is measured with `Date.now()`. Jobs that are suspected of
  * crashing their thread are scheduled separately. Adding, taking and finishing a job cost O(log n). In a
  * transaction, `add` conflicts with nothing, `finish` and `delete` conflict with changes to the same job
- * and with the orderly stop of a thread, and `list` and `stats` conflict with every change.
+ * and with the orderly stop of a thread, and `runNow` and all reads conflict with every change.
  *
  * See docs/guides/jobs.md, and {@link TangoObject} for the errors that every object can throw.
  *
@@ -149,8 +111,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   readonly #binding: ObjectBinding;
   readonly #sessions: Sessions | undefined;
+  readonly #context: JobsContext<T>;
   readonly #running: RunningJobs<T>;
   readonly #workers: JobWorkers<T>;
+  readonly #results: ResultWaiters<T>;
+  readonly #sweeper: JobSweeper<T>;
   #table = new JobTable<T>();
   /**
    * A generated key is `#keyPrefix` plus the counter `#generatedKeys`. The prefix contains the time and the
@@ -164,28 +129,28 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     super(binding);
     this.#binding = binding;
     this.#sessions = binding.sessions;
-    this.#running = new RunningJobs<T>({
-      name: this.name,
+    this.#context = {
+      name: () => this.name,
       thread: binding.writer,
       // Undefined only in a read-only view, where work() rejects.
       sessions: binding.sessions!,
       table: () => this.#table,
       now: () => Date.now(),
-      refresh: () => this.ready(),
+      random: () => Math.random(),
+      refresh: (conflictKey) => this.ready(conflictKey),
       isInBody: () => binding.isInBody(),
       change: (operation) => this.#change(operation),
       changeSync: (operation, durability) =>
         binding.withDurability(durability, () =>
           this.changeSync(operation, conflictKeysOf(operation), ANY_GENERATION),
         ),
-    });
-    this.#workers = new JobWorkers<T>(
-      {
-        dueAt: (isIsolated) => this.#table.dueAt(this.writer, isIsolated),
-        until: (isDone, signal) => this.until(() => isDone() || undefined, signal),
-      },
-      this.#running,
-    );
+      until: (read, signal) => this.until(read, signal),
+      durably: (call) => binding.withDurability('commit', call),
+    };
+    this.#running = new RunningJobs(this.#context);
+    this.#workers = new JobWorkers(this.#context, this.#running);
+    this.#results = new ResultWaiters(this.#context);
+    this.#sweeper = new JobSweeper(this.#context, binding, this);
   }
 
   /**
@@ -196,12 +161,13 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    *
    *  - Waiting: its data and options are replaced, and its attempt count is retained. If the new job does
    *    not repeat, the earlier of the two due times applies. A repeating job retains its next run unless
-   *    `everyMs` or `delayMs` has changed. A run that has begun is never skipped.
+   *    `cron`, `timeZone`, `everyMs` or `delayMs` has changed. A run that has begun is never skipped, nor is
+   *    an overdue run unless `everyMs` has changed.
    *  - Running: the new job becomes its successor, which {@link list} does not show. The successor waits
    *    until the running job has finished or failed permanently. If an attempt fails or is interrupted, and
    *    the successor is already due or both jobs repeat, the successor replaces the retry. Another `add`
    *    replaces the successor, even while the job is waiting for a retry.
-   *  - Failed: a new job replaces the failed one, and does not inherit its options. Use this to rerun a job.
+   *  - Failed or done: a new job replaces the old job, and does not inherit its options.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or the data cannot be encoded.
    * @example
@@ -235,6 +201,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
    */
   delete(key: string): Promise<boolean> {
+    if (this.#binding.isInBody()) return Promise.resolve(this.deleteSync(key));
     checkKey(key);
     return this.change([DELETE, key], [conflictKeyOfJob(key)]);
   }
@@ -242,22 +209,146 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   /** Removes a job and returns true if it existed. Blocks outside a transaction. See {@link delete}. */
   deleteSync(key: string): boolean {
     checkKey(key);
+    // The result also depends on whether a finished job has expired.
+    if (this.#binding.isInBody()) this.ready(EXPIRY_CONFLICT_KEY);
     return this.changeSync([DELETE, key], [conflictKeyOfJob(key)]);
+  }
+
+  /**
+   * Makes a waiting or failed job due now. A repeating job retains its schedule, and a failed job gets all
+   * its retries again. The job still waits for its group, for the queue's limits and for {@link resume}.
+   *
+   * @returns False if the key has no waiting or failed job.
+   * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
+   */
+  runNow(key: string): Promise<boolean> {
+    if (this.#binding.isInBody()) return Promise.resolve(this.runNowSync(key));
+    checkKey(key);
+    return this.change([RUN_NOW, key, Date.now()], [conflictKeyOfJob(key)]);
+  }
+
+  /** Makes a waiting or failed job due now. Blocks outside a transaction. See {@link runNow}. */
+  runNowSync(key: string): boolean {
+    checkKey(key);
+    // The result depends on takes, which do not name their job.
+    if (this.#binding.isInBody()) this.ready();
+    return this.changeSync([RUN_NOW, key, Date.now()], [conflictKeyOfJob(key)]);
+  }
+
+  /**
+   * Returns the state of the job with this key, or undefined if there is no such job. A finished job exists
+   * only while its `keepMs` retains it.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the key is not a string of 1 to 1,024 characters.
+   */
+  get(key: string): JobStatus | undefined {
+    checkKey(key);
+    this.ready();
+    const status = this.#table.status(key);
+    if (status === undefined) return undefined;
+    const { state, attempt, dueAt, progress, result, error } = status;
+    return { state, attempt, dueAt, progress, result, error };
+  }
+
+  /**
+   * Waits until the job with this key has finished, in any thread or process, and resolves to what its
+   * function returned. The job must have `keepMs`. The call keeps the thread alive, and continues to wait
+   * across retries. If `add` replaces the job or gives it a successor, the call waits for the newer job. For
+   * a repeating job, it waits for a run that is due or has begun; between runs, it reports the last run if
+   * its outcome is retained, and otherwise waits for the next run.
+   *
+   * @param options `signal` cancels the wait, but not the job.
+   * @throws An `Error` whose message is the job's {@link JobInfo.error}, if the job has failed permanently
+   *   or has thrown after `finish()`.
+   * @throws `ERR_INVALID_ARGUMENT` if the key has no job, the job is deleted, or the job has no `keepMs`.
+   * @throws `ERR_ABORTED` if the signal is aborted.
+   * @throws `ERR_UNSUPPORTED` in a transaction or a read-only view.
+   * @example
+   * ```js
+   * const squares = await tango.jobs('squares');
+   * const work = squares.work((job) => job.data ** 2);
+   * const key = await squares.add(7, { keepMs: 60_000 });
+   * console.log(await squares.result(key)); // 49
+   * await tango.close();
+   * await work;
+   * ```
+   */
+  result<R = unknown>(key: string, options: UntilOptions = {}): Promise<R> {
+    this.outsideBody('jobs are waited for');
+    return timeSliced(this.#result(key, options) as Promise<R>);
+  }
+
+  /**
+   * Replaces the limits of the whole queue, over all threads and processes. The limits are stored, and
+   * `limit({})` removes them. Running jobs continue.
+   *
+   * @throws `ERR_INVALID_ARGUMENT`, synchronously, if an option is invalid.
+   * @example
+   * ```js
+   * const mail = await tango.jobs('mail');
+   * await mail.limit({ concurrency: 5, max: 100, perMs: 60_000 });
+   * ```
+   */
+  limit(limit: JobLimit): Promise<void> {
+    return this.write(limitOperation(checkLimit(limit)), [TAKE_CONFLICT_KEY]);
+  }
+
+  /** Replaces the limits of the whole queue. Blocks outside a transaction. See {@link limit}. */
+  limitSync(limit: JobLimit): void {
+    this.writeSync(limitOperation(checkLimit(limit)), [TAKE_CONFLICT_KEY]);
+  }
+
+  /** The limits that {@link limit} has set. A field is undefined if there is no such limit. */
+  get limits(): JobLimit {
+    this.ready();
+    const { concurrency, max, perMs } = this.#table.limit;
+    return { concurrency, max, perMs };
+  }
+
+  /** Stops all threads from taking jobs until {@link resume}, even after a restart. Running jobs continue. */
+  pause(): Promise<void> {
+    return this.write([SET_PAUSED, true], [TAKE_CONFLICT_KEY]);
+  }
+
+  /** Pauses the queue. Blocks outside a transaction. See {@link pause}. */
+  pauseSync(): void {
+    this.writeSync([SET_PAUSED, true], [TAKE_CONFLICT_KEY]);
+  }
+
+  /** Ends a {@link pause}. It does not undo {@link drain}. */
+  resume(): Promise<void> {
+    return this.write([SET_PAUSED, false], [TAKE_CONFLICT_KEY]);
+  }
+
+  /** Ends a pause. Blocks outside a transaction. See {@link resume}. */
+  resumeSync(): void {
+    this.writeSync([SET_PAUSED, false], [TAKE_CONFLICT_KEY]);
+  }
+
+  /** True between {@link pause} and {@link resume}. */
+  get isPaused(): boolean {
+    this.ready();
+    return this.#table.isPaused;
   }
 
   /**
    * Returns the jobs that are in the given state. Waiting jobs are ordered by priority and then by due time,
    * except that jobs suspected of crashing their thread come first. Failed jobs are the last 1,000, oldest
-   * first.
+   * first. Jobs that are done are listed while `keepMs` retains them.
    *
-   * @throws `ERR_INVALID_ARGUMENT` if `state` is not one of the three states.
+   * @throws `ERR_INVALID_ARGUMENT` if `state` is not one of the four states.
    */
-  list(state: 'waiting' | 'running' | 'failed'): JobInfo<T>[] {
+  list(state: JobStatus['state']): JobInfo<T>[] {
     if (!STATES.includes(state)) throw invalid('state', state, STATES.join(' or '));
+    return Array.from(this.iterate(state));
+  }
+
+  /** @internal Like list(), but lazy. Stop iterating before the next call on this log. */
+  *iterate(state: JobStatus['state']): Iterable<JobInfo<T>> {
     this.ready();
-    return Array.from(this.#table.list(state), ({ key, data, attempt, dueAt, error }) => {
-      return { key, data: forReader(data), attempt, dueAt, error };
-    });
+    for (const { key, data, attempt, dueAt, error } of this.#table.list(state)) {
+      yield { key, data: forReader(data), attempt, dueAt, error };
+    }
   }
 
   /** Returns the number of jobs in each state, and how far the workers are behind. */
@@ -318,7 +409,13 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    */
   drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     this.outsideBody('jobs are waited for');
-    return timeSliced(this.#drain(options));
+    return timeSliced(drainProcess(this.#context, options));
+  }
+
+  /** @internal Returns the number of jobs in all states, and how many runs have ever finished and failed. */
+  totals(): { readonly size: number; readonly finished: number; readonly failed: number } {
+    this.ready();
+    return { size: this.#table.size, ...this.#table.totals };
   }
 
   /** @internal Returns all jobs for an export. */
@@ -346,33 +443,15 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    *   ended: Sessions calls endSession() for each of them once its thread is dead.
    */
   endedSessions(): Iterable<SessionId> {
-    const workers = this.#table.workers().map(incarnationOf);
-    return Array.from(new Set([...workers, ...this.#table.flaggedThreads()]), firstSessionOf);
+    return knownThreads(this.#table).map(firstSessionOf);
   }
 
   /**
    * @internal Recovers the jobs of a dead thread. A stalled thread does not count as dead, but the threads of
    *   a process that is frozen or cut off from its cluster do.
    */
-  async endSession(session: SessionId): Promise<void> {
-    const thread = incarnationOf(session);
-    // If several threads of one process have died, a job in any of them may have crashed the process.
-    const dead = this.#workingThreads(true).filter((other) => isSameProcess(thread, other));
-    // The crash counts as shared for all these threads, except a thread that ran an isolated job. Other
-    // threads keep running ordinary jobs during its isolation, so that job might never be alone when it
-    // crashes the process.
-    const sharing = dead.filter((other) => !this.#table.runsIsolated(other));
-    const isFlagged = (other: number): boolean => this.#table.hasFlag(other, ThreadFlag.CONCURRENT);
-    if (dead.length > 1 && !sharing.every(isFlagged)) {
-      await this.#change([FLAG_THREADS, sharing, ThreadFlag.CONCURRENT]);
-    }
-    while ([...this.endedSessions()].includes(session)) {
-      const keys = this.#table.keysOf(thread).slice(0, RECOVER_BATCH_SIZE);
-      const crashed = await this.#change<CrashedAttempt<T>[]>([RECOVER, thread, Date.now(), keys]);
-      for (const { job, retriesLeft } of crashed) {
-        publishFailure(this.name, job, retriesLeft, new Error(THREAD_ENDED));
-      }
-    }
+  endSession(session: SessionId): Promise<void> {
+    return recoverThread(this.#context, incarnationOf(session));
   }
 
   /** @internal This method and the next two implement SessionHolder. */
@@ -397,25 +476,36 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   protected apply(operation: Operation<T>, { position }: ApplyContext): JobResult<T> {
     const result = applyOperation(this.#table, operation);
     if (position === SPECULATIVE_POSITION) return result;
-    switch (operation[0]) {
+    const [code, subject] = operation;
+    switch (code) {
       case COMPLETE:
-        if (result) this.#running.finished(runOfOperation(operation));
+      case ABANDON:
+      case POSTPONE:
+        if (result) this.#running.ended(runOfOperation(operation), code);
+        if (code === COMPLETE) this.#sweeper.watch();
         break;
       case DELETE:
-        this.#running.checkSoon([operation[1]]);
+        this.#running.checkSoon([subject]);
         break;
       case RECOVER:
         this.#running.checkSoon(operation[3]);
+        this.#results.check();
         break;
       case STOP_THREADS:
         this.#running.checkSoon();
         this.#sessions?.watch(this);
+        this.#results.check();
+        break;
+      case LEAVE:
+      case EXPIRE:
+        this.#results.check();
         break;
       case TAKE:
       case TAKE_ISOLATED:
       case FLAG_THREADS:
         this.#sessions?.watch(this);
     }
+    if (typeof subject === 'string') this.#results.check(subject);
     return result;
   }
 
@@ -427,6 +517,16 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   /** @internal */
   protected [ELEMENT_COUNT](): number {
     return this.#table.size;
+  }
+
+  /** @internal */
+  protected [NEXT_DEADLINE](): number {
+    return this.#table.firstExpiry();
+  }
+
+  /** @internal */
+  protected [DUE_OPERATIONS](now: number): [key: unknown, operation: Operation<T>][] {
+    return this.#table.firstExpiry() <= now ? [[EXPIRY_CONFLICT_KEY, [EXPIRE, now]]] : [];
   }
 
   protected freeze(): FrozenState {
@@ -443,6 +543,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
         this.#table = table;
         this.#sessions?.watch(this);
         this.#running.checkSoon();
+        this.#sweeper.watch();
+        this.#results.check();
       },
     };
   }
@@ -467,6 +569,16 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return operation[1];
   }
 
+  async #result(key: string, options: UntilOptions): Promise<unknown> {
+    checkKey(key);
+    checkKeys('result', options, ['signal']);
+    const signal = checkSignal(options.signal);
+    if (this.#sessions === undefined) throw readOnlyError(this.name);
+    // Another process may have added the job a moment ago.
+    await this.#binding.syncCluster?.();
+    return this.#results.wait(key, signal);
+  }
+
   async #work(run: (job: Job<T>) => unknown, options: WorkOptions): Promise<void> {
     checkFunction('run', run);
     checkKeys('work', options, ['concurrency', 'signal']);
@@ -476,70 +588,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     // Recover crashed jobs first: an isolated job needs an idle thread, and this thread is still idle.
     const recovery = this.#sessions.endDeadThreads(this);
     if (recovery !== undefined) await recovery;
-    const stop = new AbortController();
-    if (signal?.aborted) stop.abort(signal.reason);
-    const unsubscribe = whenAborted(signal, () => stop.abort(signal?.reason));
-    // With this permanent listener, each wait for a job need not add and remove a listener on the signal.
-    whenAborted(stop.signal, unsubscribe);
-    const work = async (): Promise<void> => {
-      try {
-        await this.#workers.work(run, stop.signal);
-      } finally {
-        // If one loop fails, the other loops stop too.
-        stop.abort();
-      }
-    };
-    const loops = Array.from({ length: concurrency }, work);
-    await Promise.allSettled(loops);
-    unsubscribe();
-    await Promise.all(loops);
-  }
-
-  async #drain(options: { readonly timeoutMs?: number | undefined }): Promise<void> {
-    checkKeys('drain', options, ['timeoutMs']);
-    const { timeoutMs } = options;
-    if (timeoutMs !== undefined) checkMs('timeoutMs', timeoutMs);
-    const [first, last] = this.#sessions?.ofProcess() ?? [0, 0];
-    await this.#change([PAUSE, first, last]);
-    const timeout = new AbortController();
-    const cancelTimeout =
-      timeoutMs === undefined
-        ? () => {}
-        : wakeAfter(Math.min(timeoutMs, TIMER_MS_MAX), () => timeout.abort());
-    try {
-      const isDrained = (): true | undefined => {
-        this.ready();
-        return !this.#table.hasWorkers(first, last) || undefined;
-      };
-      await this.#durably(() => this.until(isDrained, timeout.signal));
-    } catch (error) {
-      if (!timeout.signal.aborted) throw error;
-      await this.#flagEndingThreads(first, last);
-    } finally {
-      cancelTimeout();
-    }
-  }
-
-  /** Flags the live threads in the range that still run jobs as TERMINATING. */
-  async #flagEndingThreads(first: number, last: number): Promise<void> {
-    const threads = this.#workingThreads(false)
-      .filter((thread) => thread >= first && thread <= last)
-      .filter((thread) => !this.#table.hasFlag(thread, ThreadFlag.CRASHED));
-    if (threads.length === 0) return;
-    await this.#durably(() => this.#change([FLAG_THREADS, threads, ThreadFlag.TERMINATING]));
-  }
-
-  /** Waits for the disk regardless of the object's durability: the process may exit after drain(). */
-  #durably<R>(call: () => Promise<R>): Promise<R> {
-    return this.#binding.withDurability('commit', call);
-  }
-
-  /** Returns the threads to which the log assigns jobs: either the dead threads or the live threads. */
-  #workingThreads(isDead: boolean): number[] {
-    const workers = this.#table
-      .workers()
-      .filter((worker) => this.#sessions?.isDead(worker) === isDead);
-    return [...new Set(workers.map(incarnationOf))];
+    await this.#workers.work(run, concurrency, signal);
   }
 
   /** Writes an operation. With ANY_GENERATION, it is accepted even if this thread's session has expired. */
@@ -548,13 +597,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) this.#sessions?.watch(this);
     return this.change<R>(operation, conflictKeysOf(operation), ANY_GENERATION);
   }
-}
-
-/** Returns the conflict keys of an operation. An empty list conflicts with the whole object. */
-function conflictKeysOf(operation: Operation<unknown>): string[] {
-  if (operation[0] === LEAVE) return [];
-  if (operation[0] === RECOVER) return [TAKE_CONFLICT_KEY, ...operation[3].map(conflictKeyOfJob)];
-  return [typeof operation[1] === 'string' ? conflictKeyOfJob(operation[1]) : TAKE_CONFLICT_KEY];
 }
 
 function readOnlyError(object: string): TangoError {
