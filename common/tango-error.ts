@@ -21,6 +21,7 @@ const CODES = [
   'ERR_UNSUPPORTED',
   'ERR_TYPE_MISMATCH',
   'ERR_DROPPED',
+  'ERR_NO_JOB',
   'ERR_NO_OBJECT',
   'ERR_OBJECT_EXISTS',
   'ERR_OLD_VERSION',
@@ -78,6 +79,7 @@ const CODES = [
  * - `ERR_ASYNC_TRANSACTION`: A transaction function is async or returned a promise.
  * - `ERR_TYPE_MISMATCH`: The name belongs to an object of another type, or a map's codec does not match.
  * - `ERR_DROPPED`: The object was dropped.
+ * - `ERR_NO_JOB`: The key has no job whose result could be awaited.
  * - `ERR_NO_OBJECT`: The object to rename does not exist.
  * - `ERR_OBJECT_EXISTS`: The new name of an object is taken.
  * - `ERR_OLD_VERSION`: A newer version of the object's class has opened the object, or the log has more

@@ -260,7 +260,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * @param options `signal` cancels the wait, but not the job.
    * @throws An `Error` whose message is the job's {@link JobInfo.error}, if the job has failed permanently
    *   or has thrown after `finish()`.
-   * @throws `ERR_INVALID_ARGUMENT` if the key has no job, the job is deleted, or the job has no `keepMs`.
+   * @throws `ERR_NO_JOB` if the key has no job, or the job is deleted.
+   * @throws `ERR_INVALID_ARGUMENT` if the job has no `keepMs`.
    * @throws `ERR_ABORTED` if the signal is aborted.
    * @throws `ERR_UNSUPPORTED` in a transaction or a read-only view.
    * @example

@@ -71,12 +71,13 @@ test('result() waits across retries, and get() reports each state', async () => 
 test('result() rejects if there is nothing to wait for, or if the wait is ended', async () => {
   const { tango, jobs, result } = await setUp();
   await jobs.add(0, { key: 'plain' });
-  for (const key of ['plain', 'unknown', ''])
+  for (const key of ['plain', ''])
     assert.is(await errorOf(() => result(key)), 'ERR_INVALID_ARGUMENT');
+  assert.is(await errorOf(() => result('unknown')), 'ERR_NO_JOB');
   const stop = new AbortController();
   const ends: [string, () => unknown][] = [
     ['ERR_ABORTED', () => stop.abort()],
-    ['ERR_INVALID_ARGUMENT', () => jobs.delete('a')],
+    ['ERR_NO_JOB', () => jobs.delete('a')],
     ['ERR_INVALID_ARGUMENT', () => jobs.add(0, { key: 'a' })],
     ['ERR_CLOSED', () => tango.close()],
   ];
