@@ -4,7 +4,6 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { invalid } from '../records/log.ts';
 import { classOf } from '../values/value-class.ts';
 import type { ObjectBinding, ObjectPlayer } from './object-binding.ts';
-import { versionOfClass } from './object-version.ts';
 import { ReplicatedObject } from './replicated-object.ts';
 
 /**
@@ -28,8 +27,8 @@ export interface ObjectType<O> {
    * The version of the class's state and operations, an integer from 0 to 4,294,967,295. Define it as a
    * static field, and increase it when either changes. {@link TangoObject.restore} receives the version that
    * wrote a state. Once a class has opened an object, classes with a lower version fail on that object with
-   * `ERR_OLD_VERSION`. The field is ignored if it is not a number, or if the class has the `typeName` of a
-   * built-in type. See docs/guides/objects.md.
+   * `ERR_OLD_VERSION`. The field is ignored if it has any other value, or if the class has the `typeName` of
+   * a built-in type. See docs/guides/objects.md.
    * @default 0
    */
   readonly version?: unknown;
@@ -97,7 +96,6 @@ export function checkObject(type: unknown, name: unknown): void {
     const expected = `a string of 1 to ${NAME_BYTES_MAX} bytes, by default the class's name`;
     throw invalid('typeName', typeName, expected);
   }
-  versionOfClass(type);
   checkName(name);
 }
 

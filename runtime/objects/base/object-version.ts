@@ -7,11 +7,16 @@
  *   operation of a version update    0, which starts no encoded value · version (32 bits)
  */
 import { TangoError } from '../../../common/tango-error.ts';
-import { invalid } from '../records/log.ts';
 import { type ObjectId, RELOCATION_KEYS, type Update } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
 
 type StoredOperation = Pick<Update, 'operation' | 'bytes' | 'start' | 'end'>;
+
+interface VersionedClass {
+  readonly version: unknown;
+  readonly typeName: string;
+  readonly name: string;
+}
 
 export const VERSION_UPDATE_TAG = 0;
 export const VERSION_UPDATE_BYTES = 5;
@@ -33,15 +38,25 @@ export const BUILT_IN_TYPE_NAMES: readonly string[] = [
   'sorted-map',
 ];
 
+/** The classes whose ignored version this thread has reported. */
+const warnedClasses = new WeakSet<object>();
+
 /**
- * Returns the version of a class, or undefined if it has none. A static member `version` that is not a number
- * serves another purpose. Throws ERR_INVALID_ARGUMENT for a number that is not a valid version.
+ * Returns the version of a class, or undefined if it has none. A static member `version` that is not a valid
+ * version may serve another purpose, so it is ignored. An ignored number causes one warning per class.
  */
 export function versionOfClass(type: object): number | undefined {
-  const { version, typeName = '' } = type as { version?: unknown; typeName?: string };
+  const { version, typeName = '', name } = type as Partial<VersionedClass>;
   if (typeof version !== 'number' || BUILT_IN_TYPE_NAMES.includes(typeName)) return undefined;
   if (Number.isInteger(version) && version >= 0 && version <= VERSION_MAX) return version;
-  throw invalid('version', version, `an integer from 0 to ${VERSION_MAX}`);
+  if (!warnedClasses.has(type)) {
+    warnedClasses.add(type);
+    const values = `class=${name}, version=${version}`;
+    const remedy = `use an integer from 0 to ${VERSION_MAX}, or rename the field`;
+    const text = `the static version of a class is ignored: ${values}; ${remedy}`;
+    process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_VERSION_IGNORED' });
+  }
+  return undefined;
 }
 
 /** Creates a version update. Like a relocation, it causes no conflict and appears in no feed. */
