@@ -76,7 +76,8 @@ export class OldVersionError extends TangoError {}
 
 /** Compares the version of one view's class with the object's stored version. */
 export class ViewVersion {
-  readonly #name: string;
+  /** The name is read for each error, because a rename changes it. */
+  readonly #object: { readonly name: string };
   readonly #isDeclared: boolean;
   /** The version of the class. */
   readonly own: number;
@@ -88,9 +89,9 @@ export class ViewVersion {
    */
   dependsOnOlderState = false;
 
-  constructor(type: object, name: string) {
+  constructor(type: object, object: { readonly name: string }) {
     const version = versionOfClass(type);
-    this.#name = name;
+    this.#object = object;
     this.#isDeclared = version !== undefined;
     this.own = version ?? 0;
   }
@@ -122,9 +123,10 @@ export class ViewVersion {
   }
 
   #error(stored: number): TangoError {
-    const values = `object=${this.#name}, version=${this.own}, storedVersion=${stored}`;
+    const { name } = this.#object;
+    const values = `object=${name}, version=${this.own}, storedVersion=${stored}`;
     const text = `a newer version of the class has opened the object: ${values}; run the newer code`;
-    return new OldVersionError('ERR_OLD_VERSION', text, { object: this.#name });
+    return new OldVersionError('ERR_OLD_VERSION', text, { object: name });
   }
 }
 

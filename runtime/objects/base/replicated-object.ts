@@ -47,7 +47,7 @@ import { applyFailedError, restoreFailedError } from './view-failures.ts';
 export const MAY_LACK_EFFECT = Symbol();
 
 export abstract class ReplicatedObject<Operation = unknown> {
-  /** The name under which the object was opened. It identifies the object in all threads. */
+  /** The name that identifies the object in all threads. {@link Tango.rename} changes it. */
   readonly name: string;
   readonly #binding: ObjectBinding;
   readonly #version: ViewVersion;
@@ -71,7 +71,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
     this.#binding = binding;
     this.name = binding.name;
-    this.#version = new ViewVersion(new.target, this.name);
+    this.#version = new ViewVersion(new.target, this);
     const hooks = this as SizeHooks;
     binding.bind({
       writer: undefined,

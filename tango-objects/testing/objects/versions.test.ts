@@ -199,6 +199,14 @@ test('a change that overlaps the upgrade reports that it is in the log', async (
   assert.equal(tally.read(), { sum: 1, calls: 1 });
 });
 
+test('the error of older code has the name that a rename gave the object', async () => {
+  const older = await logs.open();
+  const old = await older.object(Tally, 't');
+  await older.rename('t', 'renamed');
+  await (await logs.attach(older)).object(Tally2, 'renamed');
+  assert.throws(() => old.read(), /object=renamed,/);
+});
+
 test('a rolled back transaction passes the current version, if the class has one', async () => {
   const tango = await logs.open();
   const [old, tally] = [await tango.object(Tally, 'old'), await tango.object(Tally2, 'new')];
