@@ -37,6 +37,7 @@ export const CONTRACT_CASES: Readonly<Record<string, ContractCase>> = {
   'has the correct state in history at each position': checkHistory,
   'a feed reports every change, and nothing from a transaction that throws': checkFeed,
   'is listed and exported identically from the log and from a checkpoint': checkExport,
+  'keeps working after an upgrade step has renamed it': checkRename,
   'conflicts exactly as its conflict table specifies': checkConflicts,
   'a transaction that throws leaves the view unchanged': checkRollback,
   'a call that changes nothing appends nothing': checkNoOpsAppendNothing,
@@ -203,6 +204,31 @@ async function checkExport(
       if (!('state' in lines[0])) expectSame(await exportOf(other, [name]), lines, 'its lines');
     },
   );
+}
+
+async function checkRename(
+  contract: ObjectContract,
+  fixture: ContractFixture,
+  randomOptions: RandomOptions,
+) {
+  // Locks cannot be renamed.
+  if (contract.type.keeper !== undefined) return;
+  const runs = Math.ceil(randomOptions.runs / 8);
+  await forSteps(contract, { ...randomOptions, runs }, async (steps) => {
+    const [caller, other] = await fixture.openTwo(contract);
+    const name = fixture.newName(contract);
+    const half = Math.ceil(steps.length / 2);
+    let model = await runSteps(caller, new ModelCaller(contract), steps.slice(0, half));
+    // If both clients ran the step, the second rename would fail.
+    await fixture.upgrade((tango) => tango.rename(caller.name, name));
+    model = await runSteps(other, model, steps.slice(half));
+    await fixture.withLateClient(async (client) => {
+      const late = await Caller.open(contract, client, name);
+      expectSame(late.observe(), model.observe(), 'a view that is opened under the new name');
+    });
+    await fixture.tango.sync();
+    expectSame(caller.observe(), model.observe(), 'a view that was open before the rename');
+  });
 }
 
 /** Returns the operations on an object from position `from` onwards. */

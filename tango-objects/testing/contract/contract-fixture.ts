@@ -2,7 +2,7 @@
 
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { TangoCounter } from '../../counter/tango-counter.ts';
-import { attach, type Tango } from '../../tango.ts';
+import { attach, type Tango, type UpgradeStep } from '../../tango.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { Caller, type ObjectContract } from './object-contract.ts';
 
@@ -17,6 +17,7 @@ export class ContractFixture {
   /** Passed on to the callers that are opened from now on. */
   beforeStep: Caller<object>['beforeStep'];
   readonly #logs: OpenedLogs;
+  readonly #upgradeSteps: UpgradeStep[] = [];
   #names = 0;
 
   private constructor(logs: OpenedLogs, tango: Tango, other: Tango, commitCounter: TangoCounter) {
@@ -57,6 +58,12 @@ export class ContractFixture {
     const name = this.newName(contract);
     const one = await this.#open(contract, this.tango, name);
     return [one, await this.#open(contract, this.other, name)];
+  }
+
+  /** Adds an upgrade step, and upgrades the log from both clients at once. */
+  async upgrade(step: UpgradeStep): Promise<void> {
+    this.#upgradeSteps.push(step);
+    await Promise.all([this.tango, this.other].map((client) => client.upgrade(this.#upgradeSteps)));
   }
 
   /** Calls `use` with a newly attached client that has not played any of the log. */
