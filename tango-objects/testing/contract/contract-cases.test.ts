@@ -232,6 +232,7 @@ const [
   HISTORY,
   FEED,
   LISTED,
+  RENAME,
   CONFLICTS,
   ROLLBACK,
   NOTHING,
@@ -248,6 +249,7 @@ const WRONG: readonly (readonly [caseName: string, type: typeof Correct, message
   [HISTORY, SharesItsState, /position/],
   [FEED, DescribesNondeterministically, /the feed of the other client/],
   [LISTED, PosesAsMap, /its lines|apply|restore/],
+  [RENAME, DependsOnTheView, /a view that|gives|the transaction/],
   [CONFLICTS, ReadsAnotherKey, /get\('a'\) with set\('a', 2\) meanwhile: attempts=1, expected=2/],
   [
     CONFLICTS,
