@@ -7,11 +7,16 @@
  *   operation of a version update    0, which starts no encoded value · version (32 bits)
  */
 import { TangoError } from '../../../common/tango-error.ts';
-import { invalid } from '../records/log.ts';
 import { type ObjectId, RELOCATION_KEYS, type Update } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
 
 type StoredOperation = Pick<Update, 'operation' | 'bytes' | 'start' | 'end'>;
+
+interface VersionedClass {
+  readonly version: unknown;
+  readonly typeName: string;
+  readonly name: string;
+}
 
 export const VERSION_UPDATE_TAG = 0;
 export const VERSION_UPDATE_BYTES = 5;
@@ -33,15 +38,25 @@ export const BUILT_IN_TYPE_NAMES: readonly string[] = [
   'sorted-map',
 ];
 
+/** The classes whose ignored version this thread has reported. */
+const warnedClasses = new WeakSet<object>();
+
 /**
- * Returns the version of a class, or undefined if it has none. A static member `version` that is not a number
- * serves another purpose. Throws ERR_INVALID_ARGUMENT for a number that is not a valid version.
+ * Returns the version of a class, or undefined if it has none. A static member `version` that is not a valid
+ * version may serve another purpose, so it is ignored. An ignored number causes one warning per class.
  */
 export function versionOfClass(type: object): number | undefined {
-  const { version, typeName = '' } = type as { version?: unknown; typeName?: string };
+  const { version, typeName = '', name } = type as Partial<VersionedClass>;
   if (typeof version !== 'number' || BUILT_IN_TYPE_NAMES.includes(typeName)) return undefined;
   if (Number.isInteger(version) && version >= 0 && version <= VERSION_MAX) return version;
-  throw invalid('version', version, `an integer from 0 to ${VERSION_MAX}`);
+  if (!warnedClasses.has(type)) {
+    warnedClasses.add(type);
+    const values = `class=${name}, version=${version}`;
+    const remedy = `use an integer from 0 to ${VERSION_MAX}, or rename the field`;
+    const text = `the static version of a class is ignored: ${values}; ${remedy}`;
+    process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_VERSION_IGNORED' });
+  }
+  return undefined;
 }
 
 /** Creates a version update. Like a relocation, it causes no conflict and appears in no feed. */
@@ -61,7 +76,8 @@ export class OldVersionError extends TangoError {}
 
 /** Compares the version of one view's class with the object's stored version. */
 export class ViewVersion {
-  readonly #name: string;
+  /** The name is read for each error, because a rename changes it. */
+  readonly #object: { readonly name: string };
   readonly #isDeclared: boolean;
   /** The version of the class. */
   readonly own: number;
@@ -73,9 +89,9 @@ export class ViewVersion {
    */
   dependsOnOlderState = false;
 
-  constructor(type: object, name: string) {
+  constructor(type: object, object: { readonly name: string }) {
     const version = versionOfClass(type);
-    this.#name = name;
+    this.#object = object;
     this.#isDeclared = version !== undefined;
     this.own = version ?? 0;
   }
@@ -107,9 +123,10 @@ export class ViewVersion {
   }
 
   #error(stored: number): TangoError {
-    const values = `object=${this.#name}, version=${this.own}, storedVersion=${stored}`;
+    const { name } = this.#object;
+    const values = `object=${name}, version=${this.own}, storedVersion=${stored}`;
     const text = `a newer version of the class has opened the object: ${values}; run the newer code`;
-    return new OldVersionError('ERR_OLD_VERSION', text, { object: this.#name });
+    return new OldVersionError('ERR_OLD_VERSION', text, { object: name });
   }
 }
 
