@@ -223,3 +223,11 @@ export class JobEntries<T> {
     return isSameTerms(all[this.#lastIndex], terms) ? this.#lastIndex : undefined;
   }
 }
+
+/**
+ * Returns when a result may be removed. A pending result does not expire, because result() may be waiting for
+ * it. Its time is still finite, so that the queue's sweeper stays registered.
+ */
+export function removalTimeOf({ expiresAt, pending }: KeptResult): number {
+  return pending === undefined ? expiresAt : Number.MAX_SAFE_INTEGER;
+}

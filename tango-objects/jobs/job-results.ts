@@ -1,7 +1,7 @@
 /** The rules for the results that jobs with `keepMs` retain. */
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { toStored } from '../base/stored-value.ts';
-import type { JobEntry, KeptResult } from './job-entry.ts';
+import { type JobEntry, type KeptResult, removalTimeOf } from './job-entry.ts';
 import { type Complete, EXPIRE_BATCH_SIZE, type Run } from './job-operation.ts';
 import { followingJob } from './job-schedule.ts';
 import type { JobTable } from './job-table.ts';
@@ -53,7 +53,7 @@ export function settleAll<T>(table: JobTable<T>, thread: number): void {
 export function expiredJobs<T>(table: JobTable<T>, now: number): JobEntry<T>[] {
   const jobs: JobEntry<T>[] = [];
   for (const job of table.withResults()) {
-    if (job.kept!.expiresAt > now || jobs.length === EXPIRE_BATCH_SIZE) break;
+    if (removalTimeOf(job.kept!) > now || jobs.length === EXPIRE_BATCH_SIZE) break;
     jobs.push(job);
   }
   return jobs;

@@ -327,6 +327,23 @@ tables(
   },
 );
 
+tables('a result does not expire while it is pending', () => {
+  const jobs = new Jobs();
+  for (const key of ['early', 'plain']) jobs.add(key, 0, { keepMs: 10 });
+  const run = jobs.take(0);
+  jobs.apply(finishEarlyOperation(run, 0));
+  jobs.runAll(5);
+  for (const copy of [jobs.restored(), jobs]) {
+    copy.apply([EXPIRE, 99]);
+    assert.equal([copy.has('early'), copy.has('plain')], [true, false]);
+    assert.not(hasEffect(copy, [EXPIRE, 99]));
+    copy.apply([SET_RESULT, ...runOf(run), 7]);
+    assert.is(copy.status('early')?.result, 7);
+    copy.apply([EXPIRE, 99]);
+    assert.is(copy.size, 0);
+  }
+});
+
 tables('many groups do not use up the shared terms', () => {
   const jobs = new Jobs();
   for (let i = 0; i < 4200; i++) jobs.add(`${i}`, 0, { group: `${i}` });

@@ -18,6 +18,7 @@ import {
   type JobState,
   type KeptResult,
   newJob,
+  removalTimeOf,
   stateOf,
 } from './job-entry.ts';
 import { type Run, ThreadFlag } from './job-operation.ts';
@@ -380,6 +381,6 @@ export class JobTable<T> {
   }
 }
 
-function expiryOf({ key, number }: JobEntry<unknown>, { expiresAt }: KeptResult): Queued {
-  return { key, number, dueAt: expiresAt, terms: { priority: 0 } };
+function expiryOf({ key, number }: JobEntry<unknown>, kept: KeptResult): Queued {
+  return { key, number, dueAt: removalTimeOf(kept), terms: { priority: 0 } };
 }
