@@ -73,14 +73,22 @@ export class ResultWaiters<T> {
     const job = this.#context.table().get(key);
     if (job === undefined) {
       return {
-        error: this.#noResult('ERR_NO_JOB', key, 'there is no such job: it was never added, or was removed'),
+        error: this.#noResult(
+          'ERR_NO_JOB',
+          key,
+          'there is no such job: it was never added, or was removed',
+        ),
       };
     }
     const isOver = job.failure !== undefined || job.isDone === true;
     if (!isOver) {
       if ((job.next ?? job).terms.keepMs === undefined) {
         return {
-          error: this.#noResult('ERR_INVALID_ARGUMENT', key, 'the job has no result to wait for; add it with keepMs'),
+          error: this.#noResult(
+            'ERR_INVALID_ARGUMENT',
+            key,
+            'the job has no result to wait for; add it with keepMs',
+          ),
         };
       }
       const isActive = hasBegun(job) || job.dueAt <= this.#context.now();

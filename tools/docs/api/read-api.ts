@@ -38,9 +38,7 @@ export async function readApi(root: string): Promise<ApiModule[]> {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   // `tangolog/bench` is not an adapter. docs/reference/command-line.md describes it.
   const paths = Object.keys(manifest.exports).filter((path) => path !== './bench');
-  const adapters = paths.flatMap(
-    (path) => /^\.\/([\w-]+)$/.exec(path)?.[1] ?? [],
-  );
+  const adapters = paths.flatMap((path) => /^\.\/([\w-]+)$/.exec(path)?.[1] ?? []);
   const files = ['index', ...adapters.map((name) => `adapters/${name}`)];
   const typedoc = await Application.bootstrap(
     {
