@@ -11,6 +11,7 @@ const SLOW = [
   /\/(?:disk\/window|cluster\/limits|store-tools\/limits)\.test\./,
   /\/(?:history-bytes|full-disk|released-store|store-commands|cluster\/formats)\.test\./,
   /\/(?:import-store|refused-open|jobs-shutdown|jobs-faults|disk\/closing|store-tools\/formats)\.test\./,
+  /\/(?:shared-tables|store-tools\/tables|low-threshold\/model|versions)\.test\./,
   /\/(?:sweep|open-report|round-trip|leaks)\.test\./,
   /\/(?:etcd-faults|etcd-refusals|etcd-restored|move-faults)\.test\./,
 ];

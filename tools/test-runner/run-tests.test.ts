@@ -142,7 +142,7 @@ runTests('exits with code 1 when no test file was found', async () => {
 runTests('does not treat a file as a repeat if it is slow or its imports depend on LONG', () => {
   const filesOf = (name: string) => findTestFiles(`${here}/../..`, `${name}.test`);
   assert.equal(filesOf('value-key').map(isRepeat), [true]);
-  assert.equal(filesOf('contract/contracts').map(isRepeat), [false]);
+  assert.equal(filesOf('contracts').map(isRepeat), [false, false]);
   assert.equal(filesOf('').filter(isSlow).filter(isRepeat), []);
 });
 

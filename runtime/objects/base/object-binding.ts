@@ -13,7 +13,8 @@ import type { SpeculativePlayer } from './undo-scopes.ts';
 
 /** The object's side: how playback and transactions access its view. */
 export interface ObjectPlayer extends Player, SpeculativePlayer {
-  readonly version: ViewVersion;
+  /** Always set. It is optional so that the released type of ObjectBinding stays assignable to this one. */
+  readonly version?: ViewVersion;
   /** Captures the state, so that it can be encoded in pieces while the view changes. */
   freeze(tableBytesMin?: number): FrozenBytes;
   /**
