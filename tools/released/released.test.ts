@@ -25,6 +25,13 @@ const PAGES = [
 const SLOW_PAGES = ['51ba2f9-adapters', '51ba2f9-moving'];
 
 /**
+ * An error may have a code that is newer than a release. The pages check separately that TangoErrorCode still
+ * includes every released code.
+ */
+const OLD_CODE_FIELD = 'readonly code: TangoErrorCode;';
+const CURRENT_CODE_FIELD = "readonly code: import('tangolog').TangoErrorCode;";
+
+/**
  * Unpacks the released declarations for `COMMIT-types.md`, which compares them with the current
  * declarations.
  */
@@ -35,7 +42,7 @@ function addTypes(folder: string): void {
     for (const [name, text] of Object.entries(types)) {
       const path = join(folder, FOLDER, `${commit}-types`, 'old', name);
       mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, text);
+      writeFileSync(path, text.replaceAll(OLD_CODE_FIELD, CURRENT_CODE_FIELD));
     }
   }
 }

@@ -13,8 +13,7 @@ import type { SpeculativePlayer } from './undo-scopes.ts';
 
 /** The object's side: how playback and transactions access its view. */
 export interface ObjectPlayer extends Player, SpeculativePlayer {
-  /** Always set. It is optional so that the released type of ObjectBinding stays assignable to this one. */
-  readonly version?: ViewVersion;
+  readonly version: ViewVersion;
   /** Captures the state, so that it can be encoded in pieces while the view changes. */
   freeze(tableBytesMin?: number): FrozenBytes;
   /**

@@ -30,9 +30,9 @@ export interface Player {
   freeze?(tableBytesMin?: number): FrozenBytes;
   /**
    * Restores the state incrementally from encoded slices. The view does not change until end().
-   * @param version The version of the class that wrote the state.
+   * @param version The version of the class that wrote the state. The default is 0.
    */
-  restoring?(version: number): { take(slice: Uint8Array): void; end(): void };
+  restoring?(version?: number): { take(slice: Uint8Array): void; end(): void };
   /** Like restoring(), for a state of the form TABLE. The view keeps `state`. */
   restoringTable?(state: Uint8Array): TableRestoring;
   /** Defined if the state of the object can be a table. */

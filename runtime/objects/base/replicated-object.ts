@@ -80,7 +80,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       state: () => this.#state(),
       restore: (state) => this.#restoreAll(state),
       freeze: (tableBytesMin) => withVersion(this.#frozen(tableBytesMin), this.#version.own),
-      restoring: (version) =>
+      restoring: (version = 0) =>
         this.#guardedRestore(version).ofSlices(() => this.#restoring(version)),
       restoringTable: (state) =>
         this.#guardedRestore(versionOfState(state)).ofTable(() =>

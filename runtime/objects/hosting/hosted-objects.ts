@@ -271,7 +271,7 @@ export class HostedObjects {
     const { directory } = this.#context;
     // The caller handles an object that was dropped during the replay.
     if (directory.objectOf(id) === undefined || directory.dropped.has(id)) return false;
-    const { own, stored, dependsOnOlderState } = player.version!;
+    const { own, stored, dependsOnOlderState } = player.version;
     return stored !== own || (dependsOnOlderState && !hasSettled);
   }
 
@@ -282,7 +282,7 @@ export class HostedObjects {
    */
   *#settleVersion(id: ObjectId, player: ObjectPlayer): Procedure<void> {
     const { client, playback, priority, checkpointer } = this.#context;
-    const { own, stored } = player.version!;
+    const { own, stored } = player.version;
     const failure = player.failure();
     if (failure !== undefined && stored !== own) throw failure;
     priority.end();
