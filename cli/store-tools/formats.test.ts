@@ -16,6 +16,7 @@ import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FORMAT } from '../../runtime/journal/store-shape.ts';
+import { TangoRegister } from '../../tango-objects/register/tango-register.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { digestsIn, formatIn } from '../../tango-objects/testing/disk/refused-opens.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
@@ -37,8 +38,14 @@ async function exported(directory: string): Promise<string> {
   return elementsOf(text);
 }
 
+class VersionedRegister extends TangoRegister<string> {
+  static override readonly typeName = 'versioned register';
+  static readonly version = 2;
+}
+
+/** Also omits the states of custom objects, whose bytes change with each checkpoint. */
 function elementsOf(text: string): string {
-  return text.replace(/^\{"tangolog":.*\n/gm, '');
+  return text.replace(/^\{"tangolog":.*\n|,"state":"[^"]*"/gm, '');
 }
 
 formats('every format has a sample store', () => {
@@ -69,6 +76,8 @@ for (let format = 1; format <= FORMAT; format++) {
       own.push(Buffer.from(payload).toString());
     }
     assert.equal(own, ['left']);
+    for (const key of format >= 2 ? ['second', 'third'] : [])
+      assert.is((await tango.object(VersionedRegister, `versioned in the ${key}`)).get(), key);
     const lock = await tango.lock('lock');
     const hold = await lock.tryAcquire();
     assert.ok(hold !== undefined && hold.token > 0, 'its holder is gone');

@@ -9,6 +9,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { TangoRegister } from '../../../tango-objects/register/tango-register.ts';
 import { open, type Tango } from '../../../tango-objects/tango.ts';
 
 const SIZES = { logBytes: 2 ** 18, entryBytesMax: 4096, storageUnits: 1, replicas: 1 };
@@ -64,6 +65,34 @@ async function sinceFormat2(tango: Tango, key: string): Promise<void> {
   await nodes.delete(await nodes.create('/moving/', undefined, { sequential: true }));
   await nodes.move('/moving', nodes, `/${key}`);
   await (await tango.lock('permits', { permits: 2 })).acquire();
+  await addScheduledJobs(tango, key);
+  await (await tango.counter('to rename')).add(1);
+  await tango.rename('to rename', `renamed in the ${key}`);
+  await tango.upgrade(key === 'second' ? [() => {}] : [() => {}, () => {}]);
+  await (await tango.object(VersionedRegister, `versioned in the ${key}`)).set(key);
+}
+
+class VersionedRegister extends TangoRegister<string> {
+  static override readonly typeName = 'versioned register';
+  static readonly version = 2;
+}
+
+async function addScheduledJobs(tango: Tango, key: string): Promise<void> {
+  const jobs = await tango.jobs(`scheduled in the ${key}`);
+  await jobs.limit({ concurrency: 2, max: 100, perMs: 1000 });
+  await jobs.add(key, { key: 'done', keepMs: CENTURY_MS, timeoutMs: 60_000 });
+  const stop = new AbortController();
+  const work = jobs.work(async (job) => {
+    await job.progress(0.5);
+    return 'result';
+  }, stop);
+  await jobs.result('done');
+  stop.abort();
+  await work;
+  await jobs.pause();
+  await jobs.add(key, { key: 'nightly', cron: '0 3 * * *', timeZone: 'Europe/Rome' });
+  for (const name of ['b', 'a'])
+    await jobs.add(key, { key: name, group: 'group', backoffMsMax: 5000, jitter: 0.5 });
 }
 
 async function first(tango: Tango): Promise<void> {
@@ -101,7 +130,7 @@ async function second(tango: Tango): Promise<void> {
     queue.shiftSync();
   });
   await sinceFormat2(tango, 'second');
-  await tango.checkpoint();
+  await tango.forget(await tango.checkpoint());
 }
 
 async function third(tango: Tango): Promise<void> {
@@ -117,6 +146,8 @@ async function third(tango: Tango): Promise<void> {
 const RUNS = [first, second, third];
 
 async function runProcess(directory: string, number: number): Promise<void> {
+  // Store the larger maps as tables, and the other objects in slices.
+  process.env.TANGOLOG_TEST_TABLE_BYTES = '1000';
   const tango = await open({ ...SIZES, directory });
   await RUNS[number](tango);
   if (number === 0) await tango.close();
