@@ -28,6 +28,12 @@ export function paper(name: string): CatchingTest {
   return [`runtime/testing/papers/${name}`];
 }
 
+/** Removes the check that would otherwise find an append's entry at the position that it abandons. */
+const IGNORES_ABANDONED_ENTRY: [string, string] = [
+  'function holdsEntryOf({ header }, entry) {',
+  'function holdsEntryOf({ header }, entry) { return false;',
+];
+
 export const LOG_MUTANTS: readonly Mutant[] = [
   {
     what: 'a unit serves its sealed epoch',
@@ -92,7 +98,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     what: 'an append that meets a seal below the head moves to another position',
     file: 'runtime/log/append-procedure',
-    edits: [['if (atHead && !uncertain)', 'if (true)']],
+    edits: [['if (atHead && !uncertain)', 'if (true)'], IGNORES_ABANDONED_ENTRY],
     seenBy: paper('corfu-paper'),
   },
   {
@@ -254,7 +260,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     what: 'a batch appends an entry again that has overtaken a lost entry',
     file: 'runtime/log/append-procedure',
-    edits: [['if (append.mayBeAtHead)', 'if (false)']],
+    edits: [['if (append.mayBeAtHead)', 'if (false)'], IGNORES_ABANDONED_ENTRY],
     seenBy: paper('batches'),
   },
 ];
