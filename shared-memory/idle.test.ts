@@ -300,9 +300,14 @@ idle('frees its core while it waits, for machines with more busy threads than co
   const threads = new ThreadTable(allocateThreadTable(cores + 2));
   for (let other = 1; other < cores + 2; other++) threads.setActive(other, true);
   const [loop, duty] = [new Idle(threads, THREAD), new TestDuty()];
+  // Each poll takes at least 1 µs, so that fast code cannot raise the number of polls in a brief spin.
+  duty.work = () => {
+    for (const endMs = performance.now() + 0.001; performance.now() < endMs; );
+    return false;
+  };
   loop.run(duty);
   await atSleep(duty, 1);
-  // Spinning would make thousands of polls by then. A slow machine only lowers the number.
+  // Spinning would make up to 2,000 polls by then. A slow machine only lowers the number.
   assert.ok(duty.turns < 500, `${duty.turns} turns until its first sleep`);
   duty.turns = 0;
   drive(loop, duty, () => duty.rests > 1);
