@@ -2,6 +2,7 @@
  * A priority queue of the keys of waiting jobs, ordered by priority (highest first), due time and job
  * number. It is a sorted list that is split into pages, so an insertion moves only one page's elements.
  */
+import { countWhile } from '../collections/count-while.ts';
 
 /** What a queue reads of a job. */
 export interface Queued {
@@ -113,17 +114,4 @@ export class JobQueue {
 /** Copies a range of a page. The new arrays have no spare capacity, which saves memory. */
 function slicePage({ priority, keys, times }: Page, from: number, to?: number): Page {
   return { priority, keys: keys.slice(from, to), times: times.slice(from, to) };
-}
-
-/**
- * Returns how many leading indexes pass `test`, which must fail for all later indexes. It is a binary
- * search that probes the last index first, because most jobs belong at the end.
- */
-function countWhile(length: number, test: (index: number) => boolean): number {
-  let low = 0;
-  for (let high = length, at = high - 1; low < high; at = (low + high) >> 1) {
-    if (test(at)) low = at + 1;
-    else high = at;
-  }
-  return low;
 }

@@ -6,6 +6,7 @@
  *   masked             x  x     x
  *   live position   0        1     2
  */
+import { countWhile } from '../collections/count-while.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
 import { FULL_RANGE } from './key-range.ts';
 import { RangeCursor } from './range-cursor.ts';
@@ -34,7 +35,7 @@ export class LiveRanks {
   rankOf(position: number): number {
     if (position < this.#from || position >= this.#to) {
       const { size } = this.#masked;
-      const shift = firstFailing(size, (i) => this.#liveBeforeMasked(i) <= position);
+      const shift = countWhile(size, (i) => this.#liveBeforeMasked(i) <= position);
       this.#from = shift === 0 ? 0 : this.#liveBeforeMasked(shift - 1);
       this.#to = shift === size ? Number.POSITIVE_INFINITY : this.#liveBeforeMasked(shift);
       this.#shift = shift;
@@ -48,18 +49,4 @@ export class LiveRanks {
     this.#cursor.advance(BEFORE_ALL_DEADLINES);
     return this.#cursor.key - i;
   }
-}
-
-/**
- * Binary search. Returns the first number in [0, count) that fails `test`, or `count` if all pass. Once a
- * number fails, all higher numbers must fail too.
- */
-export function firstFailing(count: number, test: (i: number) => boolean): number {
-  let low = 0;
-  for (let high = count; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (test(middle)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -2,8 +2,8 @@
  * A cursor over a range of an index on a table-backed map. It merges the rows of the table with the rows of
  * the entries that have changed since. RankedCursor documents the methods.
  */
+import { countWhile } from '../collections/count-while.ts';
 import type { IndexRow } from './index-values.ts';
-import { firstFailing } from './live-ranks.ts';
 import type { QueryCursor, RankedCursor, RowShape } from './ranked-cursor.ts';
 import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
 
@@ -83,7 +83,7 @@ export class MergedIndexCursor<K> implements QueryCursor<K, unknown> {
     const most = Math.min(skipped, table.remaining);
     const ofTable =
       least +
-      firstFailing(most - least, (i) =>
+      countWhile(most - least, (i) =>
         this.#precedes(this.#peek(table, least + i), this.#peek(changes, skipped - least - i - 1)),
       );
     const onDueRow = (row: IndexRow<K>, deadline: number): void => onDue?.(row.key, deadline);

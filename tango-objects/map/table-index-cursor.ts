@@ -1,7 +1,8 @@
 /** A cursor over a range of the rows of a TableIndex. It works by live position, so it omits masked rows. */
+import { countWhile } from '../collections/count-while.ts';
 import type { IndexRow } from './index-values.ts';
 import type { KeyRange } from './key-range.ts';
-import { firstFailing, type LiveRanks } from './live-ranks.ts';
+import type { LiveRanks } from './live-ranks.ts';
 import { WHOLE_ROWS } from './merged-index-cursor.ts';
 import { RankedCursor, type RankedKeys } from './ranked-cursor.ts';
 import type { TableIndex, TableRow } from './table-index.ts';
@@ -59,7 +60,7 @@ function liveRows<K, V>(index: TableIndex<K, V>, live: LiveRanks): RankedKeys {
   return {
     size: live.countBefore(unsortableFrom),
     countWhile: (test) =>
-      live.countBefore(firstFailing(unsortableFrom, (rank) => test(index.rowAt(rank)))),
+      live.countBefore(countWhile(unsortableFrom, (rank) => test(index.rowAt(rank)))),
     visitDue(now, from, to, visit) {
       for (let position = from; position < to; ) {
         const rank = live.rankOf(position++);

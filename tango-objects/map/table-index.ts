@@ -3,7 +3,9 @@
  * decodes the entry and runs the index function again. When an entry changes, its rows are masked here, and
  * MapIndex holds the entry's new rows.
  */
+
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
+import { countWhile } from '../collections/count-while.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import {
   type IndexRow,
@@ -12,7 +14,7 @@ import {
   orderedResult,
   resultsOf,
 } from './index-values.ts';
-import { firstFailing, LiveRanks } from './live-ranks.ts';
+import { LiveRanks } from './live-ranks.ts';
 import type { IndexDefinition } from './map-options.ts';
 import { hashOf, type IndexedTable, NO_ROW, type TableIndexRows } from './table-index-rows.ts';
 
@@ -32,7 +34,7 @@ export class TableIndex<K, V = unknown> {
   /** Masks or unmasks all rows of an entry. */
   setMasked(entry: number, isMasked: boolean): void {
     const { entries, ranks } = this.rows;
-    const first = firstFailing(entries.length, (row) => entries[row] < entry);
+    const first = countWhile(entries.length, (row) => entries[row] < entry);
     for (let row = first; row < entries.length && entries[row] === entry; row++) {
       if (isMasked) this.#masked.set(ranks[row], undefined, 0);
       else this.#masked.delete(ranks[row]);
