@@ -94,7 +94,7 @@ export interface Settings extends Partial<Pick<StandardKnobs, 'clients' | 'clien
   readonly calls?: number;
   /** The target rate of one more client, which has the last index and is not measured. */
   readonly extraClientRate?: number;
-  /** The busy threads besides those of the clients and the log, such as the server of another database. */
+  /** The number of busy threads outside the clients and the log, such as another database's server. */
   readonly otherThreads?: number;
 }
 

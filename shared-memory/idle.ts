@@ -6,8 +6,8 @@
  *   work ──▶ spin ──▶ doze ──▶ sleep
  *
  * The thread spins briefly, because a reply often arrives sooner than a wake-up would. It skips the spin if
- * spinning has not paid recently (spin-policy.ts). A doze is a short blocking wait, from
- * which waking is cheap. A sleep is a long wait; in run() it leaves the event loop free.
+ * spinning has not paid recently (spin-policy.ts). A doze is a short blocking wait, from which waking is
+ * cheap. A sleep is a long wait; in run() it leaves the event loop free.
  *
  *   run()       polls on the event loop, so timers, control messages and file I/O continue
  *   runSync()   blocks the thread, including the timers of its event loop

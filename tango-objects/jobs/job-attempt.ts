@@ -5,7 +5,7 @@
 import { queueMicrotask } from '../../shared-memory/real-time.ts';
 import { contentOf } from '../base/stored-value.ts';
 import { Job, type JobControl, type JobEnding, lostError } from './job.ts';
-import { type Clock, Deadline } from './job-deadline.ts';
+import { AttemptDeadline, type Clock } from './job-deadline.ts';
 import {
   abandonOperation,
   completeOperation,
@@ -62,7 +62,7 @@ export class Attempt<T> implements JobControl {
   state: 'running' | 'finished' | 'ended' | 'lost' = 'running';
   readonly #context: JobsContext<T>;
   readonly #owner: AttemptOwner<T>;
-  #deadline: Deadline | undefined;
+  #deadline: AttemptDeadline | undefined;
   #signalReads = 0;
   /** Resolves once the function's async calls of finish(), retryIn() and fail() have settled. */
   #endings: Promise<unknown> | undefined;
@@ -81,7 +81,7 @@ export class Attempt<T> implements JobControl {
   async run(handler: JobHandler<T>, stop: AbortSignal): Promise<void> {
     const { key, terms } = this.entry;
     if (terms.timeoutMs === undefined) return this.#record(await this.#call(handler), stop);
-    const deadline = new Deadline(key, terms.timeoutMs, this.controller, this.#owner.clock);
+    const deadline = new AttemptDeadline(key, terms.timeoutMs, this.controller, this.#owner.clock);
     this.#deadline = deadline;
     let outcome!: Promise<Outcome>;
     const hasEnded = await deadline.race(() => (outcome = this.#call(handler)));

@@ -11,7 +11,7 @@ export interface Clock {
   wakeAfter(ms: number, wake: () => void): () => void;
 }
 
-export class Deadline {
+export class AttemptDeadline {
   /** The timeout error. Undefined until check() finds that the time has passed. */
   error: TangoError | undefined;
   readonly #key: string;

@@ -1,8 +1,8 @@
 /**
  * The versions of custom classes (protocol.md#versions). An object's stored version starts at 0. Before a
  * class with a higher version uses the object, it appends a version update to the object's stream, and its
- * states carry the version from then on. A view fails when it reaches a version above that of its class, so
- * it contributes no state to later checkpoints.
+ * states carry the version from then on. A view fails when it reaches a version newer than its class
+ * supports, so it contributes no state to later checkpoints.
  *
  *   operation of a version update    0, which starts no encoded value · version (32 bits)
  */

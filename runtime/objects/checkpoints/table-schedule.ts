@@ -1,6 +1,6 @@
 /**
  * Decides when large views need a checkpoint earlier than compaction.ts would write one. Each thread holds
- * its own decoded copy of the changes since a table, and each new thread has to play them, so these changes
+ * its own copy of the changes since a table, and each new thread has to play them, so these changes
  * must stay small compared with the table (protocol.md#when-to-checkpoint).
  */
 import { Counter } from '../../../actors/thread-counters.ts';
