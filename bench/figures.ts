@@ -54,9 +54,8 @@ async function measureFigures(quick: boolean): Promise<number> {
   writeFileSync(quick ? join(folder, 'figures.md') : PAGE, text);
   if (!quick) writeFileSync(README, quoteFigures(readFileSync(README, 'utf8'), text));
   for (const { experiment, label } of missing) console.error(`missing: ${experiment}: ${label}`);
-  console.log(
-    `Run again to measure missing values. To measure everything again, delete ${folder}.`,
-  );
+  if (missing.length > 0) console.log('Run again to measure missing values.');
+  console.log(`To measure everything again, delete ${folder}.`);
   return missing.length > 0 ? 1 : 0;
 }
 
