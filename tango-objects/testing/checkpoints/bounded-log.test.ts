@@ -391,7 +391,7 @@ inLongRun(bounded)(
     } finally {
       LogSpace.prototype.free = free;
     }
-    assert.ok(one.stats().log.units[0].watermark > 30_000, 'the log is trimmed again and again');
+    assert.ok(one.stats().log.units[0].watermark > 40_000, 'the log is trimmed again and again');
     assert.ok(checks < 20_000, `free space checks: ${checks}`);
   },
 );
