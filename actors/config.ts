@@ -42,3 +42,8 @@ assert(
   8 * (MESSAGE_HEADER_WORDS + EXTRA_WORDS_MAX) <= MAILBOX_WORDS_MIN,
   'a mailbox must hold several messages of the maximum size',
 );
+
+/** Returns how many tokens fit in one message, if the stream headers of each take `headersWords` words. */
+export function tokensPerMessage(headersWords: number): number {
+  return Math.floor(EXTRA_WORDS_MAX / Math.max(1, headersWords));
+}

@@ -13,8 +13,8 @@ import type { SequencerMemory } from '../shared-memory/sequencer-memory.ts';
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
 import { linkIntoStream } from '../shared-memory/stream-header.ts';
 import type { Actor, ActorContext } from './actor.ts';
-import { BATCH_ENTRIES_MAX, STREAMS_PER_ENTRY_MAX } from './config.ts';
-import { EXTRA_WORDS_MAX, Message, MessageType } from './message.ts';
+import { BATCH_ENTRIES_MAX, STREAMS_PER_ENTRY_MAX, tokensPerMessage } from './config.ts';
+import { Message, MessageType } from './message.ts';
 
 /**
  * The entry or the log would have too many streams. The codes from here to STORE_REPLACED are outcomes of
@@ -154,7 +154,7 @@ export class SequencerHandler {
   #next({ extra, extraCount, position: further }: Message, reply: Message): void {
     const memory = this.#memory;
     const words = extraCount * memory.headerWords;
-    const fitting = Math.min(BATCH_ENTRIES_MAX, Math.floor(EXTRA_WORDS_MAX / Math.max(1, words)));
+    const fitting = Math.min(BATCH_ENTRIES_MAX, tokensPerMessage(words));
     const count =
       further === 0 ? 1 : Math.min(1 + further, fitting, this.#limitSeen - memory.tail());
     // The tail advances BEFORE the reply is sent, so a thread that reads the tail after the append has

@@ -6,9 +6,10 @@
  * This file handles only the normal case. At the first reply that is not OK, it records in each append what
  * the reply means for that append, and append-procedure.ts takes over.
  */
+
 import { unitActor } from '../../actors/actor-ids.ts';
-import { BATCH_ENTRIES_MAX, MAILBOX_WORDS } from '../../actors/config.ts';
-import { EXTRA_WORDS_MAX, type Message, MessageType } from '../../actors/message.ts';
+import { BATCH_ENTRIES_MAX, MAILBOX_WORDS, tokensPerMessage } from '../../actors/config.ts';
+import { type Message, MessageType } from '../../actors/message.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import { URGENT } from '../../actors/sequencer.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
@@ -52,7 +53,7 @@ export class AppendBatcher {
 
   /** Returns the maximum length of a batch of appends like `append`. Its tokens must fit in one message. */
   lengthMax({ headersWords }: AppendOperation): number {
-    return Math.min(this.#entriesMax, Math.floor(EXTRA_WORDS_MAX / Math.max(1, headersWords)));
+    return Math.min(this.#entriesMax, tokensPerMessage(headersWords));
   }
 
   add(append: AppendOperation): void {
