@@ -90,6 +90,8 @@ test('a feed and a snapshot pin history against the trims of another process', a
   const [snapshot, feed] = [await tango.at(from), tango.changes({ objects: ['map'], from })];
   const count = 6000;
   await write(peer, count, 20);
+  // Otherwise up to 4 MiB of changes follow the last checkpoint, and the final size depends on how many do.
+  await peer.run(({ tango }) => tango.checkpoint());
   const kindInPeer = () =>
     peer.run(({ tango }, position) => tango.log.readSync(position).kind, from);
   await until('the other process has trimmed', async () => (await kindInPeer()) === 'trimmed');
